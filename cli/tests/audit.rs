@@ -86,19 +86,14 @@ fn whoever_asks_is_noted_and_every_answer_can_be_checked_again() {
         "{last}"
     );
     assert_eq!(last["ids"], serde_json::json!([first.id().to_string()]));
-    let of_claim = audit(
-        &server,
-        &[
-            "--id",
-            &first.id().to_string(),
-            "--until",
-            &u64::MAX.to_string()[..13],
-        ],
-    );
-    assert_eq!(
-        of_claim.len(),
-        1 + 1,
-        "the check asked again, and is noted too"
+    let id = first.id().to_string();
+    let until_then = &u64::MAX.to_string()[..13];
+    until(
+        "the check is noted, too, since it asked again",
+        || match audit(&server, &["--id", &id, "--until", until_then]).len() {
+            2 => Ok(()),
+            noted => Err(format!("{noted} questions are")),
+        },
     );
     server.terminate();
     let server = NodeServer::start(folder.path(), &["--audit-bytes-max", "0"]);
