@@ -134,3 +134,55 @@ fn a_question_is_found_while_one_of_its_claims_stands() {
         });
     }
 }
+
+#[test]
+fn only_claims_that_count_in_the_answer_are_found() {
+    let cluster = ProcessCluster::start(3);
+    let write = |author: u8, subject: &str, value: &str, at: u64| {
+        let body = envelope_json(claim(&key(author), subject, "is", value, at).envelope());
+        let stored = cluster.clients[0].post("/v1/assert", &[], "application/json", &body);
+        let receipt = stored.unwrap().taken().unwrap();
+        receipt["received_at"].as_str().unwrap().to_owned()
+    };
+    // One author among many still says what another one said later, and says no more.
+    write(1, "test://crowd", "purple", 1);
+    for author in 2..30 {
+        write(author, "test://crowd", "green", 2);
+    }
+    write(30, "test://crowd", "purple", 3);
+    write(30, "test://crowd", "green", 4);
+    let at_first = write(1, "test://plan", "drafted", 1);
+    write(1, "test://plan", "reviewed", 2);
+    write(1, "test://plan", "shipped", 3);
+    let mut cases = vec![
+        (vec![("q", "shipped")], vec!["test://plan"]),
+        (
+            vec![("q", "drafted"), ("as_of", &at_first)],
+            vec!["test://plan"],
+        ),
+        (vec![("q", "shipped"), ("as_of", &at_first)], vec![]),
+        (vec![("q", "drafted"), ("claims", "1")], vec![]),
+        (vec![("q", "reviewed"), ("claims", "1")], vec![]),
+    ];
+    for lens in [
+        "none",
+        "authority",
+        "consensus",
+        "skeptic",
+        "layered",
+        "constraints",
+    ] {
+        cases.push((vec![("q", "purple"), ("lens", lens)], vec!["test://crowd"]));
+        cases.push((vec![("q", "drafted"), ("lens", lens)], vec![]));
+    }
+    for client in &cluster.clients {
+        for (query, expected) in &cases {
+            until("the search is right", || {
+                let found = found(client, query)?;
+                (found == *expected)
+                    .then_some(())
+                    .ok_or_else(|| format!("{query:?}: {found:?}"))
+            });
+        }
+    }
+}

@@ -29,8 +29,9 @@ pub struct ClaimSearch {
     /// Words of subject, predicate, value, notes or source; empty for any claim. At most
     /// [`ClaimSearch::WORDS_BYTES_MAX`].
     pub words: String,
-    /// With an id from the first to the second of these.
-    pub ids: Option<[RecordId; 2]>,
+    /// With an id in one of these ranges, ends included: at most [`ClaimSearch::IDS_MAX`]; empty
+    /// for any.
+    pub ids: Vec<[RecordId; 2]>,
     /// About one of these subjects, at most [`ClaimSearch::SUBJECTS_MAX`]; empty for any.
     pub subjects: Vec<SubjectPart>,
     /// With this predicate.
@@ -45,11 +46,15 @@ pub struct ClaimSearch {
     pub dates: Option<[i64; 2]>,
     /// Accepted later than this.
     pub after: Stamp,
+    /// Accepted no later than this.
+    pub until: Option<Stamp>,
 }
 
 impl ClaimSearch {
     /// The most bytes of words.
     pub const WORDS_BYTES_MAX: usize = 1_024;
+    /// The most ranges of ids.
+    pub const IDS_MAX: usize = 1_024;
     /// The most parts of all subjects.
     pub const SUBJECTS_MAX: usize = 4_096;
 }

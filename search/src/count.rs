@@ -29,7 +29,7 @@ impl ClaimFinder {
             CountedField::Agent => AGENT,
             CountedField::Source => SOURCE,
         };
-        let query = self.query(search)?;
+        let query = self.clauses(search)?.with_all_words();
         let claims = query.weight(EnableScoring::disabled_from_searcher(&self.searcher))?;
         let mut all: BTreeMap<String, u64> = BTreeMap::new();
         for part in self.searcher.segment_readers() {

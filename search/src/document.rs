@@ -1,7 +1,7 @@
 //! What the index is told of a record.
 
 use crate::dates;
-use crate::schema::{Fields, key};
+use crate::schema::{Fields, key, question_hash};
 use model::{AgentId, Home, RecordId, Stamp};
 use tantivy::TantivyDocument;
 
@@ -78,6 +78,7 @@ impl ClaimText<'_> {
         }
         document.add_text(fields.subject, self.subject);
         document.add_text(fields.predicate, self.predicate);
+        document.add_u64(fields.question, question_hash(self.subject, self.predicate));
         for agent in &self.agents {
             document.add_text(fields.agent, agent.to_string());
         }

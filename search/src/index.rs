@@ -3,9 +3,10 @@
 use crate::document::{ClaimText, SourceText};
 use crate::find::ClaimFinder;
 use crate::folder::UnsyncedFolder;
+use crate::recent::RecentClaims;
 use crate::schema::{Fields, key, schema};
 use crate::words;
-use model::RecordId;
+use model::{RecordId, Stamp};
 use std::fmt;
 use std::path::Path;
 use tantivy::indexer::{IndexWriterOptions, LogMergePolicy};
@@ -34,6 +35,7 @@ pub struct ClaimIndex {
     writer: IndexWriter,
     reader: IndexReader,
     fields: Fields,
+    recent: RecentClaims,
     /// Whether something was erased since the last commit.
     has_erased: bool,
     /// Whether files may hold words of what was erased before that.
@@ -76,6 +78,7 @@ impl ClaimIndex {
             writer,
             reader,
             fields,
+            recent: RecentClaims::default(),
             has_erased: false,
             is_unswept: false,
         })
@@ -87,8 +90,15 @@ impl ClaimIndex {
     ///
     /// [`SearchError`].
     pub fn add(&mut self, claim: &ClaimText<'_>) -> Result<(), SearchError> {
+        self.recent.note(key(&claim.id), claim.accepted);
         self.writer.add_document(claim.document(&self.fields))?;
         Ok(())
+    }
+
+    /// Whether a claim may have been added before, under this stamp or a later one. To remove each
+    /// claim before it is added would cost a look-up in every segment.
+    pub fn may_have(&self, id: &RecordId, accepted: Stamp) -> bool {
+        self.recent.may_have(key(id), accepted)
     }
 
     /// Adds a source that the index does not have.
@@ -126,7 +136,7 @@ impl ClaimIndex {
             self.is_unswept = true;
         }
         self.reader.reload()?;
-        Ok(ClaimFinder::new(self.reader.searcher(), self.fields))
+        ClaimFinder::new(self.reader.searcher(), self.fields)
     }
 
     /// Writes each part of the index that has removed documents without them.

@@ -7,15 +7,20 @@
 //! [Tantivy](https://docs.rs/tantivy) does the work. This crate says what a word is, and which words
 //! are near enough to another one.
 
+mod columns;
 mod count;
 mod dates;
 mod document;
 mod find;
 mod folder;
 mod index;
+mod query;
+mod ranking;
+mod recent;
 mod schema;
 #[cfg(test)]
 mod tests;
+mod variants;
 mod words;
 
 pub use document::{ClaimText, SourceText, TextValue};

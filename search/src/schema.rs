@@ -9,6 +9,7 @@ use tantivy::schema::{
 /// Names of columns, by which they are read.
 pub(crate) const SUBJECT: &str = "subject";
 pub(crate) const PREDICATE: &str = "predicate";
+pub(crate) const QUESTION: &str = "question";
 pub(crate) const AGENT: &str = "agent";
 pub(crate) const SOURCE: &str = "source";
 pub(crate) const HOME: &str = "home";
@@ -29,6 +30,8 @@ pub(crate) struct Fields {
     pub(crate) subject: Field,
     /// The whole predicate.
     pub(crate) predicate: Field,
+    /// A hash of both, by which claims are collapsed.
+    pub(crate) question: Field,
     /// The id of each author.
     pub(crate) agent: Field,
     /// The id of the source.
@@ -45,12 +48,28 @@ pub(crate) struct Fields {
     pub(crate) date: Field,
 }
 
+impl Fields {
+    /// The fields in which words are looked for.
+    pub(crate) fn of_words(&self) -> [Field; 3] {
+        [self.words, self.notes, self.source_words]
+    }
+}
+
 /// The key of a record.
 pub(crate) fn key(id: &RecordId) -> u64 {
-    let [key, ..] = id.0.as_chunks::<8>().0 else {
-        return 0;
-    };
-    u64::from_be_bytes(*key)
+    shortened(&id.0)
+}
+
+/// The hash of a question.
+pub(crate) fn question_hash(subject: &str, predicate: &str) -> u64 {
+    let mut hash = blake3::Hasher::new();
+    // No subject has a control character.
+    hash.update(subject.as_bytes()).update(&[0]);
+    shortened(hash.update(predicate.as_bytes()).finalize().as_bytes())
+}
+
+fn shortened(hash: &[u8; 32]) -> u64 {
+    hash.first_chunk().copied().map_or(0, u64::from_be_bytes)
 }
 
 pub(crate) fn schema() -> (Schema, Fields) {
@@ -61,11 +80,12 @@ pub(crate) fn schema() -> (Schema, Fields) {
     let text = TextOptions::default().set_indexing_options(indexing);
     let fields = Fields {
         id: schema.add_bytes_field("id", STORED),
-        key: schema.add_u64_field("key", INDEXED | FAST),
+        key: schema.add_u64_field("key", INDEXED),
         words: schema.add_text_field("words", text.clone()),
         notes: schema.add_text_field("notes", text.clone()),
         subject: schema.add_text_field(SUBJECT, TextOptions::default().set_fast("raw")),
         predicate: schema.add_text_field(PREDICATE, STRING | FAST),
+        question: schema.add_u64_field(QUESTION, FAST),
         agent: schema.add_text_field(AGENT, STRING | FAST),
         source: schema.add_text_field(SOURCE, STRING | FAST),
         source_words: schema.add_text_field("source_words", text),

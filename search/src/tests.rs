@@ -198,7 +198,7 @@ fn a_search_is_narrowed_by_what_claims_have_in_common() {
     ] {
         assert_eq!(found(&finder, &search), expected, "{search:?}");
     }
-    let ids = Some([id(6), id(6)]);
+    let ids = vec![[id(6), id(6)], [id(8), id(99)]];
     assert_eq!(
         found(&finder, &ClaimSearch { ids, ..none() }),
         ["drug://aspirin founded"]
@@ -310,6 +310,8 @@ fn a_search_finds_what_a_scan_does() {
         for (other, second) in WORDS.iter().enumerate().skip(one) {
             let asked = words(&format!("{first} {second}"));
             let found = finder.find(&asked, &|_| true, 1_000).unwrap();
+            let best = finder.find(&asked, &|_| true, 7).unwrap();
+            assert_eq!(best, found[..7], "none of the best is skipped");
             let whole = found.iter().filter(|found| found.is_whole);
             let mut whole: Vec<_> = whole
                 .map(|found| found.question.subject.to_string())
@@ -342,4 +344,41 @@ fn of_claims_that_fit_as_well_the_latest_are_found_first() {
     let found = finder.find(&words("blocked"), &|_| true, 20).unwrap();
     let accepted: Vec<_> = found.iter().map(|found| found.accepted.to_bits()).collect();
     assert_eq!(accepted, (1_030..1_050).rev().collect::<Vec<_>>());
+}
+
+#[test]
+fn a_question_with_many_claims_hides_no_other() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut index = ClaimIndex::create(folder.path()).unwrap();
+    for number in 1..=20_000_u64 {
+        let subject = if number == 1 { "s://quiet" } else { "s://busy" };
+        let mut claim = claim(0, subject, "p", TextValue::Text("warm"));
+        claim.id.0[..8].copy_from_slice(&number.to_be_bytes());
+        claim.accepted = Stamp::from_bits(number);
+        index.add(&claim).unwrap();
+    }
+    let finder = index.commit().unwrap();
+    for asked in ["warm", ""] {
+        assert_eq!(found(&finder, &words(asked)), ["s://busy p", "s://quiet p"]);
+    }
+    let earlier = ClaimSearch {
+        until: Some(Stamp::from_bits(1)),
+        ..words("warm")
+    };
+    assert_eq!(found(&finder, &earlier), ["s://quiet p"]);
+}
+
+#[test]
+fn a_word_of_a_claim_is_no_misspelt_word_of_a_source() {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut index, finder) = filled(folder.path());
+    assert_eq!(
+        found(&finder, &words("andres")),
+        ["geo://country/BO capital"]
+    );
+    index
+        .add(&claim(8, "s://a", "name", TextValue::Text("Andrés")))
+        .unwrap();
+    let finder = index.commit().unwrap();
+    assert_eq!(found(&finder, &words("andres")), ["s://a name"]);
 }

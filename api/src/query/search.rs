@@ -56,13 +56,17 @@ pub(crate) fn search(
         Some(_) => limit(&parameters, settings)?,
     };
     let limit = limit.min(NonZeroUsize::new(FOUND_MAX).unwrap_or(limit));
+    let terms = plan(&parameters, lens, NonZeroUsize::MIN)?;
     Ok(SearchRequest {
         plan: SearchPlan {
-            search: claims(&parameters)?,
+            search: ClaimSearch {
+                until: terms.as_of,
+                ..claims(&parameters)?
+            },
             limit,
             after: cursor.map(|cursor| cursor.after),
         },
-        terms: plan(&parameters, lens, NonZeroUsize::MIN)?,
+        terms,
         digest,
         parameters,
     })
@@ -122,7 +126,7 @@ fn claims(parameters: &QueryParameters) -> Result<ClaimSearch, RequestFault> {
         ids,
     )?;
     Ok(ClaimSearch {
-        ids,
+        ids: Vec::from_iter(ids),
         words: words.to_owned(),
         subjects: Vec::from_iter(subject.or(prefix.map(SubjectPart::Beginning))),
         predicate: parameters.field("predicate", |text| Predicate::new(text))?,
@@ -133,6 +137,7 @@ fn claims(parameters: &QueryParameters) -> Result<ClaimSearch, RequestFault> {
         after: since.map_or(Stamp::ZERO, |since| {
             Stamp::end_of_ms(since.ms().saturating_sub(1))
         }),
+        until: None,
     })
 }
 

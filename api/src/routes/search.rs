@@ -16,8 +16,7 @@ use axum::response::Response;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::search::{ClaimSearch, CountedField, FoundClaim, SubjectPart};
 use model::{Question, RecordBody, RecordId, Stamp};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde::Serialize;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -27,8 +26,6 @@ use utoipa::ToSchema;
 /// The most questions of one search that are answered at once, and names of sources that are looked
 /// up.
 const IN_FLIGHT_MAX: usize = 8;
-/// The most claims of a question that are looked at where the one that was found was replaced.
-const OTHERS_MAX: usize = 16;
 /// How often a search goes on where all that was found was replaced since.
 const ROUNDS_MAX: usize = 16;
 const SEARCH: &str = "/v1/search";
@@ -167,10 +164,11 @@ async fn found_page(
         async move {
             let page = ask(app, question.clone()).await?;
             let (as_of, facts) = (page.as_of, AnswerFacts::of(&page));
+            let candidates = answer::candidates(&page);
             let printed = answer::render(&question, digest, page).result.answers;
             let question = found.question.clone();
             let standing = match printed.into_iter().next() {
-                Some(answer) => standing(app, &plan.search, found, &answer)
+                Some(answer) => standing(app, &plan.search, found, &candidates)
                     .await?
                     .map(|found| (found, answer)),
                 None => None,
@@ -178,7 +176,11 @@ async fn found_page(
             Ok::<_, RequestFault>((as_of, question, facts, standing))
         }
     });
-    let mut answered = stream::iter(asked).buffered(IN_FLIGHT_MAX);
+    // The questions beyond the limit are spares: none is asked while the first may be enough.
+    let mut asked: Vec<_> = asked.collect();
+    let spares = asked.split_off(limit.get().min(found));
+    let [first, spares] = [asked, spares].map(|asked| stream::iter(asked).buffered(IN_FLIGHT_MAX));
+    let mut answered = first.chain(spares);
     let (mut hits, mut looked_at, mut last) = (Vec::new(), 0, None);
     let mut facts: Option<AnswerFacts> = None;
     while hits.len() < limit.get() {
@@ -200,6 +202,11 @@ async fn found_page(
             });
         }
     }
+    // A claim that stands in for a replaced one may fit less well than that did.
+    hits.sort_by(|one, other| {
+        let by_words = other.all_words.cmp(&one.all_words);
+        by_words.then(other.score.0.total_cmp(&one.score.0))
+    });
     let has_more = looked_at < found || page.has_more;
     Ok(FoundPage {
         hits,
@@ -222,78 +229,29 @@ async fn standing(
     app: &App,
     search: &ClaimSearch,
     found: FoundClaim,
-    answer: &RawValue,
+    candidates: &[RecordId],
 ) -> Result<Option<FoundClaim>, RequestFault> {
-    if counts(answer, found.id) {
+    if candidates.contains(&found.id) {
         return Ok(Some(found));
     }
-    if search.ids.is_some() {
+    if !search.ids.is_empty() {
         return Ok(None); // that very claim was searched for
     }
-    for id in counting(answer).into_iter().take(OTHERS_MAX) {
+    for ids in candidates.chunks(ClaimSearch::IDS_MAX).take(ROUNDS_MAX) {
         let plan = SearchPlan {
             search: ClaimSearch {
-                ids: Some([id; 2]),
+                ids: ids.iter().map(|id| [*id; 2]).collect(),
                 ..search.clone()
             },
             limit: NonZeroUsize::MIN,
             after: None,
         };
         let page = app.database()?.search(plan).await?;
-        if let Some(other) = page.found.into_iter().find(|other| other.id == id) {
+        if let Some(other) = page.found.into_iter().find(|other| ids.contains(&other.id)) {
             return Ok(Some(other));
         }
     }
     Ok(None)
-}
-
-/// The claims that count in an answer, in its order.
-fn counting(answer: &RawValue) -> Vec<RecordId> {
-    fn gather(value: &Value, ids: &mut Vec<RecordId>) {
-        match value {
-            Value::Object(fields) => {
-                let id = fields.get("id").and_then(Value::as_str);
-                ids.extend(id.and_then(RecordId::from_hex));
-                if let Some(winner) = fields.get("winner") {
-                    gather(winner, ids);
-                }
-                let others = fields.iter();
-                let others =
-                    others.filter(|(name, _)| !matches!(name.as_str(), "winner" | "excluded"));
-                others.for_each(|(_, value)| gather(value, ids));
-            }
-            Value::Array(values) => values.iter().for_each(|value| gather(value, ids)),
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-        }
-    }
-    let mut ids = Vec::new();
-    let answer: Value = serde_json::from_str(answer.get()).unwrap_or_default();
-    gather(&answer, &mut ids);
-    ids
-}
-
-/// Whether a claim counts in an answer.
-fn counts(answer: &RawValue, claim: RecordId) -> bool {
-    #[derive(Deserialize)]
-    struct ExcludedClaims {
-        excluded: Vec<ExcludedClaim>,
-    }
-    #[derive(Deserialize)]
-    struct ExcludedClaim {
-        claim: ClaimName,
-    }
-    #[derive(Deserialize)]
-    struct ClaimName {
-        id: String,
-    }
-    let claim = claim.to_string();
-    let answer: Result<ExcludedClaims, _> = serde_json::from_str(answer.get());
-    answer.is_ok_and(|answer| {
-        !answer
-            .excluded
-            .iter()
-            .any(|excluded| excluded.claim.id == claim)
-    })
 }
 
 /// The names in use.

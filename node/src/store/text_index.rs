@@ -30,8 +30,6 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 const SWEPT_AFTER_MAX: Duration = Duration::from_secs(1);
 /// How long it waits after a failure.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(30);
-/// A record under an older stamp than the last one may have been here before, under another one.
-const OLD_AFTER_MS: u64 = 10_000;
 /// As much of what a source says can be found, in bytes.
 const CONTENT_BYTES_MAX: usize = 64 << 10;
 /// How much its threads yield to others: as `nice` counts.
@@ -87,11 +85,7 @@ struct FollowingIndex {
     filling: Option<LogPosition>,
     /// Up to where it has followed the log.
     read_to: LogPosition,
-    /// What the log has before this may be in the index already.
-    doubled_to: LogPosition,
     records: u64,
-    /// The time of the latest record.
-    latest_ms: u64,
 }
 
 /// Why an index cannot go on.
@@ -269,9 +263,7 @@ impl FollowingIndex {
             tail,
             filling: Some(LogPosition::START),
             read_to: LogPosition::START,
-            doubled_to: LogPosition::START,
             records: 0,
-            latest_ms: 0,
         })
     }
 
@@ -292,7 +284,6 @@ impl FollowingIndex {
         })?;
         outcome?;
         let is_whole = left > 0;
-        self.doubled_to = read.next;
         self.filling = Some(read.next).filter(|_| !is_whole);
         Ok(is_whole)
     }
@@ -316,9 +307,7 @@ impl FollowingIndex {
 
     /// Adds a record that came, or came again under another stamp.
     fn take(&mut self, record: &StoredRecord) -> Result<(), IndexFailure> {
-        let may_be_known = self.read_to < self.doubled_to
-            || record.stamp().ms().saturating_add(OLD_AFTER_MS) < self.latest_ms;
-        if may_be_known {
+        if record.source().is_some() || self.index.may_have(&record.id(), record.stamp()) {
             self.index.remove(&record.id());
         }
         self.add(record)
@@ -326,7 +315,6 @@ impl FollowingIndex {
 
     fn add(&mut self, record: &StoredRecord) -> Result<(), IndexFailure> {
         self.records += 1;
-        self.latest_ms = self.latest_ms.max(record.stamp().ms());
         if let Some(claim) = claim_text(record) {
             self.index.add(&claim)?;
         }

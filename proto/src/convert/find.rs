@@ -47,6 +47,7 @@ impl Message for FindRequest {
             numbers,
             dates,
             after,
+            until,
         } = self.search;
         let span = |part: SubjectPart| wire::SubjectSpan {
             text: part.text().to_owned(),
@@ -70,7 +71,8 @@ impl Message for FindRequest {
             limit: self.limit,
             counted: counted.into(),
             counted_after,
-            ids: ids.map_or_else(Vec::new, |ids| put_ids(&ids)),
+            ids: put_ids(ids.as_flattened()),
+            accepted_until: until.map(Stamp::to_bits),
         }
     }
 
@@ -97,17 +99,14 @@ impl Message for FindRequest {
         if numbers.is_some_and(|ends| ends.iter().any(|end| end.is_nan())) {
             return Err(FieldFault::OutOfRange.of("numbers"));
         }
-        let ids = match wire.ids.as_slice() {
-            [] => None,
-            bytes => match ids(bytes, 2, "ids")?.as_slice() {
-                [first, last] => Some([*first, *last]),
-                _ => return Err(FieldFault::OutOfRange.of("ids")),
-            },
+        let ends = ids(&wire.ids, 2 * ClaimSearch::IDS_MAX, "ids")?;
+        let (ids, []) = ends.as_chunks() else {
+            return Err(FieldFault::OutOfRange.of("ids"));
         };
         Ok(Self {
             search: ClaimSearch {
                 words: wire.words,
-                ids,
+                ids: ids.to_vec(),
                 subjects: subjects?,
                 predicate,
                 agent: optional(&wire.agent, "agent")?.map(AgentId),
@@ -115,6 +114,7 @@ impl Message for FindRequest {
                 numbers,
                 dates: wire.dates.map(|span| [span.first, span.last]),
                 after: Stamp::from_bits(wire.accepted_after),
+                until: wire.accepted_until.map(Stamp::from_bits),
             },
             homes: HomeSet::from_wire(&wire.homes, "homes")?,
             limit: wire.limit,
@@ -231,10 +231,11 @@ mod tests {
             }
         });
         let ranges = (
-            prop::option::of([laws::ids(), laws::ids()]),
+            vec([laws::ids(), laws::ids()], 0..3),
             prop::option::of(any::<[f64; 2]>()),
             prop::option::of(any::<[i64; 2]>()),
             stamps(),
+            prop::option::of(stamps()),
         );
         let names = (
             prop::option::of(predicates()),
@@ -251,7 +252,7 @@ mod tests {
         );
         laws::holds(all.prop_map(|(words, subjects, names, ranges, counted)| {
             let (predicate, agent, source) = names;
-            let (ids, numbers, dates, after) = ranges;
+            let (ids, numbers, dates, after, until) = ranges;
             FindRequest {
                 search: ClaimSearch {
                     words,
@@ -263,6 +264,7 @@ mod tests {
                     numbers,
                     dates,
                     after,
+                    until,
                 },
                 counted,
                 ..request()

@@ -1710,9 +1710,12 @@ pub struct FindRequest {
     /// Only names after this one.
     #[prost(string, tag = "13")]
     pub counted_after: ::prost::alloc::string::String,
-    /// The first and the last id, 32 bytes each; empty for all.
+    /// Ranges of ids, each its first and its last one of 32 bytes; empty for all.
     #[prost(bytes = "vec", tag = "14")]
     pub ids: ::prost::alloc::vec::Vec<u8>,
+    /// A stamp.
+    #[prost(fixed64, optional, tag = "15")]
+    pub accepted_until: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SubjectSpan {

@@ -1,0 +1,54 @@
+//! The columns of a segment, opened once for all searches.
+
+use crate::index::SearchError;
+use crate::schema::{ACCEPTED, HOME, PREDICATE, QUESTION, SOURCE, SUBJECT};
+use model::record::{Predicate, Subject};
+use model::{Home, Question};
+use tantivy::columnar::{Column, StrColumn};
+use tantivy::{DocId, SegmentReader};
+
+/// Values by document. A source has none but its id.
+pub(crate) struct SegmentColumns {
+    pub(crate) accepted: Column<u64>,
+    pub(crate) question_hash: Column<u64>,
+    home: Column<u64>,
+    subject: Option<StrColumn>,
+    predicate: Option<StrColumn>,
+    source: Option<StrColumn>,
+}
+
+impl SegmentColumns {
+    pub(crate) fn open(segment: &SegmentReader) -> Result<Self, SearchError> {
+        let columns = segment.fast_fields();
+        Ok(Self {
+            accepted: columns.u64(ACCEPTED)?,
+            question_hash: columns.u64(QUESTION)?,
+            home: columns.u64(HOME)?,
+            subject: columns.str(SUBJECT)?,
+            predicate: columns.str(PREDICATE)?,
+            source: columns.str(SOURCE)?,
+        })
+    }
+
+    pub(crate) fn home(&self, document: DocId) -> Option<Home> {
+        Home::from_number(self.home.first(document)?.try_into().ok()?)
+    }
+
+    pub(crate) fn question(&self, document: DocId) -> Option<Question> {
+        Some(Question {
+            subject: Subject::new(text(self.subject.as_ref()?, document)?).ok()?,
+            predicate: Predicate::new(text(self.predicate.as_ref()?, document)?).ok()?,
+        })
+    }
+
+    /// The id of a source, or of the one that a claim rests on.
+    pub(crate) fn source(&self, document: DocId) -> Option<String> {
+        text(self.source.as_ref()?, document)
+    }
+}
+
+fn text(column: &StrColumn, document: DocId) -> Option<String> {
+    let mut text = String::new();
+    let ordinal = column.term_ords(document).next()?;
+    column.ord_to_str(ordinal, &mut text).ok()?.then_some(text)
+}
