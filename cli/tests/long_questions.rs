@@ -131,3 +131,26 @@ fn every_author_of_a_large_question_is_heard_whichever_node_is_asked() {
         });
     }
 }
+
+#[test]
+fn a_flood_of_one_author_pushes_no_other_out_of_an_answer() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = NodeServer::start(folder.path(), &[]);
+    let client = client();
+    let say = |author: u8, text: &str, at: u64| {
+        let body = envelope_json(claim(&key(author), "notes/m", "summary", text, at).envelope());
+        let (status, said) = post(&client, &format!("{}/v1/assert", server.url), &body).unwrap();
+        assert_eq!(status, 201, "{said}");
+    };
+    say(1, "brief", 2);
+    for number in 0..NOTES {
+        say(2, &format!("{number} {}", "-".repeat(60_000)), 1);
+    }
+    let url = format!(
+        "{}/v1/query?prefix=notes/&lens=recency&claims=1",
+        server.url
+    );
+    let page: Value = serde_json::from_str(&get(&client, &url).1).unwrap();
+    assert_eq!(page["meta"]["abridged"][0]["subject"], "notes/m");
+    assert!(page["result"]["answers"][0]["winner"]["object"]["value"] == "brief");
+}

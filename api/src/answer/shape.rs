@@ -192,7 +192,7 @@ pub(crate) struct Abridged {
     pub(crate) subject: String,
     /// Which property.
     pub(crate) predicate: String,
-    /// How many claims on it do not count. All of them were accepted before those that do; an
+    /// How many claims on it do not count. They are the oldest of the authors who say most; an
     /// earlier `as_of` finds them.
     pub(crate) claims_left_out: u64,
 }

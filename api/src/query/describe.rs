@@ -16,9 +16,9 @@ pub(crate) const LIFECYCLES: &str =
 pub(crate) const CONSISTENCY: &str = "`one` or `all`";
 pub(crate) const DETAIL: &str = "`full` or `brief`";
 /// The most claims that a list of an answer passes over: as many as an answer counts.
-pub(crate) const CLAIMS_FROM_MAX: usize = 100_000;
+pub(crate) const CLAIMS_FROM_MAX: usize = 200_000;
 pub(crate) const CLAIMS: &str = "a whole number from 1 to 1000";
-pub(crate) const CLAIMS_FROM: &str = "a whole number from 0 to 100000";
+pub(crate) const CLAIMS_FROM: &str = "a whole number from 0 to 200000";
 pub(crate) const HEX_16: &str = "16 lower-case hex digits";
 pub(crate) const VECTOR: &str = "1 to 4,096 finite numbers, parted by commas";
 pub(crate) const BITS: &str = "a whole number from 0 to 64";

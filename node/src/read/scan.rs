@@ -372,7 +372,11 @@ fn needed(
             return Ok((found, 0));
         }
     }
-    reader.newest_claims(question, as_of, limits.0, limits.1)
+    let (claims, left_out) = reader.newest_claims(question, as_of, limits.0, limits.1)?;
+    // An author's newest claims are there, but a curator's may be cut before what they supersede.
+    let is_missed = |agent: &&AgentId| left_out > 0 && standing.curators.contains(agent);
+    let found = with_successors((reader, standing), (question, as_of), claims, is_missed)?;
+    Ok((found, left_out))
 }
 
 /// One claim on a question, if it is one.

@@ -28,6 +28,15 @@ struct FiledStatement {
     has_older: bool,
 }
 
+impl FiledStatement {
+    /// The bytes of its claims with a stamp at or before `as_of`.
+    fn bytes(&self, as_of: Stamp) -> u64 {
+        let postings = self.postings.iter().map(|(_, posting)| posting);
+        let seen = postings.filter(|posting| posting.stamp <= as_of);
+        seen.map(|posting| u64::from(posting.length)).sum()
+    }
+}
+
 /// At which of two moments something holds that is asked about a time between them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Coverage {
@@ -190,6 +199,11 @@ impl WordSearch<'_> {
             for statement in page.found {
                 let (mut statement, mut covered) = (Some(statement), Coverage::NONE);
                 while let Some(said) = statement {
+                    // One statement may be more than memory holds.
+                    if said.bytes(self.as_of) > bytes_max {
+                        self.words.is_cut = true;
+                        return Ok(());
+                    }
                     let claims = self.read(&said)?;
                     covered = if said.has_older {
                         covered.and(cover(&claims)?)

@@ -22,6 +22,7 @@ mod dropped;
 mod elements;
 mod erase;
 mod error;
+mod fair_share;
 mod filing;
 mod hint_entries;
 mod hints;

@@ -6,6 +6,7 @@
 
 use super::change::unreadable;
 use super::error::ReadError;
+use super::fair_share::FairShare;
 use super::filing::read_posting;
 use super::read::{ATTEMPTS, StoreReader};
 use super::shared::{IndexNeeds, SharedStore};
@@ -67,60 +68,6 @@ struct PostingScan {
     full: Option<ReadError>,
 }
 
-/// The newest of the postings that it was shown, in any order: as many as keep within its limits.
-struct NewestPostings {
-    max: usize,
-    bytes_max: u64,
-    by_stamp: BTreeMap<Stamp, Vec<KeyedPosting>>,
-    len: usize,
-    bytes: u64,
-    /// What has this stamp or an older one has no room.
-    older: Option<Stamp>,
-    left_out: u64,
-}
-
-impl NewestPostings {
-    fn within((max, bytes_max): (usize, u64)) -> Self {
-        Self {
-            max,
-            bytes_max,
-            by_stamp: BTreeMap::new(),
-            len: 0,
-            bytes: 0,
-            older: None,
-            left_out: 0,
-        }
-    }
-
-    fn take(&mut self, key: &[u8], posting: Posting) {
-        if self.older.is_some_and(|older| posting.stamp <= older) {
-            self.left_out += 1;
-            return;
-        }
-        self.len += 1;
-        self.bytes += u64::from(posting.length);
-        self.by_stamp
-            .entry(posting.stamp)
-            .or_default()
-            .push((key.to_vec(), posting));
-        while (self.len > self.max || self.bytes > self.bytes_max)
-            && let Some((stamp, oldest)) = self.by_stamp.pop_first()
-        {
-            self.len -= oldest.len();
-            self.bytes -= oldest
-                .iter()
-                .map(|(_, posting)| u64::from(posting.length))
-                .sum::<u64>();
-            self.left_out += oldest.len() as u64;
-            self.older = Some(stamp);
-        }
-    }
-
-    fn into_found(self) -> Vec<KeyedPosting> {
-        in_log_order(self.by_stamp.into_values().flatten().collect())
-    }
-}
-
 /// In log order; claims are filed by their authors.
 fn in_log_order(mut found: Vec<KeyedPosting>) -> Vec<KeyedPosting> {
     found.sort_unstable_by_key(|(_, posting)| posting.position);
@@ -172,8 +119,8 @@ impl StoreReader {
         )
     }
 
-    /// The newest of the claims that [`StoreReader::claims`] would find, by their stamps, and how
-    /// many others there are: as many as keep within its limits, those of one stamp all or none. A
+    /// As many of the claims that [`StoreReader::claims`] would find as keep within its limits, and
+    /// how many others there are. Authors share the room fairly, each with its newest claims. A
     /// function of the claims alone, so every owner finds the same. Cost: a look at every posting,
     /// and a read of the log for each claim returned.
     ///
@@ -191,9 +138,9 @@ impl StoreReader {
         self.note(&prefix);
         let left_out = Cell::new(0);
         let find = || {
-            let newest = self.newest_postings(&prefix, as_of, (max, bytes_max))?;
-            left_out.set(newest.left_out);
-            Ok(newest.into_found())
+            let (found, others) = self.newest_postings(&prefix, as_of, (max, bytes_max))?;
+            left_out.set(others);
+            Ok(in_log_order(found))
         };
         let claims = self.all(find, answers(question))?;
         Ok((claims, left_out.get()))
@@ -422,15 +369,16 @@ impl StoreReader {
         prefix: &[u8],
         as_of: Stamp,
         limits: (usize, u64),
-    ) -> Result<NewestPostings, ReadError> {
-        let mut newest = NewestPostings::within(limits);
+    ) -> Result<(Vec<KeyedPosting>, u64), ReadError> {
+        let mut share = FairShare::within(limits);
         self.each_posting(prefix, &[], &mut |key, posting| {
-            if posting.stamp <= as_of {
-                newest.take(key, posting);
+            let statement = key.get(prefix.len()..).and_then(StatementKey::of_tail);
+            if let Some(statement) = statement.filter(|_| posting.stamp <= as_of) {
+                share.offer(statement, (key.to_vec(), posting));
             }
             ControlFlow::Continue(())
         })?;
-        Ok(newest)
+        Ok(share.finish())
     }
 
     fn each_posting(
