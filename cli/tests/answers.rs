@@ -489,6 +489,34 @@ fn search_by_likeness_answers_the_nearest_first_with_a_score() {
 }
 
 #[test]
+fn nearer_claims_that_are_elsewhere_or_replaced_hide_no_likeness() {
+    let person = Person::new();
+    let import = |count: usize, claim: &str| {
+        let claims = (0..count).map(|number| claim.replace('#', &number.to_string()));
+        let claims: Vec<_> = claims.collect();
+        person.import(&claims.iter().map(String::as_str).collect::<Vec<_>>(), &[]);
+    };
+    let nearest = |more: &[&str]| {
+        let search = [
+            "query",
+            "--vector",
+            "1,0",
+            "--similarity",
+            "0.5",
+            "--limit",
+            "1",
+        ];
+        person.json(&[&search, more].concat())["result"]["answers"][0]["subject"].clone()
+    };
+    import(1, "mine://a|is|1|S|\"vector\":[1,0.5]");
+    import(20, "replaced://#|is|1|S|\"vector\":[1,0]");
+    import(20, "replaced://#|is|2|S|\"vector\":[0,1]");
+    assert_eq!(nearest(&[]), "mine://a");
+    import(1_100, "other://#|is|1|T|\"vector\":[1,0]");
+    assert_eq!(nearest(&["--prefix", "mine://"]), "mine://a");
+}
+
+#[test]
 fn an_answer_with_many_claims_is_shown_in_parts() {
     let person = Person::new();
     let claims: Vec<_> = (0..12)

@@ -15,11 +15,37 @@ pub enum SubjectPart {
 }
 
 impl SubjectPart {
+    /// Whether a subject is among them.
+    pub fn contains(&self, subject: &Subject) -> bool {
+        match self {
+            Self::One(one) => one == subject,
+            Self::Beginning(prefix) => subject.as_str().starts_with(prefix.as_str()),
+        }
+    }
+
     /// The subject, or how those subjects begin.
     pub fn text(&self) -> &str {
         match self {
             Self::One(subject) | Self::Beginning(subject) => subject.as_str(),
         }
+    }
+}
+
+/// The questions among which a search by likeness looks; by default all.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct QuestionScope {
+    /// About one of these subjects, at most [`ClaimSearch::SUBJECTS_MAX`]; empty for any.
+    pub subjects: Vec<SubjectPart>,
+    /// With this predicate.
+    pub predicate: Option<Predicate>,
+}
+
+impl QuestionScope {
+    /// Whether a question is among them.
+    pub fn contains(&self, Question { subject, predicate }: &Question) -> bool {
+        let is_about = self.subjects.iter().any(|part| part.contains(subject));
+        (is_about || self.subjects.is_empty())
+            && self.predicate.as_ref().is_none_or(|only| only == predicate)
     }
 }
 

@@ -177,7 +177,7 @@ impl SubjectScope {
 
     /// The parts in the order of their subjects, each as one query selects it: of those subjects
     /// that begin with `prefix`. `None` where there is nothing to part.
-    pub(super) fn parts(&self, prefix: Option<&Subject>) -> Option<Vec<SubjectPart>> {
+    pub fn parts(&self, prefix: Option<&Subject>) -> Option<Vec<SubjectPart>> {
         let Self::Below(prefixes) = self else {
             return None;
         };

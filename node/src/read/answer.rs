@@ -12,6 +12,7 @@ use api::database::{
 use model::lens::{self, ExclusionReason, LensTerms, Resolution, StoredClaim};
 use model::near::SimilarityQuery;
 use model::record::Retraction;
+use model::search::{QuestionScope, SubjectPart};
 use model::{AgentId, RecordBody, RecordId, Stamp};
 use proto::ScanSelector;
 use std::collections::{BTreeMap, BTreeSet};
@@ -179,7 +180,16 @@ pub(crate) fn selector(selection: &QuestionSelection, filter: &ClaimFilter) -> S
         ..
     } = selection.clone();
     if let Some(near) = near.filter(|_| subject.is_none()) {
-        return ScanSelector::Near(near);
+        let readable = selection.within.parts(prefix.as_ref());
+        let subjects =
+            readable.unwrap_or_else(|| Vec::from_iter(prefix.map(SubjectPart::Beginning)));
+        return ScanSelector::Near(
+            near,
+            QuestionScope {
+                subjects,
+                predicate,
+            },
+        );
     }
     if quarantined && subject.is_none() {
         return ScanSelector::Origin(ReferenceAnchor::QUARANTINE.0);

@@ -80,7 +80,7 @@ impl QueryCoordinator {
     pub(crate) async fn scan_here(&self, request: ScanRequest) -> Result<ScanResult, ReadError> {
         // Who looks for likeness may wait for others to read the log: they wait here, and not where
         // everybody reads.
-        let is_of_likeness = matches!(request.selector, ScanSelector::Near(_));
+        let is_of_likeness = matches!(request.selector, ScanSelector::Near(..));
         let turn = if is_of_likeness {
             self.caches.similar.turn().await
         } else {

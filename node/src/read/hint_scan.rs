@@ -196,6 +196,6 @@ fn is_asked(request: &ScanRequest, question: &Question) -> bool {
                 question.subject.as_str().starts_with(prefix.as_str()) && is(predicate)
             }
             ScanSelector::Predicate(predicate) => *predicate == question.predicate,
-            ScanSelector::Origin(_) | ScanSelector::Every | ScanSelector::Near(_) => true,
+            ScanSelector::Origin(_) | ScanSelector::Every | ScanSelector::Near(..) => true,
         }
 }

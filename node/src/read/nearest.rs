@@ -3,7 +3,6 @@
 use crate::read::QueryCoordinator;
 use crate::read::coordinator::WantedClaims;
 use crate::read::similar::FOUND_MAX;
-use api::access::SubjectScope;
 use api::database::{AnswerPage, ClaimFilter, QueryPlan, ReadError, ResolvedQuestion};
 use model::Stamp;
 use model::lens::Millionths;
@@ -19,28 +18,24 @@ impl QueryCoordinator {
         plan: QueryPlan,
         now: Stamp,
     ) -> Result<AnswerPage, ReadError> {
-        // Owners find the nearest of all their claims. What else is asked for is looked at later, and
-        // where a page begins, too: then more of them are needed.
-        let (selection, limit) = (&plan.selection, plan.limit.get());
-        let is_plain = plan.after.is_none()
-            && plan.filter == ClaimFilter::default()
-            && selection.prefix.is_none()
-            && selection.within == SubjectScope::Every
-            && selection.predicate.is_none();
-        // One more tells whether another page follows.
-        let wanted = if is_plain {
-            limit.saturating_add(1)
-        } else {
-            FOUND_MAX
-        };
-        let wanted = NonZeroUsize::new(wanted.min(FOUND_MAX)).unwrap_or(NonZeroUsize::MIN);
+        let limit = plan.limit.get();
         let after = plan.after.clone();
-        let all = QueryPlan {
-            after: None,
-            limit: wanted,
-            ..plan
+        // One more tells whether another page follows, and some may have been replaced since.
+        let few = (limit + 1) * 2;
+        // Owners know neither filters nor where a page begins.
+        let may_do = few < FOUND_MAX && after.is_none() && plan.filter == ClaimFilter::default();
+        let ask = |wanted| {
+            let all = QueryPlan {
+                after: None,
+                limit: NonZeroUsize::new(wanted).unwrap_or(NonZeroUsize::MIN),
+                ..plan.clone()
+            };
+            self.from_claims(all, now, WantedClaims::ThatCount)
         };
-        let mut page = self.from_claims(all, now, WantedClaims::ThatCount).await?;
+        let mut page = ask(if may_do { few } else { FOUND_MAX }).await?;
+        if may_do && certain(&page, few) <= limit {
+            page = ask(FOUND_MAX).await?;
+        }
         page.answers
             .sort_by_cached_key(|answer| (Reverse(likeness(answer)), answer.question.clone()));
         if let Some(after) = after {
@@ -59,6 +54,25 @@ impl QueryCoordinator {
             .map(|answer| answer.question.clone());
         Ok(page)
     }
+}
+
+/// How many answers no other question can beat, if owners sent their `wanted` nearest. Owners go by
+/// all claims, also by those that no longer count.
+fn certain(page: &AnswerPage, wanted: usize) -> usize {
+    let answers = page.answers.iter();
+    let mut found_by: Vec<_> = answers
+        .clone()
+        .filter_map(|answer| {
+            answer
+                .claims
+                .iter()
+                .filter_map(|claim| claim.likeness)
+                .max()
+        })
+        .collect();
+    found_by.sort_unstable();
+    let unseen = found_by.into_iter().rev().take(wanted).min();
+    answers.filter(|answer| likeness(answer) >= unseen).count()
 }
 
 /// How like the nearest claim of an answer is that counts.

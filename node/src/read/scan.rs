@@ -206,10 +206,10 @@ pub(crate) fn scan(
         return scan_hints(reader, request, abandoned);
     }
     let listed = match &request.selector {
-        proto::ScanSelector::Near(near) => {
+        proto::ScanSelector::Near(near, scope) => {
             let wanted = usize::try_from(request.limit).unwrap_or(usize::MAX);
             let wanted = (&request.homes, wanted);
-            Some(caches.similar.questions(reader, near, wanted)?)
+            Some(caches.similar.questions(reader, (near, scope), wanted)?)
         }
         proto::ScanSelector::Origin(origin) if *origin == ReferenceAnchor::QUARANTINE.0 => {
             Some(quarantined(reader, standing, request.as_of)?)
@@ -220,7 +220,7 @@ pub(crate) fn scan(
         | proto::ScanSelector::Origin(_)
         | proto::ScanSelector::Every => None,
     };
-    let is_ranked = matches!(request.selector, proto::ScanSelector::Near(_));
+    let is_ranked = matches!(request.selector, proto::ScanSelector::Near(..));
     let selector = selector(&request.selector);
     let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
     let mut after = request.after.clone();
@@ -548,6 +548,6 @@ fn selector(selector: &proto::ScanSelector) -> QuestionSelector {
         }
         proto::ScanSelector::Predicate(predicate) => QuestionSelector::Predicate(predicate),
         proto::ScanSelector::Origin(origin) => QuestionSelector::Origin(ReferenceAnchor(origin)),
-        proto::ScanSelector::Every | proto::ScanSelector::Near(_) => QuestionSelector::All,
+        proto::ScanSelector::Every | proto::ScanSelector::Near(..) => QuestionSelector::All,
     }
 }

@@ -15,6 +15,7 @@ use crate::store::blocking_pool::BlockingPool;
 use crate::world::BrokenWork;
 use model::near::{SimilarityQuery, bits_apart};
 use model::record::{Predicate, Subject};
+use model::search::QuestionScope;
 use model::{Home, Question};
 use proto::HomeSet;
 use std::collections::{BTreeMap, BTreeSet};
@@ -132,7 +133,7 @@ impl SimilarClaims {
     pub(crate) fn questions(
         &self,
         reader: &StoreReader,
-        near: &SimilarityQuery,
+        near: (&SimilarityQuery, &QuestionScope),
         (homes, wanted): (&HomeSet, usize),
     ) -> Result<BTreeSet<Question>, ScanError> {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
@@ -219,11 +220,16 @@ impl KeptClaims {
         }
     }
 
-    fn find(&self, near: &SimilarityQuery, homes: &HomeSet, wanted: usize) -> BTreeSet<Question> {
+    fn find(
+        &self,
+        (near, scope): (&SimilarityQuery, &QuestionScope),
+        homes: &HomeSet,
+        wanted: usize,
+    ) -> BTreeSet<Question> {
         let is_asked = |number: &usize| {
             self.questions
                 .get(*number)
-                .is_some_and(|(home, _)| homes.contains(*home))
+                .is_some_and(|(home, question)| homes.contains(*home) && scope.contains(question))
         };
         let mut found: Vec<(f32, usize)> = match near {
             SimilarityQuery::Image { hash, bits_max } => {
@@ -329,7 +335,7 @@ mod tests {
             vector: Vector::new(&elements(degree)).unwrap(),
             similarity: 900_000,
         };
-        let found = kept.find(&near, &HomeSet::all(), wanted);
+        let found = kept.find((&near, &QuestionScope::default()), &HomeSet::all(), wanted);
         found
             .iter()
             .map(|question| question.subject.to_string())

@@ -49,10 +49,6 @@ impl Message for FindRequest {
             after,
             until,
         } = self.search;
-        let span = |part: SubjectPart| wire::SubjectSpan {
-            text: part.text().to_owned(),
-            whole: matches!(part, SubjectPart::One(_)),
-        };
         let (counted, counted_after) = match self.counted {
             Some((field, after)) => (counted_into_wire(field), after),
             None => (wire::CountedName::Unspecified, String::new()),
@@ -60,7 +56,7 @@ impl Message for FindRequest {
         wire::FindRequest {
             header: header.into_wire(),
             words,
-            subjects: subjects.into_iter().map(span).collect(),
+            subjects: subjects_into_wire(subjects),
             predicate: predicate.map_or_else(String::new, |name| name.as_str().to_owned()),
             agent: agent.map_or_else(Vec::new, |agent| agent.0.to_vec()),
             source: source.map_or_else(Vec::new, |source| source.0.to_vec()),
@@ -81,17 +77,7 @@ impl Message for FindRequest {
             return Err(FieldFault::OutOfRange.of("limit"));
         }
         within(wire.words.len(), ClaimSearch::WORDS_BYTES_MAX, "words")?;
-        within(wire.subjects.len(), ClaimSearch::SUBJECTS_MAX, "subjects")?;
         within(wire.counted_after.len(), TEXT_BYTES_MAX, "counted_after")?;
-        let part = |span: wire::SubjectSpan| {
-            let subject = Subject::new(span.text).or(Err(FieldFault::OutOfRange.of("subjects")))?;
-            Ok(if span.whole {
-                SubjectPart::One(subject)
-            } else {
-                SubjectPart::Beginning(subject)
-            })
-        };
-        let subjects: Result<_, _> = wire.subjects.into_iter().map(part).collect();
         let predicate = (!wire.predicate.is_empty())
             .then(|| Predicate::new(wire.predicate).or(Err(FieldFault::OutOfRange.of("predicate"))))
             .transpose()?;
@@ -107,7 +93,7 @@ impl Message for FindRequest {
             search: ClaimSearch {
                 words: wire.words,
                 ids: ids.to_vec(),
-                subjects: subjects?,
+                subjects: subjects_from_wire(wire.subjects)?,
                 predicate,
                 agent: optional(&wire.agent, "agent")?.map(AgentId),
                 source: optional(&wire.source, "source")?.map(RecordId),
@@ -121,6 +107,29 @@ impl Message for FindRequest {
             counted: counted_from_wire(wire.counted)?.map(|field| (field, wire.counted_after)),
         })
     }
+}
+
+pub(super) fn subjects_into_wire(parts: Vec<SubjectPart>) -> Vec<wire::SubjectSpan> {
+    let span = |part: SubjectPart| wire::SubjectSpan {
+        text: part.text().to_owned(),
+        whole: matches!(part, SubjectPart::One(_)),
+    };
+    parts.into_iter().map(span).collect()
+}
+
+pub(super) fn subjects_from_wire(
+    spans: Vec<wire::SubjectSpan>,
+) -> Result<Vec<SubjectPart>, MalformedMessage> {
+    within(spans.len(), ClaimSearch::SUBJECTS_MAX, "subjects")?;
+    let part = |span: wire::SubjectSpan| {
+        let subject = Subject::new(span.text).or(Err(FieldFault::OutOfRange.of("subjects")))?;
+        Ok(if span.whole {
+            SubjectPart::One(subject)
+        } else {
+            SubjectPart::Beginning(subject)
+        })
+    };
+    spans.into_iter().map(part).collect()
 }
 
 fn optional(bytes: &[u8], name: &'static str) -> Result<Option<[u8; 32]>, MalformedMessage> {

@@ -1,6 +1,7 @@
 //! Questions with all that is said on each.
 
 use super::headed;
+use crate::convert::find::{subjects_from_wire, subjects_into_wire};
 use crate::convert::record::HeldRecord;
 use crate::field::{clipped, fixed, optional_bits, optional_stamp, required, within};
 use crate::homes::HomeSet;
@@ -11,6 +12,7 @@ use model::id::VisualHash;
 use model::lens::VotePoll;
 use model::near::SimilarityQuery;
 use model::record::{Predicate, Subject, Vector};
+use model::search::QuestionScope;
 use model::{AgentId, Question, RecordId, Stamp, Timestamp};
 
 /// Which questions are asked for.
@@ -34,8 +36,8 @@ pub enum ScanSelector {
     Predicate(Predicate),
     /// Those with a claim by this agent, or with one that rests on this source: its key, or its id.
     Origin([u8; 32]),
-    /// Those with the claims that look most like this.
-    Near(SimilarityQuery),
+    /// Those with the claims that look most like this. An older node looks beyond the scope, too.
+    Near(SimilarityQuery, QuestionScope),
     /// All.
     Every,
 }
@@ -297,16 +299,20 @@ impl ScanSelector {
             Self::Predicate(predicate) => Wire::Predicate(predicate.as_str().to_owned()),
             Self::Origin(origin) => Wire::Origin(origin.to_vec()),
             Self::Every => Wire::Every(wire::EverySelector {}),
-            Self::Near(SimilarityQuery::Vector { vector, similarity }) => {
+            Self::Near(SimilarityQuery::Vector { vector, similarity }, scope) => {
                 Wire::Vector(wire::VectorSelector {
                     elements: vector.as_slice().to_vec(),
                     similarity,
+                    subjects: subjects_into_wire(scope.subjects),
+                    predicate: optional(scope.predicate),
                 })
             }
-            Self::Near(SimilarityQuery::Image { hash, bits_max }) => {
+            Self::Near(SimilarityQuery::Image { hash, bits_max }, scope) => {
                 Wire::Image(wire::ImageSelector {
                     hash: hash.0.to_vec(),
                     bits_max,
+                    subjects: subjects_into_wire(scope.subjects),
+                    predicate: optional(scope.predicate),
                 })
             }
         }
@@ -315,6 +321,12 @@ impl ScanSelector {
     fn from_wire(wire: wire::scan_request::Selector) -> Result<Self, MalformedMessage> {
         use wire::scan_request::Selector as Wire;
         let optional = |text: String| (!text.is_empty()).then(|| predicate(text)).transpose();
+        let scope = |subjects, predicate| -> Result<_, MalformedMessage> {
+            Ok(QuestionScope {
+                subjects: subjects_from_wire(subjects)?,
+                predicate: optional(predicate)?,
+            })
+        };
         Ok(match wire {
             Wire::Subject(wire) => Self::Subject {
                 subject: subject(wire.subject)?,
@@ -330,20 +342,22 @@ impl ScanSelector {
             Wire::Predicate(text) => Self::Predicate(predicate(text)?),
             Wire::Origin(origin) => Self::Origin(fixed(&origin, "origin")?),
             Wire::Every(wire::EverySelector {}) => Self::Every,
-            Wire::Vector(wire::VectorSelector {
-                elements,
-                similarity,
-            }) => {
-                let elements: Vec<_> = elements.into_iter().map(f64::from).collect();
+            Wire::Vector(wire) => {
+                let elements: Vec<_> = wire.elements.into_iter().map(f64::from).collect();
                 let vector =
                     Vector::new(&elements).or(Err(FieldFault::OutOfRange.of("vector.elements")))?;
-                Self::Near(SimilarityQuery::Vector { vector, similarity })
+                let near = SimilarityQuery::Vector {
+                    vector,
+                    similarity: wire.similarity,
+                };
+                Self::Near(near, scope(wire.subjects, wire.predicate)?)
             }
-            Wire::Image(wire::ImageSelector { hash, bits_max }) => {
-                Self::Near(SimilarityQuery::Image {
-                    hash: VisualHash(fixed(&hash, "image.hash")?),
-                    bits_max,
-                })
+            Wire::Image(wire) => {
+                let near = SimilarityQuery::Image {
+                    hash: VisualHash(fixed(&wire.hash, "image.hash")?),
+                    bits_max: wire.bits_max,
+                };
+                Self::Near(near, scope(wire.subjects, wire.predicate)?)
             }
         })
     }
@@ -476,6 +490,16 @@ mod tests {
     use proptest::option::of;
     use proptest::prelude::*;
 
+    fn scopes() -> impl Strategy<Value = QuestionScope> {
+        let parts = laws::subjects().prop_map(model::search::SubjectPart::Beginning);
+        (vec(parts, 0..3), prop::option::of(laws::predicates())).prop_map(
+            |(subjects, predicate)| QuestionScope {
+                subjects,
+                predicate,
+            },
+        )
+    }
+
     fn selectors() -> impl Strategy<Value = ScanSelector> {
         let predicate = || of(laws::predicates());
         prop_oneof![
@@ -485,19 +509,17 @@ mod tests {
                 .prop_map(|(prefix, predicate)| ScanSelector::Prefix { prefix, predicate }),
             laws::predicates().prop_map(ScanSelector::Predicate),
             any::<[u8; 32]>().prop_map(ScanSelector::Origin),
-            (vec(-9.0_f32..9.0, 1..5), any::<u64>()).prop_map(|(elements, similarity)| {
-                let elements: Vec<_> = elements.into_iter().map(f64::from).collect();
-                ScanSelector::Near(SimilarityQuery::Vector {
-                    vector: Vector::new(&elements).unwrap(),
-                    similarity,
-                })
-            }),
-            (any::<[u8; 8]>(), any::<u32>()).prop_map(|(hash, bits_max)| ScanSelector::Near(
-                SimilarityQuery::Image {
-                    hash: VisualHash(hash),
-                    bits_max
+            (vec(-9.0_f32..9.0, 1..5), any::<u64>(), scopes()).prop_map(
+                |(elements, similarity, scope)| {
+                    let elements: Vec<_> = elements.into_iter().map(f64::from).collect();
+                    let vector = Vector::new(&elements).unwrap();
+                    ScanSelector::Near(SimilarityQuery::Vector { vector, similarity }, scope)
                 }
-            )),
+            ),
+            (any::<[u8; 8]>(), any::<u32>(), scopes()).prop_map(|(hash, bits_max, scope)| {
+                let hash = VisualHash(hash);
+                ScanSelector::Near(SimilarityQuery::Image { hash, bits_max }, scope)
+            }),
             Just(ScanSelector::Every),
         ]
     }

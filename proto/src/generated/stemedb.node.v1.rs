@@ -1886,8 +1886,14 @@ pub struct VectorSelector {
     /// The least cosine, in millionths.
     #[prost(uint64, tag = "2")]
     pub similarity: u64,
+    /// Only questions on these subjects; empty for all.
+    #[prost(message, repeated, tag = "3")]
+    pub subjects: ::prost::alloc::vec::Vec<SubjectSpan>,
+    /// Only this one; empty for all.
+    #[prost(string, tag = "4")]
+    pub predicate: ::prost::alloc::string::String,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ImageSelector {
     /// 8 bytes.
     #[prost(bytes = "vec", tag = "1")]
@@ -1895,6 +1901,12 @@ pub struct ImageSelector {
     /// The most bits that may differ.
     #[prost(uint32, tag = "2")]
     pub bits_max: u32,
+    /// Only questions on these subjects; empty for all.
+    #[prost(message, repeated, tag = "3")]
+    pub subjects: ::prost::alloc::vec::Vec<SubjectSpan>,
+    /// Only this one; empty for all.
+    #[prost(string, tag = "4")]
+    pub predicate: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ScanPage {
