@@ -336,6 +336,22 @@ fn a_retraction_that_changes_nothing_says_so() {
 }
 
 #[test]
+fn a_vote_says_whether_it_counts() {
+    let person = Person::new();
+    person.import(&["t://a|is|5|S"], &[]);
+    let agent = person.run(&["keygen"]);
+    let answer = person.json(&["query", "t://a", "is"]);
+    let id = answer["result"]["answers"][0]["winner"]["id"].as_str();
+    let vote = || person.run(&["vote", id.unwrap()]);
+    let said = vote();
+    assert!(said.contains("It counts where votes do"), "{said}");
+    let admin = &person.node.admin_url;
+    person.run(&["agent", "block", agent.trim(), "--admin-url", admin]);
+    let said = vote();
+    assert!(said.contains("an operator has blocked you"), "{said}");
+}
+
+#[test]
 fn a_name_is_one_whether_its_letters_are_composed_or_not() {
     let person = Person::new();
     let claims = [
@@ -367,10 +383,16 @@ fn a_curator_says_how_many_values_a_predicate_has() {
         "--many",
         "--description",
         "A language",
+        "--type",
+        "text",
+        "--unit",
+        "ISO 639",
     ]);
     let listed = person.run(&["predicate", "list"]);
     assert!(
-        listed.contains("speaks") && listed.contains("A language"),
+        ["speaks", "a language", "text", "iso 639"]
+            .iter()
+            .all(|part| listed.to_lowercase().contains(part)),
         "{listed}"
     );
     for language in ["Aymara", "Quechua"] {

@@ -91,3 +91,32 @@ fn others_see_what_an_agent_calls_itself() {
     });
     cluster.stop();
 }
+
+#[test]
+fn a_node_that_does_not_own_a_question_tells_effects_and_goes_by_verdicts() {
+    let cluster = ProcessCluster::start(3);
+    until("all nodes are in sync", || cluster.rested());
+    let keys = cluster.folder().join("keys").to_str().unwrap().to_owned();
+    cluster.done(0, &["keygen", "--key-dir", &keys]);
+    for (node, value) in ["red", "green", "blue"].into_iter().enumerate() {
+        until("the effect is told", || {
+            let said = cluster.done(
+                node,
+                &["assert", "test://x", "is", value, "--key-dir", &keys],
+            );
+            said.contains("You sa").then_some(()).ok_or(said)
+        });
+        let query = [
+            ("subject", "test://x"),
+            ("predicate", "is"),
+            ("verdict", "contested"),
+        ];
+        let query = query.map(|(name, value)| (name, value.to_owned()));
+        let page = cluster.clients[node].get("/v1/skeptic", &query).unwrap();
+        assert_eq!(
+            page.taken().unwrap()["result"]["answers"],
+            serde_json::json!([])
+        );
+    }
+    cluster.stop();
+}

@@ -433,6 +433,22 @@ impl<'a> GuardedDatabase<'a> {
         })
     }
 
+    /// Why nothing counts that these agents sign together now, if that is so.
+    pub(crate) fn why_barred(self, agents: &[AgentId]) -> Option<&'static str> {
+        let authorities = self.database.authorities();
+        let is_ruled = |agent: &AgentId, word: &str| {
+            let id = Some(agent.to_string());
+            let mut rulings = authorities.agents.iter();
+            rulings.any(|ruled| ruled.ruling == word && ruled.agent_id == id)
+        };
+        if agents.iter().any(|agent| is_ruled(agent, "block")) {
+            return Some("an operator has blocked you");
+        }
+        let is_admitted = |agent| is_ruled(agent, "admit");
+        let may_speak = authorities.agents_open || agents.iter().all(is_admitted);
+        (!may_speak).then_some("no operator has admitted you")
+    }
+
     /// As [`Database::feed`]; it ends with the key. The ids of erased records are told whatever they
     /// were about: an id tells nothing else.
     pub(crate) async fn feed(self, mut plan: FeedPlan) -> Result<Box<dyn Feed>, RequestFault> {

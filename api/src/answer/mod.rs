@@ -2,7 +2,6 @@
 //!
 //! `result` is a function of the page's answers alone; nothing of this node enters it.
 
-mod candidates;
 mod claims;
 mod constraints;
 mod explain;
@@ -10,7 +9,6 @@ pub(crate) mod shape;
 
 use crate::database::{self, AnswerDetail, AnswerPage, ClaimWindow, QueryPlan};
 use crate::query::{QueryCursor, QueryDigest};
-pub(crate) use candidates::candidates;
 use claims::NumberedClaims;
 pub(crate) use constraints::render as render_constraints;
 use model::Question;

@@ -8,7 +8,7 @@ use model::near::SimilarityQuery;
 use model::record::{Assertion, Lifecycle, Predicate, PredicateDefinition, SourceClass, Subject};
 use model::{AgentId, Envelope, Question, RecordId, Stamp, Timestamp};
 use serde_json::value::RawValue;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::{Arc, OnceLock};
 
@@ -148,7 +148,7 @@ impl QueryPlan {
     }
 
     /// The first question of all, of all claims, as of now.
-    pub(crate) fn every(lens: Lens) -> Self {
+    pub fn every(lens: Lens) -> Self {
         Self {
             selection: QuestionSelection::default(),
             filter: ClaimFilter::default(),
@@ -162,6 +162,13 @@ impl QueryPlan {
             detail: AnswerDetail::Full,
             claims: ClaimWindow::ALL,
         }
+    }
+
+    /// The same for a caller that looks into [`AnswerPage::answers`]. It asks to show no claims,
+    /// since only answers that show all are relayed as text.
+    pub(crate) fn unrelayed(self) -> Self {
+        let claims = ClaimWindow { from: 0, max: 0 };
+        Self { claims, ..self }
     }
 
     /// The terms for the lens, once the database has settled on a time.
@@ -270,6 +277,16 @@ pub struct ResolvedQuestion {
     pub retraction_reasons: BTreeMap<RecordId, String>,
     /// The same as clients are told it.
     pub printed: PrintedAnswer,
+}
+
+impl ResolvedQuestion {
+    /// The claims that are not excluded.
+    pub fn candidates(&self) -> impl Iterator<Item = &ClaimView> {
+        let excluded = self.resolution.excluded.iter();
+        let excluded: BTreeSet<_> = excluded.map(|excluded| excluded.claim).collect();
+        let claims = self.claims.iter().enumerate();
+        claims.filter_map(move |(number, claim)| (!excluded.contains(&number)).then_some(claim))
+    }
 }
 
 /// An answer as another node gives it to its clients, and what is to be known of it.

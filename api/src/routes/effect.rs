@@ -3,7 +3,7 @@
 //! It costs a look at what the record is about, so it is told where it is asked for.
 
 use super::App;
-use crate::database::{ClaimView, QueryPlan, ResolvedQuestion, SubmitError, ValidAt};
+use crate::database::{ClaimView, QueryPlan, ResolvedQuestion, SubmitError};
 use crate::problem::RequestFault;
 use model::lens::{ExclusionReason, LensOutcome, Rule};
 use model::record::{Object, Retraction};
@@ -56,16 +56,20 @@ impl WriteEffect {
 /// What came of `envelope`, which was taken as `id`; nothing if that cannot be found out now.
 pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Option<WriteEffect> {
     let authors = envelope.body().authors().as_slice();
+    let is_judgement = matches!(
+        envelope.body(),
+        RecordBody::Vote(_) | RecordBody::Retraction(_)
+    );
+    if is_judgement && let Some(why) = app.database().ok()?.why_barred(authors) {
+        return Some(WriteEffect::none(why));
+    }
     match envelope.body() {
         RecordBody::Assertion(claim) => {
             let question = Question {
                 subject: claim.subject.clone(),
                 predicate: claim.predicate.clone(),
             };
-            let plan = QueryPlan {
-                valid_at: ValidAt::AsOf,
-                ..QueryPlan::about(question, Rule::None.into())
-            };
+            let plan = QueryPlan::about(question, Rule::None.into()).unrelayed();
             let page = app.database().ok()?.query(plan).await.ok()?;
             page.answers.first().map(|answer| of_claim(id, answer))
         }

@@ -234,7 +234,7 @@ async fn ask_for(
     let limit = plan.limit.get();
     let wide = QueryPlan {
         limit: NonZeroUsize::new(app.settings.page_max).unwrap_or(plan.limit),
-        ..plan.clone()
+        ..plan.clone().unrelayed()
     };
     let is_meant = |answer: &Arc<ResolvedQuestion>| {
         let outcome = &answer.resolution.outcome;

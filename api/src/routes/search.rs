@@ -162,9 +162,10 @@ async fn found_page(
     let asked = page.found.into_iter().map(|found| {
         let question = about(terms, &found.question);
         async move {
-            let page = ask(app, question.clone()).await?;
+            let page = ask(app, question.clone().unrelayed()).await?;
             let (as_of, facts) = (page.as_of, AnswerFacts::of(&page));
-            let candidates = answer::candidates(&page);
+            let candidates = page.answers.iter().flat_map(|answer| answer.candidates());
+            let candidates: Vec<_> = candidates.map(|claim| claim.id).collect();
             let printed = answer::render(&question, digest, page).result.answers;
             let question = found.question.clone();
             let standing = match printed.into_iter().next() {

@@ -7,7 +7,6 @@ use api::database::{AnswerPage, ClaimFilter, QueryPlan, ReadError, ResolvedQuest
 use model::Stamp;
 use model::lens::Millionths;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
@@ -77,13 +76,5 @@ fn certain(page: &AnswerPage, wanted: usize) -> usize {
 
 /// How like the nearest claim of an answer is that counts.
 fn likeness(answer: &ResolvedQuestion) -> Option<Millionths> {
-    let excluded = answer
-        .resolution
-        .excluded
-        .iter()
-        .map(|excluded| excluded.claim);
-    let excluded: BTreeSet<_> = excluded.collect();
-    let claims = answer.claims.iter().enumerate();
-    let counting = claims.filter(|(number, _)| !excluded.contains(number));
-    counting.filter_map(|(_, claim)| claim.likeness).max()
+    answer.candidates().filter_map(|claim| claim.likeness).max()
 }
