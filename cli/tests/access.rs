@@ -192,6 +192,7 @@ fn value(name: &str, schema: &Value, records: &[Record], choice: usize) -> Optio
             "x",
         ]),
         "prefix" => pick(&["open://", "open", "hidden://", "open://a", "h"]),
+        "q" => pick(&["is", "hidden", "looks"]),
         "predicate" => pick(&["is", "looks"]),
         "id" | "epoch" | "source" => records[choice % records.len()].id().to_string(),
         "agent" | "agent_id" => {
@@ -216,6 +217,14 @@ fn value(name: &str, schema: &Value, records: &[Record], choice: usize) -> Optio
     })
 }
 
+fn as_body(query: &[(String, String)]) -> Vec<u8> {
+    let members = query.iter().map(|(name, text)| match name.as_str() {
+        "vector" => (name, json!([1, 0])),
+        _ => (name, text.parse().unwrap_or_else(|_no_json| json!(text))),
+    });
+    members.collect::<Value>().to_string().into_bytes()
+}
+
 /// The ids of the claims that questions in an audit were answered with.
 fn shown_ids(audit: &NodeReply) -> String {
     let answer = serde_json::from_slice::<Value>(&audit.body).unwrap();
@@ -227,6 +236,13 @@ fn shown_ids(audit: &NodeReply) -> String {
 fn nothing_outside_of_a_keys_prefixes_is_ever_seen() {
     let cluster = ProcessCluster::start(NODES);
     let (records, hidden) = store(&cluster);
+    for client in &cluster.clients {
+        until("the text index has the secret", || {
+            let terms = client.get("/v1/terms", &[]).unwrap().body;
+            let terms = String::from_utf8(terms).unwrap();
+            terms.contains(SECRET).then_some(()).ok_or(terms)
+        });
+    }
     let operator = operator(&cluster);
     let (root, _) = make_key(&operator, &["root"]);
     let (own, _) = make_key(
@@ -307,7 +323,11 @@ fn nothing_outside_of_a_keys_prefixes_is_ever_seen() {
             .iter()
             .map(|(name, value)| (name.as_str(), value.clone()))
             .collect();
-        let reply = clients[node].get(&path, &borrowed).unwrap();
+        // A query can be sent as a body, too.
+        let reply = match path == "/v1/query" && node == 0 {
+            true => post(&clients[node], &path, &as_body(&query)),
+            false => clients[node].get(&path, &borrowed).unwrap(),
+        };
         let text = String::from_utf8_lossy(&reply.body);
         prop_assert!(!text.contains(SECRET), "{path} {query:?}: {text}");
         // What was asked stands in the audit as it was asked.
@@ -338,6 +358,8 @@ fn nothing_outside_of_a_keys_prefixes_is_ever_seen() {
         "/v1/audit",
         "/v1/gold",
         "/v1/trace",
+        "/v1/search",
+        "/v1/terms",
     ] {
         assert!(
             answered.contains(route),
@@ -448,4 +470,23 @@ fn a_script_fills_the_files_that_are_there_and_leaves_an_open_cluster_open() {
     assert_eq!(run(&["show", "root.key"]), keys[0]);
     let mode = std::fs::metadata(folder.path().join("root.key")).unwrap();
     assert_eq!(mode.permissions().mode() & 0o777, 0o600);
+}
+
+#[test]
+fn the_first_key_closes_tiers_only_if_no_node_has_a_claim() {
+    for has_claim in [false, true] {
+        let cluster = ProcessCluster::start(NODES);
+        if has_claim {
+            let body = envelope_json(claim(&key(1), "open://a", "is", "one", 1).envelope());
+            assert!(post(&cluster.clients[0], "/v1/assert", &body).is_success());
+        }
+        let empty = (0..NODES)
+            .find(|node| cluster.own_records(*node).is_empty())
+            .unwrap();
+        let own = AccessKey::of_machine(&cluster.data_dir(empty));
+        let operator = cluster.admins[empty].clone().with_key(own);
+        make_key(&operator, &["root"]);
+        let authorities = operator.get("/v1/admin/authorities", &[]).unwrap();
+        assert_eq!(authorities.taken().unwrap()["tiers_open"], has_claim);
+    }
 }

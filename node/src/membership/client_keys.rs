@@ -143,7 +143,8 @@ impl LocalNode {
         keys(&self.control_state())
     }
 
-    /// Makes a key with this id and secret, which must be random.
+    /// Makes a key with this id and secret, which must be random. The first key of a cluster that
+    /// `is_empty` closes tiers.
     ///
     /// # Errors
     ///
@@ -152,12 +153,12 @@ impl LocalNode {
         &self,
         new: NewKey,
         secret: (KeyId, [u8; 32]),
+        is_empty: bool,
     ) -> Result<IssuedKey, ChangeError> {
         self.forget_old_keys(new.person.is_some().then_some(new.family).flatten())
             .await?;
         // Whoever begins with keys knows the agents before there are claims.
-        let is_founded_with_keys =
-            self.key_ring().is_open() && self.store.reader().counts().records() == 0;
+        let is_founded_with_keys = self.key_ring().is_open() && is_empty;
         let (key, issued) = ClientKey::issue(new, secret, self.clock.wall_ms());
         let value = encode(&key)?;
         match self.set_entry(entry(&key.id), None, Some(value)).await? {

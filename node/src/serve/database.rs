@@ -27,6 +27,7 @@ use api::database::{
     ReportedFinding, SearchPage, SearchPlan, ServedRequest, Speaks, StoredEnvelope, SubmitError,
     SubmitTerms, Versions, WriteReceipt,
 };
+use model::lens::Rule;
 use model::record::Subject;
 use model::{AgentId, Envelope, Home, RecordId, Stamp, StorageProof};
 use std::collections::BTreeMap;
@@ -332,7 +333,12 @@ impl Database for SharedDatabase {
                     ChangeError::Read(ReadError::NotReady { what })
                 })?;
             let secret = (KeyId(id), secret);
-            self.0.cluster.node.issue_key(new, secret).await
+            // Other nodes may have claims although this one has none.
+            let is_empty = self.key_ring().is_open() && self.0.reader.counts().records() == 0 && {
+                let first = self.query(QueryPlan::every(Rule::None.into())).await;
+                first.map_err(ChangeError::Read)?.answers.is_empty()
+            };
+            self.0.cluster.node.issue_key(new, secret, is_empty).await
         })
     }
 
