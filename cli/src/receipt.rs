@@ -47,8 +47,12 @@ pub(super) fn verify(receipt: &Value) -> (VerifyReport, Vec<String>) {
             report.problems.push(problem);
             continue;
         };
-        signatures += 1;
-        signers.push(proof.node.to_string());
+        let node = proof.node.to_string();
+        // A signature that was copied is no second disk.
+        if !signers.contains(&node) {
+            signatures += 1;
+            signers.push(node);
+        }
     }
     let said = receipt.get("received_at");
     let is_signed = |signed: &Value| signed.get("received_at") == said;

@@ -37,6 +37,14 @@ fn nodes_sign_for_a_claim_on_their_disks_also_while_one_is_down() {
     (0..4).for_each(|number| say(number % 3, &format!("test://{number}")));
 
     let text = fs::read_to_string(&receipt).unwrap();
+    let mut doubled: Value = serde_json::from_str(&text).unwrap();
+    let mut signatures = doubled["signed_by"].as_array().unwrap().clone();
+    signatures.extend_from_within(..);
+    doubled["signed_by"] = signatures.into();
+    fs::write(&receipt, doubled.to_string()).unwrap();
+    let checked = cluster.done(0, &["verify", "--bundle", &path]);
+    assert_eq!(checked.matches("signed by node").count(), 2, "{checked}");
+
     let epoch = text.find("\"epoch\": ").unwrap() + "\"epoch\": ".len();
     let forged = format!("{}9{}", &text[..epoch], &text[epoch..]);
     fs::write(&receipt, forged).unwrap();

@@ -14,14 +14,14 @@ impl WriteCoordinator {
             return self.proof_of(self.node.id, id).await.into_iter().collect();
         }
         let routing = self.newest_routing();
-        let (route, down) = (routing.route(home), self.node.asked_last());
+        let (route, down) = (routing.route(home), self.node.down());
         let mut proofs = self.proofs_of(&route.owners, id).await;
-        let missing = routing.copies().saturating_sub(proofs.len());
-        if missing > 0 {
-            // A write goes to the first of them that is up.
-            let stand_ins = route.stand_ins.iter().filter(|node| !down.contains(node));
-            let asked: Vec<_> = stand_ins.take(missing).copied().collect();
-            proofs.extend(self.proofs_of(&asked, id).await);
+        // A write goes to the first of them that answers.
+        for node in route.stand_ins.iter().filter(|node| !down.contains(node)) {
+            if proofs.len() >= routing.copies() {
+                break;
+            }
+            proofs.extend(self.proof_of(*node, id).await);
         }
         proofs
     }
@@ -40,7 +40,12 @@ impl WriteCoordinator {
                 ids: vec![id],
                 is_signed: true,
             };
-            let deadline = self.node.settings.owner_deadline;
+            // No other node can sign in its place, so one that is up is waited for.
+            let deadline = if self.node.down().contains(&node) {
+                self.node.settings.owner_deadline
+            } else {
+                self.node.settings.read_deadline
+            };
             let confirmed = self.node.peers.confirm(node, request, deadline).await;
             confirmed.ok()?.proofs
         };

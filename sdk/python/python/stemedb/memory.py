@@ -384,4 +384,4 @@ def verify_receipt(receipt: Receipt) -> list[str]:
     for signed in receipt.signed_by:
         if not _model.holds(receipt.id, **signed):
             raise RefusedError(f"node {signed['node'][:16]} did not sign this")
-    return [signed["node"] for signed in receipt.signed_by]
+    return list(dict.fromkeys(signed["node"] for signed in receipt.signed_by))
