@@ -64,7 +64,7 @@ fn javascript_signs_as_a_node_does_and_speaks_to_one() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), &[]);
     let tested = Command::new("node")
-        .arg("--test")
+        .args(["--test", "--test-reporter=tap"])
         .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../sdk/javascript"))
         .env("STEMEDB_URL", &server.url)
         .output();

@@ -1,7 +1,7 @@
 //! Real processes whose cluster changes while clients write and read and do not try again: one node
 //! grows to three and then to five, and a dead one is replaced.
 
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{PATIENCE, ProcessCluster, until};
 use crate::support::{claim, key};
 use api::json::envelope_json;
 use cli::client::NodeClient;
@@ -17,13 +17,6 @@ const AMONG_OTHERS: [&str; 3] = [
     "STEMEDB_SEEDS",
     "STEMEDB_BOOTSTRAP_EXPECT",
     "STEMEDB_CLUSTER_KEY_FILE",
-];
-
-/// How long nodes wait for each other here. A disk that stalls for seconds, as on a busy machine, is
-/// none of the changes that no request may notice.
-const PATIENCE: [(&str, &str); 2] = [
-    ("STEMEDB_WRITE_DEADLINE_MS", "30s"),
-    ("STEMEDB_READ_DEADLINE_MS", "30s"),
 ];
 
 /// A cluster of which nothing runs yet.

@@ -1,12 +1,12 @@
 //! What a cluster signs for those who write to it, and what they are called for others.
 
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{PATIENCE, ProcessCluster, until};
 use serde_json::Value;
 use std::fs;
 
 #[test]
 fn nodes_sign_for_a_claim_on_their_disks_also_while_one_is_down() {
-    let mut cluster = ProcessCluster::start(3);
+    let mut cluster = ProcessCluster::start_with(3, &PATIENCE);
     let keys = cluster.folder().join("keys").to_str().unwrap().to_owned();
     let receipt = cluster.folder().join("receipt.json");
     let (path, flag) = (receipt.to_str().unwrap().to_owned(), "--key-dir");
@@ -78,7 +78,7 @@ fn nodes_sign_for_a_claim_on_their_disks_also_while_one_is_down() {
 
 #[test]
 fn others_see_what_an_agent_calls_itself() {
-    let cluster = ProcessCluster::start(3);
+    let cluster = ProcessCluster::start_with(3, &PATIENCE);
     let folder = |name: &str| cluster.folder().join(name).to_str().unwrap().to_owned();
     let (ann, bob) = (folder("ann"), folder("bob"));
     let agent = cluster.done(0, &["keygen", "--name", "Ann", "--key-dir", &ann]);
@@ -102,7 +102,7 @@ fn others_see_what_an_agent_calls_itself() {
 
 #[test]
 fn a_node_that_does_not_own_a_question_tells_effects_and_goes_by_verdicts() {
-    let cluster = ProcessCluster::start(3);
+    let cluster = ProcessCluster::start_with(3, &PATIENCE);
     until("all nodes are in sync", || cluster.rested());
     let keys = cluster.folder().join("keys").to_str().unwrap().to_owned();
     cluster.done(0, &["keygen", "--key-dir", &keys]);

@@ -1,9 +1,10 @@
 //! Searches over a whole cluster: each owner has a text index of its own.
 
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{PATIENCE, ProcessCluster, until};
 use crate::support::{claim, key};
 use api::json::envelope_json;
 use cli::client::NodeClient;
+use cli::failure::CommandFailure;
 use serde_json::{Value, json};
 
 /// How many subjects there are: enough that every node owns some.
@@ -25,6 +26,23 @@ fn found(client: &NodeClient, query: &[(&str, &str)]) -> Result<Vec<String>, Str
     Ok(subjects)
 }
 
+fn page_by_page(client: &NodeClient, words: &str) -> Result<Vec<String>, CommandFailure> {
+    let mut query = vec![("q", words.to_owned()), ("limit", "7".to_owned())];
+    let mut subjects = Vec::new();
+    loop {
+        let page = client.get("/v1/search", &query)?.taken()?;
+        for hit in page["result"]["hits"].as_array().unwrap() {
+            subjects.push(hit["answer"]["subject"].as_str().unwrap().to_owned());
+        }
+        let Some(cursor) = page["meta"]["cursor"].as_str() else {
+            subjects.sort();
+            return Ok(subjects);
+        };
+        query.truncate(2);
+        query.push(("cursor", cursor.to_owned()));
+    }
+}
+
 fn counted(client: &NodeClient, by: &str) -> Result<u64, String> {
     let query = [("by", by.to_owned()), ("prefix", "test://".to_owned())];
     let reply = client
@@ -40,7 +58,7 @@ fn counted(client: &NodeClient, by: &str) -> Result<u64, String> {
 
 #[test]
 fn every_node_finds_what_the_whole_cluster_has_also_without_one_of_them() {
-    let mut cluster = ProcessCluster::start(3);
+    let mut cluster = ProcessCluster::start_with(3, &PATIENCE);
     let mut all = Vec::new();
     for number in 0..SUBJECTS {
         let subject = format!("test://{number:02}");
@@ -67,11 +85,14 @@ fn every_node_finds_what_the_whole_cluster_has_also_without_one_of_them() {
     };
     let clients: Vec<_> = cluster.clients.iter().collect();
     until("every node finds all", || is_whole(&clients, &subjects));
-    let one = found(
-        &cluster.clients[1],
-        &[("q", "nebelkrähe 17"), ("limit", "1")],
-    );
-    assert_eq!(one.unwrap(), ["test://17"]);
+    until("the best comes first", || {
+        let best = found(clients[1], &[("q", "nebelkrähe 17"), ("limit", "1")])?;
+        (best == ["test://17"]).then_some(()).ok_or(best.join(" "))
+    });
+    until("pages have each once", || {
+        let paged = page_by_page(clients[0], "nebelkrahe").map_err(|error| error.to_string())?;
+        (paged == subjects).then_some(()).ok_or(paged.join(" "))
+    });
 
     cluster.terminate(2);
     let clients: Vec<_> = cluster.clients.iter().take(2).collect();
@@ -90,16 +111,18 @@ fn every_node_finds_what_the_whole_cluster_has_also_without_one_of_them() {
         }
     });
     for client in &cluster.clients {
-        let left = client.get("/v1/terms", &[("subject", subjects[0].clone())]);
-        let left = left.unwrap().taken().unwrap();
-        assert_eq!(left["terms"], json!([]), "no text index has it any more");
+        until("a text index answers", || {
+            let left = client.get("/v1/terms", &[("subject", subjects[0].clone())])?;
+            assert_eq!(left.taken()?["terms"], json!([]), "none has it any more");
+            Ok::<_, CommandFailure>(())
+        });
     }
     cluster.stop();
 }
 
 #[test]
 fn a_question_is_found_while_one_of_its_claims_stands() {
-    let cluster = ProcessCluster::start(1);
+    let cluster = ProcessCluster::start_with(1, &PATIENCE);
     let write = |record: &model::Record| {
         let body = envelope_json(record.envelope());
         let stored = cluster.clients[0].post("/v1/assert", &[], "application/json", &body);
@@ -137,7 +160,7 @@ fn a_question_is_found_while_one_of_its_claims_stands() {
 
 #[test]
 fn only_claims_that_count_in_the_answer_are_found() {
-    let cluster = ProcessCluster::start(3);
+    let cluster = ProcessCluster::start_with(3, &PATIENCE);
     let write = |author: u8, subject: &str, value: &str, at: u64| {
         let body = envelope_json(claim(&key(author), subject, "is", value, at).envelope());
         let stored = cluster.clients[0].post("/v1/assert", &[], "application/json", &body);

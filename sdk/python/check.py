@@ -60,16 +60,12 @@ def main() -> None:
         }
         tests = [python, "-m", "pytest", "-q", "-p", "no:cacheprovider", HERE / "tests"]
         subprocess.run(tests, cwd=work, env=user, check=True)
-        for example in EXAMPLE.findall(PAGE.read_text()):
-            said = subprocess.run(
-                [python, "-c", example],
-                cwd=work,
-                env=user,
-                check=True,
-                capture_output=True,
-                text=True,
-            )
-            say(said.stdout)
+        (example,) = EXAMPLE.findall(PAGE.read_text())
+        said = subprocess.check_output([python, "-c", example], cwd=work, env=user, text=True)
+        say(said)
+        *today, on_tuesday = said.splitlines()
+        if "2027-03-01" not in "".join(today) or on_tuesday != "2027-01-15":
+            sys.exit("the first page gives another answer")
 
 
 def install(work: Path, wheels: list[Path]) -> Path:

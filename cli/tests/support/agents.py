@@ -25,8 +25,11 @@ async def call(agent: Client, tool: str, **given: object) -> str:
 async def finds(agent: Client, what: str, tool: str, **given: object) -> None:
     """Asks until it is there: a search finds a claim a moment after it was made."""
     said = ""
-    for _ in range(100):
-        said = await call(agent, tool, **given)
+    for _ in range(900):
+        try:
+            said = await call(agent, tool, **given)
+        except ValueError as error:  # the text index is still being made
+            said = str(error)
         if what in said:
             return
         await asyncio.sleep(0.1)
@@ -79,8 +82,9 @@ async def main() -> None:
             address = server.stdout.readline().strip()
             process = StdioServerParameters(command=PROGRAM, args=["mcp", "--name", "ann", *common, KEYS])
             # The revision without sessions, and the one before.
-            for mode in ("auto", "legacy"):
+            for mode, revision in (("auto", "2026-07-28"), ("legacy", "2025-11-25")):
                 async with Client(process, mode=mode) as ann, Client(address, mode=mode) as bob:
+                    assert ann.protocol_version == bob.protocol_version == revision
                     await talk(ann, bob)
         finally:
             server.kill()

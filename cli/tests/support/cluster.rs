@@ -417,6 +417,12 @@ impl Drop for ProcessCluster {
     }
 }
 
+/// Settings for tests that are not about deadlines: the disk of a busy machine may stall.
+pub const PATIENCE: [(&str, &str); 2] = [
+    ("STEMEDB_WRITE_DEADLINE_MS", "30s"),
+    ("STEMEDB_READ_DEADLINE_MS", "30s"),
+];
+
 /// Looks again and again until nothing is missing.
 pub fn until<E: std::fmt::Display>(what: &str, mut look: impl FnMut() -> Result<(), E>) {
     let (clock, stop) = (SystemClock::start(), StopRequest::default());

@@ -10,6 +10,7 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 from types import ModuleType
 
@@ -28,8 +29,6 @@ WRITERS = {
     "gold_standard": "gold",
     "outcome": "outcome",
 }
-# They end with the connection, or ask for what this node has not.
-LEFT_OUT = {"feed", "issuer", "login", "logout", "metrics", "define_predicate", "audit", "requests"}
 
 
 def generate(folder: Path) -> None:
@@ -53,7 +52,7 @@ def main() -> None:
         models = importlib.import_module(f"{PACKAGE}.models")
         files = (Path(folder) / PACKAGE / "api").glob("*/*.py")
         routes = {file.stem: f"{PACKAGE}.api.{file.parent.name}.{file.stem}" for file in files if file.stem != "__init__"}
-        tried = set(LEFT_OUT)
+        tried: set[str] = set()
 
         def route(name: str) -> ModuleType:
             tried.add(name)
@@ -61,7 +60,11 @@ def main() -> None:
 
         def told(name: str, *path: str, **query: object) -> dict[str, object]:
             """What a route answers, read into its class and out of it again."""
-            reply = route(name).sync_detailed(*path, client=client, **query)
+            for _ in range(900):
+                reply = route(name).sync_detailed(*path, client=client, **query)
+                if reply.status_code != 503:  # the text index is still being made
+                    break
+                time.sleep(0.1)
             assert reply.status_code == 200, (name, reply.content)
             known = reply.parsed.to_dict() if hasattr(reply.parsed, "to_dict") else reply.parsed
             assert known, name
@@ -96,6 +99,20 @@ def main() -> None:
         sent = importlib.import_module(f"{PACKAGE}.types").File(payload=io.BytesIO(lines.encode()))
         results = [json.loads(line) for line in told("records", body=sent).splitlines()]
         assert [result["id"] for result in results] == [case["id"] for case in cases], results
+        for name in ("metrics", "audit", "requests"):
+            told(name)
+        fed = told("feed", from_="start", follow=models.FeedFollow.FALSE)
+        assert claim["id"] in fed, fed
+        # This node has no issuer, and these signatures are those of a claim: refusals are read, too.
+        definition = {"predicate": "is", "cardinality": "one", "timestamp": 1, "signatures": claim["signatures"]}
+        for name, given in {
+            "issuer": {},
+            "logout": {},
+            "login": {"body": models.Login.from_dict({"token": "none"})},
+            "define_predicate": {"body": models.PredicateEnvelope.from_dict(definition)},
+        }.items():
+            reply = route(name).sync_detailed(client=client, **given)
+            assert 400 <= reply.parsed.status == reply.status_code < 500, (name, reply.content)
         assert tried == set(routes), set(routes) ^ tried
 
 
