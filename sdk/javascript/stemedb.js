@@ -50,9 +50,15 @@ export class AgentKey {
     this.id = id;
   }
 
-  /** A new key. Keep the seed: it is all that there is of a key.
-   * @param {string} [seed] 64 hex digits; random if left out */
-  static async create(seed = hexOf(crypto.getRandomValues(new Uint8Array(32)))) {
+  /** A random seed. Keep it: it is all that there is of a key.
+   * @returns {string} 64 hex digits */
+  static newSeed() {
+    return hexOf(crypto.getRandomValues(new Uint8Array(32)));
+  }
+
+  /** The key of a seed. Without a seed the key ends with the program.
+   * @param {string} [seed] 64 hex digits */
+  static async create(seed = AgentKey.newSeed()) {
     if (!/^[0-9a-f]{64}$/.test(seed)) throw new TypeError("the seed of a key has 64 lower-case hex digits");
     const packed = joined([PKCS8_FIRST, bytesOf(seed)]);
     const readable = await crypto.subtle.importKey("pkcs8", packed, "Ed25519", true, ["sign"]);
@@ -221,7 +227,8 @@ export class Memory {
         if (error === failure) throw error;
         failure = new StemeError(`${node} does not answer: ${error.cause?.message ?? error.message}`);
       }
-      this.#nodes.push(this.#nodes.shift());
+      // Another request may have moved on already.
+      if (this.#nodes[0] === node) this.#nodes.push(this.#nodes.shift());
       await new Promise((resolve) => setTimeout(resolve, pause * (0.5 + Math.random() / 2)));
     }
     throw failure;

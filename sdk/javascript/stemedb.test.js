@@ -64,6 +64,7 @@ test("two agents say, ask and take back", { skip: !process.env.STEMEDB_URL }, as
   const [ann, bob] = await Promise.all([AgentKey.create(), AgentKey.create()]);
   const [hers, his] = [ann, bob].map((key) => new Memory([nobody, process.env.STEMEDB_URL], key));
   const question = [`project://javascript/${ann.id}`, "deadline"];
+  assert.deepEqual(await Promise.all([his.ask(...question), his.ask(...question)]), [undefined, undefined]);
   const guess = await hers.say(...question, "2027-01-15", { confidence: 0.9 });
   await his.say(...question, "2027-03-01");
   let answer = await his.ask(...question);

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 
 /// The most bytes of an answer: an agent has to read all of it.
 const BYTES_MAX: usize = 12 << 10;
+/// Ends a line that is not whole.
+const CUT: &str = "[…]";
 
 /// As much of an answer as an agent is to read, with how much is left out.
 pub(super) fn bounded(mut text: String) -> String {
@@ -26,12 +28,27 @@ pub(super) fn bounded(mut text: String) -> String {
 /// What holds: of one question with who says so and what it overruled, of several in a line each.
 pub(super) fn held(printed: &str, names: &BTreeMap<String, String>) -> String {
     let reply = AgentReply::read(printed, names);
-    let mut lines = match reply.answers() {
-        [] => vec!["Nobody claims anything on that.".to_owned()],
-        [answer] => reply.one(answer),
-        answers => answers.iter().map(|answer| reply.brief(answer)).collect(),
+    let text = match reply.answers() {
+        [] => "Nobody claims anything on that.".to_owned(),
+        [answer] => bounded(reply.one(answer).join("\n")),
+        answers => page(answers.iter().map(|answer| reply.brief(answer)).collect()),
     };
-    lines.extend(reply.warnings());
+    reply.with_warnings(text)
+}
+
+/// A line for each question. Long lines are cut and none is dropped, since a cursor goes on behind
+/// the last.
+fn page(mut lines: Vec<String>) -> String {
+    if lines.iter().map(String::len).sum::<usize>() > BYTES_MAX {
+        let share = BYTES_MAX / lines.len();
+        for line in lines.iter_mut().filter(|line| line.len() > share) {
+            line.truncate(line.floor_char_boundary(share.saturating_sub(CUT.len())));
+            line.push_str(CUT);
+        }
+        lines.push(format!(
+            "Lines with {CUT} are cut: ask for that property alone"
+        ));
+    }
     lines.join("\n")
 }
 
@@ -54,7 +71,7 @@ pub(super) fn history(printed: &str, names: &BTreeMap<String, String>) -> String
     let lines = claims
         .iter()
         .map(|(claim, what)| format!("{}: {what}", reply.claim(claim)));
-    lines.chain(reply.warnings()).collect::<Vec<_>>().join("\n")
+    reply.with_warnings(bounded(lines.collect::<Vec<_>>().join("\n")))
 }
 
 /// What a node answered.
@@ -166,8 +183,8 @@ impl<'a> AgentReply<'a> {
         )
     }
 
-    /// What else there is to know of an answer.
-    fn warnings(&self) -> impl Iterator<Item = String> {
+    /// An answer with what else there is to know of it.
+    fn with_warnings(&self, answer: String) -> String {
         let meta = self.reply.get("meta").unwrap_or(&Value::Null);
         let cursor = meta.get("cursor").and_then(Value::as_str);
         let more =
@@ -175,7 +192,10 @@ impl<'a> AgentReply<'a> {
         let told = |name: &str, what: &str| (!list(meta, name).is_empty()).then(|| what.to_owned());
         let damaged = told("damaged", "Some is left out, since it is damaged.");
         let abridged = told("abridged", "Only the newest claims are looked at.");
-        [more, damaged, abridged].into_iter().flatten()
+        let lines = [Some(answer), more, damaged, abridged]
+            .into_iter()
+            .flatten();
+        lines.collect::<Vec<_>>().join("\n")
     }
 }
 
@@ -209,6 +229,9 @@ why: It is.
 There is more: ask again with the cursor x"#
         );
         assert_eq!(held(&reply(&[&one]), &names()), expected);
+        let many = held(&reply(&[&one; 100]), &names());
+        assert_eq!(many.matches("a://b is").count(), 100);
+        assert!(many.len() < BYTES_MAX + 300 && many.ends_with("the cursor x"));
         let both = held(&reply(&[&one, &one]), &names());
         assert_eq!(both.lines().count(), 3);
         assert!(both.contains("; 1 overruled\n"), "{both}");

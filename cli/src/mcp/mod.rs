@@ -94,11 +94,11 @@ impl AgentMemory {
         result.map_err(|failure| CommandFailure::of("stemedb", &failure).to_string())?;
         let names = || KeyFolder::new(&self.keys, true).names();
         let printed = String::from_utf8_lossy(&out);
-        Ok(answers::bounded(match tool.prints {
-            PrintedAnswer::Text => printed.into_owned(),
+        Ok(match tool.prints {
+            PrintedAnswer::Text => answers::bounded(printed.into_owned()),
             PrintedAnswer::Claims => answers::held(&printed, &names()),
             PrintedAnswer::History => answers::history(&printed, &names()),
-        }))
+        })
     }
 }
 
