@@ -492,12 +492,10 @@ mod tests {
 
     fn scopes() -> impl Strategy<Value = QuestionScope> {
         let parts = laws::subjects().prop_map(model::search::SubjectPart::Beginning);
-        (vec(parts, 0..3), prop::option::of(laws::predicates())).prop_map(
-            |(subjects, predicate)| QuestionScope {
-                subjects,
-                predicate,
-            },
-        )
+        (vec(parts, 0..3), of(laws::predicates())).prop_map(|(subjects, predicate)| QuestionScope {
+            subjects,
+            predicate,
+        })
     }
 
     fn selectors() -> impl Strategy<Value = ScanSelector> {
