@@ -111,6 +111,9 @@ fn an_import_is_taken_back_and_what_it_replaced_counts_again() {
         let imports: Value = serde_json::from_slice(&imports.stdout).unwrap();
         let name = imports["imports"][0]["import"].as_str().unwrap();
         assert!(name.starts_with("next-"), "{imports}");
+        let other = TableImport::start();
+        let elsewhere = import.run(&["imports", "undo", name, "--url", &other.node.url]);
+        assert_eq!(elsewhere.status.code(), Some(3), "{elsewhere:?}");
         let undone = import.run(&["imports", "undo", name]);
         assert!(undone.status.success(), "{undone:?}");
         assert_eq!(dose(), 2.4, "{first}");
@@ -198,14 +201,17 @@ fn what_is_wrong_with_a_table_is_told_with_its_line_or_its_column() {
         "{rows}"
     );
     assert_eq!(import.answer("a://y", "size"), 2);
-    let claims = import.file("c.ndjson", br#"{"subject":"s","predicate":"p"}"#);
+    let claims = import.file(
+        "c.ndjson",
+        br#"{"subject":"s","predicate":"p","object":{}}"#,
+    );
     let output = import.run(&["import", claims.to_str().unwrap(), "--subject", "x"]);
     let told = String::from_utf8(output.stderr).unwrap();
     assert!(told.contains("has claims already"), "{told}");
 }
 
 #[test]
-fn a_folder_an_archive_and_an_address_are_imported() {
+fn a_folder_and_an_address_are_imported() {
     let import = TableImport::start();
     let folder = import.folder.path().join("many");
     std::fs::create_dir(&folder).unwrap();
@@ -258,6 +264,11 @@ fn what_sources_disagree_on_is_listed_reported_and_taken_elsewhere() {
     assert_eq!(contested["answers"][0]["subject"], "drug://Semaglutide");
     let mine: Value = serde_json::from_str(&text(&["contested", "--mine", "--json"])).unwrap();
     assert_eq!(mine["contested"], 1);
+    let stranger = import.folder.path().join("stranger");
+    let stranger = stranger.to_str().unwrap();
+    text(&["keygen", "--key-dir", stranger]);
+    let theirs = text(&["contested", "--mine", "--json", "--key-dir", stranger]);
+    assert_eq!(theirs.parse::<Value>().unwrap()["contested"], 0);
 
     let report = text(&["report", "drug://Semaglutide", "max_dose"]);
     assert!(report.contains("## max_dose: contested"), "{report}");
@@ -300,4 +311,88 @@ fn what_sources_disagree_on_is_listed_reported_and_taken_elsewhere() {
     let kinds = |kind: &str| part.lines().filter(|line| line.contains(kind)).count();
     let (claims, sources) = (kinds(r#""kind":"assertion""#), kinds(r#""kind":"source""#));
     assert_eq!((claims, sources), (2, 2), "{part}");
+}
+
+#[test]
+fn the_files_of_an_archive_are_one_import() {
+    let import = TableImport::start();
+    let path = import.folder.path().join("uses.zip");
+    let mut archive = zip::ZipWriter::new(std::fs::File::create(&path).unwrap());
+    for (name, text) in [
+        ("README.md", "Uses."),
+        ("a.csv", "Name,Use\nx,pain\n"),
+        ("b.csv", "Name,Use\nx,fever\n,cough\n"),
+    ] {
+        archive
+            .start_file(name, zip::write::SimpleFileOptions::default())
+            .unwrap();
+        archive.write_all(text.as_bytes()).unwrap();
+    }
+    archive.finish().unwrap();
+    for counts in [
+        "2 created, 0 existing, 1 refused  ",
+        "0 created, 2 existing, 1 refused  ",
+    ] {
+        let done = import.run(&[
+            "import",
+            path.to_str().unwrap(),
+            "--yes",
+            "--subject",
+            "d://{Name}",
+            "--source",
+            "Handbook",
+        ]);
+        assert!(done.stdout.starts_with(counts.as_bytes()), "{done:?}");
+        let told = String::from_utf8(done.stderr).unwrap();
+        assert!(told.contains("uses.zip/b.csv, line 3"), "{told}");
+    }
+    let rows = import.run(&["query", "d://x", "use", "--csv"]).stdout;
+    assert!(String::from_utf8(rows).unwrap().contains(",beside,"));
+}
+
+#[test]
+fn json_may_have_any_fields_and_a_first_line_of_any_length() {
+    let import = TableImport::start();
+    let padding = " ".repeat(3 << 20);
+    for (name, text) in [
+        (
+            "mail",
+            r#"{"name":"mail","subject":"Hello","size":1}"#.to_owned(),
+        ),
+        (
+            "triple",
+            r#"{"name":"triple","subject":"a","predicate":"size","object":1}"#.to_owned(),
+        ),
+        (
+            "long",
+            format!(r#"{{"rows":[{{"name":"long",{padding}"size":1}}]}}"#),
+        ),
+    ] {
+        import.import(
+            &import.file("a.json", text.as_bytes()),
+            &["--subject", "j://{name}"],
+        );
+        assert_eq!(import.answer(&format!("j://{name}"), "size"), 1, "{name}");
+    }
+}
+
+#[test]
+fn editions_before_1970_keep_their_order_and_a_misspelt_source_is_named() {
+    let import = TableImport::start();
+    let table =
+        b"Name,Size,Source,Date\nx,2,Handbook,12.3.1950\nx,1,Handbook,1911\ny,3,Hnadbook,\n";
+    let done = import.run(&[
+        "import",
+        import.file("t.csv", table).to_str().unwrap(),
+        "--yes",
+    ]);
+    assert!(done.status.success(), "{done:?}");
+    let told = String::from_utf8(done.stderr).unwrap();
+    assert!(
+        told.contains("did you mean \"Handbook\"?") && told.contains("community"),
+        "{told}"
+    );
+    assert_eq!(import.answer("t://x", "size"), 2);
+    let records = String::from_utf8(import.run(&["export"]).stdout).unwrap();
+    assert!(records.contains(r#""published":"1950-03-12""#), "{records}");
 }

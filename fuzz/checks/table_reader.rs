@@ -10,7 +10,8 @@ const ROWS_MAX: usize = 1000;
 
 /// Panics if `bytes` break a rule.
 pub(crate) fn check(bytes: &[u8]) {
-    let Ok(table) = intake::read(Cursor::new(bytes.to_vec()), None) else {
+    let Ok(table) = intake::read(Cursor::new(bytes.to_vec()), &intake::TableLayout::default())
+    else {
         return;
     };
     let mapping = Mapping::guess(&table, "file");

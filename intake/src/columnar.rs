@@ -3,8 +3,13 @@
 use crate::document::row;
 use crate::table::{Table, TableError};
 use crate::whole;
-use parquet::file::reader::SerializedFileReader;
+use jiff::Timestamp;
+use parquet::basic::{LogicalType, TimeUnit};
+use parquet::file::reader::{FileReader as _, SerializedFileReader};
+use parquet::record::Field;
 use parquet::record::reader::RowIter;
+use parquet::schema::types::TypePtr;
+use serde_json::Value;
 use std::io::Read;
 
 /// Whether a file begins like one.
@@ -16,10 +21,40 @@ pub(crate) fn is_parquet(head: &[u8]) -> bool {
 pub(crate) fn table(file: impl Read) -> Result<Table, TableError> {
     let malformed = |error: parquet::errors::ParquetError| TableError::Malformed(error.to_string());
     let file = SerializedFileReader::new(bytes::Bytes::from(whole(file)?)).map_err(malformed)?;
+    let columns = file.metadata().file_metadata().schema().get_fields();
+    let ticks: Vec<_> = columns.iter().map(tick_ns).collect();
     let rows = RowIter::from_file_into(Box::new(file));
     let rows = (1..).zip(rows).map(move |(place, record)| {
         let record = record.map_err(malformed)?;
-        Ok(row(place, record.to_json_value()))
+        let cells = record.get_column_iter().zip(&ticks);
+        let cells = cells.map(|((name, field), tick_ns)| {
+            let time = tick_ns.and_then(|tick_ns| time(field, tick_ns));
+            (name, time.unwrap_or_else(|| field.to_json_value()))
+        });
+        Ok(row(place, cells.collect()))
     });
     Table::of(Box::new(rows))
+}
+
+/// The unit of a column of times.
+fn tick_ns(column: &TypePtr) -> Option<i128> {
+    let LogicalType::Timestamp(time) = column.get_basic_info().logical_type_ref()? else {
+        return None;
+    };
+    Some(match time.unit {
+        TimeUnit::MILLIS => 1_000_000,
+        TimeUnit::MICROS => 1_000,
+        TimeUnit::NANOS => 1,
+    })
+}
+
+/// As in 2026-07-14, with the time if there is one.
+fn time(field: &Field, tick_ns: i128) -> Option<Value> {
+    let (Field::Long(ticks) | Field::TimestampMillis(ticks) | Field::TimestampMicros(ticks)) =
+        field
+    else {
+        return None;
+    };
+    let time = Timestamp::from_nanosecond(i128::from(*ticks) * tick_ns).ok()?;
+    Some(time.to_string().trim_end_matches("T00:00:00Z").into())
 }

@@ -1,6 +1,7 @@
 //! Tables whose cells are parted by commas, semicolons, tabs or bars.
 
-use crate::table::{Table, TableError, headed};
+use crate::header::headed;
+use crate::table::{Table, TableError, TableLayout};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -10,20 +11,27 @@ const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 const LINES_LOOKED_AT: usize = 50;
 
 /// Reads a table that begins with `head`.
-pub(crate) fn table(head: &[u8], text: impl Read + 'static) -> Result<Table, TableError> {
-    let separator = separator(head).ok_or_else(|| {
-        let what = "no table was found in it: cells are parted by commas, semicolons, tabs or bars";
+pub(crate) fn table(
+    head: &[u8],
+    text: impl Read + 'static,
+    layout: &TableLayout,
+) -> Result<Table, TableError> {
+    let separator = layout.separator.or_else(|| separator(head)).ok_or_else(|| {
+        let what = "no table was found in it: cells are parted by commas, semicolons, tabs or bars, unless --separator names something else";
         TableError::Malformed(what.to_owned())
     })?;
     let lines = reader(separator).from_reader(text).into_records();
-    headed(lines.map(|line| {
+    let lines = lines.map(|line| {
         let line = line.map_err(|error| TableError::Malformed(error.to_string()))?;
         let place = line.position().map_or(0, csv::Position::line);
         Ok((
             place,
             line.iter().map(|cell| Value::from(cell.trim())).collect(),
         ))
-    }))
+    });
+    let mut table = headed(lines, layout.header)?;
+    table.separator = Some(separator);
+    Ok(table)
 }
 
 fn reader(separator: u8) -> csv::ReaderBuilder {

@@ -137,7 +137,8 @@ const OF_CLAIMS: [&str; 3] = ["subject", "predicate", "object"];
 
 pub(crate) fn row(place: u64, record: Value) -> Row {
     let mut cells = Vec::new();
-    let is_claim = OF_CLAIMS.iter().all(|name| record.get(name).is_some());
+    let is_claim = OF_CLAIMS.iter().all(|name| record.get(name).is_some())
+        && record.get("object").is_some_and(Value::is_object);
     let claim = is_claim.then(|| record.clone());
     if let Value::Object(fields) = record {
         flatten("", fields, &mut cells);
@@ -147,6 +148,7 @@ pub(crate) fn row(place: u64, record: Value) -> Row {
     Row {
         place,
         cells,
+        surplus: None,
         claim,
     }
 }

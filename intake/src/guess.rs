@@ -2,8 +2,7 @@
 
 use crate::mapping::Mapping;
 use crate::table::{Row, Table};
-use crate::template::{Template, cell};
-use crate::value::has_decimal_comma;
+use crate::template::{Template, cell, plain};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -21,6 +20,9 @@ const PREDICATES: [&str; 6] = [
 const VALUES: [&str; 3] = ["value", "object", "observation"];
 const SOURCES: [&str; 5] = ["source", "reference", "citation", "origin", "publisher"];
 const DATES: [&str; 5] = ["date", "published", "as of", "updated", "timestamp"];
+
+/// A first column without a name.
+const UNNAMED: &str = "column 1";
 
 impl Mapping {
     /// What a table seems to mean; `file` is what its file is called, without the ending.
@@ -41,7 +43,7 @@ impl Mapping {
         let is_long = predicate.is_some() && value.is_some();
         let subject = find(&SUBJECTS)
             .or_else(|| distinct(table))
-            .unwrap_or_else(|| "column 1".to_owned());
+            .unwrap_or_else(|| UNNAMED.to_owned());
         let has_scheme = |row: &Row| {
             let cell = cell(row, &subject).and_then(Value::as_str);
             cell.is_some_and(|text| text.contains("://"))
@@ -54,9 +56,7 @@ impl Mapping {
         let template = |text: String| {
             Template::parse(&text).unwrap_or_else(|| unreachable!("braces are closed: {text}"))
         };
-        let texts = table.first.iter().flat_map(|row| &row.cells);
-        let mut texts = texts.filter_map(|(_, value)| value.as_str());
-        Self {
+        let mut mapping = Self {
             subject: template(subject),
             predicate: predicate
                 .filter(|_| is_long)
@@ -65,11 +65,26 @@ impl Mapping {
             source: template(find(&SOURCES).map_or_else(|| file.replace(['{', '}'], ""), column)),
             date: find(&DATES).map(|name| template(column(name))),
             confidence: None,
-            decimal_comma: texts.any(has_decimal_comma),
+            decimal_comma: None,
             date_order: None,
             columns: std::collections::BTreeMap::new(),
+        };
+        if counts_rows(table) {
+            mapping.columns.entry(UNNAMED.to_owned()).or_default().skip = true;
         }
+        mapping.complete(table);
+        mapping
     }
+}
+
+/// Whether the first column has no name and only numbers the rows, as data frames write it.
+fn counts_rows(table: &Table) -> bool {
+    let numbers = || table.first.iter().map(|row| cell(row, UNNAMED).map(plain));
+    [0, 1].into_iter().any(|first: u32| {
+        numbers()
+            .zip(first..)
+            .all(|(cell, number)| cell == Some(number.to_string()))
+    })
 }
 
 /// The first column with a text of its own in each row.
@@ -85,6 +100,7 @@ fn distinct(table: &Table) -> Option<String> {
     let found = table
         .columns
         .iter()
+        .skip(usize::from(counts_rows(table)))
         .find(is_distinct)
         .or(table.columns.first());
     found.map(|column| column.to_string())

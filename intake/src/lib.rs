@@ -5,9 +5,11 @@
 //! row. Nothing here signs, sends or knows a node.
 
 mod columnar;
+mod conventions;
 mod delimited;
 mod document;
 mod guess;
+mod header;
 mod mapping;
 mod markdown;
 mod rdf;
@@ -20,7 +22,7 @@ mod wikidata;
 
 pub use dates::{DateOrder, ReadDay, day as read_day};
 pub use mapping::{ColumnRule, MappedClaim, Mapping, RowRefusal};
-pub use table::{Row, Table, TableError};
+pub use table::{Row, Table, TableError, TableLayout};
 pub use template::Template;
 pub use text::TextReader;
 
@@ -31,17 +33,16 @@ const WHOLE_BYTES_MAX: u64 = 256 << 20;
 /// How much of a text tells what it is.
 const HEAD_BYTES: u64 = 64 * 1024;
 
-/// Reads the table in a file. `sheet` names one of a workbook; without it the first with content is
-/// taken.
+/// Reads the table in a file.
 ///
 /// # Errors
 ///
 /// [`TableError`] if there is none, or if it is larger than the limits.
-pub fn read(mut file: impl Read + 'static, sheet: Option<&str>) -> Result<Table, TableError> {
+pub fn read(mut file: impl Read + 'static, layout: &TableLayout) -> Result<Table, TableError> {
     let head = head(&mut file)?;
     let file = Cursor::new(head.clone()).chain(file);
     if head.starts_with(b"PK\x03\x04") {
-        return sheet::table(whole(file)?, sheet);
+        return sheet::table(whole(file)?, layout);
     }
     if columnar::is_parquet(&head) {
         return columnar::table(file);
@@ -55,12 +56,13 @@ pub fn read(mut file: impl Read + 'static, sheet: Option<&str>) -> Result<Table,
     let first = head.trim_ascii_start().first();
     match first {
         None => Err(TableError::Empty),
+        Some(_) if layout.separator.is_some() => delimited::table(&head, text, layout),
         Some(b'{' | b'[') => document::table(&head, text),
-        Some(b'|') => markdown::table(text),
+        Some(b'|') => markdown::table(text, layout.header),
         Some(_) if rdf::is_rdf(&head) => rdf::table(&head, text),
         Some(_) if wikidata::is_quick(&head) => wikidata::quick(text),
-        Some(_) if markdown::has_table(&head) => markdown::table(text),
-        Some(_) => delimited::table(&head, text),
+        Some(_) if markdown::has_table(&head) => markdown::table(text, layout.header),
+        Some(_) => delimited::table(&head, text, layout),
     }
 }
 

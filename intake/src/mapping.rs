@@ -2,7 +2,7 @@
 
 use crate::table::{Row, is_empty};
 use crate::template::{Template, cell};
-use crate::value::{CellStyle, holds_names, object};
+use crate::value::{AmbiguousCell, CellStyle, holds_names, object};
 use dates::{DateOrder, ReadDay, day};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -28,9 +28,9 @@ pub struct Mapping {
     /// How sure the source is, 0 to 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub confidence: Option<f64>,
-    /// Whether a comma parts the whole of a number from the rest.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub decimal_comma: bool,
+    /// Whether a comma parts the whole of a number from the rest, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decimal_comma: Option<bool>,
     /// Whether the day or the month comes first in 3/4/2026.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub date_order: Option<DateOrder>,
@@ -63,8 +63,23 @@ pub struct RowRefusal {
     /// The column or the template at fault.
     pub field: String,
     /// What would be taken.
-    pub expected: String,
+    pub expected: &'static str,
+    /// What is there instead, unless it is nothing.
+    pub found: Option<String>,
 }
+
+impl RowRefusal {
+    fn ambiguous(field: &str, cell: AmbiguousCell) -> Self {
+        Self {
+            field: field.to_owned(),
+            expected: cell.expected,
+            found: Some(cell.found),
+        }
+    }
+}
+
+/// A property, its unit and a value.
+type CellStatement = (String, Option<String>, Value);
 
 impl Mapping {
     /// Reads a mapping that was kept.
@@ -101,29 +116,28 @@ impl Mapping {
     /// [`RowRefusal`] if the row says something, and not of what or when.
     pub fn claims(&self, row: &Row) -> Result<Vec<MappedClaim>, RowRefusal> {
         if let Some(claim) = &row.claim {
-            let mut claim = claim.clone();
-            // Who says so may not stand in it: then it is who it is said to be, or the file.
-            if let Some(fields) = claim.as_object_mut()
-                && !fields.contains_key("source")
-                && let Some(source) = self.source.fill(row)
-            {
-                fields.insert("source".to_owned(), source.into());
-            }
-            return Ok(vec![claim]);
+            return Ok(vec![self.filled_in(claim.clone(), row)?]);
         }
-        let said = self.said(row);
+        if let Some(surplus) = &row.surplus {
+            return Err(RowRefusal {
+                field: "row".to_owned(),
+                expected: "nothing behind the last column (a cell with a separator needs quotes)",
+                found: Some(surplus.to_string()),
+            });
+        }
+        let said = self.said(row)?;
         if said.is_empty() {
             return Ok(Vec::new());
         }
         let filled = |template: &Template| {
             template.fill(row).ok_or_else(|| RowRefusal {
                 field: template.as_str().to_owned(),
-                expected: "a cell that is filled in".to_owned(),
+                expected: "a cell that is filled in",
+                found: None,
             })
         };
         let (subject, source) = (filled(&self.subject)?, filled(&self.source)?);
-        let date = self.date.as_ref().and_then(|date| date.fill(row));
-        let date = date.map(|date| self.published(&date)).transpose()?;
+        let date = self.published(row)?;
         Ok(said
             .into_iter()
             .map(|(predicate, unit, object)| {
@@ -143,15 +157,34 @@ impl Mapping {
             .collect())
     }
 
-    /// What a row says: properties, units and values.
-    fn said(&self, row: &Row) -> Vec<(String, Option<String>, Value)> {
+    /// A claim of the file, with what the mapping says of all that it leaves open.
+    fn filled_in(&self, mut claim: Value, row: &Row) -> Result<MappedClaim, RowRefusal> {
+        let is_dated = ["published", "timestamp"]
+            .iter()
+            .any(|name| claim.get(name).is_some());
+        let date = if is_dated { None } else { self.published(row)? };
+        let defaults = [
+            ("source", self.source.fill(row).map(Value::from)),
+            ("published", date.map(Value::from)),
+            ("confidence", self.confidence.map(Value::from)),
+        ];
+        for (name, value) in defaults {
+            if let (Some(value), Some(fields)) = (value, claim.as_object_mut()) {
+                fields.entry(name).or_insert(value);
+            }
+        }
+        Ok(claim)
+    }
+
+    /// What a row says.
+    fn said(&self, row: &Row) -> Result<Vec<CellStatement>, RowRefusal> {
         if let (Some(predicate), Some(value)) = (&self.predicate, &self.value) {
             let predicate = predicate.fill(row).unwrap_or_default();
-            let values = cell(row, value).map(|cell| self.objects((value, &predicate), cell));
-            let values = values.into_iter().flatten();
-            return values
+            let cell = cell(row, value).unwrap_or(&Value::Null);
+            let values = self.objects((value, &predicate), cell)?.into_iter();
+            return Ok(values
                 .map(|object| (predicate.clone(), None, object))
-                .collect();
+                .collect());
         }
         let taken = [Some(&self.subject), Some(&self.source), self.date.as_ref()];
         let taken: Vec<_> = taken
@@ -170,15 +203,19 @@ impl Mapping {
             let predicate = rule
                 .and_then(|rule| rule.predicate.clone())
                 .unwrap_or(predicate);
-            for object in self.objects((name, &predicate), cell) {
+            for object in self.objects((name, &predicate), cell)? {
                 said.push((predicate.clone(), unit.clone(), object));
             }
         }
-        said
+        Ok(said)
     }
 
     /// The values of a cell in a column, which stands for a property.
-    fn objects(&self, (column, predicate): (&str, &str), cell: &Value) -> Vec<Value> {
+    fn objects(
+        &self,
+        (column, predicate): (&str, &str),
+        cell: &Value,
+    ) -> Result<Vec<Value>, RowRefusal> {
         let style = CellStyle {
             is_name: holds_names(column) || holds_names(predicate),
             decimal_comma: self.decimal_comma,
@@ -188,39 +225,44 @@ impl Mapping {
             .columns
             .get(column)
             .and_then(|rule| rule.separator.as_deref());
-        match (cell, separator) {
-            (Value::Array(all), _) => all.iter().filter_map(|one| object(one, style)).collect(),
-            (Value::String(text), Some(separator)) => {
-                let parts = text.split(separator).map(|part| Value::from(part.trim()));
-                parts.filter_map(|part| object(&part, style)).collect()
-            }
-            _ => object(cell, style).into_iter().collect(),
-        }
+        let read = |part: &Value| object(part, style).transpose();
+        let objects: Result<_, _> = match (cell, separator) {
+            (Value::Array(all), _) => all.iter().filter_map(read).collect(),
+            (Value::String(text), Some(separator)) => text
+                .split(separator)
+                .filter_map(|part| read(&part.into()))
+                .collect(),
+            _ => read(cell).into_iter().collect(),
+        };
+        objects.map_err(|cell| RowRefusal::ambiguous(column, cell))
     }
 
-    /// A date as import lines have it.
-    fn published(&self, text: &str) -> Result<String, RowRefusal> {
-        let refuse = |expected: String| RowRefusal {
-            field: self
-                .date
-                .as_ref()
-                .map_or_else(String::new, |date| date.as_str().to_owned()),
-            expected,
+    /// The date of a row as import lines have it.
+    fn published(&self, row: &Row) -> Result<Option<String>, RowRefusal> {
+        let date = self.date.as_ref();
+        let Some((field, text)) = date.and_then(|date| Some((date.as_str(), date.fill(row)?)))
+        else {
+            return Ok(None);
         };
-        match day(text, self.date_order) {
-            Some(ReadDay::Day(day)) => Ok(day.to_string()),
-            Some(ReadDay::Either(day, month)) => Err(refuse(format!(
-                "{text:?} could be {day} or {month}: `--date-order dmy` or `mdy` says which"
-            ))),
-            None if text.contains('T') || text.contains(':') => Ok(text.to_owned()),
-            None if text.len() == 4 && text.bytes().all(|byte| byte.is_ascii_digit()) => {
-                Ok(format!("{text}-01-01"))
-            }
-            None => Err(refuse(format!(
-                "a day as in 2026-12-22 or 22.12.2026, not {text:?}"
-            ))),
+        match day(&text, self.date_order) {
+            Some(ReadDay::Day(day)) => Ok(Some(day.to_string())),
+            Some(ReadDay::Either(one, other)) => Err(RowRefusal::ambiguous(
+                field,
+                AmbiguousCell::day(&text, [one, other]),
+            )),
+            None if text.contains(['T', ':']) => Ok(Some(text)),
+            None if is_year(&text) => Ok(Some(format!("{text}-01-01"))),
+            None => Err(RowRefusal {
+                field: field.to_owned(),
+                expected: "a day as in 2026-12-22 or 22.12.2026",
+                found: Some(format!("{text:?}")),
+            }),
         }
     }
+}
+
+fn is_year(text: &str) -> bool {
+    text.len() == 4 && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 /// The property that a column name stands for, and the unit in parentheses behind it:
@@ -230,13 +272,20 @@ pub(crate) fn property(name: &str) -> (String, Option<String>) {
         .strip_suffix([')', '）'])
         .and_then(|name| name.rsplit_once(['(', '（']))
     {
-        Some((name, unit)) if !name.trim().is_empty() => (name, Some(unit.trim().to_owned())),
+        Some((name, unit)) if !name.trim().is_empty() && !is_year(unit) => {
+            (name, Some(unit.trim().to_owned()))
+        }
         _ => (name, None),
     };
+    (snake_case(name), unit)
+}
+
+/// The words of a name, as a property.
+pub(crate) fn snake_case(name: &str) -> String {
     let words = name.split(|letter: char| !letter.is_alphanumeric() && letter != '.');
     let words: Vec<_> = words
         .filter(|word| !word.is_empty())
         .map(str::to_lowercase)
         .collect();
-    (words.join("_"), unit)
+    words.join("_")
 }

@@ -1,6 +1,7 @@
 //! Tables in Markdown.
 
-use crate::table::{Table, TableError, headed};
+use crate::header::headed;
+use crate::table::{Table, TableError};
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader, Read};
 
@@ -13,7 +14,7 @@ pub(crate) fn has_table(head: &[u8]) -> bool {
 }
 
 /// Reads the first table.
-pub(crate) fn table(text: impl Read + 'static) -> Result<Table, TableError> {
+pub(crate) fn table(text: impl Read + 'static, header: Option<u64>) -> Result<Table, TableError> {
     let lines = (1..).zip(BufReader::new(text).lines());
     let is_row = |line: &str| line.trim_start().starts_with('|');
     let outside = lines.skip_while(move |(_, line)| line.as_ref().is_ok_and(|line| !is_row(line)));
@@ -21,7 +22,7 @@ pub(crate) fn table(text: impl Read + 'static) -> Result<Table, TableError> {
         outside.take_while(move |(_, line)| line.as_ref().map_or(true, |line| is_row(line)));
     let rows =
         inside.filter(|(_, line)| line.as_ref().map_or(true, |line| !is_rule(line.as_bytes())));
-    headed(rows.map(|(place, line)| Ok((place, cells(&line?)))))
+    headed(rows.map(|(place, line)| Ok((place, cells(&line?)))), header)
 }
 
 /// Whether a line parts the names from the rows.

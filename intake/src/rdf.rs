@@ -4,12 +4,13 @@
 //! asserts rests on what its provenance names.
 
 use crate::table::{Row, Table, TableError};
+use crate::value::WHOLE_MAX;
 use crate::whole;
 use oxrdf::vocab::xsd;
-use oxrdf::{GraphName, Literal, NamedOrBlankNode, Quad, Term};
+use oxrdf::{BlankNode, GraphName, Literal, NamedOrBlankNode, Quad, Term};
 use oxttl::{NQuadsParser, TriGParser};
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead as _, BufReader, Read};
 
 /// Vocabularies that everybody abbreviates alike. Others go by the prefixes of the file.
@@ -63,8 +64,11 @@ pub(crate) fn table(head: &[u8], text: impl Read + 'static) -> Result<Table, Tab
     if is_cut && first.len() > 1 {
         first.pop();
     }
-    let is_by_line =
-        |line: &&[u8]| (line.starts_with(b"<") || line.starts_with(b"_:")) && line.ends_with(b".");
+    let is_by_line = |line: &&[u8]| {
+        NQuadsParser::new()
+            .for_slice(*line)
+            .all(|quad| quad.is_ok())
+    };
     if first.iter().all(is_by_line) {
         return by_line(text, blank);
     }
@@ -74,6 +78,7 @@ pub(crate) fn table(head: &[u8], text: impl Read + 'static) -> Result<Table, Tab
     for quad in parser.by_ref() {
         quads.push(quad.map_err(|error| TableError::Malformed(error.to_string()))?);
     }
+    number_blank_nodes(&mut quads);
     let prefixes = parser.prefixes();
     let prefixes = prefixes.map(|(name, iri)| (name.to_owned(), iri.to_owned()));
     let names = StatementNames {
@@ -92,6 +97,25 @@ pub(crate) fn table(head: &[u8], text: impl Read + 'static) -> Result<Table, Tab
     Table::of(Box::new(rows.into_iter()))
 }
 
+/// Names blank nodes by their order. The parser draws names for `[ … ]` at random, so a file would
+/// have other subjects each time.
+fn number_blank_nodes(quads: &mut [Quad]) {
+    let mut numbers = BTreeMap::new();
+    let mut rename = |node: &mut BlankNode| {
+        let next = numbers.len();
+        let number = numbers.entry(node.as_str().to_owned()).or_insert(next);
+        *node = BlankNode::new_unchecked(format!("n{number}"));
+    };
+    for quad in quads {
+        if let NamedOrBlankNode::BlankNode(node) = &mut quad.subject {
+            rename(node);
+        }
+        if let Term::BlankNode(node) = &mut quad.object {
+            rename(node);
+        }
+    }
+}
+
 /// Reads a statement a line.
 fn by_line(text: impl Read + 'static, blank: BlankNames) -> Result<Table, TableError> {
     let names = StatementNames {
@@ -99,18 +123,18 @@ fn by_line(text: impl Read + 'static, blank: BlankNames) -> Result<Table, TableE
         blank,
     };
     let lines = (1..).zip(BufReader::new(text).lines());
-    let rows = lines.filter_map(move |(place, line)| {
+    let rows = lines.flat_map(move |(place, line)| {
         let line = match line {
             Ok(line) => line,
-            Err(error) => return Some(Err(error.into())),
+            Err(error) => return vec![Err(error.into())],
         };
         let malformed = |error: String| TableError::Malformed(format!("line {place}: {error}"));
-        let quad = NQuadsParser::new().for_slice(line.as_bytes()).next()?;
-        let quad = quad.map_err(|error| malformed(error.to_string()));
-        Some(quad.map(|quad| {
+        let rows = NQuadsParser::new().for_slice(line.as_bytes()).map(|quad| {
+            let quad = quad.map_err(|error| malformed(error.to_string()))?;
             let origin = ClaimOrigin::of_graph(&quad.graph_name);
-            Row::of_claim(place, names.claim(&quad, origin))
-        }))
+            Ok(Row::of_claim(place, names.claim(&quad, origin)))
+        });
+        rows.collect()
     });
     Table::of(Box::new(rows))
 }
@@ -142,7 +166,7 @@ impl ClaimOrigin {
 struct Nanopublications {
     assertions: BTreeMap<String, ClaimOrigin>,
     /// Graphs that assert nothing.
-    others: Vec<String>,
+    others: BTreeSet<String>,
 }
 
 impl Nanopublications {
@@ -156,14 +180,23 @@ impl Nanopublications {
                 .map(|quad| (text(&quad.subject), iri(&quad.object)))
         };
         let mut found = Self::default();
+        let mut by_subject = BTreeMap::<_, Vec<_>>::new();
+        for quad in quads
+            .iter()
+            .filter(|quad| !quad.graph_name.is_default_graph())
+        {
+            by_subject
+                .entry(text(&quad.subject))
+                .or_default()
+                .push(quad);
+        }
         for quad in quads
             .iter()
             .filter(|quad| quad.predicate.as_str() == np("hasAssertion"))
         {
             let (publication, assertion) = (text(&quad.subject), iri(&quad.object));
             let about = |subject: &str, names: &[&str]| {
-                let said = quads.iter().filter(|quad| text(&quad.subject) == subject);
-                let said: Vec<_> = said.collect();
+                let said = by_subject.get(subject)?;
                 names.iter().find_map(|name| {
                     let quad = said.iter().find(|quad| quad.predicate.as_str() == *name)?;
                     Some(iri(&quad.object))
@@ -194,7 +227,7 @@ impl Nanopublications {
             };
             found.assertions.insert(assertion, origin);
             if let GraphName::NamedNode(head) = &quad.graph_name {
-                found.others.push(head.as_str().to_owned());
+                found.others.insert(head.as_str().to_owned());
             }
         }
         let others = has("hasProvenance").chain(has("hasPublicationInfo"));
@@ -210,12 +243,7 @@ impl Nanopublications {
         };
         match self.assertions.get(name) {
             Some(origin) => Some(origin.clone()),
-            None => Some(own).filter(|own| {
-                !self
-                    .others
-                    .iter()
-                    .any(|one| Some(one) == own.source.as_ref())
-            }),
+            None => (!self.others.contains(name)).then_some(own),
         }
     }
 }
@@ -337,7 +365,12 @@ fn value(literal: &Literal) -> Value {
         xsd::UNSIGNED_LONG,
     ];
     let number = numbers.contains(&kind).then(|| text.parse::<f64>().ok());
-    if let Some(number) = number.flatten().filter(|number| number.is_finite()) {
+    // A long whole number would be rounded.
+    let is_kept = |number: &f64| number.abs() < WHOLE_MAX || text.contains(['.', 'e', 'E']);
+    if let Some(number) = number
+        .flatten()
+        .filter(|number| number.is_finite() && is_kept(number))
+    {
         return json!({"type": "Number", "value": number});
     }
     match text {

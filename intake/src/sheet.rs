@@ -1,7 +1,8 @@
 //! Workbooks: xlsx and ods.
 
 use crate::WHOLE_BYTES_MAX;
-use crate::table::{Table, TableError, headed};
+use crate::header::headed;
+use crate::table::{Table, TableError, TableLayout};
 use calamine::{Data, Reader as _, open_workbook_auto_from_rs};
 use serde_json::Value;
 use std::io::Cursor;
@@ -10,12 +11,12 @@ use std::io::Cursor;
 const UNPACKED_TIMES: u64 = 4;
 
 /// Reads one sheet.
-pub(crate) fn table(file: Vec<u8>, wanted: Option<&str>) -> Result<Table, TableError> {
+pub(crate) fn table(file: Vec<u8>, layout: &TableLayout) -> Result<Table, TableError> {
     check_size(&file)?;
     let malformed = |error: calamine::Error| TableError::Malformed(error.to_string());
     let mut book = open_workbook_auto_from_rs(Cursor::new(file)).map_err(malformed)?;
     let names = book.sheet_names();
-    let chosen: Vec<_> = match wanted {
+    let chosen: Vec<_> = match &layout.sheet {
         Some(wanted) => names
             .iter()
             .filter(|name| *name == wanted)
@@ -37,6 +38,7 @@ pub(crate) fn table(file: Vec<u8>, wanted: Option<&str>) -> Result<Table, TableE
             places
                 .zip(rows)
                 .map(|(place, cells)| Ok((place, cells.iter().map(cell).collect()))),
+            layout.header,
         );
     }
     Err(TableError::Empty)
@@ -45,10 +47,15 @@ pub(crate) fn table(file: Vec<u8>, wanted: Option<&str>) -> Result<Table, TableE
 /// Refuses a file that would fill the memory.
 fn check_size(file: &[u8]) -> Result<(), TableError> {
     let max = WHOLE_BYTES_MAX * UNPACKED_TIMES;
-    let archive = zip::ZipArchive::new(Cursor::new(file));
-    let archive = archive.map_err(|error| TableError::Malformed(error.to_string()))?;
-    let unpacked = archive.decompressed_size().unwrap_or(u128::MAX);
-    if unpacked > u128::from(max) {
+    let malformed = |error: zip::result::ZipError| TableError::Malformed(error.to_string());
+    let mut archive = zip::ZipArchive::new(Cursor::new(file)).map_err(malformed)?;
+    // The library knows no sum of an archive that was written as a stream.
+    let mut unpacked = 0_u64;
+    for number in 0..archive.len() {
+        let size = archive.by_index_raw(number).map_err(malformed)?.size();
+        unpacked = unpacked.saturating_add(size);
+    }
+    if unpacked > max {
         return Err(TableError::TooLarge(max));
     }
     Ok(())

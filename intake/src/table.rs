@@ -16,6 +16,8 @@ pub struct Row {
     /// By the names of their columns. Texts are as they stand; numbers, switches and lists come from
     /// files that tell them apart.
     pub cells: Vec<(Arc<str>, Value)>,
+    /// The first cell beyond the last column: its other cells may have slipped.
+    pub(crate) surplus: Option<Value>,
     /// The whole of it, if it is a claim already.
     pub(crate) claim: Option<Value>,
 }
@@ -31,9 +33,21 @@ impl Row {
             cells: cells
                 .chain(value.map(|value| (Arc::from("value"), value)))
                 .collect(),
+            surplus: None,
             claim: Some(claim),
         }
     }
+}
+
+/// Where a table is in its file, as far as a person says so. The rest is found out.
+#[derive(Clone, Debug, Default)]
+pub struct TableLayout {
+    /// The sheet of a workbook; without it the first with content.
+    pub sheet: Option<String>,
+    /// The line with the names of the columns, from 1.
+    pub header: Option<u64>,
+    /// What parts the cells of a text.
+    pub separator: Option<u8>,
 }
 
 /// Why there is no table, or none any more.
@@ -86,6 +100,10 @@ pub struct Table {
     pub columns: Vec<Arc<str>>,
     /// The first rows.
     pub first: Vec<Row>,
+    /// The line that seemed to name the columns, if lines above it are left out.
+    pub header_below_titles: Option<u64>,
+    /// What parts the cells of a text.
+    pub(crate) separator: Option<u8>,
     rest: Rows,
 }
 
@@ -116,6 +134,8 @@ impl Table {
         Ok(Self {
             columns,
             first,
+            header_below_titles: None,
+            separator: None,
             rest: rows,
         })
     }
@@ -131,41 +151,6 @@ impl Table {
     }
 }
 
-/// Lines of cells, of which the first one that is full has the names of the columns: above it may
-/// stand a title.
-pub(crate) fn headed(
-    lines: impl Iterator<Item = Result<(u64, Vec<Value>), TableError>> + 'static,
-) -> Result<Table, TableError> {
-    let mut lines = lines.filter(|line| line.as_ref().map_or(true, |(_, cells)| !is_blank(cells)));
-    let first: Vec<_> = lines.by_ref().take(SAMPLE_ROWS).collect::<Result<_, _>>()?;
-    let width = first.iter().map(|(_, cells)| filled(cells)).max();
-    let Some(width) = width else {
-        return Err(TableError::Empty);
-    };
-    let has_names = |(_, cells): &&(u64, Vec<Value>)| filled(cells) == width;
-    let head = first.iter().position(|line| has_names(&line)).unwrap_or(0);
-    let mut rows = first.into_iter().skip(head);
-    let names = names(rows.next().map(|(_, cells)| cells).unwrap_or_default());
-    let row = move |(place, cells): (u64, Vec<Value>)| {
-        let cells = names.iter().cloned().zip(cells).collect();
-        Row {
-            place,
-            cells,
-            claim: None,
-        }
-    };
-    let rest = rows.map(Ok).chain(lines);
-    Table::of(Box::new(rest.map(move |line| line.map(&row))))
-}
-
-fn filled(cells: &[Value]) -> usize {
-    cells.iter().filter(|cell| !is_empty(cell)).count()
-}
-
-fn is_blank(cells: &[Value]) -> bool {
-    cells.iter().all(is_empty)
-}
-
 /// Whether nobody filled a cell in.
 pub(crate) fn is_empty(cell: &Value) -> bool {
     match cell {
@@ -174,27 +159,4 @@ pub(crate) fn is_empty(cell: &Value) -> bool {
         Value::Array(all) => all.iter().all(is_empty),
         Value::Bool(_) | Value::Number(_) | Value::Object(_) => false,
     }
-}
-
-/// The names of columns: each once, and none empty.
-fn names(cells: Vec<Value>) -> Vec<Arc<str>> {
-    let mut known = BTreeSet::new();
-    let named = (1..).zip(cells).map(|(number, cell): (usize, Value)| {
-        let text = match cell.as_str() {
-            Some(text) => text.split_whitespace().collect::<Vec<_>>().join(" "),
-            None if cell.is_null() => String::new(),
-            None => cell.to_string(),
-        };
-        let text = match text.is_empty() {
-            true => format!("column {number}"),
-            false => text,
-        };
-        let name = match known.contains(&text) {
-            true => format!("{text} {number}"),
-            false => text,
-        };
-        known.insert(name.clone());
-        Arc::from(name)
-    });
-    named.collect()
 }

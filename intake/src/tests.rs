@@ -1,17 +1,21 @@
 //! Files as people keep them, and the claims that are made of them without a word.
 
-use crate::{Mapping, TableError, read};
+use crate::{Mapping, Table, TableError, TableLayout};
 use serde_json::Value;
 use std::io::Cursor;
 
+fn read(file: impl std::io::Read + 'static) -> Result<Table, TableError> {
+    crate::read(file, &TableLayout::default())
+}
+
 /// The claims of a file by the guess, one a line: subject, property, value, source.
 fn claims(file: &str, bytes: impl Into<Vec<u8>>) -> Vec<String> {
-    let table = read(Cursor::new(bytes.into()), None).unwrap();
+    let table = read(Cursor::new(bytes.into())).unwrap();
     let mapping = Mapping::guess(&table, file);
     told(&mapping, table)
 }
 
-fn told(mapping: &Mapping, table: crate::Table) -> Vec<String> {
+fn told(mapping: &Mapping, table: Table) -> Vec<String> {
     let rows = table.rows().map(|row| mapping.claims(&row.unwrap()));
     let text = |claim: &Value, name: &str| match claim[name].as_str() {
         Some(text) => text.to_owned(),
@@ -30,7 +34,10 @@ fn told(mapping: &Mapping, table: crate::Table) -> Vec<String> {
                     .to_owned()
             })
             .collect(),
-        Err(refusal) => vec![format!("{}: {}", refusal.field, refusal.expected)],
+        Err(refusal) => {
+            let why = refusal.found.as_deref().unwrap_or(refusal.expected);
+            vec![format!("{}: {why}", refusal.field)]
+        }
     })
     .collect()
 }
@@ -91,7 +98,7 @@ fn text_is_read_whatever_program_saved_it_and_never_wrongly() {
     ]
     .concat();
     assert!(matches!(
-        read(Cursor::new(mixed), None),
+        read(Cursor::new(mixed)),
         Err(TableError::Unreadable(_))
     ));
 }
@@ -123,7 +130,7 @@ fn tables_in_markdown_and_records_in_json_are_found() {
 #[test]
 fn claims_in_a_document_stay_as_they_are() {
     let claim = r#"{"subject":"s","predicate":"p","object":{"type":"Reference","value":"t"},"source":"x","confidence":1}"#;
-    let table = read(Cursor::new(format!("[{claim}]")), None).unwrap();
+    let table = read(Cursor::new(format!("[{claim}]"))).unwrap();
     assert!(table.has_claims());
     let mapping = Mapping::guess(&table, "x");
     let expected: Value = serde_json::from_str(claim).unwrap();
@@ -147,7 +154,7 @@ fn the_memory_of_agents_is_taken_as_its_server_keeps_it() {
 #[test]
 fn a_mapping_corrects_the_guess_and_is_kept_as_text() {
     let file = "Drug,Class,Seen,Note\nA,x/y,3/4/2026,n\n,x,,\n";
-    let table = || read(Cursor::new(file), None).unwrap();
+    let table = || read(Cursor::new(file)).unwrap();
     let text = "subject = \"drug://{Drug}\"\nsource = \"WHO\"\ndate = \"{Seen}\"\nconfidence = 0.9\n\
         [columns.Class]\npredicate = \"kind\"\nseparator = \"/\"\n[columns.Note]\nskip = true\n";
     let mut mapping = Mapping::from_toml(text).unwrap();
@@ -155,7 +162,7 @@ fn a_mapping_corrects_the_guess_and_is_kept_as_text() {
         Mapping::from_toml(&mapping.to_toml()).as_ref(),
         Ok(&mapping)
     );
-    let ambiguous = "{Seen}: \"3/4/2026\" could be 2026-04-03 or 2026-03-04: `--date-order dmy` or `mdy` says which";
+    let ambiguous = "{Seen}: \"3/4/2026\", which may be 2026-04-03 or 2026-03-04";
     let unnamed = "drug://{Drug}: a cell that is filled in";
     assert_eq!(told(&mapping, table()), [ambiguous, unnamed]);
     mapping.date_order = Some(crate::DateOrder::Dmy);
@@ -173,11 +180,13 @@ fn a_mapping_corrects_the_guess_and_is_kept_as_text() {
 fn numbers_mean_what_was_typed() {
     let value = |text: &str, comma: bool| {
         let style = crate::value::CellStyle {
-            decimal_comma: comma,
+            decimal_comma: Some(comma),
             order: None,
             is_name: true,
         };
-        crate::value::object(&Value::from(text), style).map(|object| object["value"].to_string())
+        crate::value::object(&Value::from(text), style)
+            .unwrap()
+            .map(|object| object["value"].to_string())
     };
     for (text, comma, expected) in [
         ("263", false, "263"),
@@ -200,11 +209,11 @@ fn numbers_mean_what_was_typed() {
 
 #[test]
 fn what_is_no_table_is_told() {
-    let empty = read(Cursor::new(b"  \n"), None).unwrap_err();
+    let empty = read(Cursor::new(b"  \n")).unwrap_err();
     assert!(matches!(empty, TableError::Empty));
-    let prose = read(Cursor::new(b"just some words\nand more\n"), None).unwrap_err();
+    let prose = read(Cursor::new(b"just some words\nand more\n")).unwrap_err();
     assert!(prose.to_string().contains("no table was found"), "{prose}");
-    let broken = read(Cursor::new(b"PK\x03\x04nothing"), None).unwrap_err();
+    let broken = read(Cursor::new(b"PK\x03\x04nothing")).unwrap_err();
     assert!(matches!(broken, TableError::Malformed(_)), "{broken}");
 }
 
@@ -221,7 +230,7 @@ proptest::proptest! {
         ),
     ) {
         let bytes = [begin.as_bytes(), &rest].concat();
-        if let Ok(table) = read(Cursor::new(bytes), None) {
+        if let Ok(table) = read(Cursor::new(bytes)) {
             let mapping = Mapping::guess(&table, "x");
             let kept = Mapping::from_toml(&mapping.to_toml());
             proptest::prop_assert_eq!(kept.as_ref(), Ok(&mapping));
@@ -248,6 +257,7 @@ fn statements_of_rdf_are_claims() {
     let turtle = "@prefix v: <http://x.org/vocab/> .\n\
         <http://x.org/drug/a> v:maxDose 2.4 ; v:approved true ; v:route [ v:name \"oral\" ] .\n";
     let found = claims("drugs", turtle);
+    assert_eq!(claims("drugs", turtle), found, "the same each time");
     assert_eq!(found.len(), 4, "{found:?}");
     assert!(
         found.contains(&"http://x.org/drug/a v:maxDose 2.4 drugs".to_owned()),
@@ -300,7 +310,7 @@ fn wikidata_comes_as_entities_and_as_quick_statements() {
         format!("{bolivia} label \"Bolivia\" Wikidata"),
     ];
     assert_eq!(claims("quick", quick), expected);
-    let error = read(Cursor::new("Q1|P1|1\nCREATE\n"), None).unwrap_err();
+    let error = read(Cursor::new("Q1|P1|1\nCREATE\n")).unwrap_err();
     assert!(
         error
             .to_string()
@@ -324,7 +334,7 @@ fn wikidata_comes_as_entities_and_as_quick_statements() {
 #[test]
 fn a_parquet_file_is_a_table() {
     // Written by pyarrow: two columns, `name` and `dose`, and one row without a dose.
-    let file = include_bytes!("doses.parquet");
+    let file = include_bytes!("../samples/doses.parquet");
     let expected = ["doses://a dose 2.4 doses", "doses://b dose 3.0 doses"];
     assert_eq!(claims("doses", &file[..]), expected);
 }
@@ -389,4 +399,108 @@ fn numbers_are_known_in_any_writing_and_no_number_is_nothing() {
             "codes://number note \"555 123\" codes"
         ]
     );
+}
+
+#[test]
+fn workbooks_that_were_written_as_a_stream_are_tables() {
+    let xlsx = include_bytes!("../samples/doses.xlsx");
+    let ods = include_bytes!("../samples/doses.ods");
+    for file in [&xlsx[..], ods] {
+        assert_eq!(
+            claims("t", file),
+            ["t://a dose 2.4 t", "t://a approved \"2021-06-04\" t"]
+        );
+        let table = read(file).unwrap();
+        let said = Mapping::guess(&table, "t").claims(&table.first[0]).unwrap();
+        assert_eq!(said[0]["meta"]["unit"], "mg");
+    }
+}
+
+#[test]
+fn times_in_parquet_are_times_in_every_unit() {
+    let file = include_bytes!("../samples/times.parquet");
+    let expected = [
+        "t://a approved \"2021-06-04\" t",
+        "t://a seen \"2021-06-04T09:30:00Z\" t",
+    ];
+    assert_eq!(claims("t", &file[..]), expected);
+}
+
+#[test]
+fn no_row_is_taken_for_the_names_of_the_columns() {
+    let both = ["t://a age 1 t", "t://b age 2 t"];
+    for file in [
+        ",name,age\n0,a,1\n1,b,2\n",
+        "Ages\n\nname,age\na,1\nb,2\n\nAs of May\n",
+        "name,age\na,1\nname,age\nb,2\n",
+    ] {
+        assert_eq!(claims("t", file), both, "{file}");
+    }
+    let slipped = claims("t", "name,age\na,1\nDoe, Jo,3\nb,2\n");
+    assert_eq!(slipped, [both[0], "row: \"3\"", both[1]]);
+    let layout = TableLayout {
+        header: Some(2),
+        separator: Some(b':'),
+        sheet: None,
+    };
+    let table = crate::read(&b"by:Ann\nname:age\na:1\nb:2\n"[..], &layout).unwrap();
+    assert_eq!(told(&Mapping::guess(&table, "t"), table), both);
+}
+
+#[test]
+fn a_cell_with_two_readings_is_refused_unless_the_table_shows_which() {
+    for (file, first) in [
+        (
+            "name;v\na;1,250\n",
+            "v: \"1,250\", which may be 1250 or 1.25",
+        ),
+        ("name;v\na;1,250\nb;0,5\n", "t://a v 1.25 t"),
+        ("name;v\na;1,250\nb;0.5\n", "t://a v 1250 t"),
+        ("name,v\na,3.142\n", "t://a v 3.142 t"),
+        ("name,v\na,\"1,234.50\"\n", "t://a v 1234.5 t"),
+        (
+            "name,v,notes\na,3.142,\"1,2\"\n",
+            "v: \"3.142\", which may be 3.142 or 3142",
+        ),
+        (
+            "name,v\na,3/4/2026\n",
+            "v: \"3/4/2026\", which may be 2026-04-03 or 2026-03-04",
+        ),
+        (
+            "name,v\na,3/4/2026\nb,13/4/2026\n",
+            "t://a v \"2026-04-03\" t",
+        ),
+    ] {
+        assert_eq!(claims("t", file)[0], first, "{file}");
+    }
+}
+
+#[test]
+fn columns_that_differ_in_unit_or_year_are_two_properties() {
+    let file = "name,Mass (kg),Mass (lb),Age (2020)\na,1,2,3\n";
+    let expected = [
+        "t://a mass_kg 1 t",
+        "t://a mass_lb 2 t",
+        "t://a age_2020 3 t",
+    ];
+    assert_eq!(claims("t", file), expected);
+}
+
+#[test]
+fn long_numbers_keep_all_their_digits() {
+    let year = claims("t", "Q1\tP580\t-13798000000-00-00T00:00:00Z/3\n");
+    assert!(year[0].contains("\"-13798000000\""), "{year:?}");
+    let turtle = claims("t", "<a:b> <a:id> 9007199254740993 . <a:b> <a:id> true .\n");
+    assert_eq!(
+        turtle,
+        ["a:b a:id \"9007199254740993\" t", "a:b a:id true t"]
+    );
+}
+
+#[test]
+fn what_is_too_deep_or_too_large_is_refused() {
+    let deep = read(Cursor::new("[".repeat(200))).unwrap_err();
+    assert!(deep.to_string().contains("recursion limit"), "{deep}");
+    let endless = std::io::Read::chain(&b"PAR1"[..], std::io::repeat(0));
+    assert!(matches!(read(endless), Err(TableError::TooLarge(_))));
 }

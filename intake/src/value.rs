@@ -3,6 +3,7 @@
 use dates::{DateOrder, ReadDay, day};
 use serde_json::{Number, Value, json};
 use std::borrow::Cow;
+use std::fmt::Display;
 
 /// What people write where there is nothing to say, and programs where there is no number. `NA` is
 /// none of it: it is Namibia, too.
@@ -16,11 +17,21 @@ const BLANKS: [char; 3] = [' ', '\u{a0}', '\u{202f}'];
 /// How cells are written.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CellStyle {
-    /// Whether a comma parts the whole of a number from the rest.
-    pub(crate) decimal_comma: bool,
+    /// Whether a comma parts the whole of a number from the rest, if that is known.
+    pub(crate) decimal_comma: Option<bool>,
     pub(crate) order: Option<DateOrder>,
     /// Whether what looks like a number may be a name, like the version 1.10.
     pub(crate) is_name: bool,
+}
+
+impl CellStyle {
+    /// The decimal mark, and what parts groups of digits.
+    fn marks(self) -> (char, char) {
+        match self.decimal_comma {
+            Some(true) => (',', '.'),
+            Some(false) | None => ('.', ','),
+        }
+    }
 }
 
 /// Parts of the names of columns that hold names, also where these look like numbers.
@@ -34,50 +45,104 @@ pub(crate) fn holds_names(column: &str) -> bool {
     NAMES.iter().any(|name| column.contains(name))
 }
 
-/// The object of a claim, with its type; nothing for a cell that says nothing.
-pub(crate) fn object(cell: &Value, style: CellStyle) -> Option<Value> {
-    let text = |text: &str| json!({"type": "Text", "value": text});
-    match cell {
-        Value::Null => None,
-        Value::Bool(switch) => Some(json!({"type": "Boolean", "value": switch})),
-        Value::Number(number) => Some(json!({"type": "Number", "value": number})),
-        Value::Array(_) | Value::Object(_) => Some(text(&cell.to_string())),
-        Value::String(said) => {
-            let said = said.trim();
-            if NOTHING.contains(&said) {
-                return None;
-            }
-            if let Some(switch) = ["true", "false"].iter().find(|word| **word == said) {
-                return Some(json!({"type": "Boolean", "value": *switch == "true"}));
-            }
-            if let Some(number) = number(said, style) {
-                return Some(json!({"type": "Number", "value": number}));
-            }
-            // One day is one value, however it is written.
-            match day(said, style.order) {
-                Some(ReadDay::Day(day)) => Some(text(&day.to_string())),
-                Some(ReadDay::Either(..)) | None => Some(text(said)),
-            }
+/// A cell with two readings.
+#[derive(Debug)]
+pub(crate) struct AmbiguousCell {
+    /// What would settle it.
+    pub(crate) expected: &'static str,
+    /// The cell, with both readings.
+    pub(crate) found: String,
+}
+
+impl AmbiguousCell {
+    pub(crate) fn day(text: &str, [one, other]: [impl Display; 2]) -> Self {
+        Self {
+            expected: "a day with one reading (`--date-order dmy` or `mdy` says which)",
+            found: format!("{text:?}, which may be {one} or {other}"),
         }
     }
+
+    fn number(text: &str, readings: [Number; 2]) -> Self {
+        Self {
+            expected: "a number with one reading (`--decimal point` or `comma` says which)",
+            ..Self::day(text, readings)
+        }
+    }
+}
+
+/// The object of a claim, with its type; nothing for a cell that says nothing.
+pub(crate) fn object(cell: &Value, style: CellStyle) -> Result<Option<Value>, AmbiguousCell> {
+    let value = match cell {
+        Value::String(text) => typed(text.trim(), style)?,
+        Value::Array(_) | Value::Object(_) => cell.to_string().into(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => cell.clone(),
+    };
+    let kind = match value {
+        Value::Null => return Ok(None),
+        Value::Bool(_) => "Boolean",
+        Value::Number(_) => "Number",
+        Value::String(_) | Value::Array(_) | Value::Object(_) => "Text",
+    };
+    Ok(Some(json!({"type": kind, "value": value})))
+}
+
+/// What a text stands for.
+fn typed(text: &str, style: CellStyle) -> Result<Value, AmbiguousCell> {
+    if NOTHING.contains(&text) {
+        return Ok(Value::Null);
+    }
+    match text {
+        "true" | "True" | "TRUE" => return Ok(true.into()),
+        "false" | "False" | "FALSE" => return Ok(false.into()),
+        _ => {}
+    }
+    let number = if style.decimal_comma.is_some() || style.is_name {
+        number(text, style)
+    } else {
+        match readings(text) {
+            [Some(one), Some(other)] if one != other => {
+                return Err(AmbiguousCell::number(text, [one, other]));
+            }
+            [one, other] => one.or(other),
+        }
+    };
+    if let Some(number) = number {
+        return Ok(number.into());
+    }
+    // One day is one value, however it is written.
+    match day(text, style.order) {
+        Some(ReadDay::Day(day)) => Ok(day.to_string().into()),
+        Some(ReadDay::Either(one, other)) if !style.is_name => {
+            Err(AmbiguousCell::day(text, [one, other]))
+        }
+        Some(ReadDay::Either(..)) | None => Ok(text.into()),
+    }
+}
+
+/// A text as a number with a decimal point, and as one with a decimal comma.
+pub(crate) fn readings(text: &str) -> [Option<Number>; 2] {
+    [false, true].map(|is_comma| {
+        let style = CellStyle {
+            decimal_comma: Some(is_comma),
+            ..CellStyle::default()
+        };
+        number(text, style)
+    })
 }
 
 /// A number that means what was typed: `007` is a name. Among names `1.10` is a version; elsewhere
 /// programs write 3 as `3.0` and 0.00001 as `1e-05`.
 fn number(text: &str, style: CellStyle) -> Option<Number> {
     let text = &*plain(text, style);
-    if !style.is_name && !style.decimal_comma && is_printed_by_program(text) {
-        let number: f64 = text.parse().ok()?;
+    let (comma, group) = style.marks();
+    let pointed = text.replace(comma, ".");
+    if !style.is_name && !text.contains(group) && is_printed_by_program(&pointed) {
+        let number: f64 = pointed.parse().ok()?;
         return match number.fract() == 0.0 && number.abs() < WHOLE_MAX {
             true => format!("{number:.0}").parse().ok(),
             false => Number::from_f64(number),
         };
     }
-    let (comma, group) = if style.decimal_comma {
-        (',', '.')
-    } else {
-        ('.', ',')
-    };
     let digits = text.strip_prefix('-').unwrap_or(text);
     let (whole, rest) = digits.split_once(comma).unwrap_or((digits, ""));
     let has_groups = whole.contains(group);
@@ -93,8 +158,8 @@ fn number(text: &str, style: CellStyle) -> Option<Number> {
     if !(is_grouped && is_whole && is_rest) {
         return None;
     }
-    // With a decimal comma nothing else than a number looks like this; `1.10` does.
-    let rest = if style.decimal_comma {
+    // With groups or a decimal comma nothing else than a number looks like this; `1.10` does.
+    let rest = if has_groups || comma == ',' {
         rest.trim_end_matches('0')
     } else {
         rest
@@ -117,11 +182,7 @@ fn number(text: &str, style: CellStyle) -> Option<Number> {
 /// The text with ordinary digits, in groups that are parted as others are. What has groups of both
 /// kinds stays as it is.
 fn plain(text: &str, style: CellStyle) -> Cow<'_, str> {
-    let (comma, group) = if style.decimal_comma {
-        (',', '.')
-    } else {
-        ('.', ',')
-    };
+    let (comma, group) = style.marks();
     let has_blanks = text.contains(comma);
     let is_group = |letter| matches!(letter, '\'' | '’') || has_blanks && BLANKS.contains(&letter);
     let is_wide = |letter| ('０'..='９').contains(&letter) || matches!(letter, '．' | '，' | '－');
@@ -141,7 +202,7 @@ fn plain(text: &str, style: CellStyle) -> Cow<'_, str> {
 const WIDER: u32 = 0xFEE0;
 
 /// Below it every whole number has a double of its own.
-const WHOLE_MAX: f64 = 9_007_199_254_740_992.0;
+pub(crate) const WHOLE_MAX: f64 = 9_007_199_254_740_992.0;
 
 /// Whether a text has the form of a number with a point or an exponent: `-12.50`, `1.2e+06`.
 fn is_printed_by_program(text: &str) -> bool {
@@ -159,14 +220,4 @@ fn is_printed_by_program(text: &str) -> bool {
     let has_form = rest.is_some() || power.is_some_and(|power| power.starts_with(['-', '+']));
     let is_number = digits(whole) && (whole == "0" || !whole.starts_with('0'));
     has_form && is_power && is_number && rest.is_none_or(digits) && text.len() - unsigned.len() <= 1
-}
-
-/// Whether a text has a comma where others have a point.
-pub(crate) fn has_decimal_comma(text: &str) -> bool {
-    let parts = text.trim().trim_start_matches('-').split_once(',');
-    parts.is_some_and(|(whole, rest)| {
-        let are_digits =
-            |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-        are_digits(&whole.replace('.', "")) && are_digits(rest) && rest.len() != 3
-    })
 }

@@ -153,14 +153,15 @@ fn reference(id: &str) -> Value {
 /// A time as far as it is known: 9 is a year, 10 a month, 11 a day.
 fn day(time: &str, precision: u64) -> String {
     let time = time.trim_start_matches('+');
-    let length = match precision {
-        0..=9 => 4,
-        10 => 7,
-        11 => 10,
+    let day = time.split('T').next().unwrap_or(time);
+    // A year may have any number of digits, and a sign.
+    let parts = match precision {
+        0..=9 => 3,
+        10 => 2,
+        11 => 1,
         _ => return time.to_owned(),
     };
-    let sign = usize::from(time.starts_with('-'));
-    time.get(..length + sign).unwrap_or(time).to_owned()
+    day.rsplitn(parts, '-').last().unwrap_or(day).to_owned()
 }
 
 fn claim(

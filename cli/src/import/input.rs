@@ -2,11 +2,13 @@
 //!
 //! A line is never held beyond its limit; a longer one is skipped and reported.
 
+use super::claim::{self, ImportLine};
 use crate::failure::CommandFailure;
 use crate::stop::StopRequest;
 use flate2::bufread::MultiGzDecoder;
-use model::InputRefusal;
+use intake::RowRefusal;
 use node::text_input::without_mark;
+use serde_json::Value;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
@@ -18,18 +20,6 @@ use std::time::Duration;
 /// The longest line that is read: as long as a node takes, and so longer than any that `export`
 /// writes.
 pub const LINE_BYTES_MAX: usize = 2400 * 1024;
-/// What only claims have, and what `feed` and `export` write.
-const CLAIM_FIELDS: [&str; 9] = [
-    "subject",
-    "predicate",
-    "object",
-    "signatures",
-    "record",
-    "cursor",
-    "erased",
-    "missing",
-    "notice",
-];
 /// How much of the standard input is read at once,
 const PART_BYTES: usize = 64 * 1024;
 /// and how often ahead of the import.
@@ -61,7 +51,7 @@ pub enum InputLine {
     /// It is longer than [`LINE_BYTES_MAX`].
     TooLong,
     /// A row of a table that is no claim.
-    Refused(InputRefusal),
+    Refused(RowRefusal),
 }
 
 impl ImportInput {
@@ -120,25 +110,24 @@ impl ImportInput {
         })
     }
 
-    /// Whether this is a table, and no file of claims: its first line has none of what a claim has.
+    /// Whether this is a table, and no file of claims, by its first line. If a person says what the
+    /// columns mean (`is_mapped`), all is a table that may be one.
     ///
     /// # Errors
     ///
     /// Those of reading.
-    pub fn is_table(&mut self) -> io::Result<bool> {
-        let head = self.lines.fill_buf()?;
-        let head = head.strip_prefix(b"\xef\xbb\xbf").unwrap_or(head);
-        let mut lines = head.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
-        let Some(first) = lines.find(|line| !line.is_empty()) else {
-            return Ok(false);
-        };
-        let fields: Result<serde_json::Map<String, serde_json::Value>, _> =
-            serde_json::from_slice(first);
-        Ok(match fields {
-            Ok(fields) => !CLAIM_FIELDS.iter().any(|name| fields.contains_key(*name)),
-            // Whoever wrote claims is told what is wrong with them; a document has its brace alone.
-            Err(_) => first == b"{" || !first.starts_with(b"{"),
-        })
+    pub fn is_table(&mut self, is_mapped: bool) -> io::Result<bool> {
+        let mut head = Vec::new();
+        let mut begin = self.lines.by_ref().take(LINE_BYTES_MAX as u64);
+        let mut last = 0;
+        while begin.read_until(b'\n', &mut head)? > 0 && content(&head, last).is_empty() {
+            last = head.len();
+        }
+        let first = content(&head, last);
+        let is_table = !first.is_empty() && !is_claim(first, is_mapped);
+        let rest = std::mem::replace(&mut self.lines, Box::new(io::empty()));
+        self.lines = Box::new(io::Cursor::new(head).chain(rest));
+        Ok(is_table)
     }
 
     /// The text from its beginning, and how far it was read.
@@ -210,6 +199,37 @@ impl std::fmt::Debug for ImportInput {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Input(line {})", self.number)
     }
+}
+
+/// A text from a place on, without a byte order mark and blanks around it.
+fn content(text: &[u8], from: usize) -> &[u8] {
+    let text = text.get(from..).unwrap_or_default();
+    text.strip_prefix(b"\xef\xbb\xbf")
+        .unwrap_or(text)
+        .trim_ascii()
+}
+
+/// Whether a line is meant as a claim, or was written by `feed` or `export`.
+fn is_claim(line: &[u8], is_mapped: bool) -> bool {
+    let Ok(Value::Object(fields)) = serde_json::from_slice(line) else {
+        // A broken claim is told what is wrong with it. A document goes on behind its first line.
+        let names = |field: &[u8]| {
+            line.windows(field.len())
+                .take(PART_BYTES)
+                .any(|part| part == field)
+        };
+        let is_meant =
+            line.ends_with(b"}") && line.len() < LINE_BYTES_MAX || names(b"\"predicate\"");
+        return !is_mapped && line.starts_with(b"{") && is_meant;
+    };
+    let has = |name| fields.contains_key(name);
+    let is_typed = fields.get("object").is_some_and(Value::is_object);
+    let named = ["subject", "predicate", "object"]
+        .into_iter()
+        .filter(|name| has(*name));
+    let is_meant = named.count() >= 2 && (is_typed || !is_mapped && !has("value"));
+    is_meant
+        || claim::parse(line).is_ok_and(|line| !is_mapped || !matches!(line, ImportLine::Envelope))
 }
 
 /// Lines may end as on old Macs, with a carriage return alone. Workbooks and UTF-16 have zeros.

@@ -8,8 +8,8 @@ use crate::failure::CommandFailure;
 use model::{AgentId, Timestamp, hex};
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io::{self, BufRead as _, Write as _};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 const FILE: &str = "timestamps.ledger";
@@ -19,6 +19,7 @@ const FILE: &str = "timestamps.ledger";
 pub struct ImportLedger {
     path: PathBuf,
     times: BTreeMap<[u8; 32], Timestamp>,
+    is_loaded: bool,
     unsynced: Vec<u8>,
     /// Nothing in a dry run.
     file: Option<File>,
@@ -41,20 +42,31 @@ impl ImportLedger {
         } else {
             Some(open_locked(folder, &path).map_err(failed)?)
         };
-        let text = match fs::read(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-            read => read.map_err(failed)?,
-        };
-        let (times, whole) = parse(&text);
-        if let Some(file) = file.as_ref().filter(|_| whole < text.len()) {
-            file.set_len(whole as u64).map_err(failed)?;
+        if let Some(file) = &file {
+            cut_torn_tail(file).map_err(failed)?;
         }
         Ok(Self {
-            times,
+            times: BTreeMap::new(),
+            is_loaded: false,
             unsynced: Vec::new(),
             file,
             path,
         })
+    }
+
+    /// Reads the entries into memory, once. No time is known before that; new sources need none.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if it cannot be read.
+    pub fn load(&mut self) -> Result<(), CommandFailure> {
+        if !self.is_loaded {
+            self.times = entries(&self.path).map_err(|error| {
+                CommandFailure::of(format!("cannot read {}", self.path.display()), &error)
+            })?;
+            self.is_loaded = true;
+        }
+        Ok(())
     }
 
     /// When that was said, if an import gave it a time.
@@ -127,6 +139,7 @@ fn open_locked(folder: &Path, path: &Path) -> io::Result<File> {
             .create(folder)?;
     }
     let file = OpenOptions::new()
+        .read(true)
         .append(true)
         .create(true)
         .mode(0o600)
@@ -141,17 +154,32 @@ fn open_locked(folder: &Path, path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// The entries, and the length up to the end of the last whole line: a torn tail is forgotten.
-fn parse(text: &[u8]) -> (BTreeMap<[u8; 32], Timestamp>, usize) {
-    let whole = text
-        .iter()
-        .rposition(|byte| *byte == b'\n')
-        .map_or(0, |end| end + 1);
-    let lines = text
-        .get(..whole)
-        .unwrap_or_default()
-        .split(|byte| *byte == b'\n');
-    (lines.filter_map(entry).collect(), whole)
+/// Forgets what stands behind the last whole line.
+fn cut_torn_tail(file: &File) -> io::Result<()> {
+    let mut whole = file.metadata()?.len();
+    while let Some(before) = whole.checked_sub(1) {
+        let mut last = [0];
+        file.read_exact_at(&mut last, before)?;
+        if last == *b"\n" {
+            break;
+        }
+        whole = before;
+    }
+    file.set_len(whole)
+}
+
+fn entries(path: &Path) -> io::Result<BTreeMap<[u8; 32], Timestamp>> {
+    let mut entries = BTreeMap::new();
+    let mut file = match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(entries),
+        opened => io::BufReader::new(opened?),
+    };
+    let mut line = Vec::new();
+    while file.read_until(b'\n', &mut line)? > 0 {
+        entries.extend(line.strip_suffix(b"\n").and_then(entry));
+        line.clear();
+    }
+    Ok(entries)
 }
 
 fn entry(line: &[u8]) -> Option<([u8; 32], Timestamp)> {
@@ -167,6 +195,11 @@ mod tests {
     const ONE: [u8; 32] = [1; 32];
     const TWO: [u8; 32] = [2; 32];
 
+    fn loaded(folder: &Path, dry_run: bool) -> Result<ImportLedger, CommandFailure> {
+        let mut ledger = ImportLedger::open(folder, dry_run)?;
+        ledger.load().map(|()| ledger)
+    }
+
     fn at(ms: u64) -> Timestamp {
         Timestamp::from_ms(ms).unwrap()
     }
@@ -175,19 +208,19 @@ mod tests {
     fn a_synced_time_is_given_again() {
         let folder = tempfile::tempdir().unwrap();
         let keys = folder.path().join("keys");
-        let mut first = ImportLedger::open(&keys, false).unwrap();
+        let mut first = loaded(&keys, false).unwrap();
         assert_eq!(first.time_of(ONE, (A, b"line"), at(5)), at(5));
         assert_eq!(first.time_of(ONE, (A, b"the same"), at(5)), at(5));
         first.sync().unwrap();
         first.time_of(TWO, (A, b"never synced"), at(6));
         drop(first);
-        let mut again = ImportLedger::open(&keys, false).unwrap();
+        let mut again = loaded(&keys, false).unwrap();
         assert_eq!(again.time_of(ONE, (A, b"line"), at(7)), at(5));
         assert_eq!(again.time_of(TWO, (A, b"never synced"), at(7)), at(7));
         again.set_time(ONE, at(8));
         again.sync().unwrap();
         drop(again);
-        let last = ImportLedger::open(&keys, true).unwrap();
+        let last = loaded(&keys, true).unwrap();
         assert_eq!(last.known_time(&ONE), Some(at(8)), "the last time counts");
     }
 
@@ -201,7 +234,7 @@ mod tests {
             .finalize()
             .to_hex();
         fs::write(folder.path().join(FILE), format!("{key} 5\n")).unwrap();
-        let mut ledger = ImportLedger::open(folder.path(), false).unwrap();
+        let mut ledger = loaded(folder.path(), false).unwrap();
         assert_eq!(ledger.time_of(ONE, (A, b"line"), at(7)), at(5));
         assert_eq!(ledger.time_of(ONE, (A, b"line saved again"), at(7)), at(5));
         assert_eq!(ledger.time_of(TWO, (A, b"another"), at(7)), at(7));
@@ -210,7 +243,7 @@ mod tests {
     #[test]
     fn a_torn_tail_is_cut_and_written_over() {
         let folder = tempfile::tempdir().unwrap();
-        let mut ledger = ImportLedger::open(folder.path(), false).unwrap();
+        let mut ledger = loaded(folder.path(), false).unwrap();
         for (saying, ms) in [(ONE, 1), (TWO, 2)] {
             ledger.set_time(saying, at(ms));
         }
@@ -220,25 +253,20 @@ mod tests {
         let whole = fs::read(&path).unwrap();
         for cut in whole.len() / 2..whole.len() {
             fs::write(&path, &whole[..cut]).unwrap();
-            let mut ledger = ImportLedger::open(folder.path(), false).unwrap();
+            let mut ledger = loaded(folder.path(), false).unwrap();
             assert_eq!(ledger.time_of(ONE, (A, b"1"), at(9)), at(1), "cut at {cut}");
             assert_eq!(ledger.time_of(TWO, (A, b"2"), at(9)), at(9), "cut at {cut}");
             ledger.sync().unwrap();
             drop(ledger);
-            assert_eq!(
-                ImportLedger::open(folder.path(), true).unwrap().times.len(),
-                2
-            );
+            assert_eq!(loaded(folder.path(), true).unwrap().times.len(), 2);
         }
     }
 
     #[test]
     fn two_imports_at_a_time_are_told_apart() {
         let folder = tempfile::tempdir().unwrap();
-        let _first = ImportLedger::open(folder.path(), false).unwrap();
-        let refusal = ImportLedger::open(folder.path(), false)
-            .unwrap_err()
-            .to_string();
+        let _first = loaded(folder.path(), false).unwrap();
+        let refusal = loaded(folder.path(), false).unwrap_err().to_string();
         assert!(refusal.contains("another import is using it"), "{refusal}");
     }
 
@@ -246,7 +274,7 @@ mod tests {
     fn a_dry_run_leaves_no_trace() {
         let folder = tempfile::tempdir().unwrap();
         let keys = folder.path().join("keys");
-        let mut ledger = ImportLedger::open(&keys, true).unwrap();
+        let mut ledger = loaded(&keys, true).unwrap();
         ledger.set_time(ONE, at(5));
         ledger.sync().unwrap();
         assert!(!keys.exists());

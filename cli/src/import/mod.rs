@@ -11,6 +11,8 @@ pub mod ledger;
 mod places;
 mod progress;
 pub mod report;
+mod resume;
+mod run;
 mod send;
 mod settle;
 mod sign;
@@ -26,36 +28,31 @@ use super::failure::CommandFailure;
 use super::keys::KeyFolder;
 use super::schemes::SchemeChoice;
 use super::stop::StopRequest;
-use super::text::{grouped, harmless};
-use input::{ImportInput, InputLine};
+use super::text::grouped;
+use input::ImportInput;
 use journal::ImportJournal;
 use ledger::ImportLedger;
-use model::{InputRefusal, RefusalCode, Timestamp};
+use model::Timestamp;
 use places::{ImportFile, ImportFiles};
 use progress::ImportProgress;
 use report::{ImportReport, ImportSummary};
-use send::{BatchSender, SendItem, refused};
-use settle::FileSettler;
-use sign::{LineSigner, UnsentReason};
+use run::ImportRun;
+use send::BatchSender;
+use sign::LineSigner;
 use sources::KnownSources;
 use stated::StatedQuestions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
 use std::path::PathBuf;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub use table::TableOptions;
 use tally::{RefusalKinds, SourceTally};
 pub use undo::ImportsCommand;
 
-/// A batch is sent once it has this many lines,
+/// A batch is sent once it has this many lines.
 const BATCH_LINES_MAX: usize = 1024;
-/// or this many bytes of input.
-const BATCH_BYTES_MAX: usize = 1024 * 1024;
 /// Stands for the standard input.
 const STANDARD_INPUT: &str = "-";
-/// How many batches are signed and sent at a time.
-const SENDERS: usize = 2;
 
 /// What to import.
 #[derive(Clone, Debug, clap::Args)]
@@ -88,6 +85,14 @@ pub struct ImportCommand {
     pub table: TableOptions,
 }
 
+/// The files of an import, of which the first is open.
+struct ImportInputs<'a> {
+    first: (&'a ImportFile, ImportInput),
+    others: &'a [ImportFile],
+    fingerprint: Option<String>,
+    stop: Arc<StopRequest>,
+}
+
 impl ImportCommand {
     /// Imports, printing refusals as they come and the summary at the end.
     ///
@@ -102,72 +107,95 @@ impl ImportCommand {
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<ImportSummary, CommandFailure> {
-        if self.file.as_os_str() == STANDARD_INPUT {
-            let input = ImportFile {
-                path: self.file.clone(),
-                name: self.file.clone(),
-            };
-            return self.import(&input, client, keys, json, console);
-        }
+        let stop = Arc::new(StopRequest::default());
         let found = ImportFiles::of(&self.file)?;
-        let mut all = ImportSummary::default();
-        for file in &found.files {
-            if found.files.len() > 1 && !json {
-                let name = harmless(&file.name.to_string_lossy());
-                console.line(console.paint(TextTone::Strong, &name))?;
+        // Tables that nobody explained are only shown, which takes neither a node nor keys.
+        let mut files = found.files.iter();
+        while let Some(file) = files.next() {
+            if let Some(input) = self.open(file, &stop, json, console)? {
+                let inputs = ImportInputs {
+                    first: (file, input),
+                    others: files.as_slice(),
+                    fingerprint: resume::fingerprint(self, &found.files, client.url()),
+                    stop,
+                };
+                return self.import(inputs, client, keys, json, console);
             }
-            all = all.and(self.import(file, client, keys, json, console)?);
         }
-        Ok(all)
+        Ok(ImportSummary::default())
     }
 
-    /// Imports one file.
-    fn import(
+    /// The lines of a file, unless it is only shown.
+    fn open(
         &self,
         file: &ImportFile,
-        client: &NodeClient,
-        keys: &std::path::Path,
+        stop: &Arc<StopRequest>,
         json: bool,
         console: &mut CommandConsole<'_>,
-    ) -> Result<ImportSummary, CommandFailure> {
+    ) -> Result<Option<ImportInput>, CommandFailure> {
+        let input = if file.path.as_os_str() == STANDARD_INPUT {
+            ImportInput::standard(stop)?
+        } else {
+            ImportInput::open(&file.path)?
+        };
+        self.table.open(input, &file.name, json, console)
+    }
+
+    fn signer(
+        &self,
+        keys: &std::path::Path,
+        fingerprint: Option<String>,
+        now: Timestamp,
+    ) -> Result<LineSigner, CommandFailure> {
         let sources = self
             .sources
             .as_deref()
             .map(KnownSources::read)
-            .transpose()?
-            .unwrap_or_default();
-        let stop = Arc::new(StopRequest::default());
-        let input = if file.path.as_os_str() == STANDARD_INPUT {
-            ImportInput::standard(&stop)?
-        } else {
-            ImportInput::open(&file.path)?
+            .transpose()?;
+        // The ledger's lock keeps other imports from the note, too.
+        let ledger = ImportLedger::open(keys, self.dry_run)?;
+        let resumed = match self.dry_run {
+            true => None,
+            false => resume::begin(keys, fingerprint, now)?,
         };
-        let Some(input) = self.table.open(input, &file.name, json, console)? else {
-            return Ok(ImportSummary::default());
-        };
-        client.get("/v1/health", &[])?.taken()?;
-        let progress = ImportProgress::new(input.bytes_total(), console.progress);
-        let signer = LineSigner {
-            sources,
-            keys: KeyFolder::new(keys, self.dry_run).of_sources(console.now),
+        Ok(LineSigner {
+            sources: sources.unwrap_or_default(),
+            keys: KeyFolder::new(keys, self.dry_run).of_sources(resumed.unwrap_or(now)),
             sources_met: BTreeMap::new(),
             tally: SourceTally::default(),
             compared: 0,
             without_value: 0,
             unread: BTreeSet::new(),
-            ledger: ImportLedger::open(keys, self.dry_run)?,
+            ledger,
             schemes: self.schemes.clone(),
             timestamp: self.timestamp,
-            now: console.now,
+            now,
+            resumed,
+        })
+    }
+
+    /// Imports all files as one: none replaces what another says.
+    fn import(
+        &self,
+        inputs: ImportInputs<'_>,
+        client: &NodeClient,
+        keys: &std::path::Path,
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<ImportSummary, CommandFailure> {
+        client.get("/v1/health", &[])?.taken()?;
+        let stop = inputs.stop;
+        let progress = ImportProgress::new(console.progress);
+        let signer = self.signer(keys, inputs.fingerprint, console.now)?;
+        let is_one_file = inputs.others.is_empty();
+        let name = if is_one_file {
+            &inputs.first.0.name
+        } else {
+            &self.file
         };
         let report = Mutex::new(ImportReport::default());
         let stated = Mutex::new(StatedQuestions::new());
-        let journal = Mutex::new(ImportJournal::new(
-            keys,
-            &file.name,
-            client.url(),
-            console.now,
-        ));
+        let journal = Mutex::new(ImportJournal::new(keys, name, client.url(), console.now));
         let sender = BatchSender {
             client,
             dry_run: self.dry_run,
@@ -177,7 +205,7 @@ impl ImportCommand {
             stop: &stop,
         };
         let mut run = ImportRun {
-            input,
+            file: None,
             signer,
             progress: &progress,
             sender: &sender,
@@ -186,13 +214,22 @@ impl ImportCommand {
             json,
             console,
         };
-        let result = stop.on_interrupt(|| run.all().and_then(|()| run.settle(self.add)));
+        let result = stop.on_interrupt(|| {
+            let (file, input) = inputs.first;
+            run.send(input, (!is_one_file).then_some(&file.name))?;
+            for file in inputs.others.iter().take_while(|_| !stop.is_asked()) {
+                if let Some(input) = self.open(file, &stop, json, run.console)? {
+                    run.send(input, Some(&file.name))?;
+                }
+            }
+            run.settle(self.add)
+        });
         progress.finish();
         run.print_refused()?;
         if !json {
             run.print_notes();
         }
-        let is_empty = run.lines == 0;
+        let is_empty = run.lines == run.signer.without_value;
         if self.dry_run {
             print_replaced(&lock(&report), json, run.console)?;
         }
@@ -212,10 +249,13 @@ impl ImportCommand {
                 "stopped before the end; run the same command again to go on".to_owned(),
             ));
         }
+        if !self.dry_run {
+            resume::forget(keys)?;
+        }
         if is_empty {
             return Err(CommandFailure::Refused(format!(
                 "nothing to import: {} has no claims",
-                file.name.display()
+                name.display()
             )));
         }
         Ok(summary)
@@ -287,199 +327,6 @@ fn print_replaced(
         console.line(format_args!("and {} more", grouped(more)))?;
     }
     Ok(())
-}
-
-struct ImportRun<'a, 'c> {
-    input: ImportInput,
-    signer: LineSigner,
-    progress: &'a ImportProgress,
-    sender: &'a BatchSender<'a>,
-    /// How many lines there were.
-    lines: u64,
-    kinds: RefusalKinds,
-    json: bool,
-    console: &'a mut CommandConsole<'c>,
-}
-
-impl ImportRun<'_, '_> {
-    /// Reads on this thread, signs and sends on others; the first failure of either ends both.
-    fn all(&mut self) -> Result<(), CommandFailure> {
-        let (queue, batches) = sync_channel::<Vec<SendItem>>(SENDERS);
-        let batches = Mutex::new(batches);
-        let failed = Mutex::new(None);
-        let sender = self.sender;
-        let read = std::thread::scope(|scope| {
-            for _ in 0..SENDERS {
-                scope.spawn(|| send_all(sender, &batches, &failed));
-            }
-            let read = self.read_all(&queue);
-            drop(queue);
-            read
-        });
-        let failed = failed.into_inner().unwrap_or_else(PoisonError::into_inner);
-        failed.map_or(read, Err)
-    }
-
-    /// Has the file's word count against what its sources said before.
-    fn settle(&mut self, add: bool) -> Result<(), CommandFailure> {
-        let questions = std::mem::take(&mut *lock(self.sender.stated));
-        let mut settler = FileSettler {
-            sender: self.sender,
-            keys: self.signer.keys.by_agent(),
-            ledger: &mut self.signer.ledger,
-            add,
-            now: self.signer.now,
-        };
-        settler.settle(questions)
-    }
-
-    fn read_all(&mut self, queue: &SyncSender<Vec<SendItem>>) -> Result<(), CommandFailure> {
-        let mut batch = Vec::new();
-        let mut bytes = 0;
-        while !self.sender.stop.is_asked() {
-            let next = match self.input.next_line() {
-                Err(_) if self.sender.stop.is_asked() => break,
-                next => {
-                    next.map_err(|error| CommandFailure::of("cannot read the input", &error))?
-                }
-            };
-            let Some((line, content)) = next else {
-                return self.hand_over(queue, batch);
-            };
-            bytes += self.take(line, content, &mut batch)?;
-            if batch.len() >= BATCH_LINES_MAX || bytes >= BATCH_BYTES_MAX {
-                self.hand_over(queue, std::mem::take(&mut batch))?;
-                bytes = 0;
-            }
-        }
-        Ok(())
-    }
-
-    /// Puts what is sent for a line into `batch`; returns how many bytes the line has.
-    fn take(
-        &mut self,
-        line: u64,
-        content: InputLine,
-        batch: &mut Vec<SendItem>,
-    ) -> Result<usize, CommandFailure> {
-        self.lines += 1;
-        let mut bytes = Vec::new();
-        let prepared = match content {
-            InputLine::Bytes(line) => {
-                let length = line.len();
-                bytes = line;
-                let payloads = self.signer.prepare(&mut bytes);
-                payloads.map(|payloads| (payloads, length))
-            }
-            InputLine::Refused(refusal) => Err(UnsentReason::Refused(refusal)),
-            InputLine::TooLong => {
-                let expected = format!(
-                    "a line of at most {} bytes",
-                    grouped(input::LINE_BYTES_MAX as u64)
-                );
-                Err(UnsentReason::Refused(InputRefusal::new(
-                    RefusalCode::TooLarge,
-                    "body",
-                    expected,
-                )))
-            }
-        };
-        match prepared {
-            Ok((payloads, length)) => {
-                let items = payloads.into_iter();
-                batch.extend(items.map(|payload| SendItem { line, payload }));
-                Ok(length)
-            }
-            Err(UnsentReason::Refused(refusal)) => {
-                let refused = refused(line, &refusal).found_in(&bytes);
-                lock(self.sender.report).refuse(refused);
-                Ok(0)
-            }
-            Err(UnsentReason::Failed(failure)) => Err(failure),
-        }
-    }
-
-    /// Times are durable before the claims they date are sent.
-    fn hand_over(
-        &mut self,
-        queue: &SyncSender<Vec<SendItem>>,
-        batch: Vec<SendItem>,
-    ) -> Result<(), CommandFailure> {
-        self.signer.ledger.sync()?;
-        self.print_refused()?;
-        self.progress
-            .show(self.input.consumed(), lock(self.sender.report).summary);
-        // The other end only goes away after a failure, which is reported in place of this.
-        queue.send(batch).or(Err(CommandFailure::Failed(
-            "the import ended early".to_owned(),
-        )))
-    }
-
-    /// Tells what is not in the summary: refusals that were not printed, fields that are not read, and
-    /// whose claims they were.
-    fn print_notes(&self) {
-        let unread: Vec<_> = self
-            .signer
-            .unread
-            .iter()
-            .map(|name| harmless(name))
-            .collect();
-        let unread = (!unread.is_empty()).then(|| {
-            format!(
-                "kept as notes in `meta`, and not read: {}",
-                unread.join(", ")
-            )
-        });
-        let sources = self.signer.tally.table(self.console);
-        for note in self.kinds.rest().chain(unread).chain(sources) {
-            writeln!(io::stderr(), "{note}").ok(); // the import is done all the same
-        }
-    }
-
-    fn print_refused(&mut self) -> Result<(), CommandFailure> {
-        let refused = lock(self.sender.report).take_refused();
-        if refused.is_empty() {
-            return Ok(());
-        }
-        let Self {
-            console,
-            json,
-            progress,
-            kinds,
-            ..
-        } = self;
-        progress.aside(|| {
-            for refused in refused {
-                if *json {
-                    console.line(refused.json())?;
-                } else if kinds.is_printed(&refused) {
-                    writeln!(io::stderr(), "{}", refused.text()).ok(); // it is counted all the same
-                }
-            }
-            Ok(())
-        })
-    }
-}
-
-fn send_all(
-    sender: &BatchSender<'_>,
-    batches: &Mutex<Receiver<Vec<SendItem>>>,
-    failed: &Mutex<Option<CommandFailure>>,
-) {
-    loop {
-        let next = batches
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .recv();
-        let Ok(batch) = next else { return };
-        if lock(failed).is_some() || sender.stop.is_asked() {
-            continue;
-        }
-        if let Err(failure) = sender.deliver(batch) {
-            lock(failed).get_or_insert(failure);
-            sender.stop.ask();
-        }
-    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

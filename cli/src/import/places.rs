@@ -19,7 +19,7 @@ const BYTES_MAX: u64 = 4 << 30;
 /// The most files of a folder or an archive.
 const FILES_MAX: usize = 10_000;
 /// How deep a folder is gone into.
-const DEPTH_MAX: usize = 8;
+const DEPTH_MAX: usize = 16;
 const REDIRECTS_MAX: u32 = 5;
 const CONNECT_MAX: Duration = Duration::from_secs(10);
 const SILENCE_MAX: Duration = Duration::from_secs(60);
@@ -28,6 +28,8 @@ const ENDINGS: [&str; 17] = [
     "csv", "tsv", "xlsx", "xlsm", "xlsb", "xls", "ods", "json", "jsonl", "ndjson", "parquet", "md",
     "nt", "nq", "ttl", "trig", "zip",
 ];
+/// Pages that come with data, and are none.
+const PAGES: [&str; 3] = ["readme.md", "license.md", "changelog.md"];
 /// What a zip archive begins with.
 const ZIP: &[u8] = b"PK\x03\x04";
 
@@ -46,6 +48,8 @@ pub(super) struct ImportFiles {
     pub(super) files: Vec<ImportFile>,
     /// Kept while they are read.
     _unpacked: Vec<TempDir>,
+    /// How many more bytes all archives may unpack to.
+    bytes_left: u64,
 }
 
 impl ImportFiles {
@@ -58,6 +62,7 @@ impl ImportFiles {
         let mut found = Self {
             files: Vec::new(),
             _unpacked: Vec::new(),
+            bytes_left: BYTES_MAX,
         };
         let text = argument.to_string_lossy();
         let is_address = text.starts_with("http://") || text.starts_with("https://");
@@ -83,10 +88,13 @@ impl ImportFiles {
     fn add(&mut self, file: ImportFile, depth: usize) -> Result<(), CommandFailure> {
         let unreadable =
             |error| CommandFailure::of(format!("cannot read {}", file.name.display()), &error);
+        if depth > DEPTH_MAX {
+            return Err(CommandFailure::Refused(format!(
+                "{} lies more than {DEPTH_MAX} folders or archives deep; import it by itself",
+                file.name.display()
+            )));
+        }
         if file.path.is_dir() {
-            if depth > DEPTH_MAX {
-                return Ok(());
-            }
             let entries = fs::read_dir(&file.path).map_err(unreadable)?;
             let names = entries.map(|entry| Ok(entry?.file_name()));
             let mut names = names.collect::<io::Result<Vec<_>>>().map_err(unreadable)?;
@@ -96,15 +104,16 @@ impl ImportFiles {
                     path: file.path.join(&name),
                     name: file.name.join(&name),
                 };
-                if inner.path.is_dir() || is_data(&inner.name) {
+                let is_hidden = name.as_encoded_bytes().starts_with(b".");
+                if (inner.path.is_dir() && !is_hidden) || is_data(&inner.name) {
                     self.add(inner, depth + 1)?;
                 }
             }
             return Ok(());
         }
         let is_archive = file.path.is_file() && is_archive(&file.path).map_err(unreadable)?;
-        if is_archive && depth <= DEPTH_MAX {
-            let folder = unpack(&file)?;
+        if is_archive {
+            let folder = unpack(&file, &mut self.bytes_left)?;
             let inner = ImportFile {
                 path: folder.path().to_owned(),
                 name: file.name,
@@ -113,10 +122,7 @@ impl ImportFiles {
             return self.add(inner, depth + 1);
         }
         if self.files.len() == FILES_MAX {
-            let most = grouped(FILES_MAX as u64);
-            return Err(CommandFailure::Refused(format!(
-                "there are more than {most} files; import them in parts"
-            )));
+            return Err(too_many());
         }
         self.files.push(file);
         Ok(())
@@ -162,6 +168,13 @@ impl ImportFiles {
     }
 }
 
+fn too_many() -> CommandFailure {
+    let most = grouped(FILES_MAX as u64);
+    CommandFailure::Refused(format!(
+        "there are more than {most} files; import them in parts"
+    ))
+}
+
 fn too_large(name: &str) -> CommandFailure {
     let most = BYTES_MAX >> 30;
     CommandFailure::Refused(format!(
@@ -175,7 +188,8 @@ fn is_data(name: &Path) -> bool {
     let name = name.to_lowercase();
     let name = name.strip_suffix(".gz").unwrap_or(&name);
     let ending = name.rsplit_once('.').map(|(_, ending)| ending);
-    !name.starts_with(['.', '~']) && ending.is_some_and(|ending| ENDINGS.contains(&ending))
+    let is_aside = name.starts_with(['.', '~']) || PAGES.contains(&name);
+    !is_aside && ending.is_some_and(|ending| ENDINGS.contains(&ending))
 }
 
 /// Whether this is a zip archive, and no workbook, which is one, too.
@@ -193,27 +207,32 @@ fn is_archive(path: &Path) -> io::Result<bool> {
 }
 
 /// Unpacks the data of an archive.
-fn unpack(file: &ImportFile) -> Result<TempDir, CommandFailure> {
+fn unpack(file: &ImportFile, left: &mut u64) -> Result<TempDir, CommandFailure> {
     let name = file.name.display();
     let failed =
         |error: &dyn std::error::Error| CommandFailure::of(format!("cannot unpack {name}"), &error);
     let packed = File::open(&file.path).map_err(|error| failed(&error))?;
     let mut archive = zip::ZipArchive::new(packed).map_err(|error| failed(&error))?;
     let folder = TempDir::new().map_err(|error| failed(&error))?;
-    let mut left = BYTES_MAX;
-    for number in 0..archive.len().min(FILES_MAX + 1) {
+    if archive.len() > FILES_MAX {
+        return Err(too_many());
+    }
+    for number in 0..archive.len() {
         let mut packed = archive.by_index(number).map_err(|error| failed(&error))?;
         // Nothing is written outside of the folder.
         let Some(inside) = packed.enclosed_name().filter(|name| is_data(name)) else {
             continue;
         };
+        if packed.size() > *left {
+            return Err(too_large(&name.to_string()));
+        }
         let path = folder.path().join(inside);
         let parent = path.parent().unwrap_or(folder.path());
         let written = fs::create_dir_all(parent)
             .and_then(|()| File::create(&path))
-            .and_then(|mut file| io::copy(&mut packed.by_ref().take(left + 1), &mut file));
+            .and_then(|mut file| io::copy(&mut packed.by_ref().take(*left + 1), &mut file));
         let written = written.map_err(|error| failed(&error))?;
-        left = left
+        *left = left
             .checked_sub(written)
             .ok_or_else(|| too_large(&name.to_string()))?;
     }
@@ -269,6 +288,15 @@ mod tests {
             ["readme.txt"],
             "it was named"
         );
+        let archive = ImportFile {
+            path: root.join("z.zip"),
+            name: "z.zip".into(),
+        };
+        let large = unpack(&archive, &mut 7).unwrap_err().to_string();
+        assert!(large.contains("z.zip has more than"), "{large}");
+        fs::create_dir_all(root.join("a/".repeat(DEPTH_MAX + 1))).unwrap();
+        let deep = ImportFiles::of(&root).unwrap_err().to_string();
+        assert!(deep.contains("folders or archives deep"), "{deep}");
         fs::remove_dir_all(&root).unwrap();
         fs::create_dir(&root).unwrap();
         assert!(

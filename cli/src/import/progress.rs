@@ -11,23 +11,26 @@ pub(super) struct ImportProgress(ProgressBar);
 
 impl ImportProgress {
     /// A bar, or nothing at all unless `draw`.
-    pub(super) fn new(bytes_total: Option<u64>, draw: bool) -> Self {
+    pub(super) fn new(draw: bool) -> Self {
         let target = if draw {
             ProgressDrawTarget::stderr_with_hz(8)
         } else {
             ProgressDrawTarget::hidden()
         };
+        Self(ProgressBar::with_draw_target(None, target))
+    }
+
+    /// Begins the bar anew, for the next file.
+    pub(super) fn begin(&self, bytes_total: Option<u64>) {
         let template = match bytes_total {
             Some(_) => "{bar:32.cyan/dim} {percent:>3} %  {msg}  {eta} left",
             None => "{spinner:.cyan} {bytes} read  {msg}  {elapsed}",
         };
         let style =
             ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
-        let bar = match bytes_total {
-            Some(bytes) => ProgressBar::with_draw_target(Some(bytes), target),
-            None => ProgressBar::with_draw_target(None, target),
-        };
-        Self(bar.with_style(style.progress_chars("━╸─")))
+        self.0.set_style(style.progress_chars("━╸─"));
+        self.0.set_length(bytes_total.unwrap_or(u64::MAX));
+        self.0.set_position(0);
     }
 
     /// Draws how far the import is.

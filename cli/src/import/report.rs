@@ -1,7 +1,8 @@
 //! What became of the lines of an import: counted, and every refusal kept until it is printed.
 
 use crate::text::harmless;
-use model::RecordId;
+use intake::RowRefusal;
+use model::{RecordId, RefusalCode};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -29,6 +30,21 @@ pub struct RefusedLine {
 }
 
 impl RefusedLine {
+    /// A row of a table.
+    pub fn of_row(line: u64, refusal: RowRefusal) -> Self {
+        let code = match refusal.found {
+            Some(_) => RefusalCode::UnknownValue,
+            None => RefusalCode::MissingField,
+        };
+        Self {
+            line,
+            code: code.as_str().to_owned(),
+            field: refusal.field,
+            expected: refusal.expected.to_owned(),
+            found: refusal.found,
+        }
+    }
+
     /// For a person.
     pub fn text(&self) -> String {
         let Self {
@@ -130,19 +146,6 @@ pub struct ImportSummary {
 }
 
 impl ImportSummary {
-    /// Of two files together.
-    #[must_use]
-    pub fn and(self, other: Self) -> Self {
-        Self {
-            created: self.created + other.created,
-            existing: self.existing + other.existing,
-            refused: self.refused + other.refused,
-            replaced: self.replaced + other.replaced,
-            overruled: self.overruled + other.overruled,
-            without_value: self.without_value + other.without_value,
-        }
-    }
-
     /// Lines that have an outcome.
     pub fn lines(self) -> u64 {
         self.created + self.existing + self.refused

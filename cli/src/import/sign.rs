@@ -34,6 +34,8 @@ pub(super) struct LineSigner {
     pub(super) schemes: SchemeChoice,
     pub(super) timestamp: Option<Timestamp>,
     pub(super) now: Timestamp,
+    /// When this import first began, if it was interrupted.
+    pub(super) resumed: Option<Timestamp>,
     /// How many claims are compared with what their sources said before.
     pub(super) compared: u64,
     /// How many lines were left out because they have no value.
@@ -91,11 +93,17 @@ impl LineSigner {
         assertion.source_hash = assertion.source_hash.or(rests_on);
         self.tally.count(agent, &key.name, assertion.source_class);
         let saying = saying(&assertion, date.is_some());
+        let is_resumed = self.resumed.is_some() && key.source_since == self.resumed;
+        let is_new = is_resumed || self.keys.is_new(agent);
+        if !is_new {
+            self.ledger.load().map_err(UnsentReason::Failed)?;
+        }
+        let now = self.resumed.filter(|_| is_new).unwrap_or(self.now);
         assertion.timestamp = match date {
             Some(date) => self.ledger.known_time(&saying).unwrap_or(date),
-            None => self.ledger.time_of(saying, (agent, line), self.now),
+            None => self.ledger.time_of(saying, (agent, line), now),
         };
-        let stated = match self.keys.is_new(agent) {
+        let stated = match is_new {
             true => None,
             false => Some(self.stated(&assertion, (agent, date, saying))?),
         };

@@ -83,6 +83,11 @@ impl KnownSources {
         Ok(Self(known))
     }
 
+    /// The names in the table.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
     /// What stands in for what the lines of `source` leave out.
     pub fn defaults(&self, source: &str) -> LineDefaults {
         let unknown = || {

@@ -1,12 +1,12 @@
 //! Tables for `stemedb import`: what their columns mean, shown before anything is stored.
 
 use super::input::{ImportInput, InputLine};
+use super::report::RefusedLine;
 use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
 use crate::output_file::OutputFile;
 use crate::text::harmless;
-use intake::{ColumnRule, DateOrder, Mapping, RowRefusal, Table, TableError, Template};
-use model::{InputRefusal, RefusalCode};
+use intake::{ColumnRule, DateOrder, Mapping, Table, TableError, TableLayout, Template};
 use node::text_input;
 use serde_json::{Value, json};
 use std::io::{self, Write as _};
@@ -45,6 +45,15 @@ pub struct TableOptions {
     /// Whether the day or the month comes first in 3/4/2026: dmy or mdy
     #[arg(long, value_name = "ORDER", value_parser = date_order)]
     pub date_order: Option<DateOrder>,
+    /// The decimal mark, where 1,250 could be read in two ways: point or comma
+    #[arg(long = "decimal", value_name = "MARK", value_parser = is_comma)]
+    pub decimal_comma: Option<bool>,
+    /// The line with the names of the columns [default: the first that names most of them]
+    #[arg(long, value_name = "LINE")]
+    pub header: Option<u64>,
+    /// What parts the cells [default: a comma, a semicolon, a tab or a bar]
+    #[arg(long, value_name = "CHARACTER", value_parser = separator)]
+    pub separator: Option<u8>,
     /// What a column is called as a property, like 'Max dose (mg)=max_dose'; may be repeated
     #[arg(long, value_name = "COLUMN=NAME", value_parser = pair)]
     pub column: Vec<(String, String)>,
@@ -76,6 +85,22 @@ fn date_order(word: &str) -> Result<DateOrder, String> {
     DateOrder::from_word(word).ok_or_else(|| "expected dmy or mdy".to_owned())
 }
 
+fn is_comma(word: &str) -> Result<bool, String> {
+    match word {
+        "comma" | "," => Ok(true),
+        "point" | "." => Ok(false),
+        _ => Err("expected point or comma".to_owned()),
+    }
+}
+
+fn separator(text: &str) -> Result<u8, String> {
+    match text.as_bytes() {
+        [one] => Ok(*one),
+        b"\\t" | b"tab" => Ok(b'\t'),
+        _ => Err("expected one ASCII character".to_owned()),
+    }
+}
+
 fn pair(text: &str) -> Result<(String, String), String> {
     let (column, value) = text.rsplit_once('=').ok_or("expected COLUMN=TEXT")?;
     Ok((column.to_owned(), value.to_owned()))
@@ -99,7 +124,7 @@ impl TableOptions {
         let file = path.display();
         let unreadable =
             |error: io::Error| CommandFailure::of(format!("cannot read {file}"), &error);
-        if !input.is_table().map_err(unreadable)? {
+        if !input.is_table(self.is_told()).map_err(unreadable)? {
             if self.is_told() {
                 let what =
                     format!("{file} has claims already: they need no --subject or --mapping");
@@ -109,7 +134,17 @@ impl TableOptions {
         }
         let refused = |error: TableError| CommandFailure::Refused(format!("{file}: {error}"));
         let (text, progress) = input.into_parts();
-        let table = intake::read(text, self.sheet.as_deref()).map_err(refused)?;
+        let layout = TableLayout {
+            sheet: self.sheet.clone(),
+            header: self.header,
+            separator: self.separator,
+        };
+        let table = intake::read(text, &layout).map_err(refused)?;
+        if let Some(line) = table.header_below_titles {
+            let note =
+                "names the columns, and what is above it is left out; --header corrects that";
+            writeln!(io::stderr(), "{file}: line {line} {note}").ok(); // it is read all the same
+        }
         let name = path
             .file_name()
             .map(|name| name.to_string_lossy().into_owned());
@@ -117,7 +152,7 @@ impl TableOptions {
             .filter(|name| name != "-")
             .unwrap_or_else(|| "input".to_owned());
         let name = name.split('.').next().unwrap_or_default();
-        let mapping = self.mapping(&table, name)?;
+        let mapping = self.mapping(&table, path, name)?;
         if let Some(path) = &self.save_mapping {
             let written = OutputFile::create(path, 0o644).and_then(|mut file| {
                 file.write_all(mapping.to_toml().as_bytes())?;
@@ -128,6 +163,9 @@ impl TableOptions {
             written.map_err(failed)?;
         }
         if !self.yes && !self.is_told() && !table.has_claims() {
+            if !json {
+                console.line(console.paint(TextTone::Strong, &harmless(&file.to_string())))?;
+            }
             show(&table, &mapping, json, console)?;
             return Ok(None);
         }
@@ -141,7 +179,7 @@ impl TableOptions {
     }
 
     /// What was kept or seems so, corrected by what is said now.
-    fn mapping(&self, table: &Table, name: &str) -> Result<Mapping, CommandFailure> {
+    fn mapping(&self, table: &Table, file: &Path, name: &str) -> Result<Mapping, CommandFailure> {
         let mut mapping = match &self.mapping {
             Some(path) => {
                 let file = path.display();
@@ -167,6 +205,8 @@ impl TableOptions {
         mapping.date = date.or(mapping.date);
         mapping.confidence = self.confidence.or(mapping.confidence);
         mapping.date_order = self.date_order.or(mapping.date_order);
+        mapping.decimal_comma = self.decimal_comma.or(mapping.decimal_comma);
+        mapping.complete(table);
         let mut rule = |column: &str, change: &dyn Fn(&mut ColumnRule)| {
             change(mapping.columns.entry(column.to_owned()).or_default());
         };
@@ -181,7 +221,11 @@ impl TableOptions {
         }
         let has = |name: &str| table.columns.iter().any(|column| &**column == name);
         if let Some(unknown) = mapping.named().find(|name| !has(name)) {
-            return Err(CommandFailure::Refused(no_column(unknown, table)));
+            let why = no_column(unknown, table);
+            return Err(CommandFailure::Refused(format!(
+                "{}: {why}",
+                file.display()
+            )));
         }
         Ok(mapping)
     }
@@ -225,10 +269,7 @@ fn lines(
                 .map(|claim| InputLine::Bytes(claim.to_string().into_bytes()));
             lines.map(|line| Ok((place, line))).collect()
         }
-        Err(RowRefusal { field, expected }) => {
-            let refusal = InputRefusal::new(RefusalCode::MissingField, field, expected);
-            vec![Ok((place, InputLine::Refused(refusal)))]
-        }
+        Err(refusal) => vec![Ok((place, InputLine::Refused(refusal)))],
     }
 }
 
@@ -275,6 +316,13 @@ fn show(
         shown.add_row(fields.map(|field| claim.pointer(field).map(text).unwrap_or_default()));
     }
     console.line(shown)?;
+    let refused = table.first.iter().filter_map(|row| {
+        let refusal = mapping.claims(row).err()?;
+        Some(RefusedLine::of_row(row.place, refusal))
+    });
+    for refused in refused.take(EXAMPLES) {
+        console.line(console.paint(TextTone::Warning, &refused.text()))?;
+    }
     let hint = "\nNothing is stored yet. --yes imports it so; --subject, --source, --column and others in --help correct it.";
     Ok(console.line(console.paint(TextTone::Strong, hint))?)
 }

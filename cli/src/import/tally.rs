@@ -2,7 +2,9 @@
 //! by one.
 
 use super::report::RefusedLine;
+use super::sources::KnownSources;
 use crate::console::CommandConsole;
+use crate::keys::as_read;
 use crate::text::{grouped, harmless};
 use model::AgentId;
 use model::record::SourceClass;
@@ -10,6 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How many sources the table has.
 const SOURCES_SHOWN: usize = 10;
+/// How many names of sources are compared with each other.
+const NAMES_COMPARED: usize = 200;
 /// How many refusals of a kind are printed one by one.
 const REFUSALS_SHOWN: u64 = 5;
 /// How many kinds are told apart; refusals of further ones are all printed.
@@ -38,6 +42,23 @@ impl SourceTally {
         source.classes.insert(class.as_str());
     }
 
+    /// A line for each source that is spelt almost like one of the table, or one with more claims.
+    pub(super) fn misspelt(&self, table: &KnownSources) -> Vec<String> {
+        let listed: BTreeSet<_> = table.names().map(as_read).collect();
+        let sources = || self.0.values().take(NAMES_COMPARED);
+        let unlisted = sources().filter(|source| !listed.contains(&as_read(&source.name)));
+        let hints = unlisted.filter_map(|source| {
+            let larger = sources().filter(|other| other.claims > source.claims);
+            let mut others = table.names().chain(larger.map(|other| other.name.as_str()));
+            let meant = others.find(|other| is_misspelt(&source.name, other))?;
+            Some(format!(
+                "{:?} counts as a source of its own; did you mean {meant:?}?",
+                source.name
+            ))
+        });
+        hints.take(SOURCES_SHOWN).collect()
+    }
+
     /// A table for a person, those with the most claims first; nothing if there are none.
     pub(super) fn table(&self, console: &CommandConsole<'_>) -> Option<String> {
         let mut sources: Vec<_> = self.0.values().collect();
@@ -59,6 +80,15 @@ impl SourceTally {
         };
         (!sources.is_empty()).then(|| format!("{table}{more}"))
     }
+}
+
+/// Whether one word of a name has a slip. `Atlas 1` and `Atlas 2`, or `Lab A` and `Lab B`, have none.
+fn is_misspelt(name: &str, other: &str) -> bool {
+    let [name, other] = [name, other].map(as_read);
+    let mut words = name.split(' ').zip(other.split(' '));
+    let is_word = |word: &str| word.len() > 3 && !word.contains(char::is_numeric);
+    strsim::osa_distance(&name, &other) == 1
+        && words.any(|(one, other)| one != other && is_word(other))
 }
 
 /// Refusals by what is wrong, so that one fault in a million lines is not a million messages.

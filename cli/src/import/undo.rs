@@ -57,12 +57,35 @@ impl ImportsCommand {
                 "there is no import {name}: `stemedb imports list` shows those that there are"
             )));
         };
+        must_be_known(&import, client)?;
+        super::resume::forget(keys)?;
         let retracted = undo(import, client, keys, console.now)?;
         if json {
             return Ok(console.json(&json!({"import": name, "retracted": retracted}))?);
         }
         Ok(console.line(format_args!("{} retracted", grouped(retracted)))?)
     }
+}
+
+/// Refuses a node of another cluster: it would take the retractions, and the claims would stand.
+fn must_be_known(import: &PastImport, client: &NodeClient) -> Result<(), CommandFailure> {
+    let first = import
+        .own_records()
+        .and_then(|mut all| all.next().transpose());
+    let first = first.map_err(|error| unreadable(&error))?;
+    if let Some(first) = first.filter(|_| import.node != client.url())
+        && client
+            .get(&format!("/v1/records/{}", first.id), &[])?
+            .status
+            == 404
+    {
+        return Err(CommandFailure::Refused(format!(
+            "{} does not have this import: it went to {}, which --url can name",
+            client.url(),
+            harmless(&import.node)
+        )));
+    }
+    Ok(())
 }
 
 fn unreadable(error: &io::Error) -> CommandFailure {

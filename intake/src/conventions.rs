@@ -1,0 +1,76 @@
+//! How a table writes numbers and days, as far as its first rows show it beyond doubt.
+//!
+//! Where they do not, a cell with two readings is refused: 1,250 may be a thousand times off.
+
+use crate::mapping::{Mapping, property, snake_case};
+use crate::table::Table;
+use crate::value::{holds_names, readings};
+use dates::{DateOrder, day};
+use std::collections::BTreeMap;
+
+impl Mapping {
+    /// Fills in what the mapping leaves open and the table shows.
+    pub fn complete(&mut self, table: &Table) {
+        self.decimal_comma = self.decimal_comma.or_else(|| decimal_comma(table));
+        self.date_order = self.date_order.or_else(|| date_order(table));
+        // `Weight (kg)` and `Weight (lb)` are two properties.
+        let mut by_predicate = BTreeMap::<_, Vec<_>>::new();
+        for column in &table.columns {
+            by_predicate
+                .entry(property(column).0)
+                .or_default()
+                .push(column);
+        }
+        for column in by_predicate
+            .into_values()
+            .filter(|alike| alike.len() > 1)
+            .flatten()
+        {
+            let rule = self.columns.entry(column.to_string()).or_default();
+            rule.predicate.get_or_insert_with(|| snake_case(column));
+        }
+    }
+}
+
+/// The texts of the first rows, but for versions and the like.
+fn texts(table: &Table) -> impl Iterator<Item = &str> {
+    let cells = table.first.iter().flat_map(|row| &row.cells);
+    let cells = cells.filter(|(column, _)| !holds_names(column));
+    cells.filter_map(|(_, value)| value.as_str())
+}
+
+fn decimal_comma(table: &Table) -> Option<bool> {
+    let mut has_point = false;
+    let mut has_comma = false;
+    let mut has_open_comma = false;
+    for text in texts(table) {
+        match readings(text) {
+            [Some(_), None] => has_point |= text.contains(['.', ',']),
+            [None, Some(_)] => has_comma = true,
+            [Some(_), Some(_)] => has_open_comma |= text.contains(','),
+            [None, None] => {}
+        }
+    }
+    match (has_point, has_comma, table.separator) {
+        (true, false, _) => Some(false),
+        // Spreadsheets part cells by semicolons where the comma is taken. Elsewhere 1,2 may be a list.
+        (false, true, Some(b';')) => Some(true),
+        (_, true, _) | (_, _, Some(b';')) => None,
+        (false, false, separator) => (!has_open_comma || separator == Some(b',')).then_some(false),
+    }
+}
+
+fn date_order(table: &Table) -> Option<DateOrder> {
+    let shows = |order, other| {
+        texts(table)
+            .any(|text| day(text, Some(order)).is_some() && day(text, Some(other)).is_none())
+    };
+    match (
+        shows(DateOrder::Dmy, DateOrder::Mdy),
+        shows(DateOrder::Mdy, DateOrder::Dmy),
+    ) {
+        (true, false) => Some(DateOrder::Dmy),
+        (false, true) => Some(DateOrder::Mdy),
+        (true, true) | (false, false) => None,
+    }
+}
