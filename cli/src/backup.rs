@@ -53,7 +53,7 @@ pub struct RestoreCommand {
     /// Where the backups are: a folder, or s3://bucket/folder with AWS_ACCESS_KEY_ID and its like
     #[arg(long, value_name = "ADDRESS")]
     pub from: String,
-    /// Leaves out what was received later: RFC 3339, like 2026-12-17T09:30:00Z, or a `received_at`
+    /// Leaves out what was received later: a time like 2026-12-17T09:30:00Z, a day, or a `received_at`
     #[arg(long, value_name = "TIME", value_parser = moment)]
     pub until: Option<Stamp>,
     /// The settings of the new node; `--data-dir` is enough for most
@@ -181,11 +181,16 @@ pub(super) fn time(ms: u64) -> String {
 
 /// A point in time, the end of its millisecond.
 fn moment(text: &str) -> Result<Stamp, String> {
-    const EXPECTED: &str =
-        "a time like 2026-12-17T09:30:00Z, or a `received_at` like 1785000000000.0";
+    const EXPECTED: &str = "a time like 2026-12-17T09:30:00Z, a day like 2026-12-17, or a `received_at` like 1785000000000.0";
     let stamp = text.parse().ok().or_else(|| {
         let ms = text.parse::<Timestamp>().ok()?.as_millisecond();
         Some(Stamp::end_of_ms(u64::try_from(ms).ok()?))
+    });
+    let stamp = stamp.or_else(|| {
+        // A day includes all of it, as for `as_of`.
+        intake::read_day(text, None)?;
+        let begins = crate::text::moment(text).ok()?;
+        Some(Stamp::end_of_ms(begins.ms() + 86_399_999))
     });
     let stamp: Stamp = stamp.ok_or_else(|| EXPECTED.to_owned())?;
     model::Timestamp::meant_by(stamp.ms()).map_err(|other| format!("{EXPECTED}; {other}"))?;
@@ -196,6 +201,7 @@ fn moment(text: &str) -> Result<Stamp, String> {
 fn a_point_in_time_is_a_time_or_a_stamp() {
     assert_eq!(moment("1970-01-01T00:00:01Z"), Ok(Stamp::end_of_ms(1_000)));
     assert_eq!(moment("1000.3"), Ok(Stamp::new(1_000, 3).unwrap()));
+    assert_eq!(moment("22.12.2026"), moment("2026-12-22T23:59:59.999Z"));
     assert!(moment("yesterday").is_err());
     assert!(
         moment("1785000000.25")

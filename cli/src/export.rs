@@ -109,6 +109,8 @@ impl ExportPart {
                 out.write_all(&reply.body)?;
                 out.write_all(b"\n")?;
                 records += 1;
+            } else if !matches!(reply.status, 404 | 410) {
+                return Err(reply.refusal());
             }
         }
         Ok(records)
