@@ -22,7 +22,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "deploy"))
-from nodes import HOST, Processes, fail, find_stemedb, free_ports, get, run, until
+from nodes import HOST, Processes, fail, find_stemedb, get, run, start_alone
 
 BEGIN_MS = 1_700_000_000_000
 LATER_MS = BEGIN_MS + 10**9  # newer than all others
@@ -92,16 +92,13 @@ def exported(program: Path, processes: Processes, lines: list[str]) -> Lines:
 def start(program: Path, processes: Processes) -> tuple[int, collections.abc.Callable[[], None]]:
     """A new node: its port, and what ends it."""
     name = f"node {len(list(processes.work.glob('*.log')))}"
-    ports = dict(zip(("BIND", "ADMIN", "RPC", "GOSSIP"), free_ports(4)))
-    settings = {f"STEMEDB_{listener}_ADDR": f"{HOST}:{port}" for listener, port in ports.items()}
-    processes.start(name, [program, "serve"], settings | {"STEMEDB_DATA_DIR": str(processes.work / name), "STEMEDB_INDEX_ENGINE": "fjall"})
-    until("the node is ready", lambda: None if get(ports["BIND"], "/v1/ready")[0] == 200 else "it is not", processes)
+    port = start_alone(program, processes, name)
 
     def stop() -> None:
         processes.running[name].terminate()
         processes.running.pop(name).wait()
 
-    return ports["BIND"], stop
+    return port, stop
 
 
 def measure(

@@ -21,7 +21,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "deploy"))
-from nodes import HOST, Processes, fail, find_stemedb, free_ports, get, run, until
+from nodes import HOST, Processes, fail, find_stemedb, get, run, start_alone, until
 
 SYLLABLES = "ba be bi bo da de di do fa ga ka ke ki ko la le li lo ma me mi mo na ne ni no pa pe po ra re ri ro sa se so ta te to".split()
 WORDS = 60_000
@@ -45,7 +45,7 @@ def main() -> None:
         with (processes.work / "claims").open("w") as claims:
             for number in range(options.claims):
                 said = [word() for _ in range(chance.randint(1, 8))]
-                claim = {"subject": f"place://{word()}/{number // 4}", "predicate": f"about_{number % 4}"}
+                claim: dict[str, object] = {"subject": f"place://{word()}/{number // 4}", "predicate": f"about_{number % 4}"}
                 claim |= {"object": {"type": "Text", "value": " ".join(said)}, "source": f"Atlas {number % 20}"}
                 claims.write(json.dumps(claim) + "\n")
                 if number % 997 == 0:
@@ -61,6 +61,8 @@ def main() -> None:
             process = processes.running["node " + name]
             spent = core_seconds(process.pid) / options.claims * 1e6
             print(f"{'with' if has_index else 'without'} the index: {options.claims / took:,.0f} claims/s, {spent:.1f} us of a core each")
+            status = Path(f"/proc/{process.pid}/status").read_text()
+            print(f"resident memory at most: {int(status.split('VmHWM:')[1].split()[0]) / 1024:.0f} MiB")
         size = sum(file.stat().st_size for file in (processes.work / "node index True" / "search").rglob("*") if file.is_file())
         print(f"the index has {size / options.claims:.0f} bytes a claim")
         waited = sorted(search(port, searches, options.rate, options.seconds))
@@ -81,13 +83,7 @@ def start(program: Path, processes: Processes, has_index: bool) -> int:
     for name in list(processes.running):
         processes.running[name].terminate()
         processes.running.pop(name).wait()
-    ports = dict(zip(("BIND", "ADMIN", "RPC", "GOSSIP"), free_ports(4)))
-    settings = {f"STEMEDB_{listener}_ADDR": f"{HOST}:{port}" for listener, port in ports.items()}
-    name = f"node index {has_index}"
-    settings |= {"STEMEDB_DATA_DIR": str(processes.work / name), "STEMEDB_INDEX_ENGINE": "fjall"}
-    processes.start(name, [program, "serve"], settings | {"STEMEDB_SEARCH_ENABLED": str(has_index).lower()})
-    until("the node is ready", lambda: None if get(ports["BIND"], "/v1/ready")[0] == 200 else "it is not", processes)
-    return ports["BIND"]
+    return start_alone(program, processes, f"node index {has_index}", {"STEMEDB_SEARCH_ENABLED": str(has_index).lower()})
 
 
 def whole(port: int, path: str, least: int) -> bool:

@@ -168,6 +168,16 @@ class Cluster:
         return leads.index(True) if True in leads else 0
 
 
+def start_alone(program: Path, processes: Processes, name: str, more: dict[str, str] | None = None) -> int:
+    """Starts a node by itself, with its index in fjall and a folder of its name. Returns its port once it is ready."""
+    ports = dict(zip(("BIND", "ADMIN", "RPC", "GOSSIP"), free_ports(4)))
+    settings = {f"STEMEDB_{listener}_ADDR": f"{HOST}:{port}" for listener, port in ports.items()}
+    settings |= {"STEMEDB_DATA_DIR": str(processes.work / name), "STEMEDB_INDEX_ENGINE": "fjall"}
+    processes.start(name, [program, "serve"], settings | (more or {}))
+    until("the node is ready", lambda: None if get(ports["BIND"], "/v1/ready")[0] == 200 else "it is not", processes)
+    return ports["BIND"]
+
+
 def close(program, data_dir, admin):
     """Makes the first access key of a cluster, and returns it."""
     ACCESS.clear()
