@@ -9,7 +9,7 @@ use super::failure::CommandFailure;
 use super::key_file::{KeyPlace, ShowKey, close_to_others};
 use super::output_file::OutputFile;
 use super::text::harmless;
-use api::access::{AccessToken, KeyLimits, KeyScope, SubjectPrefix};
+use api::access::{AccessToken, KeyLimits, KeyScope, SubjectPrefix, SubjectScope};
 use comfy_table::ColumnConstraint;
 use indicatif::HumanBytes;
 use model::AgentId;
@@ -234,7 +234,7 @@ pub struct NamedAccessKey {
 }
 
 fn prefix(text: &str) -> Result<SubjectPrefix, String> {
-    SubjectPrefix::parse(text)
+    SubjectPrefix::parse(&node::text_input::composed(text))
         .ok_or_else(|| "a subject without control characters, or `*` for every subject".to_owned())
 }
 
@@ -312,6 +312,9 @@ impl KeyCommand {
                     let what = "--sign and --enrol say whose records it may send: add --write, for the subjects";
                     return Err(CommandFailure::Usage(what.to_owned()));
                 }
+                for warning in new.warnings() {
+                    writeln!(std::io::stderr(), "warning: {warning}").ok(); // the key is made anyway
+                }
                 let mut body = json!({"name": new.name, "scopes": scopes});
                 if let Some(fields) = body.as_object_mut() {
                     let end = |span| console.now.ms().saturating_add(span);
@@ -358,6 +361,26 @@ impl KeyCommand {
 }
 
 impl CreateKey {
+    /// Where the prefixes hardly allow what is meant.
+    fn warnings(&self) -> Vec<String> {
+        let is_bare = |prefix: &String| prefix != "*" && !prefix.contains('/');
+        let prefixes = self.read.iter().chain(&self.write);
+        let bare = prefixes.map(ToString::to_string).filter(is_bare);
+        let bare = bare.map(|bare| format!("`{bare}` covers `{bare}/…`, and not `{bare}://…`"));
+        let readable = SubjectScope::of(&self.read);
+        let is_unread = |prefix: &&SubjectPrefix| {
+            let with_it = SubjectScope::of(self.read.iter().chain([*prefix]));
+            !self.root && with_it != readable
+        };
+        let unread = self.write.iter().filter(is_unread).map(|prefix| {
+            format!(
+                "the key writes on `{prefix}` and cannot read there: `import` and `retract` will not \
+                 find earlier claims. `--read {prefix}` lets them"
+            )
+        });
+        bare.chain(unread).collect()
+    }
+
     fn limits(&self) -> KeyLimits {
         KeyLimits {
             requests: self.rate,
@@ -590,4 +613,18 @@ mod tests {
             assert!(!is_here(elsewhere), "{elsewhere}");
         }
     }
+}
+
+#[test]
+fn prefixes_that_allow_less_than_they_seem_to_get_a_warning() {
+    let warnings = |flags: &str| {
+        let command = <CreateKey as clap::Args>::augment_args(clap::Command::new("create"));
+        let given = command.get_matches_from(["create", "k"].into_iter().chain(flags.split(' ')));
+        let new = <CreateKey as clap::FromArgMatches>::from_arg_matches(&given);
+        new.unwrap().warnings().join("\n")
+    };
+    assert_eq!(warnings("--read hr:// --write hr://a"), "");
+    assert_eq!(warnings("--read * --write *"), "");
+    assert!(warnings("--read geo").contains("and not `geo://…`"));
+    assert!(warnings("--read geo:// --write hr://a").contains("`--read hr://a`"));
 }

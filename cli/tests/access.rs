@@ -370,6 +370,72 @@ fn nothing_outside_of_a_keys_prefixes_is_ever_seen() {
 }
 
 #[test]
+fn a_key_learns_nothing_of_a_hidden_record_by_naming_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    let server = NodeServer::start(&data, &[]);
+    let client = NodeClient::new(&server.url).unwrap();
+    let hidden = [
+        claim(&key(1), "hidden://a", "is", SECRET, 1),
+        claim(&key(1), "open://", "must_use", SECRET, 1),
+    ];
+    for record in &hidden {
+        assert!(post(&client, "/v1/assert", &envelope_json(record.envelope())).is_success());
+    }
+    let admin = NodeClient::new(&server.admin_url).unwrap();
+    let admin = admin.with_key(AccessKey::of_machine(&data));
+    let root = client.clone().with_key(Some(make_key(&admin, &["root"]).0));
+    let scopes = ["read open://a", "write open://", "audit"];
+    let own = client.with_key(Some(make_key(&admin, &scopes).0));
+    let send = |path: &str, record: &Record| {
+        let body = envelope_json(record.envelope());
+        let effect = [("effect", "true".to_owned())];
+        let reply = own.post(path, &effect, "application/json", &body);
+        reply.unwrap().taken().unwrap()
+    };
+    let ask = |client: &NodeClient, path: &str| client.get(path, &[]).unwrap().taken().unwrap();
+
+    let (mut body, _) = claim(&key(2), "open://a", "is", "x", 2)
+        .into_envelope()
+        .into_parts();
+    let RecordBody::Assertion(naming) = &mut body else {
+        unreachable!("it is a claim")
+    };
+    (naming.source_hash, naming.epoch) = (Some(hidden[0].id()), Some(hidden[0].id()));
+    let naming = acceptance::sign(body, &[key(2)]).unwrap();
+    send("/v1/assert", &naming);
+    let trace = format!("/v1/trace/{}", naming.id());
+    assert!(ask(&root, &trace).to_string().contains(SECRET));
+    assert!(!ask(&own, &trace).to_string().contains(SECRET));
+
+    let vote = |on: &str, target: &Record| {
+        let body = |authors, timestamp| {
+            RecordBody::from(model::Vote {
+                authors,
+                timestamp,
+                subject: subject(on),
+                target: target.id(),
+                weight: model::record::Weight::new(1.0).unwrap(),
+            })
+        };
+        send("/v1/vote", &signed(body, &key(2)))
+    };
+    let receipt = vote("open://a", &hidden[0]);
+    assert_eq!(receipt.get("target_known"), None, "{receipt}");
+    // This vote counts, and the key cannot be told so.
+    let receipt = vote("open://", &hidden[1]);
+    assert_eq!(receipt.get("effect"), None, "{receipt}");
+
+    ask(&root, "/v1/constraints?context=open://a");
+    let rule = hidden[1].id().to_string();
+    until("the audit has the rule", || {
+        let audit = ask(&root, "/v1/audit").to_string();
+        audit.contains(&rule).then_some(()).ok_or(audit)
+    });
+    assert!(!ask(&own, "/v1/audit").to_string().contains(&rule));
+}
+
+#[test]
 fn a_revoked_key_ends_within_a_second_on_every_node_and_so_does_its_feed() {
     let cluster = ProcessCluster::start(NODES);
     let operator = operator(&cluster);
@@ -475,10 +541,11 @@ fn a_script_fills_the_files_that_are_there_and_leaves_an_open_cluster_open() {
 #[test]
 fn the_first_key_closes_tiers_only_if_no_node_has_a_claim() {
     for has_claim in [false, true] {
-        let cluster = ProcessCluster::start(NODES);
+        let cluster = ProcessCluster::start_with(NODES, &crate::support::cluster::PATIENCE);
         if has_claim {
             let body = envelope_json(claim(&key(1), "open://a", "is", "one", 1).envelope());
             assert!(post(&cluster.clients[0], "/v1/assert", &body).is_success());
+            until("both owners have the claim", || cluster.rested());
         }
         let empty = (0..NODES)
             .find(|node| cluster.own_records(*node).is_empty())

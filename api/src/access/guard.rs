@@ -116,6 +116,22 @@ impl<'a> GuardedDatabase<'a> {
         let Some(grant) = self.access.grant() else {
             return self.database.submit(batch, terms).await;
         };
+        let mut outcomes = self.submit_within_scope(grant, batch, terms).await;
+        if grant.read != SubjectScope::Every {
+            // The target of a vote may be a record that the key may not see.
+            for receipt in outcomes.iter_mut().flatten() {
+                receipt.target_known = None;
+            }
+        }
+        outcomes
+    }
+
+    async fn submit_within_scope(
+        self,
+        grant: &KeyGrant,
+        batch: Vec<Envelope>,
+        terms: SubmitTerms,
+    ) -> Vec<Result<WriteReceipt, SubmitError>> {
         if grant.write == SubjectScope::Every && grant.signers.is_none() {
             return self.submit_within_limits(grant, batch, terms).await;
         }
@@ -309,8 +325,13 @@ impl<'a> GuardedDatabase<'a> {
     ) -> Result<StoredEnvelope, RequestFault> {
         let found = self.database.record(id, subject);
         let found = async { Ok(found.await?) };
-        self.seen(id, found, |stored: &StoredEnvelope| &stored.envelope)
-            .await
+        let mut stored = self
+            .seen(id, found, |stored: &StoredEnvelope| &stored.envelope)
+            .await?;
+        if *self.reads()? != SubjectScope::Every {
+            stored.target = None; // it may be a record that the key may not see
+        }
+        Ok(stored)
     }
 
     /// As [`Database::trace`]. Of the claims that it follows, those behind one that the key may not
@@ -341,6 +362,14 @@ impl<'a> GuardedDatabase<'a> {
             trace.beyond = parent.map_or(HiddenAncestors::Nothing, HiddenAncestors::Unknown);
             trace.ancestry.truncate(hidden);
         }
+        // An author may name any record as a source or an epoch, and retract one under any subject.
+        let is_seen = |stored: &StoredEnvelope| scope.takes(stored.envelope.body());
+        for evidence in [&mut trace.source, &mut trace.epoch].into_iter().flatten() {
+            evidence.record.take_if(|record| !is_seen(record));
+            evidence.judgements.retain(|said| is_seen(&said.record));
+        }
+        trace.retractions.retain(|said| is_seen(&said.record));
+        trace.votes.retain(is_seen);
         Ok(trace)
     }
 
@@ -422,6 +451,11 @@ impl<'a> GuardedDatabase<'a> {
         Ok(self.database.predicates().await?)
     }
 
+    /// Whether the key may read what a record is about.
+    pub(crate) fn may_read(self, body: &RecordBody) -> bool {
+        self.reads().is_ok_and(|scope| scope.takes(body))
+    }
+
     /// Whether one of these agents is a curator.
     pub(crate) fn has_curator(self, agents: &[AgentId]) -> bool {
         let curators = self.database.authorities().curators;
@@ -492,8 +526,10 @@ impl<'a> GuardedDatabase<'a> {
                     .subject
                     .as_ref()
                     .and_then(|text| Subject::new(text.as_str()).ok());
-                // Who may see more was answered from other names of the subject, too.
-                let is_of_one_name = !asked.question.contains("aliases=follow");
+                // A key that may see more was also answered from other names of the subject, or
+                // with the rules on subjects above it.
+                let is_of_one_name = !asked.question.contains("aliases=follow")
+                    && !asked.question.starts_with("/v1/constraints");
                 is_of_one_name && subject.is_some_and(|subject| scope.contains(&subject))
             });
         }

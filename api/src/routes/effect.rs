@@ -63,6 +63,9 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
     if is_judgement && let Some(why) = app.database().ok()?.why_barred(authors) {
         return Some(WriteEffect::none(why));
     }
+    if is_judgement && !app.database().ok()?.may_read(envelope.body()) {
+        return None; // its target would seem unknown
+    }
     match envelope.body() {
         RecordBody::Assertion(claim) => {
             let question = Question {

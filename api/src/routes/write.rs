@@ -53,7 +53,7 @@ pub(crate) async fn assert(
 
 /// Store one vote on a claim.
 ///
-/// The claim need not be known yet; `target_known` says whether it is.
+/// The claim need not be known yet; `target_known` says whether it is, if the key may read all.
 #[utoipa::path(
     post, path = "/v1/vote", tag = "write",
     params(WriteParameters),
