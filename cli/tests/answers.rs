@@ -342,7 +342,7 @@ fn a_vote_says_whether_it_counts() {
     let agent = person.run(&["keygen"]);
     let answer = person.json(&["query", "t://a", "is"]);
     let id = answer["result"]["answers"][0]["winner"]["id"].as_str();
-    let vote = || person.run(&["vote", id.unwrap()]);
+    let vote = || person.run(&["vote", id.unwrap(), "1"]);
     let said = vote();
     assert!(said.contains("It counts where votes do"), "{said}");
     let admin = &person.node.admin_url;
