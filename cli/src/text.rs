@@ -36,6 +36,9 @@ pub fn moment(text: &str) -> Result<Timestamp, String> {
         None => Err(EXPECTED.to_owned()),
     };
     match text.parse() {
+        Ok(1900..=2100 | 19_000_101..=21_001_231) => Err(format!(
+            "{EXPECTED}; this looks like a year, or a day without dashes"
+        )),
         Ok(number) => Timestamp::meant_by(number).map_err(|other| format!("{EXPECTED}; {other}")),
         Err(_no_number) => super::import::sources::moment(text).map_or_else(day, Ok),
     }

@@ -29,11 +29,19 @@ pub(crate) fn table(file: impl Read) -> Result<Table, TableError> {
         let cells = record.get_column_iter().zip(&ticks);
         let cells = cells.map(|((name, field), tick_ns)| {
             let time = tick_ns.and_then(|tick_ns| time(field, tick_ns));
-            (name, time.unwrap_or_else(|| field.to_json_value()))
+            (name, time.unwrap_or_else(|| value(field)))
         });
         Ok(row(place, cells.collect()))
     });
     Table::of(Box::new(rows))
+}
+
+fn value(field: &Field) -> Value {
+    // The shortest digits of a 32-bit float are what was meant: 2.4, not 2.4000000953674316.
+    if let Field::Float(number) = field {
+        return number.to_string().parse::<f64>().ok().into();
+    }
+    field.to_json_value()
 }
 
 /// The unit of a column of times.
@@ -57,4 +65,10 @@ fn time(field: &Field, tick_ns: i128) -> Option<Value> {
     };
     let time = Timestamp::from_nanosecond(i128::from(*ticks) * tick_ns).ok()?;
     Some(time.to_string().trim_end_matches("T00:00:00Z").into())
+}
+
+#[test]
+fn a_short_float_is_the_number_that_was_written() {
+    assert_eq!(value(&Field::Float(2.4)), 2.4);
+    assert_eq!(value(&Field::Float(f32::NAN)), Value::Null);
 }

@@ -6,7 +6,7 @@ use crate::mapping::{Mapping, property, snake_case};
 use crate::table::Table;
 use crate::value::{holds_names, readings};
 use dates::{DateOrder, day};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 impl Mapping {
     /// Fills in what the mapping leaves open and the table shows.
@@ -21,13 +21,17 @@ impl Mapping {
                 .or_default()
                 .push(column);
         }
-        for column in by_predicate
-            .into_values()
-            .filter(|alike| alike.len() > 1)
-            .flatten()
-        {
-            let rule = self.columns.entry(column.to_string()).or_default();
-            rule.predicate.get_or_insert_with(|| snake_case(column));
+        for alike in by_predicate.into_values().filter(|alike| alike.len() > 1) {
+            // `Price ($)` and `Price (€)` have the same words, too.
+            let names: BTreeSet<_> = alike.iter().map(|column| snake_case(column)).collect();
+            let has_words = names.len() == alike.len();
+            for column in alike {
+                let rule = self.columns.entry(column.to_string()).or_default();
+                rule.predicate.get_or_insert_with(|| match has_words {
+                    true => snake_case(column),
+                    false => column.to_string(),
+                });
+            }
         }
     }
 }
@@ -43,11 +47,15 @@ fn decimal_comma(table: &Table) -> Option<bool> {
     let mut has_point = false;
     let mut has_comma = false;
     let mut has_open_comma = false;
+    let mut has_open_point = false;
     for text in texts(table) {
         match readings(text) {
             [Some(_), None] => has_point |= text.contains(['.', ',']),
             [None, Some(_)] => has_comma = true,
-            [Some(_), Some(_)] => has_open_comma |= text.contains(','),
+            [Some(_), Some(_)] => {
+                has_open_comma |= text.contains(',');
+                has_open_point |= text.contains('.');
+            }
             [None, None] => {}
         }
     }
@@ -56,7 +64,11 @@ fn decimal_comma(table: &Table) -> Option<bool> {
         // Spreadsheets part cells by semicolons where the comma is taken. Elsewhere 1,2 may be a list.
         (false, true, Some(b';')) => Some(true),
         (_, true, _) | (_, _, Some(b';')) => None,
-        (false, false, separator) => (!has_open_comma || separator == Some(b',')).then_some(false),
+        // Whole numbers show nothing, and later rows may have either mark.
+        (false, false, separator) => {
+            let seems_point = has_open_point || separator == Some(b',');
+            (seems_point && !has_open_comma).then_some(false)
+        }
     }
 }
 

@@ -1,14 +1,18 @@
 //! Tables whose cells are parted by commas, semicolons, tabs or bars.
 
-use crate::header::headed;
+use crate::header::{CellLine, headed};
+use crate::lines::LINE_BYTES_MAX;
 use crate::table::{Table, TableError, TableLayout};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::io::Read;
+use std::io::{Read, Take};
 
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 /// How many lines tell what parts the cells.
 const LINES_LOOKED_AT: usize = 50;
+/// A line that is put behind the text. The library lets an open quotation run to the end without a
+/// word; then this line is in a cell.
+const END: &str = "\u{ffff}";
 
 /// Reads a table that begins with `head`.
 pub(crate) fn table(
@@ -20,18 +24,32 @@ pub(crate) fn table(
         let what = "no table was found in it: cells are parted by commas, semicolons, tabs or bars, unless --separator names something else";
         TableError::Malformed(what.to_owned())
     })?;
-    let lines = reader(separator).from_reader(text).into_records();
-    let lines = lines.map(|line| {
-        let line = line.map_err(|error| TableError::Malformed(error.to_string()))?;
-        let place = line.position().map_or(0, csv::Position::line);
-        Ok((
-            place,
-            line.iter().map(|cell| Value::from(cell.trim())).collect(),
-        ))
-    });
+    let text = text.chain(&b"\n"[..]).chain(END.as_bytes());
+    let mut reader = reader(separator).from_reader(text.take(LINE_BYTES_MAX));
+    let lines = std::iter::from_fn(move || next_line(&mut reader).transpose());
     let mut table = headed(lines, layout.header)?;
     table.separator = Some(separator);
     Ok(table)
+}
+
+fn next_line(reader: &mut csv::Reader<Take<impl Read>>) -> Result<Option<CellLine>, TableError> {
+    let mut line = csv::StringRecord::new();
+    reader.get_mut().set_limit(LINE_BYTES_MAX);
+    let read = reader.read_record(&mut line);
+    let place = line.position().map_or(0, csv::Position::line);
+    if reader.get_ref().limit() == 0 {
+        return Err(TableError::LongLine(place));
+    }
+    let has_line = read.map_err(|error| TableError::Malformed(error.to_string()))?;
+    if !has_line || line.as_slice() == END {
+        return Ok(None);
+    }
+    if line.as_slice().ends_with(END) {
+        let why = format!("line {place}: a quotation mark is not closed");
+        return Err(TableError::Malformed(why));
+    }
+    let cells = line.iter().map(|cell| Value::from(cell.trim()));
+    Ok(Some((place, cells.collect())))
 }
 
 fn reader(separator: u8) -> csv::ReaderBuilder {

@@ -1,29 +1,31 @@
 //! JSON: one document with records somewhere in it, or a record a line.
 
-use crate::table::{Row, Table, TableError};
+use crate::lines::numbered;
+use crate::table::{Row, Table, TableError, TableLayout, some_of};
 use crate::{whole, wikidata};
 use serde_json::{Map, Value, json};
-use std::io::{BufRead as _, BufReader, Read};
+use std::io::{Cursor, Read};
 use std::sync::Arc;
 
-/// How deep records may lie in a document.
-const DEPTH_MAX: usize = 4;
+/// The path of a document itself.
+const WHOLE: &str = ".";
 
 /// Reads records from a text that begins with `head`.
-pub(crate) fn table(head: &[u8], text: impl Read + 'static) -> Result<Table, TableError> {
-    let mut lines_of_head = head
-        .split(|byte| *byte == b'\n')
-        .filter(|line| !line.trim_ascii().is_empty());
-    // A document may stand on one line, too.
-    let is_record = |line: &[u8]| {
-        line.trim_ascii().starts_with(b"{") && serde_json::from_slice::<Value>(line).is_ok()
-    };
-    let is_by_line = lines_of_head.next().is_some_and(is_record) && lines_of_head.next().is_some();
-    if is_by_line {
+pub(crate) fn table(
+    head: &[u8],
+    text: impl Read + 'static,
+    layout: &TableLayout,
+) -> Result<Table, TableError> {
+    if is_by_line(head) {
         return lines(text);
     }
-    let malformed = |error: serde_json::Error| TableError::Malformed(error.to_string());
-    let document: Value = serde_json::from_slice(&whole(text)?).map_err(malformed)?;
+    let text = whole(text)?;
+    let document: Value = match serde_json::from_slice(&text) {
+        Ok(document) => document,
+        // Its first line is longer than `head`.
+        Err(_) if is_by_line(&text) => return lines(Cursor::new(text)),
+        Err(error) => return Err(TableError::Malformed(error.to_string())),
+    };
     if let Some(entities) = entities(&document) {
         let claims = entities.into_iter().flatten();
         let rows = (1..)
@@ -31,12 +33,20 @@ pub(crate) fn table(head: &[u8], text: impl Read + 'static) -> Result<Table, Tab
             .map(|(place, claim)| Ok(Row::of_claim(place, claim)));
         return Table::of(Box::new(rows));
     }
-    let records = records(document, DEPTH_MAX);
-    Table::of(Box::new(
-        (1..)
-            .zip(records)
-            .map(|(place, record)| Ok(row(place, record))),
-    ))
+    let (records, left_out) = records(document, layout.sheet.as_deref())?;
+    let rows = (1..).zip(records);
+    let mut table = Table::of(Box::new(rows.map(|(place, record)| Ok(row(place, record)))))?;
+    table.left_out.extend(left_out);
+    Ok(table)
+}
+
+/// Whether a text has a record on its first line, and more lines: a document may stand on one, too.
+fn is_by_line(text: &[u8]) -> bool {
+    let lines = text.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
+    let mut lines = lines.filter(|line| !line.is_empty());
+    let is_record =
+        |line: &[u8]| line.starts_with(b"{") && serde_json::from_slice::<Value>(line).is_ok();
+    lines.next().is_some_and(is_record) && lines.next().is_some()
 }
 
 /// The claims of the entities of Wikidata that a document holds, if it does.
@@ -55,59 +65,73 @@ fn entities(document: &Value) -> Option<Vec<Vec<Value>>> {
 
 /// Reads a record a line.
 fn lines(text: impl Read + 'static) -> Result<Table, TableError> {
-    let lines = (1..).zip(BufReader::new(text).lines());
-    let rows = lines.filter_map(|(place, line)| {
-        let line = match line {
-            Ok(line) if line.trim().is_empty() => return None,
-            Ok(line) => line,
-            Err(error) => return Some(vec![Err(error.into())]),
-        };
-        let record = serde_json::from_str(&line);
-        let malformed = |error| TableError::Malformed(format!("line {place}: {error}"));
-        Some(match record {
+    let rows = numbered(text).flat_map(|line| match line {
+        Ok((_, line)) if line.trim().is_empty() => Vec::new(),
+        Ok((place, line)) => match serde_json::from_str(line.trim_end()) {
             Ok(record) => remembered(&record)
                 .unwrap_or_else(|| vec![record])
                 .into_iter()
                 .map(|record| Ok(row(place, record)))
                 .collect(),
-            Err(error) => vec![Err(malformed(error))],
-        })
+            Err(error) => {
+                let found = error.to_string().replace("line 1 ", "");
+                vec![Ok(Row::broken(place, "a JSON object", found))]
+            }
+        },
+        Err(error) => vec![Err(error)],
     });
-    Table::of(Box::new(rows.flatten()))
+    Table::of(Box::new(rows))
 }
 
-/// The longest list of objects in a document; without one the document itself.
-fn records(document: Value, depth: usize) -> Vec<Value> {
-    match document {
-        Value::Array(all) => all,
-        Value::Object(fields) if depth > 0 => {
-            let inner = fields
-                .values()
-                .filter(|value| has_records(value, depth - 1));
-            let longest = inner
-                .max_by_key(|value| value.as_array().map_or(1, Vec::len))
-                .cloned();
-            match longest {
-                Some(inner) => records(inner, depth - 1),
-                None => vec![Value::Object(fields)],
-            }
-        }
-        other @ (Value::Null
+/// The records in the list at the path `wanted`, or else in the longest one. Without a list the
+/// document is the one record. A note says what is left out.
+fn records(
+    document: Value,
+    wanted: Option<&str>,
+) -> Result<(Vec<Value>, Option<String>), TableError> {
+    let fields = match document {
+        Value::Array(all) => return Ok((all, None)),
+        Value::Object(fields) if wanted != Some(WHOLE) => fields,
+        one @ (Value::Null
         | Value::Bool(_)
         | Value::Number(_)
         | Value::String(_)
-        | Value::Object(_)) => vec![other],
-    }
-}
-
-fn has_records(value: &Value, depth: usize) -> bool {
-    match value {
-        Value::Array(all) => all.iter().any(Value::is_object),
-        Value::Object(fields) => {
-            depth > 0 && fields.values().any(|value| has_records(value, depth - 1))
+        | Value::Object(_)) => return Ok((vec![one], None)),
+    };
+    let mut cells = Vec::new();
+    flatten("", fields.clone(), &mut cells);
+    let length = |value: &Value| {
+        let list = value
+            .as_array()
+            .filter(|all| all.iter().any(Value::is_object));
+        list.map(Vec::len)
+    };
+    let lists = cells.iter().enumerate();
+    let mut lists = lists.filter_map(|(at, (path, value))| Some((length(value)?, at, path)));
+    let chosen = match wanted {
+        None => lists.max(),
+        Some(wanted) => {
+            let paths = lists.clone().map(|(.., path)| path.to_string()).collect();
+            let named = lists.find(|(.., path)| &***path == wanted);
+            Some(named.ok_or(TableError::NoSheet(paths))?)
         }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
-    }
+    };
+    let Some((_, at, _)) = chosen else {
+        return Ok((vec![fields.into()], None));
+    };
+    let (path, list) = cells.remove(at);
+    let others: Vec<_> = cells.iter().map(|(path, _)| &**path).collect();
+    let note = (wanted.is_none() && !others.is_empty()).then(|| {
+        format!(
+            "the records are those in `{path}`, and this is left out: {}; --records names another \
+             list, or `{WHOLE}` for the document itself",
+            some_of(&others)
+        )
+    });
+    let Value::Array(records) = list else {
+        unreachable!("only lists have a length")
+    };
+    Ok((records, note))
 }
 
 /// What the reference server for the memory of agents keeps on a line: an entity with observations,
@@ -148,7 +172,7 @@ pub(crate) fn row(place: u64, record: Value) -> Row {
     Row {
         place,
         cells,
-        surplus: None,
+        fault: None,
         claim,
     }
 }

@@ -91,8 +91,7 @@ fn counts_rows(table: &Table) -> bool {
 fn distinct(table: &Table) -> Option<String> {
     let is_distinct = |column: &&std::sync::Arc<str>| {
         let texts = table
-            .first
-            .iter()
+            .sample()
             .map(|row| cell(row, column).and_then(Value::as_str));
         let texts: Option<Vec<_>> = texts.collect();
         texts.is_some_and(|texts| texts.iter().collect::<BTreeSet<_>>().len() == texts.len())

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The number of a line, and its cells.
-type CellLine = (u64, Vec<Value>);
+pub(crate) type CellLine = (u64, Vec<Value>);
 
 /// The table in some lines. `header` is the number of the line with the names, if that is known.
 pub(crate) fn headed(
@@ -20,22 +20,42 @@ pub(crate) fn headed(
     let mut rows = first.into_iter().skip(titles);
     let (place, head) = rows.next().ok_or(TableError::Empty)?;
     let names = names(head.clone());
-    let row = move |(place, cells): CellLine| Row {
-        place,
-        surplus: cells
-            .iter()
-            .skip(names.len())
-            .find(|cell| !is_empty(cell))
-            .cloned(),
-        cells: names.iter().cloned().zip(cells).collect(),
-        claim: None,
-    };
     // Files that were joined, and printed pages, repeat the names.
+    let is_no_row = move |(_, cells): &CellLine| *cells == head || is_note(cells);
     let rest = rows.map(Ok).chain(lines);
-    let rest = rest.filter(move |line| !line.as_ref().is_ok_and(|(_, cells)| *cells == head));
-    let mut table = Table::of(Box::new(rest.map(move |line| line.map(&row))))?;
-    table.header_below_titles = (titles > 0).then_some(place);
+    let rest = rest.filter(move |line| !line.as_ref().is_ok_and(&is_no_row));
+    let rest = rest.map(move |line| Ok(row(&names, line?)));
+    let mut table = Table::of(Box::new(rest))?;
+    if titles > 0 {
+        table.left_out.push(format!(
+            "line {place} names the columns, and what is above it is left out; --header corrects that"
+        ));
+    }
     Ok(table)
+}
+
+fn row(names: &[Arc<str>], (place, cells): CellLine) -> Row {
+    let mut beyond = cells.iter().skip(names.len());
+    // Its other cells may have slipped.
+    if let Some(surplus) = beyond.find(|cell| !is_empty(cell)) {
+        let expected = "nothing behind the last column (a cell with a separator needs quotes)";
+        return Row::broken(place, expected, surplus.to_string());
+    }
+    Row {
+        place,
+        cells: names.iter().cloned().zip(cells).collect(),
+        fault: None,
+        claim: None,
+    }
+}
+
+/// Whether a line is a note below a table, like `Source: WHO, 2024`.
+fn is_note(cells: &[Value]) -> bool {
+    let first = cells.first().and_then(Value::as_str).unwrap_or_default();
+    first.split_once(": ").is_some_and(|(lead, _)| {
+        let leads = ["source", "sources", "note", "notes"];
+        leads.iter().any(|word| lead.eq_ignore_ascii_case(word))
+    })
 }
 
 /// How many lines stand above the first that names most of the columns in use.

@@ -10,6 +10,7 @@ mod delimited;
 mod document;
 mod guess;
 mod header;
+mod lines;
 mod mapping;
 mod markdown;
 mod rdf;
@@ -51,13 +52,13 @@ pub fn read(mut file: impl Read + 'static, layout: &TableLayout) -> Result<Table
     let head = self::head(&mut text)?;
     let text = Cursor::new(head.clone()).chain(text);
     if !rdf::is_rdf(&head) && is_wrapped(&head) {
-        return document_in(text);
+        return document_in(text, layout);
     }
     let first = head.trim_ascii_start().first();
     match first {
         None => Err(TableError::Empty),
         Some(_) if layout.separator.is_some() => delimited::table(&head, text, layout),
-        Some(b'{' | b'[') => document::table(&head, text),
+        Some(b'{' | b'[') => document::table(&head, text, layout),
         Some(b'|') => markdown::table(text, layout.header),
         Some(_) if rdf::is_rdf(&head) => rdf::table(&head, text),
         Some(_) if wikidata::is_quick(&head) => wikidata::quick(text),
@@ -93,7 +94,7 @@ fn begins_json(line: &[u8]) -> bool {
 }
 
 /// Reads the JSON between such lines.
-fn document_in(text: impl Read) -> Result<Table, TableError> {
+fn document_in(text: impl Read, layout: &TableLayout) -> Result<Table, TableError> {
     let whole = whole(text)?;
     let lines = whole.split_inclusive(|byte| *byte == b'\n');
     // An empty line in its place keeps the numbers of the others.
@@ -104,7 +105,7 @@ fn document_in(text: impl Read) -> Result<Table, TableError> {
         })
         .copied()
         .collect();
-    document::table(&inside, Cursor::new(inside.clone()))
+    document::table(&inside, Cursor::new(inside.clone()), layout)
 }
 
 /// The beginning of a file, or all of it.

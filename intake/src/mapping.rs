@@ -1,11 +1,11 @@
 //! What the columns of a table mean: how a row becomes claims.
 
 use crate::table::{Row, is_empty};
-use crate::template::{Template, cell};
+use crate::template::{Template, cell, plain};
 use crate::value::{AmbiguousCell, CellStyle, holds_names, object};
 use dates::{DateOrder, ReadDay, day};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
 /// What a table means. As TOML it can be kept, and used again.
@@ -78,8 +78,8 @@ impl RowRefusal {
     }
 }
 
-/// A property, its unit and a value.
-type CellStatement = (String, Option<String>, Value);
+/// A property, notes such as its unit, and a value.
+type CellStatement = (String, Map<String, Value>, Value);
 
 impl Mapping {
     /// Reads a mapping that was kept.
@@ -118,12 +118,8 @@ impl Mapping {
         if let Some(claim) = &row.claim {
             return Ok(vec![self.filled_in(claim.clone(), row)?]);
         }
-        if let Some(surplus) = &row.surplus {
-            return Err(RowRefusal {
-                field: "row".to_owned(),
-                expected: "nothing behind the last column (a cell with a separator needs quotes)",
-                found: Some(surplus.to_string()),
-            });
+        if let Some(fault) = &row.fault {
+            return Err(fault.clone());
         }
         let said = self.said(row)?;
         if said.is_empty() {
@@ -140,12 +136,12 @@ impl Mapping {
         let date = self.published(row)?;
         Ok(said
             .into_iter()
-            .map(|(predicate, unit, object)| {
+            .map(|(predicate, notes, object)| {
                 let mut claim = json!({"subject": subject, "predicate": predicate, "object": object, "source": source});
                 let more = [
                     ("published", date.clone().map(Value::from)),
                     ("confidence", self.confidence.map(Value::from)),
-                    ("meta", unit.map(|unit| json!({"unit": unit}))),
+                    ("meta", (!notes.is_empty()).then(|| notes.into())),
                 ];
                 for (name, value) in more {
                     if let (Some(value), Some(fields)) = (value, claim.as_object_mut()) {
@@ -181,33 +177,45 @@ impl Mapping {
         if let (Some(predicate), Some(value)) = (&self.predicate, &self.value) {
             let predicate = predicate.fill(row).unwrap_or_default();
             let cell = cell(row, value).unwrap_or(&Value::Null);
+            // 5 is another claim beside `mg` than beside `g`.
+            let notes = self.free_cells(row).map(|(name, cell)| {
+                let name = self.renamed(name).unwrap_or_else(|| snake_case(name));
+                (name, Value::from(plain(cell)))
+            });
+            let notes: Map<_, _> = notes.collect();
             let values = self.objects((value, &predicate), cell)?.into_iter();
             return Ok(values
-                .map(|object| (predicate.clone(), None, object))
+                .map(|object| (predicate.clone(), notes.clone(), object))
                 .collect());
         }
-        let taken = [Some(&self.subject), Some(&self.source), self.date.as_ref()];
-        let taken: Vec<_> = taken
-            .into_iter()
-            .flatten()
-            .flat_map(Template::columns)
-            .collect();
         let mut said = Vec::new();
-        for (name, cell) in &row.cells {
-            let rule = self.columns.get(&**name);
-            // A column that names the subject says nothing of it, unless it is told to.
-            if rule.map_or(taken.contains(&&**name), |rule| rule.skip) || is_empty(cell) {
-                continue;
-            }
+        for (name, cell) in self.free_cells(row) {
             let (predicate, unit) = property(name);
-            let predicate = rule
-                .and_then(|rule| rule.predicate.clone())
-                .unwrap_or(predicate);
+            let predicate = self.renamed(name).unwrap_or(predicate);
+            let notes = Map::from_iter(unit.map(|unit| ("unit".to_owned(), unit.into())));
             for object in self.objects((name, &predicate), cell)? {
-                said.push((predicate.clone(), unit.clone(), object));
+                said.push((predicate.clone(), notes.clone(), object));
             }
         }
         Ok(said)
+    }
+
+    /// The cells that are filled in, and are neither skipped nor in use. A column that names the
+    /// subject says nothing of it, unless it is told to.
+    fn free_cells<'r>(&self, row: &'r Row) -> impl Iterator<Item = (&'r str, &'r Value)> {
+        let cells = row.cells.iter().map(|(name, cell)| (&**name, cell));
+        cells.filter(|(name, cell)| {
+            let is_passed = match self.columns.get(*name) {
+                _ if self.value.as_deref() == Some(*name) => true,
+                Some(rule) => rule.skip,
+                None => self.named().any(|taken| taken == *name),
+            };
+            !is_passed && !is_empty(cell)
+        })
+    }
+
+    fn renamed(&self, column: &str) -> Option<String> {
+        self.columns.get(column)?.predicate.clone()
     }
 
     /// The values of a cell in a column, which stands for a property.

@@ -1,9 +1,10 @@
 //! Tables in Markdown.
 
 use crate::header::headed;
+use crate::lines::numbered;
 use crate::table::{Table, TableError};
 use serde_json::Value;
-use std::io::{BufRead as _, BufReader, Read};
+use std::io::Read;
 
 /// Whether there is a table in a text: a line of bars and dashes.
 pub(crate) fn has_table(head: &[u8]) -> bool {
@@ -15,14 +16,13 @@ pub(crate) fn has_table(head: &[u8]) -> bool {
 
 /// Reads the first table.
 pub(crate) fn table(text: impl Read + 'static, header: Option<u64>) -> Result<Table, TableError> {
-    let lines = (1..).zip(BufReader::new(text).lines());
-    let is_row = |line: &str| line.trim_start().starts_with('|');
-    let outside = lines.skip_while(move |(_, line)| line.as_ref().is_ok_and(|line| !is_row(line)));
-    let inside =
-        outside.take_while(move |(_, line)| line.as_ref().map_or(true, |line| is_row(line)));
-    let rows =
-        inside.filter(|(_, line)| line.as_ref().map_or(true, |line| !is_rule(line.as_bytes())));
-    headed(rows.map(|(place, line)| Ok((place, cells(&line?)))), header)
+    let is_prose = |line: &Result<(u64, String), TableError>| matches!(line, Ok((_, line)) if !line.trim_start().starts_with('|'));
+    let rows = numbered(text)
+        .skip_while(is_prose)
+        .take_while(move |line| !is_prose(line))
+        .filter(|line| !matches!(line, Ok((_, line)) if is_rule(line.trim().as_bytes())))
+        .map(|line| line.map(|(place, line)| (place, cells(&line))));
+    headed(rows, header)
 }
 
 /// Whether a line parts the names from the rows.
@@ -31,7 +31,8 @@ fn is_rule(line: &[u8]) -> bool {
 }
 
 fn cells(line: &str) -> Vec<Value> {
-    let line = line.trim().trim_start_matches('|');
+    let line = line.trim();
+    let line = line.strip_prefix('|').unwrap_or(line);
     let line = line.strip_suffix('|').unwrap_or(line);
     // A bar in a cell has a backslash before it.
     let (mut cells, mut cell) = (Vec::new(), String::new());
@@ -44,6 +45,17 @@ fn cells(line: &str) -> Vec<Value> {
         }
     }
     cells.push(cell);
-    let plain = |cell: String| Value::from(cell.trim().replace(['`', '*'], ""));
-    cells.into_iter().map(plain).collect()
+    cells.iter().map(|cell| unmarked(cell).into()).collect()
+}
+
+/// A cell without the marks of code and of emphasis around it. `5*10` keeps its star.
+fn unmarked(cell: &str) -> String {
+    let mut cell = cell.trim();
+    while let Some(inner) = cell
+        .strip_prefix('*')
+        .and_then(|rest| rest.strip_suffix('*'))
+    {
+        cell = inner;
+    }
+    cell.replace('`', "")
 }

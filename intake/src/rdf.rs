@@ -3,6 +3,7 @@
 //! Each statement is a claim. What a named graph holds rests on that graph; what a nanopublication
 //! asserts rests on what its provenance names.
 
+use crate::lines::numbered;
 use crate::table::{Row, Table, TableError};
 use crate::value::WHOLE_MAX;
 use crate::whole;
@@ -11,7 +12,7 @@ use oxrdf::{BlankNode, GraphName, Literal, NamedOrBlankNode, Quad, Term};
 use oxttl::{NQuadsParser, TriGParser};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{BufRead as _, BufReader, Read};
+use std::io::Read;
 
 /// Vocabularies that everybody abbreviates alike. Others go by the prefixes of the file.
 const KNOWN: [(&str, &str); 12] = [
@@ -47,7 +48,7 @@ pub(crate) fn is_rdf(head: &[u8]) -> bool {
     };
     first.starts_with(b"_:")
         || (first.starts_with(b"<") && is_iri(first))
-        || directives.iter().any(begins)
+        || (directives.iter().any(begins) && first.contains(&b'<'))
 }
 
 /// The lines that are neither blank nor a comment.
@@ -122,19 +123,23 @@ fn by_line(text: impl Read + 'static, blank: BlankNames) -> Result<Table, TableE
         prefixes: BTreeMap::new(),
         blank,
     };
-    let lines = (1..).zip(BufReader::new(text).lines());
-    let rows = lines.flat_map(move |(place, line)| {
-        let line = match line {
+    let rows = numbered(text).flat_map(move |line| {
+        let (place, line) = match line {
             Ok(line) => line,
-            Err(error) => return vec![Err(error.into())],
+            Err(error) => return vec![Err(error)],
         };
-        let malformed = |error: String| TableError::Malformed(format!("line {place}: {error}"));
-        let rows = NQuadsParser::new().for_slice(line.as_bytes()).map(|quad| {
-            let quad = quad.map_err(|error| malformed(error.to_string()))?;
+        let row = |quad: &Quad| {
             let origin = ClaimOrigin::of_graph(&quad.graph_name);
-            Ok(Row::of_claim(place, names.claim(&quad, origin)))
-        });
-        rows.collect()
+            Ok(Row::of_claim(place, names.claim(quad, origin)))
+        };
+        let quads: Result<Vec<_>, _> = NQuadsParser::new().for_slice(line.as_bytes()).collect();
+        match quads {
+            Ok(quads) => quads.iter().map(row).collect(),
+            Err(error) => {
+                let found = error.message().to_owned();
+                vec![Ok(Row::broken(place, "a statement of N-Triples", found))]
+            }
+        }
     });
     Table::of(Box::new(rows))
 }

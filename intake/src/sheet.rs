@@ -2,7 +2,7 @@
 
 use crate::WHOLE_BYTES_MAX;
 use crate::header::headed;
-use crate::table::{Table, TableError, TableLayout};
+use crate::table::{Table, TableError, TableLayout, some_of};
 use calamine::{Data, Reader as _, open_workbook_auto_from_rs};
 use serde_json::Value;
 use std::io::Cursor;
@@ -34,12 +34,17 @@ pub(crate) fn table(file: Vec<u8>, layout: &TableLayout) -> Result<Table, TableE
         };
         let rows: Vec<_> = range.rows().map(<[Data]>::to_vec).collect();
         let places = u64::from(top) + 1..;
-        return headed(
-            places
-                .zip(rows)
-                .map(|(place, cells)| Ok((place, cells.iter().map(cell).collect()))),
-            layout.header,
-        );
+        let lines = places.zip(rows);
+        let lines = lines.map(|(place, cells)| Ok((place, cells.iter().map(cell).collect())));
+        let mut table = headed(lines, layout.header)?;
+        let others = names.iter().map(String::as_str);
+        let others: Vec<_> = others.filter(|other| *other != name).collect();
+        if layout.sheet.is_none() && !others.is_empty() {
+            let others = some_of(&others);
+            let note = format!("the sheet `{name}` is read; --sheet names another: {others}");
+            table.left_out.push(note);
+        }
+        return Ok(table);
     }
     Err(TableError::Empty)
 }
@@ -80,12 +85,30 @@ fn cell(cell: &Data) -> Value {
     }
 }
 
-/// As in 2026-07-14, with the time if there is one.
+/// As in 2026-07-14, with the time if there is one. A duration, or a time without a day, as in
+/// 01:30:00.
 fn date(moment: &calamine::ExcelDateTime) -> String {
+    let days = moment.as_f64();
+    if moment.is_duration() || (0.0..1.0).contains(&days) {
+        let seconds = (days.abs() * 86_400.0).round();
+        let sign = if days < 0.0 { "-" } else { "" };
+        let hours = (seconds / 3_600.0).floor();
+        let minutes = (seconds % 3_600.0 / 60.0).floor();
+        return format!("{sign}{hours:02}:{minutes:02}:{:02}", seconds % 60.0);
+    }
     let (year, month, day, hour, minute, second, _) = moment.to_ymd_hms_milli();
     let day = format!("{year:04}-{month:02}-{day:02}");
     match (hour, minute, second) {
         (0, 0, 0) => day,
         _ => format!("{day}T{hour:02}:{minute:02}:{second:02}Z"),
     }
+}
+
+#[test]
+fn a_time_without_a_day_is_no_day_of_1900() {
+    use calamine::ExcelDateTimeType::{DateTime, TimeDelta};
+    let printed = |days, kind| date(&calamine::ExcelDateTime::new(days, kind, false));
+    assert_eq!(printed(0.0625, DateTime), "01:30:00");
+    assert_eq!(printed(1.5, TimeDelta), "36:00:00");
+    assert_eq!(printed(44_351.0, DateTime), "2021-06-04");
 }

@@ -1,5 +1,7 @@
 //! A table: named cells, row by row.
 
+use crate::lines::LINE_BYTES_MAX;
+use crate::mapping::RowRefusal;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io;
@@ -16,8 +18,8 @@ pub struct Row {
     /// By the names of their columns. Texts are as they stand; numbers, switches and lists come from
     /// files that tell them apart.
     pub cells: Vec<(Arc<str>, Value)>,
-    /// The first cell beyond the last column: its other cells may have slipped.
-    pub(crate) surplus: Option<Value>,
+    /// Why it cannot be read. The rows around it can.
+    pub(crate) fault: Option<RowRefusal>,
     /// The whole of it, if it is a claim already.
     pub(crate) claim: Option<Value>,
 }
@@ -33,8 +35,22 @@ impl Row {
             cells: cells
                 .chain(value.map(|value| (Arc::from("value"), value)))
                 .collect(),
-            surplus: None,
+            fault: None,
             claim: Some(claim),
+        }
+    }
+
+    /// One that is not what the format expects.
+    pub(crate) fn broken(place: u64, expected: &'static str, found: String) -> Self {
+        Self {
+            place,
+            cells: Vec::new(),
+            fault: Some(RowRefusal {
+                field: "row".to_owned(),
+                expected,
+                found: Some(found),
+            }),
+            claim: None,
         }
     }
 }
@@ -42,7 +58,8 @@ impl Row {
 /// Where a table is in its file, as far as a person says so. The rest is found out.
 #[derive(Clone, Debug, Default)]
 pub struct TableLayout {
-    /// The sheet of a workbook; without it the first with content.
+    /// The sheet of a workbook; without it the first with content. Or the path to a list in a JSON
+    /// document; without it the longest.
     pub sheet: Option<String>,
     /// The line with the names of the columns, from 1.
     pub header: Option<u64>,
@@ -61,7 +78,9 @@ pub enum TableError {
     Malformed(String),
     /// It has, or unpacks to, more bytes than this.
     TooLarge(u64),
-    /// There is no such sheet; those that there are.
+    /// The line of this number is too long.
+    LongLine(u64),
+    /// There is no such sheet or list; those that there are.
     NoSheet(Vec<String>),
 }
 
@@ -76,8 +95,17 @@ impl std::fmt::Display for TableError {
                 "it has more than {} MiB, which this format needs in memory; as CSV or JSON Lines it may have any length",
                 bytes >> 20
             ),
+            Self::LongLine(line) => write!(
+                f,
+                "line {line} has more than {} MiB; is a quotation mark not closed?",
+                LINE_BYTES_MAX >> 20
+            ),
             Self::NoSheet(sheets) => {
-                write!(f, "there is no such sheet, only {}", sheets.join(", "))
+                write!(
+                    f,
+                    "there is no such sheet or list, only {}",
+                    sheets.join(", ")
+                )
             }
         }
     }
@@ -100,8 +128,8 @@ pub struct Table {
     pub columns: Vec<Arc<str>>,
     /// The first rows.
     pub first: Vec<Row>,
-    /// The line that seemed to name the columns, if lines above it are left out.
-    pub header_below_titles: Option<u64>,
+    /// Which parts of the file are not in the table, each with the flag that corrects it.
+    pub left_out: Vec<String>,
     /// What parts the cells of a text.
     pub(crate) separator: Option<u8>,
     rest: Rows,
@@ -134,7 +162,7 @@ impl Table {
         Ok(Self {
             columns,
             first,
-            header_below_titles: None,
+            left_out: Vec::new(),
             separator: None,
             rest: rows,
         })
@@ -142,7 +170,12 @@ impl Table {
 
     /// Whether its rows are claims already, and need no mapping.
     pub fn has_claims(&self) -> bool {
-        self.first.iter().all(|row| row.claim.is_some())
+        self.sample().next().is_some() && self.sample().all(|row| row.claim.is_some())
+    }
+
+    /// Those of the first rows that can be read.
+    pub(crate) fn sample(&self) -> impl Iterator<Item = &Row> {
+        self.first.iter().filter(|row| row.fault.is_none())
     }
 
     /// All rows, in order.
@@ -158,5 +191,16 @@ pub(crate) fn is_empty(cell: &Value) -> bool {
         Value::String(text) => text.trim().is_empty(),
         Value::Array(all) => all.iter().all(is_empty),
         Value::Bool(_) | Value::Number(_) | Value::Object(_) => false,
+    }
+}
+
+/// The first of some names, for a note.
+pub(crate) fn some_of(names: &[&str]) -> String {
+    const NAMED_MAX: usize = 5;
+    match names.split_at_checked(NAMED_MAX) {
+        Some((first, rest)) if !rest.is_empty() => {
+            format!("{} and {} more", first.join(", "), rest.len())
+        }
+        Some(_) | None => names.join(", "),
     }
 }

@@ -310,13 +310,7 @@ fn wikidata_comes_as_entities_and_as_quick_statements() {
         format!("{bolivia} label \"Bolivia\" Wikidata"),
     ];
     assert_eq!(claims("quick", quick), expected);
-    let error = read(Cursor::new("Q1|P1|1\nCREATE\n")).unwrap_err();
-    assert!(
-        error
-            .to_string()
-            .starts_with("line 2: expected a QuickStatements line"),
-        "{error}"
-    );
+    assert_eq!(claims("t", "Q1|P1|1\nCREATE\n")[1], "row: CREATE");
 
     let entity = r#"{"entities": {"Q750": {"type": "item", "id": "Q750",
         "labels": {"en": {"language": "en", "value": "Bolivia"}},
@@ -433,6 +427,7 @@ fn no_row_is_taken_for_the_names_of_the_columns() {
         ",name,age\n0,a,1\n1,b,2\n",
         "Ages\n\nname,age\na,1\nb,2\n\nAs of May\n",
         "name,age\na,1\nname,age\nb,2\n",
+        "name,age\na,1\nb,2\nSource: WHO, 2024",
     ] {
         assert_eq!(claims("t", file), both, "{file}");
     }
@@ -457,6 +452,19 @@ fn a_cell_with_two_readings_is_refused_unless_the_table_shows_which() {
         ("name;v\na;1,250\nb;0,5\n", "t://a v 1.25 t"),
         ("name;v\na;1,250\nb;0.5\n", "t://a v 1250 t"),
         ("name,v\na,3.142\n", "t://a v 3.142 t"),
+        (
+            "name,v\na,\"1,250\"\n",
+            "v: \"1,250\", which may be 1250 or 1.25",
+        ),
+        (
+            "name;Conversion\na;1,250\nb;2,4\n",
+            "t://a conversion 1.25 t",
+        ),
+        ("name,appVersion\na,1.10\n", "t://a appversion \"1.10\" t"),
+        (
+            "name,Release date\na,3/4/2026\n",
+            "Release date: \"3/4/2026\", which may be 2026-04-03 or 2026-03-04",
+        ),
         ("name,v\na,\"1,234.50\"\n", "t://a v 1234.5 t"),
         (
             "name,v,notes\na,3.142,\"1,2\"\n",
@@ -484,6 +492,8 @@ fn columns_that_differ_in_unit_or_year_are_two_properties() {
         "t://a age_2020 3 t",
     ];
     assert_eq!(claims("t", file), expected);
+    let prices = ["t://a Price ($) 1 t", "t://a Price (€) 2 t"];
+    assert_eq!(claims("t", "name,Price ($),Price (€)\na,1,2\n"), prices);
 }
 
 #[test]
@@ -503,4 +513,91 @@ fn what_is_too_deep_or_too_large_is_refused() {
     assert!(deep.to_string().contains("recursion limit"), "{deep}");
     let endless = std::io::Read::chain(&b"PAR1"[..], std::io::repeat(0));
     assert!(matches!(read(endless), Err(TableError::TooLarge(_))));
+    for begin in ["a,b\n1,2\n3,", "{\"a\":1}\n{\"a\":2}\n"] {
+        let endless = std::io::Read::chain(begin.as_bytes(), std::io::repeat(b'x'));
+        assert!(
+            matches!(read(endless), Err(TableError::LongLine(3))),
+            "{begin}"
+        );
+    }
+}
+
+#[test]
+fn a_decimal_mark_may_come_after_many_whole_numbers() {
+    let whole: String = (0..200).map(|number| format!("n{number}\t1\n")).collect();
+    let said = claims("t", format!("name\tv\n{whole}a\t2,4\nb\t1,250\n"));
+    assert_eq!(
+        said[200..],
+        ["t://a v 2.4 t", "v: \"1,250\", which may be 1250 or 1.25"]
+    );
+}
+
+#[test]
+fn other_columns_of_a_long_table_are_notes() {
+    let table = read(&b"subject,property,value,Unit,source\na,dose,5,mg,WHO\n"[..]).unwrap();
+    let said = Mapping::guess(&table, "t").claims(&table.first[0]).unwrap();
+    assert_eq!(said[0]["meta"], serde_json::json!({"unit": "mg"}));
+}
+
+#[test]
+fn a_document_tells_which_of_its_parts_is_read() {
+    let file = br#"{"name":"Ada","age":36,"pets":[{"name":"Rex","age":3}]}"#;
+    let part = |records: Option<&str>| {
+        let layout = TableLayout {
+            sheet: records.map(str::to_owned),
+            ..TableLayout::default()
+        };
+        let table = crate::read(&file[..], &layout).map_err(|error| error.to_string())?;
+        let left_out = table.left_out.concat();
+        Ok::<_, String>((
+            told(&Mapping::guess(&table, "t"), table).remove(0),
+            left_out,
+        ))
+    };
+    let (first, left_out) = part(None).unwrap();
+    assert_eq!(first, "t://Rex age 3 t");
+    assert!(
+        left_out.contains("`pets`") && left_out.contains("age"),
+        "{left_out}"
+    );
+    assert_eq!(part(Some("pets")), Ok((first, String::new())));
+    assert_eq!(part(Some(".")).unwrap().0, "t://Ada age 36 t");
+    assert!(part(Some("cats")).unwrap_err().ends_with("only pets"));
+}
+
+#[test]
+fn cells_of_markdown_stay_as_they_are_written() {
+    let file = "|note|name|size|\n|-|-|-|\n||**a**|5*10|\n";
+    assert_eq!(claims("t", file), ["t://a size \"5*10\" t"]);
+}
+
+#[test]
+fn a_quotation_that_is_not_closed_swallows_no_rows() {
+    let open = read(&b"name,note\na,\"5 inch\nb,2\nc,3\n"[..]).unwrap_err();
+    assert_eq!(open.to_string(), "line 2: a quotation mark is not closed");
+}
+
+#[test]
+fn a_broken_line_is_refused_and_the_others_are_read() {
+    let said = claims(
+        "t",
+        "{\"name\":\"a\",\"v\":1}\n{\"name\":\n{\"name\":\"b\",\"v\":2}\n",
+    );
+    let broken = "row: EOF while parsing a value at column 8";
+    assert_eq!(said, ["t://a v 1 t", broken, "t://b v 2 t"]);
+    let triples = "<a:b> <a:c> \"x\" .\n".repeat(4_000);
+    let said = claims("t", format!("{triples}<a:b> no\n<a:b> <a:c> \"y\" .\n"));
+    assert!(said[4_000].starts_with("row: "), "{}", said[4_000]);
+    assert_eq!(said[4_001..], ["a:b a:c \"y\" t"]);
+}
+
+#[test]
+fn a_format_is_not_mistaken_by_its_beginning() {
+    assert_eq!(
+        claims("t", "Base price,Name\n1,a\n"),
+        ["t://a base_price 1 t"]
+    );
+    let blanks = " ".repeat(100_000);
+    let lines = format!("{{\"name\":\"a\",{blanks}\"v\":1}}\n{{\"name\":\"b\",\"v\":2}}\n");
+    assert_eq!(claims("t", lines), ["t://a v 1 t", "t://b v 2 t"]);
 }

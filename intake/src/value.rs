@@ -34,15 +34,37 @@ impl CellStyle {
     }
 }
 
-/// Parts of the names of columns that hold names, also where these look like numbers.
-const NAMES: [&str; 8] = [
-    "version", "release", "edition", "section", "chapter", "code", "isbn", "phone",
+/// Words in the names of columns that hold names, also where these look like numbers.
+const NAMES: [&str; 6] = [
+    "version", "release", "edition", "section", "chapter", "isbn",
 ];
+/// Endings of such words, as in `postcode`.
+const NAME_ENDINGS: [&str; 2] = ["code", "phone"];
+/// Words that make something else of them, as in `Release date`.
+const NO_NAMES: [&str; 2] = ["date", "cross"];
 
 /// Whether a column, or a property, has names for values.
 pub(crate) fn holds_names(column: &str) -> bool {
-    let column = column.to_lowercase();
-    NAMES.iter().any(|name| column.contains(name))
+    // Most columns have none of these, and this is asked for every cell.
+    let lower = column.to_lowercase();
+    if !NAMES
+        .iter()
+        .chain(&NAME_ENDINGS)
+        .any(|name| lower.contains(name))
+    {
+        return false;
+    }
+    let mut spaced = String::new();
+    for (before, letter) in " ".chars().chain(column.chars()).zip(column.chars()) {
+        spaced.extend((before.is_lowercase() && letter.is_uppercase()).then_some(' '));
+        spaced.extend(letter.to_lowercase());
+    }
+    let words = || spaced.split(|letter: char| !letter.is_alphabetic());
+    let is_name = |word: &str| {
+        let word = word.strip_suffix('s').unwrap_or(word);
+        NAMES.contains(&word) || NAME_ENDINGS.iter().any(|ending| word.ends_with(ending))
+    };
+    words().any(is_name) && !words().any(|word| NO_NAMES.contains(&word))
 }
 
 /// A cell with two readings.
@@ -96,8 +118,10 @@ fn typed(text: &str, style: CellStyle) -> Result<Value, AmbiguousCell> {
         "false" | "False" | "FALSE" => return Ok(false.into()),
         _ => {}
     }
-    let number = if style.decimal_comma.is_some() || style.is_name {
+    let number = if style.decimal_comma.is_some() {
         number(text, style)
+    } else if style.is_name {
+        number(text, style).filter(|_| !text.contains(','))
     } else {
         match readings(text) {
             [Some(one), Some(other)] if one != other => {

@@ -2,9 +2,11 @@
 //!
 //! An entity is called by its address, as in its RDF; a property by its number.
 
+use crate::lines::numbered;
 use crate::table::{Row, Table, TableError};
+use crate::template::plain;
 use serde_json::{Map, Value, json};
-use std::io::{BufRead as _, BufReader, Read};
+use std::io::Read;
 
 const ENTITY: &str = "http://www.wikidata.org/entity/";
 /// The property of a reference that names the source.
@@ -33,18 +35,17 @@ pub(crate) fn is_quick(head: &[u8]) -> bool {
 
 /// Reads QuickStatements, a claim a line.
 pub(crate) fn quick(text: impl Read + 'static) -> Result<Table, TableError> {
-    let lines = (1..).zip(BufReader::new(text).lines());
-    let rows = lines.filter_map(|(place, line)| {
-        let line = match line {
-            Ok(line) if line.trim().is_empty() => return None,
-            Ok(line) => line,
-            Err(error) => return Some(Err(error.into())),
-        };
-        let expected =
-            "a QuickStatements line that says something of an item that exists: Q750, P36, Q1491";
-        let claim = statement(&line)
-            .ok_or_else(|| TableError::Malformed(format!("line {place}: expected {expected}")));
-        Some(claim.map(|claim| Row::of_claim(place, claim)))
+    const EXPECTED: &str =
+        "a QuickStatements line that says something of an item that exists: Q750, P36, Q1491";
+    let lines = numbered(text);
+    let lines = lines.filter(|line| !matches!(line, Ok((_, line)) if line.trim().is_empty()));
+    let rows = lines.map(|line| {
+        let (place, line) = line?;
+        let line = line.trim();
+        Ok(match statement(line) {
+            Some(claim) => Row::of_claim(place, claim),
+            None => Row::broken(place, EXPECTED, format!("{line:.80}")),
+        })
     });
     Table::of(Box::new(rows))
 }
@@ -71,22 +72,13 @@ fn statement(line: &str) -> Option<Value> {
         let value = object.get("value").cloned().unwrap_or_default();
         match name.strip_prefix('S') {
             Some(number) if [STATED_IN, REFERENCE_URL].contains(&&*format!("P{number}")) => {
-                source = Some(value);
+                source.get_or_insert(value);
             }
             Some(_) => {}
-            None => drop(meta.insert((*name).to_owned(), note(&value))),
+            None => drop(meta.insert((*name).to_owned(), plain(&value).into())),
         }
     }
     Some(claim(address(item), predicate, object, (source, meta)))
-}
-
-/// What a note holds: a text.
-fn note(value: &Value) -> Value {
-    Value::from(
-        value
-            .as_str()
-            .map_or_else(|| value.to_string(), str::to_owned),
-    )
 }
 
 /// A property, or what `Len`, `Den` and `Aen` stand for, with its language.
@@ -212,9 +204,10 @@ fn of_statement(subject: &str, property: &str, statement: &Value) -> Option<Valu
     meta.extend(unit.map(|unit| ("unit".to_owned(), Value::from(unit))));
     let qualifiers = statement.get("qualifiers").and_then(Value::as_object);
     for (name, values) in qualifiers.into_iter().flatten() {
-        let first = values.get(0).and_then(snak);
-        let first = first.and_then(|(object, _)| Some(note(object.get("value")?)));
-        meta.extend(first.map(|first| (name.clone(), first)));
+        let values = values.as_array().into_iter().flatten().filter_map(snak);
+        let values = values.filter_map(|(object, _)| object.get("value").map(plain));
+        let values: Vec<_> = values.collect();
+        meta.extend((!values.is_empty()).then(|| (name.clone(), values.join("; ").into())));
     }
     let references = statement.get("references").and_then(Value::as_array);
     let source = references.into_iter().flatten().find_map(|reference| {

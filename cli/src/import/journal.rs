@@ -9,7 +9,7 @@ use model::record::Subject;
 use model::{AgentId, RecordId, Timestamp};
 use serde_json::Value;
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
@@ -58,6 +58,29 @@ impl ImportJournal {
             begun: None,
             agent: None,
         }
+    }
+
+    /// Goes on in the journal with the same heading, if there is one: an import that was interrupted
+    /// keeps its name.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if it cannot be opened.
+    pub(super) fn resume(&mut self, keys: &Path) -> Result<(), CommandFailure> {
+        let failed =
+            |error| CommandFailure::of(format!("cannot use {}", self.folder.display()), &error);
+        for path in journals(keys).map_err(failed)? {
+            let file = OpenOptions::new().read(true).append(true).open(&path);
+            let mut file = file.map_err(failed)?;
+            let mut heading = vec![0; self.heading.len()];
+            if file.read_exact(&mut heading).is_ok() && heading == self.heading.as_bytes() {
+                file.write_all(b"\n").map_err(failed)?; // ends a torn line
+                let name = path.file_stem().unwrap_or_default().to_string_lossy();
+                self.begun = Some((file, name.into_owned()));
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// The name of the import, if it created anything.
@@ -306,6 +329,25 @@ mod tests {
             id: RecordId([id; 32]),
             subject: Subject::new("a thing://x").unwrap(),
         }
+    }
+
+    #[test]
+    fn an_import_that_goes_on_keeps_its_name() {
+        let keys = tempfile::tempdir().unwrap();
+        let journal = |ms| {
+            let began = Timestamp::from_ms(ms).unwrap();
+            let mut journal = ImportJournal::new(keys.path(), Path::new("a"), "http://n", began);
+            journal.resume(keys.path()).unwrap();
+            journal
+        };
+        let mut first = journal(5);
+        first.note(&[record(1, 1)]).unwrap();
+        first.begun.unwrap().0.write_all(b"record 01").unwrap();
+        journal(5).note(&[record(1, 2)]).unwrap();
+        journal(50).note(&[record(1, 3)]).unwrap();
+        let past = PastImport::all(keys.path()).unwrap();
+        let past: Vec<_> = past.iter().map(|one| (&*one.name, one.records)).collect();
+        assert_eq!(past, [("a-2", 1), ("a-1", 2)]);
     }
 
     #[test]

@@ -195,7 +195,12 @@ impl ImportCommand {
         };
         let report = Mutex::new(ImportReport::default());
         let stated = Mutex::new(StatedQuestions::new());
-        let journal = Mutex::new(ImportJournal::new(keys, name, client.url(), console.now));
+        let began = signer.resumed.unwrap_or(console.now);
+        let mut journal = ImportJournal::new(keys, name, client.url(), began);
+        if signer.resumed.is_some() {
+            journal.resume(keys)?;
+        }
+        let journal = Mutex::new(journal);
         let sender = BatchSender {
             client,
             dry_run: self.dry_run,

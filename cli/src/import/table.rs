@@ -63,8 +63,9 @@ pub struct TableOptions {
     /// A column that says nothing; may be repeated
     #[arg(long, value_name = "COLUMN")]
     pub skip: Vec<String>,
-    /// Which sheet of a workbook [default: the first one with content]
-    #[arg(long, value_name = "NAME")]
+    /// Which sheet of a workbook [default: the first one with content], or which list of a JSON
+    /// document, `.` for the document itself [default: the longest]
+    #[arg(long, value_name = "NAME", visible_alias = "records")]
     pub sheet: Option<String>,
     /// All of this from a file, as --save-mapping writes it
     #[arg(long, value_name = "FILE")]
@@ -130,6 +131,12 @@ impl TableOptions {
                     format!("{file} has claims already: they need no --subject or --mapping");
                 return Err(CommandFailure::Usage(what));
             }
+            if self.source.is_some() || self.date.is_some() || self.confidence.is_some() {
+                return Err(CommandFailure::Usage(format!(
+                    "{file} has claims already: --source, --date and --confidence are for tables; \
+                     --sources and --timestamp fill in what claims leave out"
+                )));
+            }
             return Ok(Some(input));
         }
         let refused = |error: TableError| CommandFailure::Refused(format!("{file}: {error}"));
@@ -140,10 +147,8 @@ impl TableOptions {
             separator: self.separator,
         };
         let table = intake::read(text, &layout).map_err(refused)?;
-        if let Some(line) = table.header_below_titles {
-            let note =
-                "names the columns, and what is above it is left out; --header corrects that";
-            writeln!(io::stderr(), "{file}: line {line} {note}").ok(); // it is read all the same
+        for note in &table.left_out {
+            writeln!(io::stderr(), "{file}: {}", harmless(note)).ok(); // it is read all the same
         }
         let name = path
             .file_name()

@@ -355,6 +355,11 @@ fn number(field: &str, raw: &RawValue) -> Result<FiniteNumber, InputRefusal> {
 }
 
 fn timestamp(field: &str, raw: &RawValue) -> Result<Timestamp, InputRefusal> {
+    // Programs may count their claims from 1, so this number is never taken for a year.
+    let counted = raw.get().parse().ok().filter(|_| field == "timestamp");
+    if let Some(Ok(time)) = counted.map(Timestamp::meant_by) {
+        return Ok(time);
+    }
     let text = serde_json::from_str::<String>(raw.get()).unwrap_or_else(|_| raw.get().to_owned());
     moment(&text)
         .map_err(|expected| InputRefusal::new(RefusalCode::OutOfRange, field.to_owned(), expected))

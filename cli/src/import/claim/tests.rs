@@ -120,6 +120,19 @@ fn a_stated_timestamp_beats_the_date_of_publication() {
 }
 
 #[test]
+fn a_year_is_not_taken_for_milliseconds() {
+    for field in [
+        r#""valid_to":"2030""#,
+        r#""valid_to":2030"#,
+        r#""timestamp":"20260115""#,
+    ] {
+        let refused = canonical_of(&line(&format!(",{field}"))).unwrap_err();
+        assert!(refused.expected.contains("looks like a year"), "{field}");
+    }
+    assert!(canonical_of(&line(r#","timestamp":2030"#)).is_ok());
+}
+
+#[test]
 fn a_line_with_signatures_is_an_envelope() {
     assert_eq!(
         canonical_of(r#"{"subject":"s","signatures":[]}"#),
