@@ -37,8 +37,12 @@ bench *args:
 sim *args:
     cargo run --release -p sim -- {{args}}
 
+# the laws of lenses and of merged answers, with more cases than in the tests
+laws cases="10000":
+    PROPTEST_CASES={{cases}} cargo test -p model -p node --lib -- lens::tests::laws read::merge
+
 # what a night is for: every scenario over many seeds; fails also if a fault, or what only faults lead to, never occurred
-night seeds="200":
+night seeds="200": laws
     cargo run --release -p sim --features planted -- --coverage --seeds 0..{{seeds}}
 
 # kill -9 under load, more often than in the tests
@@ -64,6 +68,10 @@ contract:
 # three nodes restarted behind nginx and Envoy: no request of a client that never retries may fail
 balancers *args:
     deploy/balancers/run.py {{args}}
+
+# two agents remember and ask through nginx while one of three machines is killed: no call may fail
+agents:
+    deploy/balancers/agents.py
 
 # a whole cluster destroyed, twice, and restored from its backups: what is lost, and how long it takes
 drill *args:

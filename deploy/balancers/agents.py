@@ -11,14 +11,16 @@ Wants nginx, openssl, and `mcp` from PyPI. A node that is built already can be n
 import asyncio
 import shutil
 import signal
+import socket
 import sys
 import tempfile
+from functools import partial
 from pathlib import Path
 
 from mcp import Client, StdioServerParameters
 
 sys.path += [str(Path(__file__).resolve().parent), str(Path(__file__).resolve().parents[1])]
-from nodes import HOST, Cluster, Processes, fail, find_stemedb, free_ports, say  # it is in the folder above
+from nodes import HOST, Cluster, Processes, fail, find_stemedb, free_ports, say, until  # it is in the folder above
 from run import start_nginx  # it is in this folder
 
 NODES = 3
@@ -32,6 +34,15 @@ def upstream(port: int, servers: list[int]) -> str:
     tried = "proxy_next_upstream error timeout http_502 http_503 non_idempotent; proxy_connect_timeout 1s;"
     place = f"location /mcp {{ proxy_pass http://agents; proxy_buffering off; proxy_set_header Host $host; {tried} }}"
     return f"upstream agents {{ {listed} }} server {{ listen {HOST}:{port}; {place} }}"
+
+
+def refuses(port: int) -> str | None:
+    """Why no connection can be made, if none can."""
+    try:
+        socket.create_connection((HOST, port), timeout=1).close()
+    except OSError as error:
+        return str(error)
+    return None
 
 
 async def use(name: str, agent: Client, reached: asyncio.Event) -> list[str]:
@@ -64,7 +75,7 @@ async def main() -> None:
         serve = ["mcp", "--url", f"https://{HOST}:{door.port}", "--ca", str(door.certificate), "--key-dir", f"{work}/keys"]
         for number, port in enumerate(servers, 1):
             processes.start(f"agents-{number}", [program, *serve, "--http", f"{HOST}:{port}"])
-            await asyncio.sleep(0.5)  # the first one makes the key
+            until("the server listens", partial(refuses, port), processes)  # the first one makes the key
         own = StdioServerParameters(command=str(program), args=[*serve, "--name", "ann"])
         async with Client(own) as ann, Client(f"http://{HOST}:{front}/mcp") as bob:
             reached = asyncio.Event()

@@ -119,7 +119,9 @@ export class Memory {
   #nodes;
   #key;
   #accessKey;
-  #last = 0;
+  /** The time of the last record on each question, while the clock has not passed `#latest`. */
+  #said = new Map();
+  #latest = 0;
 
   /**
    * @param {string | string[]} nodes addresses like `http://127.0.0.1:18180`; the next one is asked where one fails
@@ -194,11 +196,19 @@ export class Memory {
   }
 
   async #write(path, body) {
-    // Of two claims of one agent the later one counts, also if both are of one millisecond.
-    this.#last = Math.max(Date.now(), this.#last + 1);
-    const envelope = await sign({ v: 1, timestamp: this.#last, ...body }, this.#key);
+    const envelope = await sign({ v: 1, timestamp: this.#moment(body), ...body }, this.#key);
     // A record has the same id each time, so it may be sent again.
     return (await this.#request(path, JSON.stringify(envelope))).id;
+  }
+
+  /** Of two claims on a question the later one counts, also if both are of one millisecond. */
+  #moment({ subject, predicate }) {
+    const [now, question] = [Date.now(), JSON.stringify([subject, predicate])];
+    if (now > this.#latest) this.#said.clear();
+    const moment = Math.max(now, (this.#said.get(question) ?? 0) + 1);
+    this.#said.set(question, moment);
+    this.#latest = Math.max(moment, this.#latest);
+    return moment;
   }
 
   /** @returns {Promise<any>} */

@@ -55,6 +55,18 @@ test("what is no JSON is refused before it is signed", () => {
   assert.equal(canonical({ b: undefined, a: -0 }), '{"a":0}');
 });
 
+test("claims that are made at once are not dated in the future", async (context) => {
+  const sent = [];
+  context.mock.method(Date, "now", () => 1_785_000_000_000);
+  context.mock.method(globalThis, "fetch", async (_url, { body }) => {
+    sent.push(JSON.parse(body).timestamp - Date.now());
+    return Response.json({ id: "" });
+  });
+  const memory = new Memory(["http://127.0.0.1:18180"], await AgentKey.create());
+  for (const subject of ["a://1", "a://2", "a://3", "a://1"]) await memory.say(subject, "is", 1);
+  assert.deepEqual(sent, [0, 0, 0, 1]);
+});
+
 test("two agents say, ask and take back", { skip: !process.env.STEMEDB_URL }, async () => {
   // Nobody listens there any more, so the next node is asked.
   const gone = createServer().listen(0, "127.0.0.1");

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 
 /// The most bytes of an answer: an agent has to read all of it.
 const BYTES_MAX: usize = 12 << 10;
-/// Ends a line that is not whole.
+/// The fewest bytes of a value that are shown.
+const VALUE_BYTES_MIN: usize = 200;
+/// Ends a line or a value that is not whole.
 const CUT: &str = "[…]";
 
 /// As much of an answer as an agent is to read, with how much is left out.
@@ -30,10 +32,23 @@ pub(super) fn held(printed: &str, names: &BTreeMap<String, String>) -> String {
     let reply = AgentReply::read(printed, names);
     let text = match reply.answers() {
         [] => "Nobody claims anything on that.".to_owned(),
-        [answer] => bounded(reply.one(answer).join("\n")),
+        [answer] => fitted(|value_bytes_max| reply.one(answer, value_bytes_max)),
         answers => page(answers.iter().map(|answer| reply.brief(answer)).collect()),
     };
     reply.with_warnings(text)
+}
+
+/// The lines that `write` makes, with values as long as there is room for: a long value must not
+/// push out who says it, and what it overruled.
+fn fitted(write: impl Fn(usize) -> Vec<String>) -> String {
+    let mut value_bytes_max = BYTES_MAX;
+    loop {
+        let text = write(value_bytes_max).join("\n");
+        if text.len() <= BYTES_MAX || value_bytes_max < VALUE_BYTES_MIN {
+            return bounded(text);
+        }
+        value_bytes_max = value_bytes_max * 3 / 4;
+    }
 }
 
 /// A line for each question. Long lines are cut and none is dropped, since a cursor goes on behind
@@ -68,10 +83,12 @@ pub(super) fn history(printed: &str, names: &BTreeMap<String, String>) -> String
         return "Nobody ever claimed anything on that.".to_owned();
     }
     claims.sort_by_key(|(claim, _)| Reverse(claim.get("timestamp").and_then(Value::as_u64)));
-    let lines = claims
-        .iter()
-        .map(|(claim, what)| format!("{}: {what}", reply.claim(claim)));
-    reply.with_warnings(bounded(lines.collect::<Vec<_>>().join("\n")))
+    reply.with_warnings(fitted(|value_bytes_max| {
+        let line = |(claim, what): &(&Value, &str)| {
+            format!("{}: {what}", reply.claim(claim, value_bytes_max))
+        };
+        claims.iter().map(line).collect()
+    }))
 }
 
 /// What a node answered.
@@ -103,11 +120,11 @@ impl<'a> AgentReply<'a> {
             .map_or(&[], |result| list(result, "answers"))
     }
 
-    fn one(&self, answer: &Value) -> Vec<String> {
+    fn one(&self, answer: &Value, value_bytes_max: usize) -> Vec<String> {
         let claims = |what: &str, claims: &[Value]| {
             let lines = claims
                 .iter()
-                .map(|claim| format!("{what}: {}", self.claim(claim)));
+                .map(|claim| format!("{what}: {}", self.claim(claim, value_bytes_max)));
             lines.collect::<Vec<_>>()
         };
         let mut lines = vec![format!(
@@ -136,8 +153,13 @@ impl<'a> AgentReply<'a> {
     fn brief(&self, answer: &Value) -> String {
         let what = format!("{} {}", text(answer, "subject"), text(answer, "predicate"));
         let winner = answer.get("winner").filter(|winner| winner.is_object());
-        let held = winner.map_or_else(|| "nothing holds".to_owned(), |winner| self.claim(winner));
-        let held_as_well = list(answer, "beside").iter().map(|claim| self.claim(claim));
+        let held = winner.map_or_else(
+            || "nothing holds".to_owned(),
+            |winner| self.claim(winner, BYTES_MAX),
+        );
+        let held_as_well = list(answer, "beside")
+            .iter()
+            .map(|claim| self.claim(claim, BYTES_MAX));
         let held: Vec<_> = std::iter::once(held).chain(held_as_well).collect();
         match list(answer, "runners_up").len() {
             0 => format!("{what}: {}", held.join("; ")),
@@ -150,8 +172,14 @@ impl<'a> AgentReply<'a> {
     }
 
     /// Value, author, time and how sure the author is.
-    fn claim(&self, claim: &Value) -> String {
+    fn claim(&self, claim: &Value, value_bytes_max: usize) -> String {
         let value = claim.pointer("/object/value").map(Value::to_string);
+        let mut value = value.unwrap_or_default();
+        if value.len() > value_bytes_max {
+            let whole = grouped(value.len() as u64);
+            value.truncate(value.floor_char_boundary(value_bytes_max));
+            value.push_str(&format!("{CUT} of {whole} bytes"));
+        }
         let authors = list(claim, "authors").iter().filter_map(Value::as_str);
         let stranger = |agent| match self
             .reply
@@ -176,8 +204,7 @@ impl<'a> AgentReply<'a> {
             .map(Value::to_string)
             .unwrap_or_default();
         format!(
-            "{} ({}, {}, confidence {sure})",
-            value.unwrap_or_default(),
+            "{value} ({}, {}, confidence {sure})",
             authors.join(" and "),
             time.unwrap_or_default()
         )
@@ -239,6 +266,16 @@ There is more: ask again with the cursor x"#
             held(r#"{"result":{"answers":[]}}"#, &names()),
             "Nobody claims anything on that."
         );
+    }
+
+    #[test]
+    fn a_long_value_is_cut_and_its_author_and_rivals_stay() {
+        let one = json!({"winner": claim(&json!("x".repeat(20_000)), 1_000),
+            "runners_up": [claim(&json!("short"), 2_000)], "explanation": "It is."});
+        let held = held(&json!({"result": {"answers": [one]}}).to_string(), &names());
+        assert!(held.len() <= BYTES_MAX);
+        assert!(held.contains("x[…] of 20,002 bytes (ann, "), "{held}");
+        assert!(held.contains("overruled: \"short\"") && held.ends_with("why: It is."));
     }
 
     #[test]

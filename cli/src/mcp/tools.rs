@@ -36,6 +36,11 @@ const CURSOR: (&str, &str, bool) = (
     "Goes on where an answer ended that has one",
     false,
 );
+const AS_OF: (&str, &str, bool) = (
+    "as_of",
+    "As it was known then: a day like 2026-12-22, or a time",
+    false,
+);
 const PROPERTY: (&str, &str, bool) = ("property", "Which property, like deadline", true);
 
 pub(super) const TOOLS: [AgentTool; 7] = [
@@ -64,11 +69,7 @@ pub(super) const TOOLS: [AgentTool; 7] = [
         fields: &[
             SUBJECT,
             ("property", "Which property, like deadline", false),
-            (
-                "as_of",
-                "As it was known then: a day like 2026-12-22, or a time",
-                false,
-            ),
+            AS_OF,
             CURSOR,
         ],
         changes: false,
@@ -111,11 +112,11 @@ pub(super) const TOOLS: [AgentTool; 7] = [
     },
     AgentTool {
         name: "history",
-        about: "All that was ever said of a property, with what replaced it and when.",
-        fields: &[SUBJECT, PROPERTY],
+        about: "All that was ever said of a property, the latest first, with what replaced it. as_of reaches the end of a long history.",
+        fields: &[SUBJECT, PROPERTY, AS_OF],
         changes: false,
         command: &["query", "--json", "--lens", "none", "--valid-at", "any"],
-        flags: &[],
+        flags: &[("as_of", "--as-of")],
         words: &["subject", "property"],
         prints: PrintedAnswer::History,
     },

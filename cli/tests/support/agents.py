@@ -54,6 +54,8 @@ async def talk(ann: Client, bob: Client) -> None:
     answer = await call(ann, "ask", **APOLLO)
     assert 'holds: "2027-02-01" (ann' in answer, answer
     assert "2027-01-15" in await call(bob, "history", **APOLLO)
+    for tool in ("ask", "history"):
+        assert "Nobody" in await call(bob, tool, **APOLLO, as_of="2020-01-07")
 
     await call(ann, "forget", **APOLLO, reason="it was a guess")
     answer = await call(ann, "ask", **APOLLO)

@@ -47,6 +47,7 @@ def test_the_last_word_of_each_counts_and_contradictions_are_shown(
     answer = ann.ask(subject, "deadline")
     assert (answer.value, answer.winner and answer.winner.who) == ("2027-03-01", "bob")
     assert [claim.value for claim in answer.overruled] == ["2027-01-15"]
+    assert "confidence" in answer.why or "weigh" in answer.why
     assert "overruled: 2027-01-15 (ann, " in str(answer)
     assert bob.ask(subject, "deadline", as_of=tuesday).value == "2027-01-15"
 
@@ -123,6 +124,33 @@ def test_what_is_said_at_once_is_sent_together_and_makes_a_table(ann: Memory, su
     assert sorted(table["predicate"]) == ["is", "was"]
     assert list(table["value"]) == [7, 7]
     assert list(ann.about("test://nothing").to_dataframe()["holds"]) == []
+
+
+def test_one_refusal_loses_no_other_claim(ann: Memory, subject: str) -> None:
+    with pytest.raises(RefusedError):
+        ann.say_all([("", "is", 1), (subject, "is", 1)])
+    assert ann.ask(subject, "is").value == 1
+
+
+def test_a_search_goes_over_pages_and_takes_a_long_text(ann: Memory, subject: str) -> None:
+    ann.say_all((f"{subject}/{number}", "is", "quokka") for number in range(150))
+    deadline = time.monotonic() + 60
+    while len(found := ann.search("quokka " * 500, limit=200)) < 150:
+        assert time.monotonic() < deadline, len(found)
+        time.sleep(0.1)
+    assert len({answer.subject for answer in found}) == len(found) == 150
+
+
+def test_a_seed_gives_each_name_the_same_key_on_every_machine(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setenv("STEMEDB_KEY_DIR", str(tmp_path))
+    monkeypatch.setenv("STEMEDB_KEY_SEED", "01" * 32)
+    default, ann, again, bob = (Memory(name).key for name in (None, "ann", "Ann", "bob"))
+    assert default.seed == b"\x01" * 32
+    assert ann.id == again.id
+    assert len({default.id, ann.id, bob.id}) == 3
+    assert not list(tmp_path.iterdir())
 
 
 def test_a_feed_tells_what_comes(ann: Memory, bob: Memory, subject: str) -> None:

@@ -83,7 +83,9 @@ class Memory:
         """
 
         async def say() -> list[Receipt]:
-            return await asyncio.gather(*(self.behind.say(*claim) for claim in claims))
+            said = [asyncio.ensure_future(self.behind.say(*claim)) for claim in claims]
+            await asyncio.gather(*said, return_exceptions=True)
+            return [one.result() for one in said]
 
         return finish(say())
 

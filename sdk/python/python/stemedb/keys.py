@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import hmac
 import json
 import os
 import re
@@ -91,14 +92,18 @@ def keys_in(folder: Path) -> dict[str, AgentKey]:
 def find_key(name: str | None) -> AgentKey:
     """Return the key of this name, or the default one.
 
-    That has its secret in `STEMEDB_KEY_SEED`, or its file in `STEMEDB_KEY`. One that does not exist
-    yet is made and kept.
+    With `STEMEDB_KEY_SEED` no file is needed: it is the secret of the default key, and the others
+    follow from it and their names. Else the default key has its file in `STEMEDB_KEY`, and a key
+    that does not exist yet is made and kept.
     """
     folder, seed = key_folder(), os.environ.get("STEMEDB_KEY_SEED")
-    if name is None and seed:
+    if seed:
         if not _SEED.fullmatch(seed):
             raise ValueError("STEMEDB_KEY_SEED is the secret of a key: 64 lower-case hex digits")
-        return AgentKey(bytes.fromhex(seed))
+        secret = bytes.fromhex(seed)
+        if name is None:
+            return AgentKey(secret)
+        return AgentKey(hmac.digest(secret, _as_read(name).encode(), "sha256"), name)
     if name is None:
         path = Path(os.environ.get("STEMEDB_KEY") or folder / DEFAULT_KEY)
     else:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import time
+import warnings
 from typing import TYPE_CHECKING, Any, Self
 from weakref import WeakKeyDictionary
 
@@ -25,6 +26,8 @@ if TYPE_CHECKING:
     from stemedb.values import Time
 
 _PAGE = 1000
+_SEARCH_PAGE = 100
+_WORDS_BYTES_MAX = 1024
 _TAKEN_BACK = ("retracted", "quarantined")
 _FEED_TRIES_MAX = 8
 
@@ -144,9 +147,18 @@ class AsyncMemory:
 
     async def search(self, words: str, *, limit: int = 10, **terms: Any) -> Answers[Answer]:
         """Find questions by the words of their claims, the best first."""
-        reply = await self._query("/v1/search", q=words, limit=limit, **terms)
-        reader = Reader(self._names, reply["meta"])
-        return Answers(reader.answer(hit["answer"]) for hit in reply["result"]["hits"])
+        # Only the first words count, and nodes refuse a long text.
+        terms["q"] = nfc(words).encode()[:_WORDS_BYTES_MAX].decode(errors="ignore")
+        found = Answers[Answer]()
+        while len(found) < limit:
+            terms["limit"] = min(limit - len(found), _SEARCH_PAGE)
+            reply = await self._query("/v1/search", **terms)
+            reader = Reader(self._names, reply["meta"])
+            found.extend(reader.answer(hit["answer"]) for hit in reply["result"]["hits"])
+            terms["cursor"] = reply["meta"]["cursor"]
+            if not terms["cursor"]:
+                break
+        return found
 
     async def similar(
         self, text: str, *, limit: int = 10, similarity: float = 0.3, **terms: Any
@@ -296,6 +308,9 @@ class AsyncMemory:
             reader = Reader(self._names, reply["meta"])
             for answer in reply["result"]["answers"]:
                 yield reader, answer
+            for one in reply["meta"].get("abridged", ()):
+                question = f"{one['subject']} {one['predicate']}"
+                warnings.warn(f"only the newest claims on {question} count", stacklevel=2)
             damaged += reply["meta"].get("damaged", ())
             left = None if left is None else left - len(reply["result"]["answers"])
             if not (cursor := reply["meta"]["cursor"]):

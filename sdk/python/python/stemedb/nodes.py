@@ -164,9 +164,8 @@ class Nodes:
                 async with turns:
                     response = await client.request(method, url + path, **given)
             except httpx.TransportError as error:
-                failure = UnavailableError(
-                    f"{url} does not answer: {error or type(error).__name__}"
-                )
+                why = str(error) or type(error).__name__
+                failure = UnavailableError(f"{url} does not answer: {why}")
             else:
                 if response.is_success:
                     return response
