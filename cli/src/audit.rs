@@ -89,7 +89,8 @@ impl AuditCommand {
             self.entries(&nodes, "/v1/audit", |question: &AuditedAnswer| question.at)?;
         let mut shown = Vec::with_capacity(questions.len());
         for question in questions {
-            let is_same = if self.check {
+            // The ranks of a search depend on all claims of today, so its answer does not stay.
+            let is_same = if self.check && !question.question.starts_with("/v1/search") {
                 Some(is_same(client, &question)?)
             } else {
                 None
@@ -243,9 +244,10 @@ fn show(
         let verdict = match is_same {
             None => String::new(),
             Some(true) => console.paint(TextTone::Good, "same answer"),
-            Some(false) if question.key.is_some() => {
-                console.paint(TextTone::Warning, "another answer for your key")
-            }
+            Some(false) if question.key.is_some() => console.paint(
+                TextTone::Warning,
+                "another answer, or your key reads others",
+            ),
             Some(false) => console.paint(TextTone::Warning, "another answer"),
         };
         table.add_row([

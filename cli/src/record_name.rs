@@ -74,6 +74,51 @@ impl RecordName {
     }
 }
 
+/// The id of the only agent or source whose id begins so; `kind` says which. Any other text is
+/// left for the node to judge.
+///
+/// # Errors
+///
+/// [`CommandFailure::Refused`] if there is none, or several.
+pub fn whole_id(client: &NodeClient, kind: &str, text: &str) -> Result<String, CommandFailure> {
+    let Ok(RecordName::Begin(begin)) = RecordName::parse(text) else {
+        return Ok(text.to_owned());
+    };
+    let asked = [("by", kind), ("after", &begin), ("limit", "2")];
+    let asked = asked.map(|(name, value)| (name, value.to_owned()));
+    let reply = client.get("/v1/terms", &asked)?.taken()?;
+    let terms = reply.get("terms").and_then(Value::as_array);
+    let ids = terms.into_iter().flatten();
+    let ids = ids.filter_map(|term| term.get("name")?.as_str());
+    let ids: Vec<_> = ids.filter(|id| id.starts_with(&begin)).collect();
+    match ids.as_slice() {
+        [only] => Ok((*only).to_owned()),
+        [] => Err(CommandFailure::Refused(format!(
+            "no {kind} has an id that begins with {begin}: `stemedb list {kind}s` shows them"
+        ))),
+        _ => Err(CommandFailure::Refused(format!(
+            "several {kind}s have an id that begins with {begin}; type more of it"
+        ))),
+    }
+}
+
+/// Completes the ids of agent and source among the parameters of a request.
+///
+/// # Errors
+///
+/// As [`whole_id`].
+pub fn complete_ids(
+    client: &NodeClient,
+    parameters: &mut [(&str, String)],
+) -> Result<(), CommandFailure> {
+    for (name, value) in parameters {
+        if matches!(*name, "agent" | "source") {
+            *value = whole_id(client, name, value)?;
+        }
+    }
+    Ok(())
+}
+
 #[test]
 fn an_id_may_be_cut() {
     let whole = "ab".repeat(32);

@@ -344,7 +344,11 @@ impl VoteCommand {
         let no_claim =
             || CommandFailure::Refused(format!("{target} is no claim: it has no subject"));
         let asked = || subject_of(client, target)?.ok_or_else(no_claim);
-        let subject = self.subject.clone().map_or_else(asked, Ok)?;
+        let subject = self
+            .subject
+            .as_deref()
+            .map(composed)
+            .map_or_else(asked, Ok)?;
         let vote = || {
             Ok(VoteBody {
                 authors: sole_author(key.agent_id())?,

@@ -208,6 +208,8 @@ fn what_is_wrong_with_a_table_is_told_with_its_line_or_its_column() {
     let output = import.run(&["import", claims.to_str().unwrap(), "--subject", "x"]);
     let told = String::from_utf8(output.stderr).unwrap();
     assert!(told.contains("has claims already"), "{told}");
+    let dated = import.run(&["import", claims.to_str().unwrap(), "--date", "2020-01-01"]);
+    assert_eq!(dated.status.code(), Some(2), "{dated:?}");
 }
 
 #[test]
@@ -311,6 +313,42 @@ fn what_sources_disagree_on_is_listed_reported_and_taken_elsewhere() {
     let kinds = |kind: &str| part.lines().filter(|line| line.contains(kind)).count();
     let (claims, sources) = (kinds(r#""kind":"assertion""#), kinds(r#""kind":"source""#));
     assert_eq!((claims, sources), (2, 2), "{part}");
+}
+
+#[test]
+fn a_part_of_an_export_brings_no_retracted_claim_back() {
+    let (import, other) = (TableImport::start(), TableImport::start());
+    let file = import.file("t.csv", "Name,Größe,Mass\nx,1,2\n".as_bytes());
+    import.import(&file, &["--yes"]);
+    import.import(
+        &import.file("t.csv", "Name,Größe\nx,3\n".as_bytes()),
+        &["--yes"],
+    );
+    let mut source = Value::Null;
+    until("the text index has the source", || {
+        let listed = import.run(&["list", "sources", "--json"]).stdout;
+        let listed: Value = serde_json::from_slice(&listed).unwrap_or_default();
+        source = listed["terms"][0].clone();
+        source.is_object().then_some(()).ok_or(listed)
+    });
+    assert_eq!(source.get("source_class"), None, "it is only a name");
+    // A short id, and letters as macOS types them.
+    let (source, size) = (&source["name"].as_str().unwrap()[..10], "gro\u{308}ße");
+    let part = import.run(&["export", "--source", source, "--predicate", size]);
+    other.import(&other.file("part.ndjson", &part.stdout), &[]);
+    let answer = other.run(&["query", "t://x", size, "--json"]).stdout;
+    let answer: Value = serde_json::from_slice(&answer).unwrap();
+    let answer = &answer["result"]["answers"][0];
+    assert_eq!(answer["winner"]["object"]["value"], 3, "{answer}");
+    assert_eq!(answer["excluded"][0]["reason"], "retracted", "{answer}");
+    assert_eq!(other.answer("t://x", "mass"), Value::Null);
+
+    let rows = import.run(&["query", "t://x", "--source", source, "--csv"]);
+    assert!(String::from_utf8(rows.stdout).unwrap().contains("mass"));
+    for (wrong, status) in [("Handbook", 2), ("000000", 3)] {
+        let refused = import.run(&["export", "--source", wrong]);
+        assert_eq!(refused.status.code(), Some(status), "{refused:?}");
+    }
 }
 
 #[test]

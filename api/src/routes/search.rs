@@ -5,7 +5,7 @@ use super::audit::{AnswerFacts, AuditedQuestion, noted};
 use super::describe::QueryProblems;
 use super::read::ask;
 use super::served::Requester;
-use super::source_names::NamedSource;
+use super::source_names::{NamedSource, class_of};
 use crate::answer::{self, shape::Decimal};
 use crate::database::{QueryPlan, SearchPlan};
 use crate::problem::RequestFault;
@@ -282,7 +282,7 @@ pub(crate) struct CountedTerm {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     url: Option<String>,
-    /// The class of a source.
+    /// The class of a source, unless each claim says that for itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("expert"))]
     source_class: Option<&'static str>,
@@ -337,7 +337,7 @@ async fn term(
     Ok(CountedTerm {
         title: text(source.title.as_str()),
         url: text(source.url.as_str()),
-        source_class: Some(source.source_class.as_str()),
+        source_class: class_of(source),
         ..term
     })
 }

@@ -7,6 +7,7 @@ use crate::client::NodeClient;
 use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
+use crate::record_name::complete_ids;
 use crate::text::{grouped, harmless, parse_moment};
 use clap::ValueEnum;
 use comfy_table::{Cell, CellAlignment};
@@ -48,13 +49,13 @@ pub struct ClaimTerms {
 
 impl ClaimTerms {
     fn parameters(&self, words: &[String]) -> Vec<(&'static str, String)> {
-        let [subject, prefix] =
-            [&self.subject, &self.prefix].map(|text| text.as_deref().map(composed));
+        let [subject, prefix, predicate] = [&self.subject, &self.prefix, &self.predicate]
+            .map(|text| text.as_deref().map(composed));
         let named = [
             ("q", Some(words.join(" ")).filter(|words| !words.is_empty())),
             ("subject", subject),
             ("prefix", prefix),
-            ("predicate", self.predicate.clone()),
+            ("predicate", predicate),
             ("agent", self.agent.clone()),
             ("source", self.source.clone()),
             ("min", self.min.clone()),
@@ -132,6 +133,7 @@ impl SearchCommand {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let mut parameters = self.claims.parameters(&self.words);
+        complete_ids(client, &mut parameters)?;
         parameters.push(("lens", self.lens.clone()));
         let others = [
             ("as_of", &self.as_of),
@@ -294,6 +296,7 @@ impl ListCommand {
             ListedNames::Sources => "source",
         };
         let mut parameters = self.claims.parameters(&self.words);
+        complete_ids(client, &mut parameters)?;
         parameters.push(("by", by.to_owned()));
         let limit = self.limit.clone().or(self.all.then(|| "1000".to_owned()));
         parameters.extend(limit.map(|limit| ("limit", limit)));

@@ -124,12 +124,14 @@ impl ReadTerms {
     }
 
     fn parameters(&self) -> Vec<(&'static str, String)> {
-        // As subjects are signed; macOS types letters in parts.
-        let prefix = self.prefix.as_deref().map(composed);
+        // As they are signed; macOS types letters in parts. Nodes compose a subject themselves.
+        let [prefix, predicate, any_predicate] =
+            [&self.prefix, &self.predicate, &self.any_predicate]
+                .map(|text| text.as_deref().map(composed));
         let named = [
             ("subject", &self.subject),
-            ("predicate", &self.predicate),
-            ("predicate", &self.any_predicate),
+            ("predicate", &predicate),
+            ("predicate", &any_predicate),
             ("prefix", &prefix),
             ("agent", &self.agent),
             ("source_class", &self.source_class),

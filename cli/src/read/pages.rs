@@ -10,6 +10,7 @@ use crate::console::CommandConsole;
 use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
 use crate::output_file::OutputFile;
+use crate::record_name::complete_ids;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
@@ -50,6 +51,7 @@ impl PageOptions {
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
+        complete_ids(client, &mut parameters)?;
         let rows = match (&self.parquet, self.csv, self.jsonl) {
             (None, false, false) => None,
             form => Some(form),

@@ -3,6 +3,8 @@
 //!
 //! What is written is what was signed, byte for byte, so `stemedb import` takes it on any node.
 
+mod part;
+
 use super::client::NodeClient;
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
@@ -10,10 +12,8 @@ use super::output_file::OutputFile;
 use crate::text::grouped;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use node::text_input::composed;
-use serde_json::Value;
-use std::collections::BTreeSet;
-use std::io::{self, BufRead as _, BufReader, BufWriter, Read, Write};
+pub use part::ExportPart;
+use std::io::{self, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
 /// What to export, and where to.
@@ -30,93 +30,6 @@ pub struct ExportCommand {
     pub part: ExportPart,
 }
 
-/// A part of all records. Sources and epochs on which its claims rest come with it.
-#[derive(Clone, Debug, Default, clap::Args)]
-pub struct ExportPart {
-    /// Only what is said of subjects that begin so
-    #[arg(long)]
-    pub prefix: Option<String>,
-    /// Only claims with this predicate
-    #[arg(long)]
-    pub predicate: Option<String>,
-    /// Only claims that rest on this source
-    #[arg(long, value_name = "ID")]
-    pub source: Option<String>,
-    /// Only claims of this agent
-    #[arg(long, value_name = "AGENT_ID")]
-    pub agent: Option<String>,
-}
-
-impl ExportPart {
-    fn is_all(&self) -> bool {
-        let Self {
-            prefix,
-            predicate,
-            source,
-            agent,
-        } = self;
-        [prefix, predicate, source, agent]
-            .iter()
-            .all(|one| one.is_none())
-    }
-
-    /// Whether a record belongs to it.
-    fn has(&self, record: &Value) -> bool {
-        let text = |name: &str| record.get(name).and_then(Value::as_str);
-        let is = |wanted: &Option<String>, name: &str| {
-            wanted
-                .as_ref()
-                .is_none_or(|wanted| text(name) == Some(wanted))
-        };
-        let is_of_agent = |agent: &String| {
-            let authors = record.get("authors").and_then(Value::as_array);
-            authors.is_some_and(|authors| authors.iter().any(|one| one == agent))
-        };
-        let begins = |prefix: &String| {
-            let prefix = composed(prefix);
-            text("subject").is_some_and(|subject| subject.starts_with(&prefix))
-        };
-        self.prefix.as_ref().is_none_or(begins)
-            && is(&self.predicate, "predicate")
-            && is(&self.source, "source_hash")
-            && self.agent.as_ref().is_none_or(is_of_agent)
-            && text("subject").is_some()
-    }
-
-    /// Copies the records that belong to it, and then what their claims rest on.
-    fn copy(
-        &self,
-        client: &NodeClient,
-        envelopes: impl Read,
-        out: &mut dyn Write,
-    ) -> Result<u64, CommandFailure> {
-        let (mut records, mut bases) = (0, BTreeSet::new());
-        for line in BufReader::new(envelopes).lines() {
-            let line = line.map_err(|error| CommandFailure::of(BROKEN_OFF, &error))?;
-            let broken = |error| CommandFailure::of(BROKEN_OFF, &error);
-            let record: Value = serde_json::from_str(&line).map_err(broken)?;
-            if self.has(&record) {
-                let named = ["source_hash", "epoch"].into_iter();
-                let named = named.filter_map(|name| record.get(name)?.as_str());
-                bases.extend(named.map(str::to_owned));
-                writeln!(out, "{line}")?;
-                records += 1;
-            }
-        }
-        for id in bases {
-            let reply = client.get(&format!("/v1/records/{id}"), &[])?;
-            if reply.is_success() {
-                out.write_all(&reply.body)?;
-                out.write_all(b"\n")?;
-                records += 1;
-            } else if !matches!(reply.status, 404 | 410) {
-                return Err(reply.refusal());
-            }
-        }
-        Ok(records)
-    }
-}
-
 impl ExportCommand {
     /// Streams all records of the node.
     ///
@@ -130,9 +43,9 @@ impl ExportCommand {
     ) -> Result<(), CommandFailure> {
         let skip = [("damaged", "skip".to_owned())];
         let envelopes =
-            client.stream("/v1/records", if self.skip_damaged { &skip } else { &[] })?;
+            || client.stream("/v1/records", if self.skip_damaged { &skip } else { &[] });
         let write = |out: &mut dyn Write| match self.part.is_all() {
-            true => copy(envelopes, out),
+            true => copy(envelopes()?, out),
             false => self.part.copy(client, envelopes, out),
         };
         match self.out.as_deref() {
