@@ -1,8 +1,9 @@
 //! Places: how many of something clients may hold at once, like requests under way, and how that is
 //! shared out among them.
 //!
-//! Whoever is alone may hold all places. While others come, too, and only a quarter is free, a client
-//! that holds a quarter gets no more: one that is slow, or out of hand, leaves room for them.
+//! Whoever is alone may hold all places. While others come, too, and only a quarter is free, a
+//! client that holds a quarter gets no more: one that is slow, or out of hand, leaves room for
+//! them.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};

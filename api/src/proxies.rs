@@ -30,8 +30,8 @@ impl ProxyNetworks {
         self.0.iter().any(|network| network.contains(&address))
     }
 
-    /// Where a request comes from that `peer` sent: the last address in its headers that is not that
-    /// of a known proxy. What stands before it anybody may have written.
+    /// Where a request comes from that `peer` sent: the last address in its headers that is not
+    /// that of a known proxy. What stands before it anybody may have written.
     pub(crate) fn client(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         let mut client = peer;
         let lines = headers.get_all(FORWARDED).iter().rev();

@@ -87,8 +87,8 @@ pub struct NodeArguments {
         default_value = "http://127.0.0.1:18180"
     )]
     pub url: String,
-    /// The admin listener of the node, for `agent`, `backup`, `curator`, `doctor`, `erase`, `key`, `node`,
-    /// `repair`, `settings`, `status` and `tier`
+    /// The admin listener of the node, for `agent`, `backup`, `curator`, `doctor`, `erase`, `key`,
+    /// `node`, `repair`, `settings`, `status` and `tier`
     #[arg(
         long,
         global = true,

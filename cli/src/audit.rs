@@ -26,8 +26,8 @@ pub struct AuditCommand {
     /// Only with the access key of that name
     #[arg(long, value_name = "NAME")]
     pub key: Option<String>,
-    /// Shows all else that was done: writes, exports, feeds, records by id, changes by operators, and
-    /// what was refused for who sent it
+    /// Shows all else that was done: writes, exports, feeds, records by id, changes by operators,
+    /// and what was refused for who sent it
     #[arg(long, conflicts_with_all = ["subject", "id", "check"])]
     pub requests: bool,
     /// Only where this claim was in the answer

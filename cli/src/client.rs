@@ -169,7 +169,8 @@ impl NodeClient {
         self.read(response)
     }
 
-    /// The same, and what authors call themselves, which a node of an earlier release does not tell.
+    /// The same, and what authors call themselves, which a node of an earlier release does not
+    /// tell.
     ///
     /// # Errors
     ///

@@ -311,7 +311,8 @@ impl KeyFolder {
         keys.map(|key| (key.agent_id(), Arc::clone(key))).collect()
     }
 
-    /// Every key that lies in the folder, by the names of their files; what cannot be read is left out.
+    /// Every key that lies in the folder, by the names of their files; what cannot be read is left
+    /// out.
     pub(super) fn stored(&self) -> Vec<StoredKey> {
         stored_in(&self.path)
     }

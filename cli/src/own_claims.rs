@@ -12,7 +12,8 @@ use model::record::Brief;
 use node::text_input::composed;
 use serde_json::{Value, json};
 
-/// The most answers that are asked for: behind the claims that an answer shows there may be older ones.
+/// The most answers that are asked for: behind the claims that an answer shows there may be older
+/// ones.
 const ROUNDS_MAX: usize = 1_000;
 
 /// A question on which somebody takes back its own claims.

@@ -1,7 +1,8 @@
-//! `stemedb keys`: the secret keys in the folder of keys, to look at and to carry to another machine.
+//! `stemedb keys`: the secret keys in the folder of keys, to look at and to carry to another
+//! machine.
 //!
-//! Several keys travel in one file: key files behind each other, each with the name that it has in the
-//! folder. No key is ever overwritten.
+//! Several keys travel in one file: key files behind each other, each with the name that it has in
+//! the folder. No key is ever overwritten.
 
 use super::client::NodeClient;
 use super::console::CommandConsole;

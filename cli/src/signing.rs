@@ -29,7 +29,8 @@ pub(super) fn signed_line(
     Ok((record.id(), api::json::envelope_json(record.envelope())))
 }
 
-/// A retraction as one line of JSON, without the newline, and its id. `reason` is signed as it stands.
+/// A retraction as one line of JSON, without the newline, and its id. `reason` is signed as it
+/// stands.
 ///
 /// # Errors
 ///
@@ -60,8 +61,8 @@ const AHEAD_MS_MAX: u64 = 24 * 3600 * 1000;
 ///
 /// # Errors
 ///
-/// [`InputRefusal`] if it is more than a day ahead: until then nothing newer that its author says would
-/// count.
+/// [`InputRefusal`] if it is more than a day ahead: until then nothing newer that its author says
+/// would count.
 pub(super) fn not_ahead(time: Timestamp, now: Timestamp) -> Result<Timestamp, InputRefusal> {
     if time.ms() > now.ms() + AHEAD_MS_MAX {
         let expected = "a time that has come; `valid_from` says from when on a claim holds";

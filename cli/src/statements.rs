@@ -96,7 +96,8 @@ impl RetractCommand {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if the node does not know the target, or if you said nothing there.
+    /// [`CommandFailure::Refused`] if the node does not know the target, or if you said nothing
+    /// there.
     pub fn run(
         &self,
         client: &NodeClient,

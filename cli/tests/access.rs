@@ -1,5 +1,5 @@
-//! Keys on a real cluster: nothing outside of a key's prefixes is ever seen, whatever is asked; and a
-//! revoked key ends within a second, open streams included.
+//! Keys on a real cluster: nothing outside of a key's prefixes is ever seen, whatever is asked; and
+//! a revoked key ends within a second, open streams included.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, key};
@@ -70,8 +70,8 @@ fn subject(text: &str) -> Subject {
     Subject::new(text).unwrap()
 }
 
-/// What is stored before: of each kind something that the key may see and something that it may not.
-/// Returns the ids of the latter.
+/// What is stored before: of each kind something that the key may see and something that it may
+/// not. Returns the ids of the latter.
 fn store(cluster: &ProcessCluster) -> (Vec<Record>, BTreeSet<String>) {
     let curator = key(9);
     let appoint = json!({

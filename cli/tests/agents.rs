@@ -1,6 +1,6 @@
 //! Programs in other languages that use a node. `ISSUER_PYTHON` names a Python that has what
-//! `support/issuer.txt` lists: the official client of the Model Context Protocol, and what a notebook
-//! needs.
+//! `support/issuer.txt` lists: the official client of the Model Context Protocol, and what a
+//! notebook needs.
 
 use crate::support::{NodeServer, copy_folder, program};
 use std::ffi::OsString;

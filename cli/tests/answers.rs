@@ -1,5 +1,5 @@
-//! Answers in ordinary use: what people import and say from the command line, and what they are told
-//! then.
+//! Answers in ordinary use: what people import and say from the command line, and what they are
+//! told then.
 
 use crate::support::NodeServer;
 use serde_json::Value;

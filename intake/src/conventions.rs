@@ -61,7 +61,8 @@ fn decimal_comma(table: &Table) -> Option<bool> {
     }
     match (has_point, has_comma, table.separator) {
         (true, false, _) => Some(false),
-        // Spreadsheets part cells by semicolons where the comma is taken. Elsewhere 1,2 may be a list.
+        // Spreadsheets part cells by semicolons where the comma is taken. Elsewhere 1,2 may be a
+        // list.
         (false, true, Some(b';')) => Some(true),
         (_, true, _) | (_, _, Some(b';')) => None,
         // Whole numbers show nothing, and later rows may have either mark.

@@ -61,8 +61,8 @@ fn reader(separator: u8) -> csv::ReaderBuilder {
     reader
 }
 
-/// What parts the cells: that with which most lines have the same number of them, and then that with
-/// which they have the most.
+/// What parts the cells: that with which most lines have the same number of them, and then that
+/// with which they have the most.
 fn separator(head: &[u8]) -> Option<u8> {
     let score = |separator: &u8| {
         let lines = reader(*separator).from_reader(head).into_records();

@@ -15,8 +15,8 @@ pub(crate) const SAMPLE_ROWS: usize = 100;
 pub struct Row {
     /// Its line in a text, or its number in a sheet, from 1.
     pub place: u64,
-    /// By the names of their columns. Texts are as they stand; numbers, switches and lists come from
-    /// files that tell them apart.
+    /// By the names of their columns. Texts are as they stand; numbers, switches and lists come
+    /// from files that tell them apart.
     pub cells: Vec<(Arc<str>, Value)>,
     /// Why it cannot be read. The rows around it can.
     pub(crate) fault: Option<RowRefusal>,

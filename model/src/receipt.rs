@@ -1,5 +1,5 @@
-//! Signed receipts: what a node says of a record that it has on its disk. Anyone who knows the key of
-//! the node can check it, without the node.
+//! Signed receipts: what a node says of a record that it has on its disk. Anyone who knows the key
+//! of the node can check it, without the node.
 
 use crate::acceptance::verify;
 use crate::id::{AgentId, RecordId, Signature};

@@ -68,7 +68,8 @@ pub struct ClaimSearch {
     pub source: Option<RecordId>,
     /// Its value is a number from the first to the second of these.
     pub numbers: Option<[f64; 2]>,
-    /// Its value is a day or a time that begins between these, in milliseconds since the Unix epoch.
+    /// Its value is a day or a time that begins between these, in milliseconds since the Unix
+    /// epoch.
     pub dates: Option<[i64; 2]>,
     /// Accepted later than this.
     pub after: Stamp,

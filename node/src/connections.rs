@@ -114,8 +114,9 @@ impl OpenConnection {
 
     /// Wraps the stream of the connection. If the client is still sending a request that was
     /// answered, the rest is read and dropped for up to [`CLOSING_MAX`] before the stream closes.
-    /// Otherwise the client's system would discard the answer (RFC 9112, section 9.6). A client that
-    /// takes nothing of an answer for `untaken_max` is cut off: the answer would stay in memory.
+    /// Otherwise the client's system would discard the answer (RFC 9112, section 9.6). A client
+    /// that takes nothing of an answer for `untaken_max` is cut off: the answer would stay in
+    /// memory.
     pub(crate) fn watch<S>(&self, stream: S, untaken_max: Duration) -> WatchedStream<S> {
         WatchedStream {
             stream,

@@ -11,8 +11,8 @@ use tantivy::query::{EnableScoring, Query as _, Weight};
 use tantivy::{SegmentReader, TERMINATED};
 
 impl ClaimFinder {
-    /// The first `max` names behind `after` in the order of their bytes, each with the number of its
-    /// claims in these homes that fit the search. Cost: a pass over those claims.
+    /// The first `max` names behind `after` in the order of their bytes, each with the number of
+    /// its claims in these homes that fit the search. Cost: a pass over those claims.
     ///
     /// # Errors
     ///

@@ -1,4 +1,5 @@
-//! Where the files of an index are: in a folder, never synced, since they are made anew at each start.
+//! Where the files of an index are: in a folder, never synced, since they are made anew at each
+//! start.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Write};
@@ -11,8 +12,8 @@ use tantivy::directory::{
     WatchHandle, WritePtr,
 };
 
-/// A [`MmapDirectory`] that leaves to the system when its files reach the disk: a sync would hold up
-/// those of the claim log.
+/// A [`MmapDirectory`] that leaves to the system when its files reach the disk: a sync would hold
+/// up those of the claim log.
 #[derive(Clone, Debug)]
 pub(crate) struct UnsyncedFolder {
     files: MmapDirectory,

@@ -49,8 +49,8 @@ impl fmt::Debug for ClaimIndex {
 }
 
 impl ClaimIndex {
-    /// Begins an index in this folder; what is there is deleted. It starts threads, which end with it
-    /// and have the priority of the caller's.
+    /// Begins an index in this folder; what is there is deleted. It starts threads, which end with
+    /// it and have the priority of the caller's.
     ///
     /// # Errors
     ///
@@ -117,8 +117,8 @@ impl ClaimIndex {
             .delete_term(Term::from_field_u64(self.fields.key, key(id)));
     }
 
-    /// Removes a record for good: from the next commit on [`ClaimIndex::sweep`] says when none of its
-    /// words is in any file.
+    /// Removes a record for good: from the next commit on [`ClaimIndex::sweep`] says when none of
+    /// its words is in any file.
     pub fn erase(&mut self, id: &RecordId) {
         self.remove(id);
         self.has_erased = true;
@@ -153,8 +153,8 @@ impl ClaimIndex {
         Ok(last?)
     }
 
-    /// Deletes the files that hold words of erased records. Returns whether none is left: one that is
-    /// being merged stays until that is done.
+    /// Deletes the files that hold words of erased records. Returns whether none is left: one that
+    /// is being merged stays until that is done.
     ///
     /// # Errors
     ///

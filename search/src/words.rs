@@ -105,8 +105,8 @@ fn split(text: &str) -> Vec<String> {
     words
 }
 
-/// The text in small letters, without the accents of European scripts, and with wide and narrow forms
-/// of a character as one.
+/// The text in small letters, without the accents of European scripts, and with wide and narrow
+/// forms of a character as one.
 fn folded(text: &str) -> String {
     let parts = DecomposingNormalizerBorrowed::new_nfkd().normalize(text);
     let is_accent = |character: &char| ('\u{300}'..='\u{36f}').contains(character);

@@ -26,8 +26,8 @@ use std::time::Duration;
 
 /// How often a stream looks whether its key still holds.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// "No such record" is told at multiples of this, so that the time does not tell whether there is one
-/// that the key may not see.
+/// "No such record" is told at multiples of this, so that the time does not tell whether there is
+/// one that the key may not see.
 const ABSENCE_EVERY: Duration = Duration::from_millis(50);
 /// How many pages of claims on a source are gone through for one that the key may see.
 const SOURCE_PAGES_MAX: usize = 16;
@@ -152,8 +152,8 @@ impl<'a> GuardedDatabase<'a> {
         )
     }
 
-    /// Of the authors of a batch those whose records the key may not send. New ones are enrolled, as
-    /// long as it may, once they send something that is taken.
+    /// Of the authors of a batch those whose records the key may not send. New ones are enrolled,
+    /// as long as it may, once they send something that is taken.
     async fn strangers(
         self,
         grant: &KeyGrant,
@@ -483,8 +483,8 @@ impl<'a> GuardedDatabase<'a> {
         (!may_speak).then_some("no operator has admitted you")
     }
 
-    /// As [`Database::feed`]; it ends with the key. The ids of erased records are told whatever they
-    /// were about: an id tells nothing else.
+    /// As [`Database::feed`]; it ends with the key. The ids of erased records are told whatever
+    /// they were about: an id tells nothing else.
     pub(crate) async fn feed(self, mut plan: FeedPlan) -> Result<Box<dyn Feed>, RequestFault> {
         self.must_have(&KeyScope::Feed)?;
         plan.selection.within = self.reads()?.clone();
@@ -536,7 +536,8 @@ impl<'a> GuardedDatabase<'a> {
         Ok(page)
     }
 
-    /// As [`Database::audited_requests`]. They tell what everybody does, so a key needs to read all.
+    /// As [`Database::audited_requests`]. They tell what everybody does, so a key needs to read
+    /// all.
     pub(crate) async fn audited_requests(
         self,
         plan: AuditPlan,
@@ -582,8 +583,8 @@ impl<'a> GuardedDatabase<'a> {
         })
     }
 
-    /// A node that is cut off may not know that a key was revoked, and one that has just started may
-    /// not know that there are keys. What does most harm waits.
+    /// A node that is cut off may not know that a key was revoked, and one that has just started
+    /// may not know that there are keys. What does most harm waits.
     fn must_be_current(self) -> Result<(), RequestFault> {
         if self.access.is_anybody() && !self.database.knows_keys() {
             let what =

@@ -111,8 +111,8 @@ pub enum AccessToken {
     Machine([u8; SECRET_BYTES]),
 }
 
-/// The secret by which a node knows an operator on its own machine: whoever can read the node's data
-/// folder has it. No other node takes it.
+/// The secret by which a node knows an operator on its own machine: whoever can read the node's
+/// data folder has it. No other node takes it.
 #[derive(Clone)]
 pub struct MachineToken(blake3::Hash);
 

@@ -1,8 +1,8 @@
 //! Quotas: what a client may use in a second, and what it has used.
 //!
 //! Each node counts by itself, and hears every second what the others counted in theirs. It grants
-//! what they leave of a limit, and never less than its own share: so a client gets its limit through
-//! one node as through all. A node that is cut off from most others grants its share alone.
+//! what they leave of a limit, and never less than its own share: so a client gets its limit
+//! through one node as through all. A node that is cut off from most others grants its share alone.
 
 use super::key::KeyId;
 use super::storage::StorageMeter;
@@ -452,8 +452,8 @@ impl QuotaAccount {
 }
 
 impl QuotaPass {
-    /// Waits until it is the request's turn, if its client has a limit for time; until this is dropped
-    /// it is.
+    /// Waits until it is the request's turn, if its client has a limit for time; until this is
+    /// dropped it is.
     pub(crate) async fn turn(&self) -> Option<OwnedSemaphorePermit> {
         let turns = Arc::clone(self.turns.as_ref()?);
         turns.acquire_owned().await.ok()

@@ -129,7 +129,8 @@ impl KeyRing {
         self.has(*family, now_ms).then_some(*family)
     }
 
-    /// Whether a key of a family has not ended. Agents of people stay theirs until they log in again.
+    /// Whether a key of a family has not ended. Agents of people stay theirs until they log in
+    /// again.
     pub fn has(&self, family: KeyId, now_ms: u64) -> bool {
         let mut keys = self.keys.values();
         keys.any(|key| key.grant.family == family && (key.is_persons || key.lasts(now_ms)))

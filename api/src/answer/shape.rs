@@ -154,13 +154,13 @@ pub(crate) struct Meta {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) more_claims: Vec<MoreClaims>,
-    /// What the sources are called that claims of this page rest on (`source_hash`), by their ids: the
-    /// first hundred.
+    /// What the sources are called that claims of this page rest on (`source_hash`), by their ids:
+    /// the first hundred.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false, value_type = BTreeMap<String, NamedSource>)]
     pub(crate) sources: BTreeMap<String, Arc<NamedSource>>,
-    /// With `names`, what authors of this page call themselves, by their ids: the first hundred. Anybody
-    /// may take any name.
+    /// With `names`, what authors of this page call themselves, by their ids: the first hundred.
+    /// Anybody may take any name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false)]
     pub(crate) agents: BTreeMap<String, String>,
@@ -257,9 +257,9 @@ pub(crate) struct Decided {
     pub(crate) reason: Option<&'static str>,
     /// The same as a sentence for people.
     pub(crate) explanation: String,
-    /// Other values that stand beside the winner's and do not contradict it, each by its best claim:
-    /// those that the same authors state at the same moment, and where the predicate has many values,
-    /// every other one.
+    /// Other values that stand beside the winner's and do not contradict it, each by its best
+    /// claim: those that the same authors state at the same moment, and where the predicate has
+    /// many values, every other one.
     pub(crate) beside: Vec<Claim>,
     /// The other candidates, best first.
     pub(crate) runners_up: Vec<Claim>,
@@ -403,8 +403,8 @@ pub(crate) struct Conflict {
     /// `silent`, `unanimous`, `agreed` or `contested`.
     #[schema(value_type = String, examples("contested"))]
     pub(crate) verdict: &'static str,
-    /// How far authors disagree, from 0 (all state the same) to 1 (each says something else, and all
-    /// weigh the same); null without any weight.
+    /// How far authors disagree, from 0 (all state the same) to 1 (each says something else, and
+    /// all weigh the same); null without any weight.
     #[schema(value_type = Option<f64>)]
     pub(crate) score: Option<Decimal>,
     /// The same as a sentence for people.
@@ -518,8 +518,8 @@ pub(crate) struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     pub(crate) weight: Option<Decimal>,
-    /// Of a search by likeness, how like it is, 0 to 1: of vectors the cosine, of images the share of
-    /// equal bits.
+    /// Of a search by likeness, how like it is, 0 to 1: of vectors the cosine, of images the share
+    /// of equal bits.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     pub(crate) similarity: Option<Decimal>,

@@ -142,8 +142,8 @@ pub struct AuditedAnswer {
     pub digest: String,
 }
 
-/// A request that was answered and is no question: a write, an export, a feed, a record by its id, a
-/// change by an operator, or one that was refused for who sent it.
+/// A request that was answered and is no question: a write, an export, a feed, a record by its id,
+/// a change by an operator, or one that was refused for who sent it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ServedRequest {
     /// Where it came from.
@@ -175,7 +175,8 @@ pub struct AuditedRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub agent: Option<String>,
-    /// The name of the client's key, `(this machine)` on that of the node; none where there are no keys.
+    /// The name of the client's key, `(this machine)` on that of the node; none where there are no
+    /// keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub key: Option<String>,

@@ -25,7 +25,8 @@ pub enum OperatorRuling {
     Admit(AgentId),
     /// Takes that back.
     Expel(AgentId),
-    /// Blocks an agent: what nodes accept from it after this time does not count. None: from now on.
+    /// Blocks an agent: what nodes accept from it after this time does not count. None: from now
+    /// on.
     Block(AgentId, Option<Stamp>),
     /// Takes that back.
     Unblock(AgentId),

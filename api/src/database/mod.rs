@@ -134,8 +134,8 @@ pub trait Database: Send + Sync + 'static {
     /// Removes the body of a record for ever; its id and stamp remain.
     fn erase(&self, id: RecordId) -> DatabaseFuture<'_, Result<ErasureReceipt, EraseError>>;
 
-    /// Which backups may still hold the body of an erased record. If they are to be rewritten, every
-    /// node does so, and this waits some time; to ask again tells how far it is.
+    /// Which backups may still hold the body of an erased record. If they are to be rewritten,
+    /// every node does so, and this waits some time; to ask again tells how far it is.
     fn erase_in_backups(
         &self,
         order: ErasureOrder,
@@ -201,8 +201,8 @@ pub trait Database: Send + Sync + 'static {
     /// Makes a key for whom the issuer vouches with this token.
     fn log_in(&self, token: String) -> DatabaseFuture<'_, Result<IssuedKey, LoginError>>;
 
-    /// Has a key end at a time, in milliseconds since the Unix epoch; none: now, since it is revoked.
-    /// One that ends earlier stays as it is. Returns the key, if there is one.
+    /// Has a key end at a time, in milliseconds since the Unix epoch; none: now, since it is
+    /// revoked. One that ends earlier stays as it is. Returns the key, if there is one.
     fn end_key(
         &self,
         id: KeyId,

@@ -38,7 +38,8 @@ pub(crate) struct AuditQuery {
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "it describes what `audited_requests` reads")]
 pub(crate) struct AuditedRequestsQuery {
-    /// Only what came at that time or later: milliseconds since the Unix epoch, or an RFC 3339 time.
+    /// Only what came at that time or later: milliseconds since the Unix epoch, or an RFC 3339
+    /// time.
     since: Option<String>,
     /// Only what came before that time.
     until: Option<String>,

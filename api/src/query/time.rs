@@ -13,9 +13,9 @@ pub(crate) fn as_of(text: &str) -> Option<Stamp> {
     text.parse().ok().or_else(end)
 }
 
-/// Milliseconds since the Unix epoch, an RFC 3339 time, which is cut to its millisecond, or a day in
-/// UTC, which means its beginning. A number that looks like one of seconds is none: the answer would
-/// be of 1970.
+/// Milliseconds since the Unix epoch, an RFC 3339 time, which is cut to its millisecond, or a day
+/// in UTC, which means its beginning. A number that looks like one of seconds is none: the answer
+/// would be of 1970.
 pub(crate) fn moment(text: &str) -> Option<Timestamp> {
     match whole(text) {
         Some(number) => Timestamp::meant_by(number).ok(),

@@ -1,8 +1,8 @@
-//! What agents call themselves: each can claim a name for itself, on the subject `agent://` with its
-//! id.
+//! What agents call themselves: each can claim a name for itself, on the subject `agent://` with
+//! its id.
 //!
-//! Names stand beside an answer like the titles of sources, so that its result is the same everywhere.
-//! Anybody may take any name: only the key tells agents apart.
+//! Names stand beside an answer like the titles of sources, so that its result is the same
+//! everywhere. Anybody may take any name: only the key tells agents apart.
 
 use super::looked_up::LookedUp;
 use crate::database::{ClaimFilter, Database, QueryPlan, ValidAt};
@@ -20,8 +20,8 @@ const NAMED_MAX: usize = 100;
 const IN_FLIGHT_MAX: usize = 8;
 /// How much of each answer is gone over for them, in bytes.
 const LOOKED_AT_MAX: usize = 1 << 20;
-/// What stands before the ids of authors. No text of a claim has it: there each quotation mark has a
-/// backslash before it.
+/// What stands before the ids of authors. No text of a claim has it: there each quotation mark has
+/// a backslash before it.
 const FIELD: &str = "\"authors\":[";
 /// An id with its quotation marks.
 const QUOTED_ID_CHARS: usize = 66;

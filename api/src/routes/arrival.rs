@@ -1,4 +1,5 @@
-//! Bodies on their way: a request takes its place among those that are worked on once there is work.
+//! Bodies on their way: a request takes its place among those that are worked on once there is
+//! work.
 //!
 //! Until then it has a place among those that wait for their bodies. There are more of these, since
 //! each costs little.
@@ -13,11 +14,12 @@ use futures_util::{StreamExt as _, stream};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How much of a body is waited for. The rest of a longer one comes while the request has its place.
+/// How much of a body is waited for. The rest of a longer one comes while the request has its
+/// place.
 const BYTES_MAX: usize = 64 * 1024;
 
-/// The same request with its body, or the beginning of it. Where too many wait already, it comes back
-/// at once.
+/// The same request with its body, or the beginning of it. Where too many wait already, it comes
+/// back at once.
 pub(super) async fn arrived(
     app: &SharedState,
     (client, now): (Option<ClientNetwork>, Duration),

@@ -191,8 +191,8 @@ pub(crate) struct AuditedRequests {
 
 /// Who did what else at this node.
 ///
-/// Writes, exports, feeds, records by id, changes by operators, and whatever was refused for who sent
-/// it; the last first. Otherwise like `/v1/audit`. A key needs `audit` and `read *`.
+/// Writes, exports, feeds, records by id, changes by operators, and whatever was refused for who
+/// sent it; the last first. Otherwise like `/v1/audit`. A key needs `audit` and `read *`.
 #[utoipa::path(
     get, path = "/v1/audit/requests", tag = "read", params(AuditedRequestsQuery),
     responses((status = 200, description = "Some requests.", body = AuditedRequests), ExportProblems),

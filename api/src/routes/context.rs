@@ -1,4 +1,5 @@
-//! What a handler gets: what all requests share, and the database as far as this request may use it.
+//! What a handler gets: what all requests share, and the database as far as this request may use
+//! it.
 
 use super::agent_names::KnownAgents;
 use super::served::OperatorOrder;

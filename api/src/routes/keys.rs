@@ -36,7 +36,8 @@ pub(crate) struct KeyShape {
     #[serde(skip_serializing_if = "KeyLimits::is_empty")]
     #[schema(required = false)]
     limits: KeyLimits,
-    /// How many bytes of records it has stored, with the keys that it replaces, if that has a limit.
+    /// How many bytes of records it has stored, with the keys that it replaces, if that has a
+    /// limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     stored_bytes: Option<u64>,

@@ -17,8 +17,8 @@ use utoipa::ToSchema;
 const NAMED_MAX: usize = 100;
 /// How much of each answer is gone over for them, in bytes.
 const LOOKED_AT_MAX: usize = 1 << 20;
-/// What stands before the id of a source. No text of a claim has it: there each quotation mark has a
-/// backslash before it.
+/// What stands before the id of a source. No text of a claim has it: there each quotation mark has
+/// a backslash before it.
 const FIELD: &str = "\"source_hash\":\"";
 const ID_CHARS: usize = 64;
 
@@ -52,8 +52,8 @@ pub(super) fn class_of(source: &Source) -> Option<&'static str> {
 pub(crate) struct KnownSources(LookedUp<RecordId, NamedSource>);
 
 impl KnownSources {
-    /// The sources on which the claims of these answers rest, by their ids. Whoever was shown a claim
-    /// may know what it rests on.
+    /// The sources on which the claims of these answers rest, by their ids. Whoever was shown a
+    /// claim may know what it rests on.
     pub(crate) async fn of(
         &self,
         database: &dyn Database,

@@ -229,8 +229,8 @@ pub(crate) async fn outcome(
 
 /// Define a predicate: what it means, how many values it has, their type and unit.
 ///
-/// It counts if a curator signed it. Where a predicate has `many` values, an author's newer claim does
-/// not replace its older ones.
+/// It counts if a curator signed it. Where a predicate has `many` values, an author's newer claim
+/// does not replace its older ones.
 #[utoipa::path(
     post, path = "/v1/predicates", tag = "write",
     params(WriteParameters),

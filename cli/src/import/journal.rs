@@ -1,8 +1,8 @@
 //! What an import created, under a name, so that it can be undone.
 //!
-//! Each import has a text file in the folder `imports` beside the keys: where it came from and went,
-//! then every record that it signed and the node did not have, and at last whether it is undone. The
-//! file is begun with the first such record. A torn line counts as never written.
+//! Each import has a text file in the folder `imports` beside the keys: where it came from and
+//! went, then every record that it signed and the node did not have, and at last whether it is
+//! undone. The file is begun with the first such record. A torn line counts as never written.
 
 use crate::failure::CommandFailure;
 use model::record::Subject;
@@ -60,8 +60,8 @@ impl ImportJournal {
         }
     }
 
-    /// Goes on in the journal with the same heading, if there is one: an import that was interrupted
-    /// keeps its name.
+    /// Goes on in the journal with the same heading, if there is one: an import that was
+    /// interrupted keeps its name.
     ///
     /// # Errors
     ///

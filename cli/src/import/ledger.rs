@@ -1,8 +1,9 @@
 //! When a claim without a date was first imported, so that importing it again creates nothing.
 //!
-//! An append-only file of `<BLAKE3 of what is said> <ms>` lines, the last of which counts. Older ledgers
-//! hash the agent and the bytes of a line; such entries are found, too. What was not synced counts as never written: entries are synced before the claims they date are sent, so a
-//! claim that a node has is always in the ledger.
+//! An append-only file of `<BLAKE3 of what is said> <ms>` lines, the last of which counts. Older
+//! ledgers hash the agent and the bytes of a line; such entries are found, too. What was not synced
+//! counts as never written: entries are synced before the claims they date are sent, so a claim
+//! that a node has is always in the ledger.
 
 use crate::failure::CommandFailure;
 use model::{AgentId, Timestamp, hex};
@@ -74,8 +75,8 @@ impl ImportLedger {
         self.times.get(saying).copied()
     }
 
-    /// When `agent` first said that in `line`: what the ledger says, or `now`, which is the same for all
-    /// of an import and is kept from then on.
+    /// When `agent` first said that in `line`: what the ledger says, or `now`, which is the same
+    /// for all of an import and is kept from then on.
     pub fn time_of(
         &mut self,
         saying: [u8; 32],

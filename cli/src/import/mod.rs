@@ -76,8 +76,8 @@ pub struct ImportCommand {
     /// Without it the file replaces what its sources said on the questions that it names.
     #[arg(long)]
     pub add: bool,
-    /// Checks everything, has the node check it and shows what would be replaced, but stores nothing
-    /// and creates no key
+    /// Checks everything, has the node check it and shows what would be replaced, but stores
+    /// nothing and creates no key
     #[arg(long)]
     pub dry_run: bool,
     /// What the columns of a table mean.

@@ -1,7 +1,7 @@
 //! The note of an import that has not ended, so that the same command goes on cheaply.
 //!
-//! Sources that were new to it are still new then: they have said nothing but a part of these files.
-//! So nothing is compared, however long the files are. Any other import voids the note.
+//! Sources that were new to it are still new then: they have said nothing but a part of these
+//! files. So nothing is compared, however long the files are. Any other import voids the note.
 
 use super::ImportCommand;
 use super::places::ImportFile;

@@ -164,8 +164,8 @@ impl ImportRun<'_, '_> {
         )))
     }
 
-    /// Tells what is not in the summary: refusals that were not printed, fields that are not read, and
-    /// whose claims they were.
+    /// Tells what is not in the summary: refusals that were not printed, fields that are not read,
+    /// and whose claims they were.
     pub(super) fn print_notes(&self) {
         let unread: Vec<_> = self
             .signer

@@ -119,8 +119,8 @@ impl StatedAnswer {
             .collect()
     }
 
-    /// What would stand against the file: what counts, and what might count again, at another time or
-    /// once a newer claim is gone.
+    /// What would stand against the file: what counts, and what might count again, at another time
+    /// or once a newer claim is gone.
     pub(super) fn would_replace<'k>(&self, known: &'k [KnownClaim]) -> Vec<&'k KnownClaim> {
         let oldest = self.claims.iter().map(|claim| claim.timestamp).min();
         let stands = |claim: &&KnownClaim| match claim.state {

@@ -108,13 +108,13 @@ fn pair(text: &str) -> Result<(String, String), String> {
 }
 
 impl TableOptions {
-    /// The claims of an input, if it is to be imported. A table that nobody explained is shown, with
-    /// what would become of it, and nothing comes back.
+    /// The claims of an input, if it is to be imported. A table that nobody explained is shown,
+    /// with what would become of it, and nothing comes back.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if there is no table, or no such column; [`CommandFailure::Usage`]
-    /// if a file of claims is to be read as a table.
+    /// [`CommandFailure::Refused`] if there is no table, or no such column;
+    /// [`CommandFailure::Usage`] if a file of claims is to be read as a table.
     pub(super) fn open(
         &self,
         mut input: ImportInput,

@@ -82,7 +82,8 @@ impl SourceTally {
     }
 }
 
-/// Whether one word of a name has a slip. `Atlas 1` and `Atlas 2`, or `Lab A` and `Lab B`, have none.
+/// Whether one word of a name has a slip. `Atlas 1` and `Atlas 2`, or `Lab A` and `Lab B`, have
+/// none.
 fn is_misspelt(name: &str, other: &str) -> bool {
     let [name, other] = [name, other].map(as_read);
     let mut words = name.split(' ').zip(other.split(' '));

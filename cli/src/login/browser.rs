@@ -207,7 +207,8 @@ impl<'a> BrowserLogin<'a> {
     }
 }
 
-/// What ties a token to the login that it was asked for in. Whether it is genuine the node finds out.
+/// What ties a token to the login that it was asked for in. Whether it is genuine the node finds
+/// out.
 fn nonce(token: &str) -> Option<String> {
     let claims = BASE64.decode(token.split('.').nth(1)?).ok()?;
     let claims: Value = serde_json::from_slice(&claims).ok()?;

@@ -1,8 +1,8 @@
-//! `stemedb login` and `stemedb logout`: a person gets an access key for some hours, since an issuer
-//! vouches for them.
+//! `stemedb login` and `stemedb logout`: a person gets an access key for some hours, since an
+//! issuer vouches for them.
 //!
-//! The key is kept beside the secret keys of agents, for the hosts that the person logged in to, and
-//! sent to no other.
+//! The key is kept beside the secret keys of agents, for the hosts that the person logged in to,
+//! and sent to no other.
 
 mod browser;
 
@@ -125,8 +125,8 @@ impl LoginPlace<'_> {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if nobody is logged in; [`CommandFailure::Failed`] if the node does
-    /// not answer: then the key is kept.
+    /// [`CommandFailure::Refused`] if nobody is logged in; [`CommandFailure::Failed`] if the node
+    /// does not answer: then the key is kept.
     pub fn log_out(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         let Some(key) = kept(self.keys, self.client.url()) else {
             return Err(CommandFailure::Refused(

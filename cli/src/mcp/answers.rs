@@ -1,5 +1,5 @@
-//! Answers as agents read them: few lines, with every value whole and as JSON, so that a text is told
-//! apart from a number.
+//! Answers as agents read them: few lines, with every value whole and as JSON, so that a text is
+//! told apart from a number.
 
 use crate::text::{grouped, short};
 use serde_json::Value;

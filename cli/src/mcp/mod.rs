@@ -1,7 +1,7 @@
 //! `mcp`: the cluster as a memory for agents, by the Model Context Protocol.
 //!
-//! Each tool is a command, run in this process: an agent reads what a person would. The key folder has
-//! the agent's key, so the node never signs for it. Nothing is kept between two calls.
+//! Each tool is a command, run in this process: an agent reads what a person would. The key folder
+//! has the agent's key, so the node never signs for it. Nothing is kept between two calls.
 
 mod answers;
 mod tools;
@@ -46,7 +46,8 @@ const INSTRUCTIONS: &str = "A memory that many agents share. Each says what it h
 /// Serves agents.
 #[derive(Clone, Debug, clap::Args)]
 pub struct McpCommand {
-    /// Listens here for streamable HTTP, at the path /mcp, in place of the standard input and output
+    /// Listens here for streamable HTTP, at the path /mcp, in place of the standard input and
+    /// output
     #[arg(long, value_name = "ADDRESS")]
     pub http: Option<SocketAddr>,
     /// What the agent is called. It signs with the key of that name, which is made on first use

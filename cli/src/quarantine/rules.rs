@@ -1,7 +1,7 @@
 //! What is odd enough in a claim for a curator to look at it before it counts.
 //!
-//! Every rule errs on the side of letting a claim pass: whoever means well and is set aside waits for
-//! a person.
+//! Every rule errs on the side of letting a claim pass: whoever means well and is set aside waits
+//! for a person.
 
 use super::copies::{KnownTexts, TextSketch};
 use model::{RecordId, Stamp};
@@ -124,8 +124,8 @@ impl FedClaim {
         self.confidence >= BOLD_CONFIDENCE && !self.has_source
     }
 
-    /// Whether at least two others speak on its question, none of them says the same, and its author
-    /// has no record. `answer` is that of the time when it came, by a lens that decides.
+    /// Whether at least two others speak on its question, none of them says the same, and its
+    /// author has no record. `answer` is that of the time when it came, by a lens that decides.
     pub(super) fn stands_alone(&self, answer: &Value) -> bool {
         let Some(answer) = answer.pointer("/result/answers/0") else {
             return false;

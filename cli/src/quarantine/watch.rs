@@ -44,8 +44,8 @@ impl WatchCommand {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if the key is no curator's; [`CommandFailure::Failed`] if no node
-    /// answers.
+    /// [`CommandFailure::Refused`] if the key is no curator's; [`CommandFailure::Failed`] if no
+    /// node answers.
     pub(super) fn run(
         &self,
         (client, admin): (&NodeClient, &NodeClient),

@@ -57,8 +57,8 @@ impl ReportCommand {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses the question or does not answer, or if the file cannot
-    /// be written.
+    /// [`CommandFailure`] if the node refuses the question or does not answer, or if the file
+    /// cannot be written.
     pub fn run(
         &self,
         client: &NodeClient,

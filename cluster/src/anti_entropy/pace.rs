@@ -5,8 +5,8 @@
 //!
 //! Transferred records are also limited in bytes per second. That is a leaky bucket: stored bytes
 //! drain at a fixed rate, and the next step waits until earlier ones have drained (Turner, IEEE
-//! Communications Magazine 24(10), 1986). Their pause depends on how many nodes receive homes at the
-//! same time: see [`rest_percent`].
+//! Communications Magazine 24(10), 1986). Their pause depends on how many nodes receive homes at
+//! the same time: see [`rest_percent`].
 
 use crate::id::Millis;
 use std::time::Duration;

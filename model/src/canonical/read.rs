@@ -1,5 +1,5 @@
-//! Reading canonical bytes of a body whose keys are known: in their order, without values of any other
-//! shape. What it reads may still be spelt wrongly; the caller writes it again and compares.
+//! Reading canonical bytes of a body whose keys are known: in their order, without values of any
+//! other shape. What it reads may still be spelt wrongly; the caller writes it again and compares.
 
 /// Canonical bytes, read from the front.
 #[derive(Debug)]

@@ -1,11 +1,11 @@
 //! Which claims may win, and why the others may not.
 //!
 //! A claim accepted after `as_of` is not seen at all. One by an agent whose word does not count is
-//! excluded, and changes nothing for others. Of those seen, a retracted one is excluded, then one that
-//! a curator has set aside, then one whose source was withdrawn, then a superseded one, then, if the lens is epoch-aware,
-//! one of a superseded epoch, then an inactive one (unless asked for), then one that does not hold
-//! at `valid_at`, then one whose authors have said something else since ([`super::statements`]).
-//! Nothing here weighs a claim.
+//! excluded, and changes nothing for others. Of those seen, a retracted one is excluded, then one
+//! that a curator has set aside, then one whose source was withdrawn, then a superseded one, then,
+//! if the lens is epoch-aware, one of a superseded epoch, then an inactive one (unless asked for),
+//! then one that does not hold at `valid_at`, then one whose authors have said something else since
+//! ([`super::statements`]). Nothing here weighs a claim.
 //!
 //! Supersession is a fact of the record set at `as_of` and asks nothing else of the successor:
 //! whoever replaced a claim has moved on from it, also when the replacement is itself retracted or

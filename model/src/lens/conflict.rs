@@ -5,13 +5,13 @@
 //! counts: that is the lens's business.
 //!
 //! The score is the Jensen-Shannon divergence of what the voices state, over the most it could be.
-//! Each voice spreads its weight over its values; with P(v) the weight on a value, W all weight, and
-//! m the weight that one voice puts on one of its values, out of its M:
-//! `(sum(P * (log2 W - log2 P)) - sum(m * (log2 M - log2 m))) / (W * log2 n)`, where n counts the
-//! different sets of values that voices state. In integers, from the weights themselves and not from
-//! the rounded shares, rounded to the nearest millionth, halves up. Where each voice states one
-//! value, the second sum is 0 and this is the Shannon entropy of the shares over its maximum. Source:
-//! Lin, IEEE Transactions on Information Theory 37(1), 1991, section 4.
+//! Each voice spreads its weight over its values; with P(v) the weight on a value, W all weight,
+//! and m the weight that one voice puts on one of its values, out of its M: `(sum(P * (log2 W -
+//! log2 P)) - sum(m * (log2 M - log2 m))) / (W * log2 n)`, where n counts the different sets of
+//! values that voices state. In integers, from the weights themselves and not from the rounded
+//! shares, rounded to the nearest millionth, halves up. Where each voice states one value, the
+//! second sum is 0 and this is the Shannon entropy of the shares over its maximum. Source: Lin,
+//! IEEE Transactions on Information Theory 37(1), 1991, section 4.
 
 use super::fixed::log2;
 use super::order::OrderedClaim;

@@ -2,8 +2,8 @@
 //!
 //! Made for predicates such as `must_use` and `forbidden`, where a second value does not contradict
 //! the first: there an author's rules stand until it supersedes or retracts them, as where a
-//! predicate has many values. Values stand in the order of their strongest claims, and these in that of
-//! [`super::authority`].
+//! predicate has many values. Values stand in the order of their strongest claims, and these in
+//! that of [`super::authority`].
 
 use super::authority::{ScoredCandidate, strongest_first};
 use super::decay::WeightDecay;

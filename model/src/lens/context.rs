@@ -136,8 +136,8 @@ where
         .any(|author| signers.contains(&AgentId::from(author)))
 }
 
-/// A retraction of a claim, or of such a retraction. It counts if [`AuthorStanding::may_judge`] says
-/// so of its signers and the authors of the claim, and if nobody who may has taken it back.
+/// A retraction of a claim, or of such a retraction. It counts if [`AuthorStanding::may_judge`]
+/// says so of its signers and the authors of the claim, and if nobody who may has taken it back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClaimRetraction {
     /// The claim.

@@ -1,9 +1,9 @@
 //! The answer tier by tier.
 //!
 //! Each populated tier is resolved for itself, as if there were no other: its winner by
-//! [`super::authority`], its conflict by [`super::skeptic`]. Between tiers each winner is one voice,
-//! with what stands beside it, all its authors together, and the weight it won by. No tier ever
-//! changes what another says.
+//! [`super::authority`], its conflict by [`super::skeptic`]. Between tiers each winner is one
+//! voice, with what stands beside it, all its authors together, and the weight it won by. No tier
+//! ever changes what another says.
 
 use super::conflict::{StatedValue, between};
 use super::decay::WeightDecay;

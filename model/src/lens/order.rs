@@ -24,8 +24,8 @@ pub(super) struct OrderedClaim<'c, 'a> {
 }
 
 impl OrderedClaim<'_, '_> {
-    /// When the claim counts as made, and when it says so: of two that date themselves too far ahead
-    /// the later is the newer.
+    /// When the claim counts as made, and when it says so: of two that date themselves too far
+    /// ahead the later is the newer.
     pub(super) fn moment(&self) -> (Timestamp, Timestamp) {
         (self.clamped, self.claim.timestamp)
     }

@@ -5,8 +5,8 @@
 //! many values, a claim is replaced only by a newer one of the same value. A claim of several
 //! authors is replaced once all of them have moved on.
 //!
-//! Claims that are `deprecated` or `rejected` say that a value holds no longer. So they replace older
-//! claims of that value and no others, and are replaced by the same.
+//! Claims that are `deprecated` or `rejected` say that a value holds no longer. So they replace
+//! older claims of that value and no others, and are replaced by the same.
 //!
 //! Only claims that count otherwise are compared: a retracted statement replaces nothing, and one
 //! that does not hold at `valid_at` neither. Nothing here weighs a claim.

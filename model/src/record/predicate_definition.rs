@@ -1,7 +1,7 @@
 //! What curators say of a predicate: how many values it has, what it means, its type and unit.
 //!
-//! It is stored and sent as an [`OpaqueBody`], which every release keeps and forwards: so it needs no
-//! format of its own, and nodes of an earlier release may be in the cluster.
+//! It is stored and sent as an [`OpaqueBody`], which every release keeps and forwards: so it needs
+//! no format of its own, and nodes of an earlier release may be in the cluster.
 
 use super::field::{Authors, Brief, Predicate};
 use super::{BODY_VERSION, OpaqueBody};
@@ -79,7 +79,8 @@ impl PredicateDefinition {
         }
     }
 
-    /// The definition with these canonical bytes; `None` if they are of another kind, or break a rule.
+    /// The definition with these canonical bytes; `None` if they are of another kind, or break a
+    /// rule.
     pub fn from_canonical(canonical: &[u8]) -> Option<Self> {
         let mut reader = CanonicalReader::new(canonical);
         let authors = reader.strings("authors")?;

@@ -9,9 +9,10 @@
 //! within the size limit; a file that is older than the retention time and an eighth of it is
 //! removed by the next write or sweep.
 //!
-//! Where the size limit is reached, keys with more than their [share](super::shares) lose their oldest
-//! entries. What is left of a file then takes its place, or joins the file before. A crash in between
-//! leaves some entries twice, and so may somebody see them who pages through the log meanwhile.
+//! Where the size limit is reached, keys with more than their [share](super::shares) lose their
+//! oldest entries. What is left of a file then takes its place, or joins the file before. A crash
+//! in between leaves some entries twice, and so may somebody see them who pages through the log
+//! meanwhile.
 
 use crate::audit::AuditLimits;
 use crate::audit::search::contents;
@@ -45,8 +46,8 @@ pub(crate) struct AuditFiles {
     folder: PathBuf,
     limits: AuditLimits,
     open: Option<OpenAuditFile>,
-    /// How much each key has in each file, as far as that is known; files of earlier starts are read
-    /// for it, and all after an error.
+    /// How much each key has in each file, as far as that is known; files of earlier starts are
+    /// read for it, and all after an error.
     shares: BTreeMap<AuditFile, KeyBytes>,
 }
 
@@ -164,8 +165,8 @@ impl AuditFiles {
         })
     }
 
-    /// Removes files that are too old, and what keys have beyond their share until one more full file
-    /// fits.
+    /// Removes files that are too old, and what keys have beyond their share until one more full
+    /// file fits.
     fn make_room(&mut self, mut sheets: Vec<AuditFile>, bytes: u64, now_ms: u64) -> io::Result<()> {
         let keep_ms = self.keep_ms();
         let span_ms = keep_ms / FILES;

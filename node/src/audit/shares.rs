@@ -1,5 +1,5 @@
-//! How keys share the space of the audit log: each has as much as any other, and what it leaves free
-//! the others may use. Only decides; [`super::files`] carries it out.
+//! How keys share the space of the audit log: each has as much as any other, and what it leaves
+//! free the others may use. Only decides; [`super::files`] carries it out.
 
 use serde::Deserialize;
 use std::borrow::Cow;

@@ -29,8 +29,8 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// How often old snapshots and unused pieces are removed.
 const TIDY_EVERY: Duration = Duration::from_secs(600);
 
-/// Backups of a removed node are left alone until its last one is so old: if the node still runs, it
-/// goes on from the pieces that it wrote.
+/// Backups of a removed node are left alone until its last one is so old: if the node still runs,
+/// it goes on from the pieces that it wrote.
 const QUIET_FOR_MS: u64 = 10 * 60 * 1_000;
 
 /// What is asked of the backups, with the channel for the result.
@@ -234,8 +234,8 @@ impl NodeBackups {
         Ok(piece)
     }
 
-    /// Erases records in all backups of a node. The newest one of this node was just made, from a log
-    /// without them.
+    /// Erases records in all backups of a node. The newest one of this node was just made, from a
+    /// log without them.
     async fn erase(
         &self,
         copied: &CopiedSegments,

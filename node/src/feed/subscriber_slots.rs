@@ -35,8 +35,8 @@ impl TakenSlots {
         (now.saturating_sub(*since) >= STUCK_AFTER).then_some(*stuck)
     }
 
-    /// The newest subscriber of the client that has most, if it has more than its share and `client`
-    /// has less.
+    /// The newest subscriber of the client that has most, if it has more than its share and
+    /// `client` has less.
     fn greedy(&self, client: ClientNetwork, share: usize) -> Option<u64> {
         let mut by_client = BTreeMap::<_, (usize, u64)>::new();
         for (number, (_, who)) in &self.last {
@@ -64,8 +64,8 @@ impl SubscriberSlots {
         })
     }
 
-    /// A free slot, or that of a stuck subscriber; or one of a client that has more than a quarter of
-    /// all, if this one has less.
+    /// A free slot, or that of a stuck subscriber; or one of a client that has more than a quarter
+    /// of all, if this one has less.
     pub(crate) fn take(
         self: &Arc<Self>,
         client: Option<ClientNetwork>,

@@ -3,8 +3,8 @@
 //! An **order** is an entry of the control plane: what is left of the record, and the nodes whose
 //! backups may still hold its body. Each node rewrites its own backups once its log holds the body
 //! no more, and takes itself off the order. So a node that is down does it when it is back. The
-//! leader does it for nodes that were removed, and withdraws an order some time after nobody is left
-//! on it.
+//! leader does it for nodes that were removed, and withdraws an order some time after nobody is
+//! left on it.
 //!
 //! Without an order, backups hold the body until they expire.
 
@@ -49,8 +49,8 @@ struct BackupErasureOrder {
 
 impl LocalNode {
     /// Orders that no backup holds the body of an erased record any more, and waits some time.
-    /// Returns the names of the nodes whose backups may still hold it. To ask again tells how far it
-    /// is.
+    /// Returns the names of the nodes whose backups may still hold it. To ask again tells how far
+    /// it is.
     ///
     /// # Errors
     ///
@@ -106,8 +106,8 @@ impl LocalNode {
         (until > now_ms).then_some(until)
     }
 
-    /// Does what `orders` ask of the backups of `node`. Returns whether it is done: it has to wait as
-    /// long as this node's log holds erased bodies.
+    /// Does what `orders` ask of the backups of `node`. Returns whether it is done: it has to wait
+    /// as long as this node's log holds erased bodies.
     async fn rewrite_backups(
         &self,
         node: NodeId,

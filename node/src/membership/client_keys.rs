@@ -201,8 +201,8 @@ impl LocalNode {
         }
     }
 
-    /// Has an agent belong to a family of keys, if fewer than `max` do and it belongs to no other that
-    /// lasts. Returns whether it does then. It is admitted with that.
+    /// Has an agent belong to a family of keys, if fewer than `max` do and it belongs to no other
+    /// that lasts. Returns whether it does then. It is admitted with that.
     ///
     /// # Errors
     ///
@@ -275,7 +275,8 @@ impl LocalNode {
 
 /// The keys that make room for new ones, one of them of this person.
 fn needless(keys: &[ClientKey], person: Option<KeyId>, now: u64) -> Vec<&ClientKey> {
-    // Whatever another node forgets meanwhile, one stays: the first that is no login's, if there is one.
+    // Whatever another node forgets meanwhile, one stays: the first that is no login's, if there is
+    // one.
     let stays = keys.iter().min_by_key(|key| key.person.is_some());
     let is_needless = |key: &&ClientKey| {
         let end = key.ends_at();

@@ -1,5 +1,5 @@
-//! Named entries of the control plane: decisions of operators that are neither settings nor rulings.
-//! See [`cluster::control`].
+//! Named entries of the control plane: decisions of operators that are neither settings nor
+//! rulings. See [`cluster::control`].
 
 use crate::membership::LocalNode;
 use ::cluster::control::{CommandOutcome, CommandRefusal, ControlCommand, ENTRIES_SINCE};
@@ -19,8 +19,8 @@ pub(crate) enum EntryChange {
 }
 
 impl LocalNode {
-    /// Makes the version active that brought entries, and rulings on whose word counts, if it is not
-    /// yet.
+    /// Makes the version active that brought entries, and rulings on whose word counts, if it is
+    /// not yet.
     ///
     /// # Errors
     ///

@@ -1,9 +1,9 @@
 //! Erasing a record everywhere: on its owners, as a hint, and on nodes that are down now.
 //!
-//! An erasure is an **order** in the control plane: an entry with what is to stay of the record. Each
-//! node carries out the orders that it knows, and looks again as long as they stand, since a body may
-//! still be on its way to it. The leader withdraws an order once all members have answered for a
-//! while that they hold no body.
+//! An erasure is an **order** in the control plane: an entry with what is to stay of the record.
+//! Each node carries out the orders that it knows, and looks again as long as they stand, since a
+//! body may still be on its way to it. The leader withdraws an order once all members have answered
+//! for a while that they hold no body.
 //!
 //! What stays of a record is the same on all its owners, so that their sets remain equal.
 
@@ -98,8 +98,8 @@ impl LocalNode {
         }
     }
 
-    /// Whether the order to erase a record stands, because some nodes may still have its body, or had
-    /// it until just now.
+    /// Whether the order to erase a record stands, because some nodes may still have its body, or
+    /// had it until just now.
     pub(super) fn is_being_erased(&self, id: &RecordId) -> bool {
         self.control_state().entry(&entry(id)).is_some()
     }
@@ -265,8 +265,8 @@ impl LocalNode {
     }
 }
 
-/// When the last body that was ordered to go had gone from every node, in milliseconds since the Unix
-/// epoch, to [`NOTED_EVERY_MS`]. Backups from later do not hold it.
+/// When the last body that was ordered to go had gone from every node, in milliseconds since the
+/// Unix epoch, to [`NOTED_EVERY_MS`]. Backups from later do not hold it.
 pub(super) fn last_gone(state: &ControlState) -> Option<u64> {
     let bytes = state.entry(LAST_GONE)?;
     Some(u64::from_le_bytes(bytes.try_into().ok()?))

@@ -14,8 +14,8 @@ impl LocalNode {
         Arc::clone(&self.meter)
     }
 
-    /// What they and their agents used in the last second, for the other nodes: keys first, if those
-    /// are too many.
+    /// What they and their agents used in the last second, for the other nodes: keys first, if
+    /// those are too many.
     pub(super) fn used_keys(&self) -> Vec<KeyUse> {
         let used = self.meter.last_second(Duration::from_millis(self.now().0));
         let told = |(KeyId(key), used): (KeyId, QuotaUse)| KeyUse {

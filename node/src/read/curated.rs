@@ -113,9 +113,9 @@ impl CuratedOutcomes {
 /// How many records of one signer are gone through for one that counts, where not everybody does.
 const BARRED_MAX: usize = 100;
 
-/// What `signers` say of something in this relation, if their word counts, after one stamp and up to another: of each the
-/// first `limit` records, and those of one stamp with the last. In the order of stamp and id, each
-/// once.
+/// What `signers` say of something in this relation, if their word counts, after one stamp and up
+/// to another: of each the first `limit` records, and those of one stamp with the last. In the
+/// order of stamp and id, each once.
 pub(crate) fn said_by<'a>(
     (reader, standing): (&StoreReader, &AuthorStanding),
     (to, relation): (ReferenceAnchor, ReferenceKind),
@@ -169,8 +169,8 @@ pub(crate) fn whole(
 /// How many retractions of one record by one agent are read.
 pub(crate) const RETRACTIONS_MAX: usize = 100;
 
-/// The retractions of a record, with these authors, that count up to `as_of`: nobody who may has taken
-/// them back.
+/// The retractions of a record, with these authors, that count up to `as_of`: nobody who may has
+/// taken them back.
 pub(crate) fn withdrawals(
     reader: &StoreReader,
     (id, authors): (RecordId, &[AgentId]),

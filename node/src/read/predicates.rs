@@ -16,8 +16,8 @@ use storage::stored::StoredRecord;
 /// The most definitions by one curator that are looked at.
 const DEFINITIONS_MAX: usize = 10_000;
 
-/// How many values an author may hold of a property as of a time: what curators said last of it. Rules
-/// for agents stand side by side where nobody says otherwise.
+/// How many values an author may hold of a property as of a time: what curators said last of it.
+/// Rules for agents stand side by side where nobody says otherwise.
 pub(crate) fn cardinality(
     (reader, standing): (&StoreReader, &AuthorStanding),
     predicate: &Predicate,
@@ -77,8 +77,8 @@ fn is_taken_back(
 }
 
 impl QueryCoordinator {
-    /// The definitions that count, in the order of the predicates, from this node's copy of the global
-    /// home.
+    /// The definitions that count, in the order of the predicates, from this node's copy of the
+    /// global home.
     pub(crate) async fn predicates(self: &Arc<Self>) -> Result<Vec<DefinedPredicate>, ReadError> {
         self.node.must_answer()?;
         let standing = self.node.standing(Stamp::MAX);

@@ -50,8 +50,8 @@ pub(crate) struct ScanLimits {
     pub(crate) claims: usize,
     /// The most bytes of them.
     claims_bytes: u64,
-    /// The most bytes in all: the rest is for retractions and votes. A scan ends before the question
-    /// that would exceed it.
+    /// The most bytes in all: the rest is for retractions and votes. A scan ends before the
+    /// question that would exceed it.
     pub(crate) bytes: u64,
 }
 
@@ -394,8 +394,8 @@ fn only(
     Ok(found)
 }
 
-/// Some of the claims on a question, with what supersedes them. An agent `is_missed` if not all that
-/// it says is among them.
+/// Some of the claims on a question, with what supersedes them. An agent `is_missed` if not all
+/// that it says is among them.
 fn with_successors(
     (reader, standing): (&StoreReader, &AuthorStanding),
     (question, as_of): (&Question, Stamp),

@@ -383,7 +383,8 @@ impl RunningNode {
         self.lock.as_ref().ok_or(KeepKeys::Alone)?.change().await
     }
 
-    /// Reads the certificate for clients again, if there is one. Open connections are not disturbed.
+    /// Reads the certificate for clients again, if there is one. Open connections are not
+    /// disturbed.
     ///
     /// # Errors
     ///
@@ -469,8 +470,8 @@ fn warn_if_reachable(
     }
 }
 
-/// Starts the backups, if the settings ask for them, and the erasures in them. Returns the queue for
-/// requests.
+/// Starts the backups, if the settings ask for them, and the erasures in them. Returns the queue
+/// for requests.
 fn keep_backups(
     settings: &Settings,
     world: &World,

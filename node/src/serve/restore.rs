@@ -141,8 +141,8 @@ pub struct LogCopy {
     pub data_dir: PathBuf,
 }
 
-/// Makes a node from copies of logs on the disk of `world`, as [`restore`] does from backups that it
-/// has fetched. Nobody has ruled anything in its cluster.
+/// Makes a node from copies of logs on the disk of `world`, as [`restore`] does from backups that
+/// it has fetched. Nobody has ruled anything in its cluster.
 ///
 /// # Errors
 ///

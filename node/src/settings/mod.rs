@@ -181,8 +181,8 @@ settings! {
     /// Whether this node keeps a text index of its claims, in `search/` below data_dir, for
     /// `stemedb search` and `stemedb list`. It takes a moment after each start.
     search_enabled: bool = "true", "search.enabled", SettingKind::Switch;
-    /// How much the audit log (`GET /v1/audit`) may take on disk, in `audit/` below data_dir; a quarter
-    /// more is for requests that are no questions. 0 switches it off.
+    /// How much the audit log (`GET /v1/audit`) may take on disk, in `audit/` below data_dir; a
+    /// quarter more is for requests that are no questions. 0 switches it off.
     audit_bytes_max: u64 = "64MiB", "audit.bytes_max", SettingKind::Bytes { min: 0, max: 1024 * GIB };
     /// For how many days entries of the audit log are kept at most.
     audit_keep_days: u64 = "30", "audit.keep_days", SettingKind::Count { min: 1, max: 3_650 };
@@ -227,8 +227,8 @@ settings! {
     /// How long a client may take nothing of an answer that is sent to it; then its connection is
     /// closed, since the answer stays in memory.
     http_answer_pause_ms_max: u64 = "30s", "http.answer_pause_ms_max", SettingKind::Millis { min: 100, max: 3_600_000 };
-    /// The certificate of this node for clients and operators, with its chain, in PEM: both listeners
-    /// speak only HTTPS then. It is read again at SIGHUP. Without it they speak HTTP.
+    /// The certificate of this node for clients and operators, with its chain, in PEM: both
+    /// listeners speak only HTTPS then. It is read again at SIGHUP. Without it they speak HTTP.
     http_tls_cert_file: Option<PathBuf> = "", "http.tls_cert_file", SettingKind::Path;
     /// The private key of that certificate, in PEM. Nobody but this node may read it.
     http_tls_key_file: Option<PathBuf> = "", "http.tls_key_file", SettingKind::Path;
@@ -236,34 +236,34 @@ settings! {
     /// `https://app.example.com`; `*` allows all. Without it there are none.
     http_cors_origins: String = "", "http.cors_origins", SettingKind::Origins;
     /// The load balancers in front of this node, as addresses or networks, comma-separated, like
-    /// `10.0.0.7,192.168.0.0/16`. What they say in `X-Forwarded-For` counts as the address of a client:
-    /// in the audit, and wherever clients are told apart by their address.
+    /// `10.0.0.7,192.168.0.0/16`. What they say in `X-Forwarded-For` counts as the address of a
+    /// client: in the audit, and wherever clients are told apart by their address.
     http_proxies: String = "", "http.proxies", SettingKind::Networks;
     /// How many questions a page of an answer holds unless the query says otherwise.
     http_page_default: u64 = "100", "http.page_default", SettingKind::Count { min: 1, max: 100_000 };
     /// The most questions that a query may ask for in one page.
     http_page_max: u64 = "1000", "http.page_max", SettingKind::Count { min: 1, max: 100_000 };
-    /// Counts what each client address uses in a cluster without access keys, and answers those over
-    /// the next three limits with 429. Clients behind a load balancer have its address. Keys have
-    /// limits of their own.
+    /// Counts what each client address uses in a cluster without access keys, and answers those
+    /// over the next three limits with 429. Clients behind a load balancer have its address. Keys
+    /// have limits of their own.
     meter_enabled: bool = "false", "meter.enabled", SettingKind::Switch;
     /// The most requests a second of a client address; 0 sets no limit.
     meter_requests: u64 = "1000", "meter.requests", SettingKind::Count { min: 0, max: 1_000_000_000 };
     /// The most bytes a second that a client address sends and gets; 0 sets no limit.
     meter_bytes: u64 = "64MiB", "meter.bytes", SettingKind::Bytes { min: 0, max: 1024 * GIB };
-    /// For how long in each second the requests of a client address may be answered, all together; 0
-    /// sets no limit.
+    /// For how long in each second the requests of a client address may be answered, all together;
+    /// 0 sets no limit.
     meter_time_ms: u64 = "2s", "meter.time_ms", SettingKind::Millis { min: 0, max: 3_600_000 };
     /// The `OpenID` Connect issuer that vouches for people who log in with `stemedb login`, like
     /// `https://login.example.com`; the same on every node. Without it nobody logs in.
     login_issuer: String = "", "login.issuer", SettingKind::Issuer;
     /// What the cluster is called there: its client id.
     login_client_id: String = "stemedb", "login.client_id", SettingKind::Text;
-    /// The secret that some issuers want even from programs on people's own machines. Whoever asks a
-    /// node how to log in is told it.
+    /// The secret that some issuers want even from programs on people's own machines. Whoever asks
+    /// a node how to log in is told it.
     login_client_secret: String = "", "login.client_secret", SettingKind::Text;
-    /// What people may do who log in, by what the issuer says of them. The scopes are those of keys:
-    /// `groups=dba: root; email=ann@example.com: read geo://, feed`.
+    /// What people may do who log in, by what the issuer says of them. The scopes are those of
+    /// keys: `groups=dba: root; email=ann@example.com: read geo://, feed`.
     login_grants: String = "", "login.grants", SettingKind::Grants;
     /// For how many hours a login lasts.
     login_hours: u64 = "12", "login.hours", SettingKind::Count { min: 1, max: 720 };

@@ -116,8 +116,8 @@ impl LocalStore {
         done.await.or(Err(stopping()))?
     }
 
-    /// Carries out erasures that were ordered for the whole cluster; each with whether this node owns
-    /// the home.
+    /// Carries out erasures that were ordered for the whole cluster; each with whether this node
+    /// owns the home.
     pub(crate) async fn carry_out_erasures(
         &self,
         orders: Vec<(ErasedRecord, bool)>,

@@ -226,7 +226,8 @@ impl TextIndexWorker {
         Ok(Some(COMMIT_EVERY))
     }
 
-    /// Has searches find what is new in the log. Returns whether nothing is left of what was erased.
+    /// Has searches find what is new in the log. Returns whether nothing is left of what was
+    /// erased.
     fn follow(&self, whole: &mut FollowingIndex) -> Result<bool, IndexFailure> {
         if whole.follow()? {
             *self.index.state() = TextIndexState::Whole(whole.index.commit()?);

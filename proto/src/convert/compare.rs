@@ -56,7 +56,8 @@ pub enum SyncQuestion {
     Records(Vec<SketchItem>),
     /// The records of a stretch of time, behind a place.
     Run(HomeRange, TimeSpan, Option<WirePlace>),
-    /// None: these are for the receiver, 1 to [`STORE_RECORDS_MAX`], and what is left of erased ones.
+    /// None: these are for the receiver, 1 to [`STORE_RECORDS_MAX`], and what is left of erased
+    /// ones.
     Give(Vec<UnnamedRecord>, Vec<WireErasure>),
 }
 

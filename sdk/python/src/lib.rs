@@ -1,6 +1,7 @@
 //! What the Python package `stemedb` takes from `model`: signing and the one acceptance rule.
 //!
-//! Records come and go as JSON, like over HTTP, and are read by the same strict reader as on a node.
+//! Records come and go as JSON, like over HTTP, and are read by the same strict reader as on a
+//! node.
 
 use api::json::{EnvelopeKind, envelope_json, parse_envelope};
 use ed25519_dalek::SigningKey;

@@ -12,8 +12,8 @@ use storage::disk::{Disk, DiskCrash, MemoryDisk};
 const RESTORING_LIFE: u64 = u64::MAX;
 
 impl SimCluster {
-    /// Puts a new node on the host of `node`, which is off: a cluster of one with the records of all
-    /// these disks. Only what each has synced of its log counts.
+    /// Puts a new node on the host of `node`, which is off: a cluster of one with the records of
+    /// all these disks. Only what each has synced of its log counts.
     ///
     /// # Errors
     ///
@@ -26,7 +26,8 @@ impl SimCluster {
             .environment
             .world(host.address, &self.cuts, RESTORING_LIFE, speaks);
         world.disk = Arc::new(disk.clone());
-        // The clock of a host shows when its processes last looked at it, and here none has run yet.
+        // The clock of a host shows when its processes last looked at it, and here none has run
+        // yet.
         world.clock = Arc::new(self.host(0).environment.clock.clone());
         let unreadable = |error: io::Error| error.to_string();
         put(&disk, Path::new(KEY_FILE), self.keys.print().as_bytes()).map_err(unreadable)?;

@@ -1,9 +1,9 @@
-//! Clients need a key. Operators make one and revoke it, several times, while a node is cut off, the
-//! leader dies, or a node restarts.
+//! Clients need a key. Operators make one and revoke it, several times, while a node is cut off,
+//! the leader dies, or a node restarts.
 //!
-//! A second after the revocation, no node that is in touch with the others takes the key any more. A
-//! node that is cut off may take it until it is back, but lets nobody export or operate with any key
-//! after a minute. A node that restarts never forgets a revocation that it knew.
+//! A second after the revocation, no node that is in touch with the others takes the key any more.
+//! A node that is cut off may take it until it is back, but lets nobody export or operate with any
+//! key after a minute. A node that restarts never forgets a revocation that it knew.
 
 use super::keys::{close, decide, held, make, statuses, until_all};
 use super::{LIVENESS_MAX, Scenario, three_nodes};

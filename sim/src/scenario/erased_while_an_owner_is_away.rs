@@ -1,5 +1,5 @@
-//! Operators erase records, one after the other, while nodes are down, cut off or restart. Each must
-//! be gone everywhere once all are back, and never come back.
+//! Operators erase records, one after the other, while nodes are down, cut off or restart. Each
+//! must be gone everywhere once all are back, and never come back.
 
 use super::change::{CHANGE_MAX, until_found};
 use super::{LIVENESS_MAX, Scenario, three_nodes};

@@ -1,5 +1,5 @@
-//! A record is erased while a node is away, which comes back. Then a new cluster is made from copies
-//! of all logs, of which one is older than the erasure. The record must not be in it.
+//! A record is erased while a node is away, which comes back. Then a new cluster is made from
+//! copies of all logs, of which one is older than the erasure. The record must not be in it.
 
 use super::change::{CHANGE_MAX, until_found};
 use super::erased_while_an_owner_is_away::{until_erased, write};

@@ -24,8 +24,8 @@ const NOTES: u64 = 5;
 /// The invariant that is violated if one of these checks fails.
 const UPGRADES: &str = "nothing_of_a_version_before_it_is_active_and_all_of_it_after";
 
-/// Activates the newest version of the shipped build: a cluster begins with an older one, and the next
-/// build speaks only this one and its own.
+/// Activates the newest version of the shipped build: a cluster begins with an older one, and the
+/// next build speaks only this one and its own.
 pub(super) fn activate_the_shipped(run: &mut SimRun, nodes: &[usize]) -> Result<(), RunFailure> {
     ask_for(
         run,

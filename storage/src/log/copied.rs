@@ -32,8 +32,8 @@ struct CopiedSegment<'e> {
     erased: &'e BTreeMap<RecordId, Frame<'static>>,
 }
 
-/// Erases records in `bytes`, a copy of a segment from its beginning to the end of a batch. `erased`
-/// has their `erased` frames. Returns whether there was one.
+/// Erases records in `bytes`, a copy of a segment from its beginning to the end of a batch.
+/// `erased` has their `erased` frames. Returns whether there was one.
 ///
 /// Damaged bytes that name one of the ids become zeros: they may be its body. Cost: one look at all
 /// bytes.
@@ -235,8 +235,8 @@ mod tests {
         bytes.windows(text.len()).any(|window| window == text)
     }
 
-    /// What a log has in its first segment: ids by position, `true` for erased ones; and how much of
-    /// it is damaged.
+    /// What a log has in its first segment: ids by position, `true` for erased ones; and how much
+    /// of it is damaged.
     fn scanned(disk: &MemoryDisk) -> (BTreeMap<LogPosition, (RecordId, bool)>, usize) {
         let (mut found, mut damaged) = (BTreeMap::new(), 0);
         let scan = open(disk).reader().scan(LogPosition::START, &mut |item| {

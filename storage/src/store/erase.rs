@@ -134,8 +134,8 @@ impl StoreWriter {
     }
 
     /// Carries out erasures that were ordered for all stores of a cluster. Whatever this one has of
-    /// a record goes, and what stays of it is the same in all of them. Of a record that is not known
-    /// here the id is taken if it is `owned`. Cost: two syncs for each that is new.
+    /// a record goes, and what stays of it is the same in all of them. Of a record that is not
+    /// known here the id is taken if it is `owned`. Cost: two syncs for each that is new.
     ///
     /// # Errors
     ///

@@ -32,8 +32,8 @@ const CHANGED: u8 = 2;
 #[derive(Debug, Default)]
 pub(super) struct WatchList(Mutex<WatchedPrefix>);
 
-/// The hash of a prefix: an answer rests on thousands of prefixes. Where two have the same, a watch is
-/// stale without need.
+/// The hash of a prefix: an answer rests on thousands of prefixes. Where two have the same, a watch
+/// is stale without need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct PrefixHash(u64);
 

@@ -15,7 +15,8 @@ const AGENT: &str = "the public key of an agent: 64 lower-case hex digits";
 const TIERS: &str =
     "`regulatory`, `clinical`, `observational`, `expert`, `community` or `anecdotal`";
 
-/// Reads `ruling`, `agent_id`, `tier` for `grant`, and `since` for `block` if it is not from now on.
+/// Reads `ruling`, `agent_id`, `tier` for `grant`, and `since` for `block` if it is not from now
+/// on.
 ///
 /// # Errors
 ///

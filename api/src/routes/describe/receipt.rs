@@ -206,13 +206,13 @@ pub(crate) struct Erased {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) still_at: Vec<String>,
-    /// The nodes whose backups are to be rewritten and may still hold it. To ask again tells how far
-    /// they are.
+    /// The nodes whose backups are to be rewritten and may still hold it. To ask again tells how
+    /// far they are.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) in_backups_of: Vec<String>,
-    /// When the last backup that may hold it expires, in milliseconds since the Unix epoch. Not there
-    /// if none does, or if `backups` asked to rewrite them.
+    /// When the last backup that may hold it expires, in milliseconds since the Unix epoch. Not
+    /// there if none does, or if `backups` asked to rewrite them.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) in_backups_until_ms: Option<u64>,

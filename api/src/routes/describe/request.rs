@@ -16,8 +16,8 @@ pub(crate) struct WriteParameters {
     /// one is kept.
     #[param(pattern = "^(default|1|all)$")]
     ack: Option<String>,
-    /// Whether the receipt says what came of the record: whether it counts, what it replaces, and why
-    /// not. It costs a look at what the record is about.
+    /// Whether the receipt says what came of the record: whether it counts, what it replaces, and
+    /// why not. It costs a look at what the record is about.
     effect: Option<bool>,
     /// Whether the nodes that have the record on their disks sign the receipt. Then it proves by
     /// itself that the cluster took the record.
@@ -351,8 +351,8 @@ pub(crate) struct PredicateEnvelope {
     /// Which predicate.
     #[schema(min_length = 1, max_length = 256)]
     predicate: String,
-    /// `one`: what an author says replaces what it said before. `many`: each value stands until it is
-    /// taken back.
+    /// `one`: what an author says replaces what it said before. `many`: each value stands until it
+    /// is taken back.
     #[schema(pattern = "^(one|many)$")]
     cardinality: String,
     /// What it means; left out if empty.

@@ -58,8 +58,8 @@ pub struct UnsignedClaim {
 }
 
 impl UnsignedClaim {
-    /// Whether its value is an empty text, as tables have it where nobody knows the answer. It would
-    /// win as any other value.
+    /// Whether its value is an empty text, as tables have it where nobody knows the answer. It
+    /// would win as any other value.
     pub fn has_no_value(&self) -> bool {
         matches!(&self.object, Object::Text(text) if text.as_str().trim().is_empty())
     }

@@ -24,8 +24,8 @@ const END: u8 = 0;
 pub enum IndexTable {
     /// `i` id: where the record with this id is, or that it was erased.
     Id,
-    /// `q` subject 00 predicate 00 author time place position: the claims on a question, by each author
-    /// the newest first.
+    /// `q` subject 00 predicate 00 author time place position: the claims on a question, by each
+    /// author the newest first.
     Question,
     /// `p` predicate 00 subject: the questions with a predicate.
     Predicate,
@@ -174,9 +174,9 @@ impl IdEntry {
     }
 }
 
-/// A statement on a question, as the keys of its claims have it: the first 8 bytes of one author's key,
-/// and 8 bytes that sort the newest `timestamp` first. A claim of several authors is filed under each;
-/// the byte behind the statement is 0 for the first of them and 1 for the others.
+/// A statement on a question, as the keys of its claims have it: the first 8 bytes of one author's
+/// key, and 8 bytes that sort the newest `timestamp` first. A claim of several authors is filed
+/// under each; the byte behind the statement is 0 for the first of them and 1 for the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StatementKey([u8; 16]);
 
@@ -285,7 +285,8 @@ impl Posting {
         value
     }
 
-    /// The inverse of [`Posting::claim_key`] and [`Posting::value`]: `tail` stands behind the question.
+    /// The inverse of [`Posting::claim_key`] and [`Posting::value`]: `tail` stands behind the
+    /// question.
     pub fn decode_claim(tail: &[u8], value: &[u8]) -> Option<Self> {
         let (_, position) = tail.split_at_checked(StatementKey::LENGTH + 1)?;
         Self::decode(position, value)
