@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_takes_many_places_leaves_the_last_quarter_to_others() {
+    fn a_client_with_many_places_leaves_the_last_quarter_to_others() {
         let places = SharedPlaces::new(8);
         let take = |address| places.take(client(address), NOW);
         let alone: Vec<_> = (0..9).map_while(|_| take("2001:db8::1")).collect();

@@ -108,7 +108,7 @@ fn several_values_of_a_source_stand_side_by_side() {
 }
 
 #[test]
-fn who_changes_her_mind_is_heard() {
+fn an_author_who_changes_her_mind_is_heard() {
     let person = Person::new();
     person.run(&["keygen"]);
     person.run(&[

@@ -45,7 +45,7 @@ fn ask(server: &NodeServer, subject: &str) {
 }
 
 #[test]
-fn whoever_asks_is_noted_and_every_answer_can_be_checked_again() {
+fn each_question_is_noted_and_its_answer_can_be_checked_again() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), &[]);
     let store = |server: &NodeServer, record: &model::Record| {

@@ -183,7 +183,7 @@ fn everybody_hears_of_what_they_ask_for_and_of_nothing_else() {
 }
 
 #[test]
-fn whoever_follows_hears_of_what_comes_as_lines_and_as_events() {
+fn the_feed_is_served_as_ndjson_and_as_events() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), &[]);
     let node = NodeClient::new(&server.url).unwrap();
@@ -220,7 +220,7 @@ fn whoever_follows_hears_of_what_comes_as_lines_and_as_events() {
 }
 
 #[test]
-fn who_is_too_slow_is_told_and_misses_nothing() {
+fn a_slow_subscriber_is_told_and_misses_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), &[]);
     let node = NodeClient::new(&server.url).unwrap();

@@ -76,7 +76,7 @@ fn requests(round: usize) -> Vec<SentRequest> {
 }
 
 #[test]
-fn whoever_hangs_up_leaves_nothing_behind() {
+fn a_client_that_hangs_up_leaves_nothing_behind() {
     let cluster = ProcessCluster::start_with(3, LIMITS);
     let node = cluster.clients[0]
         .url()

@@ -110,7 +110,7 @@ impl Person<'_> {
 }
 
 #[test]
-fn who_logs_in_may_do_what_is_granted_on_every_node_until_logging_out() {
+fn a_login_has_its_grants_on_every_node_until_the_logout() {
     let Some(issuer) = TokenIssuer::start() else {
         eprintln!("left out: ISSUER_PYTHON is not set");
         return;

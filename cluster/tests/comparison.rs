@@ -162,7 +162,7 @@ fn more_than_sketches_hold_is_found_by_the_trees_of_single_homes() {
 }
 
 #[test]
-fn who_has_nothing_gets_everything_and_names_nothing() {
+fn an_empty_replica_gets_everything_and_names_nothing() {
     let (mut a, mut b) = (HeldRecords::default(), held(0..5_000));
     let mut wants = Vec::new();
     let mut asked = 0;
@@ -295,7 +295,7 @@ fn homes_apart_are_taken_or_handed_over_and_never_both() {
 }
 
 #[test]
-fn who_only_compares_learns_which_homes_differ_and_by_how_much_and_sends_nothing() {
+fn a_comparison_alone_tells_how_much_each_home_differs_and_sends_nothing() {
     let (mut a, mut b) = (held(0..1_000), held(3..1_001));
     let terms = SessionTerms {
         shared: repair(at(0)).shared.one_by_one(),
@@ -552,7 +552,7 @@ proptest! {
     }
 
     #[test]
-    fn whoever_has_met_has_all_that_the_peer_has(a in numbers(), b in numbers(), lost in any::<u32>()) {
+    fn a_synced_replica_has_all_that_the_peer_has(a in numbers(), b in numbers(), lost in any::<u32>()) {
         let (mut me, mut peer) = (held(a), held(b));
         let is_lost = |id: &RecordId| lost >> (id.0[7] % 32) & 1 == 1;
         let ended = run(&mut me, &mut peer, &repair(at(30_000)), is_lost, &mut |_, _| {});

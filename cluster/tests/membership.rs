@@ -21,7 +21,7 @@ fn whole(shape: SimulationShape) -> GossipSimulation {
 }
 
 #[test]
-fn nobody_is_accused_at_five_percent_loss() {
+fn no_node_is_accused_at_five_percent_loss() {
     let mut simulation = whole(SimulationShape::three(1));
     simulation.run_for(1_200 * SECOND);
     assert!(simulation.measures.node_hours() > 0.99);

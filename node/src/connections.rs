@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_has_most_connections_loses_one_first() {
+    fn the_client_with_most_connections_loses_one_first() {
         let connections = Arc::new(Connections::default());
         let enter = |last| connections.enter(IpAddr::from([10, 0, 0, last]));
         let quiet = enter(1);

@@ -612,7 +612,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_uses_one_node_of_three_gets_the_whole_limit() {
+    fn a_client_of_one_node_of_three_gets_the_whole_limit() {
         let meters = meters(3);
         let [own, others @ ..] = meters.as_slice() else {
             panic!("there are three");
@@ -673,7 +673,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_has_little_time_gets_its_answers_one_after_the_other() {
+    async fn a_key_with_little_time_gets_its_answers_one_after_the_other() {
         let meter = &meters(1)[0];
         let limits = KeyLimits {
             time_ms: Some(200),

@@ -68,7 +68,7 @@ async fn a_cluster_is_open_until_a_root_key_is_made_on_the_machine_itself() {
 }
 
 #[tokio::test]
-async fn who_has_no_key_can_log_in_once_there_are_keys_and_an_issuer() {
+async fn a_login_needs_no_key_once_there_are_keys_and_an_issuer() {
     let http = TestHttp::new();
     let ask = async |token: &str| {
         let body = json!({"id_token": token}).to_string();

@@ -96,7 +96,7 @@ async fn a_stream_goes_on_more_slowly_and_breaks_never() {
 }
 
 #[tokio::test]
-async fn who_has_stored_all_that_it_may_still_reads_and_gets_its_receipts() {
+async fn a_key_at_its_storage_limit_still_reads_and_gets_its_receipts() {
     let client = LimitedClient::new(json!({"storage_bytes": 1000})).await;
     let stored = async || {
         let request = Request::get("/v1/admin/keys").header("authorization", bearer(&client.token));

@@ -401,7 +401,7 @@ async fn an_answer_that_does_not_begin_in_time_is_given_up() {
 }
 
 #[tokio::test]
-async fn who_did_not_answer_is_named() {
+async fn a_node_that_did_not_answer_is_named() {
     let http = TestHttp::new();
     let who = "3b6a27bcceb6a42d and 81bc1f0000000000".to_owned();
     *http.fake.refuse_writes.lock().unwrap() = Some(SubmitError::Unavailable {

@@ -436,7 +436,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_waits_does_so_for_those_that_live_and_are_not_the_same_since() {
+    fn repair_waits_for_live_peers_that_are_not_in_sync_yet() {
         let waited = Duration::from_secs(3);
         let wait = |is_paused, peers: &[Value]| {
             told(is_paused, peers).still_differs(waited, Duration::ZERO)

@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_asked_to_stop_does_not_try_again() {
+    fn a_stop_request_ends_the_retries() {
         let mut attempts = 0;
         let attempt = |_| {
             attempts += 1;

@@ -78,7 +78,7 @@ fn key_of(line: &[u8]) -> Option<String> {
 }
 
 #[test]
-fn who_wants_little_gets_it_and_the_others_share_the_rest() {
+fn a_key_that_wants_little_gets_it_and_the_others_share_the_rest() {
     assert_eq!(fair_share(vec![50, 10, 40], 100), u64::MAX);
     assert_eq!(fair_share(vec![500, 10, 40], 100), 50);
     assert_eq!(fair_share(vec![500, 10, 400], 100), 45);

@@ -347,7 +347,7 @@ mod tests {
         /// All that a lens sees are these records: so its answer is the same, too, however they are
         /// dealt out, as copies and as hints.
         #[test]
-        fn whoever_holds_which_records_together_they_are_the_same(
+        fn a_merge_is_the_same_however_records_are_split_over_replicas(
             written in prop::collection::vec((written(), 1..8_u8, any::<bool>()), 1..20),
         ) {
             let mut claims = Vec::new();

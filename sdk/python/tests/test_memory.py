@@ -183,7 +183,7 @@ def test_claims_are_found_by_what_they_mean(bob: Memory, subject: str) -> None:
         bob.similar("mmm")
 
 
-def test_who_reads_checks_the_signatures(ann: Memory, subject: str) -> None:
+def test_a_reader_checks_the_signatures(ann: Memory, subject: str) -> None:
     said = ann.say(subject, "is", 0.1).id
     record = httpx.get(f"{os.environ['STEMEDB_URL']}/v1/records/{said}").json()
     assert verify_record(record) == said
@@ -255,7 +255,7 @@ def test_a_memory_is_used_in_several_event_loops_and_after_a_fork(subject: str) 
         assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 1 + 2
 
 
-def test_who_speaks_after_the_end_is_told(subject: str) -> None:
+def test_a_closed_memory_refuses_claims(subject: str) -> None:
     with Memory("ann") as memory:
         memory.say(subject, "is", 1)
     with pytest.raises(StemeError, match="closed"):
@@ -279,7 +279,7 @@ class LosesAnswers(httpx.AsyncHTTPTransport):
         return response
 
 
-def test_who_repeats_after_a_lost_answer_counts_once(ann: Memory, subject: str) -> None:
+def test_a_claim_repeated_after_a_lost_answer_counts_once(ann: Memory, subject: str) -> None:
     async def say() -> str:
         async with AsyncMemory("ann", transport=LosesAnswers()) as memory:
             return (await memory.say(subject, "is", 1)).id
@@ -300,7 +300,7 @@ def test_the_next_node_is_asked_where_one_is_down(subject: str) -> None:
     assert [answer.value for answer in asyncio.run(ask())] == [1] * 4
 
 
-def test_who_reaches_no_node_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_error_names_the_node_that_does_not_answer(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("stemedb.nodes._TRIES_MAX", 2)
     nobody = Memory("ann", url="http://127.0.0.1:9")
     with nobody as memory, pytest.raises(UnavailableError, match="9 does not answer"):

@@ -87,7 +87,7 @@ fn the_newest_claim_wins_and_ties_go_to_the_smaller_id() {
 }
 
 #[test]
-fn nobody_wins_by_claiming_the_future() {
+fn a_claim_does_not_win_by_a_date_in_the_future() {
     check(
         Rule::Recency,
         "a@999999999 ann blue 1 received=100\n b@300101 bob red 1 received=400000",

@@ -227,7 +227,7 @@ fn where_a_predicate_has_many_values_a_claim_is_replaced_by_one_of_the_same_valu
 }
 
 #[test]
-fn who_deprecates_a_value_takes_back_that_value_alone() {
+fn a_deprecation_takes_back_that_value_alone() {
     check(
         Rule::Authority,
         "a@10 ann x 1\n b@20 ann x 1 deprecated",
@@ -248,7 +248,7 @@ fn who_deprecates_a_value_takes_back_that_value_alone() {
 }
 
 #[test]
-fn who_repeats_a_source_shares_its_voice() {
+fn authors_who_repeat_a_source_share_its_voice() {
     let imported_twice =
         "a@10 ann x 1 source=s\n b@20 bob x 0.9 source=t\n c@5 cid y 1\n d@6 dan y 1
          source s is expert at who.int\n source t is expert at who.int";

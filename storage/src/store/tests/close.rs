@@ -301,7 +301,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn who_follows_an_owner_comes_to_hold_what_that_has_and_changes_nothing_that_it_closed(moves in moves()) {
+    fn a_follower_gets_all_that_its_owner_has_and_changes_no_closed_time(moves in moves()) {
         let (mut pair, mut closed, mut frozen) = (StorePair::new(), Stamp::ZERO, ClosedElements::new());
         let follow = |pair: &mut StorePair, side, limit| {
             let until = pair.store(0).1.closed();

@@ -97,7 +97,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn whoever_reads_on_knows_what_the_store_holds(steps in prop::collection::vec(step(), 1..60)) {
+    fn a_reader_of_the_tail_knows_what_the_store_holds(steps in prop::collection::vec(step(), 1..60)) {
         let mut world = TestStore::new();
         let (mut appender, reader, _) = world.open();
         let (mut follower, mut expected) = (TailFollower::begin(&reader), ExpectedStore::default());
