@@ -5,6 +5,8 @@ use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post};
 use api::json::envelope_json;
 use ed25519_dalek::SigningKey;
+use model::record::{Authors, Brief, Retraction, Subject};
+use model::{AgentId, Timestamp, acceptance};
 use serde_json::Value;
 
 /// Together some 36 MB, more than one read takes.
@@ -85,6 +87,51 @@ fn a_question_of_any_size_is_answered_by_the_last_word_and_a_list_goes_on_behind
         }
     }
     assert_eq!(seen, ["notes/a", "notes/m", "notes/z"]);
+}
+
+#[test]
+fn retractions_by_strangers_change_no_answer_however_many_they_are() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = NodeServer::start(folder.path(), &[]);
+    let client = client();
+    let send = |lines: Vec<u8>| {
+        let (status, said) = post(&client, &format!("{}/v1/records", server.url), &lines).unwrap();
+        assert!(status == 200 && !said.contains("refused"), "{said}");
+    };
+    let answer = || {
+        let (status, said) = get(&client, &format!("{}/v1/query?subject=a", server.url));
+        assert_eq!(status, 200, "{said}");
+        let said: Value = serde_json::from_str(&said).unwrap();
+        assert_eq!(said["meta"]["abridged"], Value::Null);
+        said["result"]["answers"][0]["winner"]["id"].clone()
+    };
+    let target = claim(&key(1), "a", "is", "true", 1);
+    let retraction = |signer: &SigningKey, number: u64| {
+        let body = Retraction {
+            authors: Authors::new(vec![AgentId(signer.verifying_key().to_bytes())]).unwrap(),
+            timestamp: Timestamp::from_ms(number).unwrap(),
+            target: target.id(),
+            subject: Some(Subject::new("a").unwrap()),
+            reason: Brief::new("").unwrap(),
+        };
+        let signed = acceptance::sign(body.into(), std::slice::from_ref(signer)).unwrap();
+        [envelope_json(signed.envelope()), b"\n".to_vec()].concat()
+    };
+    send(envelope_json(target.envelope()));
+    for stranger in (2..30).map(key) {
+        send(
+            (0..1_000)
+                .flat_map(|number| retraction(&stranger, number))
+                .collect(),
+        );
+    }
+    assert_eq!(answer(), target.id().to_string());
+    send(retraction(&key(1), 2));
+    assert_eq!(
+        answer(),
+        Value::Null,
+        "that of its author is found among them"
+    );
 }
 
 #[test]

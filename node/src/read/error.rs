@@ -26,3 +26,20 @@ pub(crate) fn to_client_error(error: &store::ReadError) -> ReadError {
         }
     }
 }
+
+#[test]
+fn a_refusal_during_a_rebuild_tells_the_time_that_is_left() {
+    let progress = store::RebuildProgress {
+        done: 1,
+        total: 4,
+        seconds_left: Some(150),
+    };
+    let ReadError::NotReady { what } = to_client_error(&store::ReadError::Rebuilding(progress))
+    else {
+        panic!("a client has to ask again")
+    };
+    assert_eq!(
+        what,
+        "index: rebuilding from the log, 25 %, some 3 min left"
+    );
+}
