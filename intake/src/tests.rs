@@ -372,6 +372,7 @@ fn numbers_are_known_in_any_writing_and_no_number_is_nothing() {
         ("2\u{a0}550,5", "2550.5"),
         ("2 550,5", "2550.5"),
         ("2'550", "2550"),
+        ("1'234.567", "1234.567"),
         ("２５", "25"),
     ] {
         assert_eq!(cell(text)[0], format!("a://x height {height} a"), "{text}");
@@ -379,7 +380,7 @@ fn numbers_are_known_in_any_writing_and_no_number_is_nothing() {
     for nothing in ["n/a", "#DIV/0!", "NaN", "-"] {
         assert_eq!(cell(nothing), ["a://y height 1.5 a"], "{nothing}");
     }
-    for text in ["602 123 456", "602\u{a0}123\u{a0}456", "1'234.567"] {
+    for text in ["602 123 456", "602\u{a0}123\u{a0}456"] {
         let said = format!("a://x height \"{text}\" a");
         assert_eq!(cell(text)[0], said, "it may be something else");
     }

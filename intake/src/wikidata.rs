@@ -257,6 +257,6 @@ fn snak(snak: &Value) -> Option<(Value, Option<String>)> {
             let place = format!("{}/{}", value.get("latitude")?, value.get("longitude")?);
             Some((text(&place.into()), None))
         }
-        _ => Some((text(&note(value)), None)),
+        _ => Some((text(&plain(value).into()), None)),
     }
 }

@@ -12,7 +12,7 @@ use super::output_file::OutputFile;
 use crate::text::grouped;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-pub use part::ExportPart;
+use part::ExportPart;
 use std::io::{self, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
@@ -27,7 +27,7 @@ pub struct ExportCommand {
     pub skip_damaged: bool,
     /// Which part of the records.
     #[command(flatten)]
-    pub part: ExportPart,
+    part: ExportPart,
 }
 
 impl ExportCommand {

@@ -15,19 +15,19 @@ use std::io::{BufRead as _, BufReader, Read, Write};
 /// A part of all records. Sources and epochs of its claims come with it, and so do retractions and
 /// votes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
-pub struct ExportPart {
+pub(super) struct ExportPart {
     /// Only what is said of subjects that begin so
     #[arg(long)]
-    pub prefix: Option<String>,
+    prefix: Option<String>,
     /// Only claims with this predicate
     #[arg(long)]
-    pub predicate: Option<String>,
+    predicate: Option<String>,
     /// Only claims that rest on this source; `stemedb list sources` shows the ids
     #[arg(long, value_name = "ID", value_parser = id)]
-    pub source: Option<String>,
+    source: Option<String>,
     /// Only claims of this agent
     #[arg(long, value_name = "AGENT_ID", value_parser = id)]
-    pub agent: Option<String>,
+    agent: Option<String>,
 }
 
 fn id(text: &str) -> Result<String, String> {
