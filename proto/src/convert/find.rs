@@ -85,7 +85,10 @@ impl Message for FindRequest {
         if numbers.is_some_and(|ends| ends.iter().any(|end| end.is_nan())) {
             return Err(FieldFault::OutOfRange.of("numbers"));
         }
-        let ends = ids(&wire.ids, 2 * ClaimSearch::IDS_MAX, "ids")?;
+        let ends = match wire.ids.is_empty() {
+            true => Vec::new(),
+            false => ids(&wire.ids, 2 * ClaimSearch::IDS_MAX, "ids")?,
+        };
         let (ids, []) = ends.as_chunks() else {
             return Err(FieldFault::OutOfRange.of("ids"));
         };
