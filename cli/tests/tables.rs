@@ -318,12 +318,11 @@ fn what_sources_disagree_on_is_listed_reported_and_taken_elsewhere() {
 #[test]
 fn a_part_of_an_export_brings_no_retracted_claim_back() {
     let (import, other) = (TableImport::start(), TableImport::start());
-    let file = import.file("t.csv", "Name,Größe,Mass\nx,1,2\n".as_bytes());
-    import.import(&file, &["--yes"]);
-    import.import(
-        &import.file("t.csv", "Name,Größe\nx,3\n".as_bytes()),
-        &["--yes"],
-    );
+    // A correction of the same day retracts what it replaces.
+    for table in ["Name,Größe,Mass\nx,1,2\n", "Name,Größe\nx,3\n"] {
+        let file = import.file("t.csv", table.as_bytes());
+        import.import(&file, &["--yes", "--date", "2026-01-15"]);
+    }
     let mut source = Value::Null;
     until("the text index has the source", || {
         let listed = import.run(&["list", "sources", "--json"]).stdout;

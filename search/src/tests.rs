@@ -311,7 +311,11 @@ fn a_search_finds_what_a_scan_does() {
             let asked = words(&format!("{first} {second}"));
             let found = finder.find(&asked, &|_| true, 1_000).unwrap();
             let best = finder.find(&asked, &|_| true, 7).unwrap();
-            assert_eq!(best, found[..7], "none of the best is skipped");
+            assert_eq!(
+                best,
+                found[..found.len().min(7)],
+                "none of the best is skipped"
+            );
             let whole = found.iter().filter(|found| found.is_whole);
             let mut whole: Vec<_> = whole
                 .map(|found| found.question.subject.to_string())

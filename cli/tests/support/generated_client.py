@@ -101,7 +101,7 @@ def main() -> None:
         assert [result["id"] for result in results] == [case["id"] for case in cases], results
         for name in ("metrics", "audit", "requests"):
             told(name)
-        fed = told("feed", from_="start", follow=models.FeedFollow.FALSE)
+        fed = told("feed", from_="start", follow=False)
         assert claim["id"] in fed, fed
         # This node has no issuer, and these signatures are those of a claim: refusals are read, too.
         definition = {"predicate": "is", "cardinality": "one", "timestamp": 1, "signatures": claim["signatures"]}
