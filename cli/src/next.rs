@@ -2,7 +2,7 @@
 //! program, which speaks one more.
 
 use cluster::control::{FormatVersion, VersionRange};
-use model::record::Note;
+use model::record::{Note, OpaqueKind as _};
 use node::serve;
 use node::world::World;
 use std::process::ExitCode;

@@ -7,7 +7,7 @@ use super::signing::{refused, sole_author};
 use super::write::{SigningOptions, send};
 use api::json::EnvelopeKind;
 use model::lens::Cardinality;
-use model::record::{Brief, ObjectType, Predicate, PredicateDefinition};
+use model::record::{Brief, ObjectType, OpaqueKind as _, Predicate, PredicateDefinition};
 use model::{InputRefusal, RecordBody};
 use node::text_input::composed;
 use serde_json::Value;

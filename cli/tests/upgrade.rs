@@ -9,7 +9,7 @@ use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key};
 use api::json::envelope_json;
 use cli::client::NodeClient;
-use model::record::{Authors, Note, Subject, Text};
+use model::record::{Authors, Note, OpaqueKind as _, Subject, Text};
 use model::{AgentId, Record, RecordBody, Timestamp, acceptance};
 use serde_json::Value;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};

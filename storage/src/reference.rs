@@ -12,7 +12,7 @@
 
 use crate::log::RecordKind;
 use crate::stored::StoredRecord;
-use model::record::{Predicate, Retraction, Subject};
+use model::record::{KnownKind, OpaqueTopic, Predicate, Retraction, Subject};
 use model::{AgentId, Home, RecordId};
 
 /// What can be referred to, in 32 bytes. Two things of one anchor would be a collision of BLAKE3,
@@ -26,14 +26,24 @@ impl ReferenceAnchor {
     /// What every gold standard refers to, so that all of them can be found.
     pub const GOLD_STANDARDS: Self = Self([0; Self::LENGTH]);
 
-    /// What every definition of a predicate refers to.
-    pub const PREDICATES: Self = Self([1; Self::LENGTH]);
-
     /// What every claim refers to that can be searched by likeness.
     pub const LIKENESS: Self = Self([2; Self::LENGTH]);
 
     /// What every retraction refers to that only sets a claim aside.
     pub const QUARANTINE: Self = Self([3; Self::LENGTH]);
+
+    /// What every record of an opaque kind refers to that has this
+    /// [`LIST`](model::record::OpaqueKind::LIST).
+    pub const fn list(number: u8) -> Self {
+        Self([number; Self::LENGTH])
+    }
+
+    /// That of the topic of an opaque record: of a question, whose missing parts are empty.
+    pub fn topic(topic: &OpaqueTopic) -> Self {
+        let subject = topic.subject.as_ref().map_or("", Subject::as_str);
+        let predicate = topic.predicate.as_ref().map_or("", Predicate::as_str);
+        Self::of_question(subject, predicate)
+    }
 
     /// That of a predicate: of a question about nothing.
     pub fn predicate(predicate: &Predicate) -> Self {
@@ -101,8 +111,9 @@ pub enum ReferenceKind {
     GoldStandard,
     /// A claim, to the one that it follows.
     Successor,
-    /// A definition of a predicate, to the predicate and to [`ReferenceAnchor::PREDICATES`].
-    Definition,
+    /// An opaque record, to its [topic](ReferenceAnchor::topic) and to the
+    /// [list](ReferenceAnchor::list) of its kind.
+    Opaque,
     /// A claim with a vector or the hash of an image, to [`ReferenceAnchor::LIKENESS`].
     Likeness,
     /// A retraction that only sets a claim aside, to [`ReferenceAnchor::QUARANTINE`].
@@ -119,7 +130,7 @@ impl ReferenceKind {
         Self::Alias,
         Self::GoldStandard,
         Self::Successor,
-        Self::Definition,
+        Self::Opaque,
         Self::Likeness,
         Self::Quarantine,
     ];
@@ -134,7 +145,7 @@ impl ReferenceKind {
             Self::Alias => RecordKind::Alias,
             Self::GoldStandard => RecordKind::GoldStandard,
             Self::Successor | Self::Likeness => RecordKind::Assertion,
-            Self::Definition => RecordKind::Opaque,
+            Self::Opaque => RecordKind::Opaque,
         }
     }
 
@@ -148,7 +159,7 @@ impl ReferenceKind {
             Self::Alias => 5,
             Self::GoldStandard => 6,
             Self::Successor => 7,
-            Self::Definition => 8,
+            Self::Opaque => 8,
             Self::Likeness => 9,
             Self::Quarantine => 10,
         }
@@ -230,20 +241,20 @@ impl StoredRecord {
             )
         };
         let found = claim().or_else(vote).or_else(retraction).or_else(outcome);
-        let definition = || {
-            let definition = self.predicate_definition()?;
-            let predicate = ReferenceAnchor::predicate(&definition.predicate);
+        let opaque = || {
+            let (kind, topic) = KnownKind::read(self.opaque_bytes()?)?;
+            let list = ReferenceAnchor::list(kind.list?);
             Some(
-                [predicate, ReferenceAnchor::PREDICATES]
+                [ReferenceAnchor::topic(&topic), list]
                     .map(|to| RecordReference {
                         to,
-                        relation: ReferenceKind::Definition,
+                        relation: ReferenceKind::Opaque,
                     })
                     .into(),
             )
         };
         found
-            .or_else(definition)
+            .or_else(opaque)
             .or_else(epoch)
             .or_else(alias)
             .or_else(gold)
@@ -263,7 +274,7 @@ impl StoredRecord {
             | ReferenceKind::Outcome
             | ReferenceKind::Alias
             | ReferenceKind::GoldStandard
-            | ReferenceKind::Definition
+            | ReferenceKind::Opaque
             | ReferenceKind::Likeness => false,
         };
         let is_global = self.home() == Home::GLOBAL;

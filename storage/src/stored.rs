@@ -7,7 +7,7 @@ use crate::log::{self, RecordKind};
 use model::canonical::{self, CanonicalBody};
 use model::record::{
     Alias, ArchivedStoredBody, ArchivedStoredOpaque, Assertion, Authors, Epoch, GoldStandard,
-    OpaqueBody, Outcome, PredicateDefinition, Retraction, Source, StoredBody, StoredOpaque, Vote,
+    OpaqueBody, OpaqueKind, Outcome, Retraction, Source, StoredBody, StoredOpaque, Vote,
     WellFormed,
 };
 use model::{AgentId, Envelope, Home, RecordBody, RecordId, Signature, Stamp};
@@ -206,12 +206,17 @@ impl StoredRecord {
             .collect()
     }
 
-    /// What it says of a predicate, if it does.
-    pub fn predicate_definition(&self) -> Option<PredicateDefinition> {
+    /// Its body, if it is of this opaque kind.
+    pub fn view<Kind: OpaqueKind>(&self) -> Option<Kind> {
+        Kind::from_canonical(self.opaque_bytes()?)
+    }
+
+    /// Its canonical bytes, if it is opaque.
+    pub(crate) fn opaque_bytes(&self) -> Option<&[u8]> {
         if self.kind != RecordKind::Opaque {
             return None;
         }
-        PredicateDefinition::from_canonical(self.opaque()?.canonical.as_slice())
+        Some(self.opaque()?.canonical.as_slice())
     }
 
     fn opaque(&self) -> Option<&ArchivedStoredOpaque> {

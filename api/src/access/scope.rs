@@ -1,6 +1,6 @@
 //! What a key allows: rights, and parts of all subjects.
 
-use model::record::{PredicateDefinition, Subject};
+use model::record::{KnownKind, Subject};
 use model::search::SubjectPart;
 use model::{AgentId, RecordBody};
 use std::fmt;
@@ -119,6 +119,8 @@ pub enum SubjectScope {
 enum AboutSubjects<'a> {
     /// Two at most.
     These([Option<&'a Subject>; 2]),
+    /// That of an opaque record.
+    One(Subject),
     /// None: it belongs to all.
     Global,
     /// Nobody knows: it is of a kind of a later release.
@@ -164,6 +166,7 @@ impl SubjectScope {
             (Self::Below(_), AboutSubjects::These(subjects)) => {
                 subjects.into_iter().flatten().all(|one| self.contains(one))
             }
+            (Self::Below(_), AboutSubjects::One(subject)) => self.contains(&subject),
             (Self::Below(_), AboutSubjects::Global | AboutSubjects::Unknown) => false,
         }
     }
@@ -226,8 +229,12 @@ fn about(body: &RecordBody) -> AboutSubjects<'_> {
             return AboutSubjects::Global;
         }
         RecordBody::Opaque(body) => {
-            let definition = PredicateDefinition::from_canonical(&body.canonical);
-            return definition.map_or(AboutSubjects::Unknown, |_| AboutSubjects::Global);
+            return match KnownKind::read(&body.canonical) {
+                Some((_, topic)) => topic
+                    .subject
+                    .map_or(AboutSubjects::Global, AboutSubjects::One),
+                None => AboutSubjects::Unknown,
+            };
         }
     })
 }

@@ -13,8 +13,9 @@ use model::lens::Cardinality;
 use model::record::Note;
 use model::record::{
     Authors, Brief, Confidence, Content, Epoch, EpochSuccession, FiniteNumber, GoldStandard,
-    Lifecycle, Meta, Object, ObjectType, Outcome, Predicate, PredicateDefinition, Retraction,
-    Source, SourceClass, Subject, SubjectPair, Supersession, Text, Validity, Vector, Weight,
+    Lifecycle, Meta, Object, ObjectType, OpaqueKind as _, Outcome, Predicate, PredicateDefinition,
+    Retraction, Source, SourceClass, Subject, SubjectPair, Supersession, Text, Validity, Vector,
+    Weight,
 };
 use model::{
     AgentId, Alias, Assertion, Envelope, InputRefusal, RecordBody, RecordId, RefusalCode,

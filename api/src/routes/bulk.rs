@@ -20,6 +20,7 @@ use axum::extract::RawQuery;
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
+use model::record::KnownKind;
 use model::{Envelope, RefusalCode};
 use std::io::BufRead;
 use std::time::Duration;
@@ -284,7 +285,6 @@ impl BodyLines {
         }
         batch.bytes += line.len();
         let parsed = parse_envelope(line, None);
-        #[cfg(feature = "next")]
         let parsed = parsed.and_then(|envelope| self.must_be_active(envelope));
         match parsed {
             Ok(envelope) => {
@@ -296,21 +296,19 @@ impl BodyLines {
     }
 
     /// Refuses what a version brought that this node does not go by.
-    #[cfg(feature = "next")]
     fn must_be_active(&self, envelope: Envelope) -> Result<Envelope, model::InputRefusal> {
-        use model::RecordBody;
-        use model::record::{Note, PredicateDefinition};
-        let active = self.app.versions().active;
-        let is_note = matches!(envelope.body(), RecordBody::Opaque(body)
-            if PredicateDefinition::from_canonical(&body.canonical).is_none());
-        if !is_note || active >= Some(Note::SINCE) {
+        let model::RecordBody::Opaque(body) = envelope.body() else {
             return Ok(envelope);
-        }
+        };
+        let active = self.app.versions().active;
+        let kind = KnownKind::read(&body.canonical).map(|(kind, _)| kind);
+        let Some(kind) = kind.filter(|kind| kind.since > active.unwrap_or(1)) else {
+            return Ok(envelope);
+        };
         let active = active.map_or_else(|| "none".to_owned(), |active| active.to_string());
         let expected = format!(
             "`{}` is taken from version {} on, and version {active} is active",
-            Note::KIND,
-            Note::SINCE
+            kind.word, kind.since
         );
         Err(model::InputRefusal::new(
             RefusalCode::UnknownKind,

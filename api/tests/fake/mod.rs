@@ -10,7 +10,7 @@ use api::access::{
 use api::database::*;
 use model::acceptance::accept;
 use model::canonical::canonical_bytes;
-use model::record::{PredicateDefinition, Subject};
+use model::record::{OpaqueKind as _, PredicateDefinition, Subject};
 use model::search::FoundClaim;
 use model::{AgentId, Envelope, Home, RecordId, Signature, Stamp, StorageProof};
 use std::collections::{BTreeMap, VecDeque};

@@ -138,19 +138,6 @@ spelt! {
     }
 }
 
-/// Writes a note.
-#[cfg(feature = "next")]
-pub(super) fn write_note(note: &crate::record::Note, out: &mut Vec<u8>) {
-    let mut body = JsonObject::open(out);
-    hex_array(note.authors.as_slice(), body.key("authors"));
-    string(crate::record::Note::KIND, body.key("kind"));
-    string(note.subject.as_str(), body.key("subject"));
-    string(note.text.as_str(), body.key("text"));
-    integer(note.timestamp.ms(), body.key("timestamp"));
-    integer(BODY_VERSION, body.key("v"));
-    body.close();
-}
-
 /// What a claim or a gold standard says of its subject.
 fn stated(value: ClaimValue<'_>, out: &mut Vec<u8>) {
     let mut object = JsonObject::open(out);

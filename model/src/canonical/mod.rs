@@ -51,14 +51,6 @@ pub fn write_body(body: &RecordBody, out: &mut Vec<u8>) {
     }
 }
 
-/// The canonical bytes of a note.
-#[cfg(feature = "next")]
-pub(crate) fn note_bytes(note: &crate::record::Note) -> Vec<u8> {
-    let mut out = Vec::with_capacity(1024);
-    bodies::write_note(note, &mut out);
-    out
-}
-
 /// Checks the length of a body's canonical bytes.
 ///
 /// At most [`SOURCE_BYTES_MAX`] for a source and for kinds that this release does not know,

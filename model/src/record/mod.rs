@@ -16,6 +16,7 @@ mod field;
 mod gold_standard;
 #[cfg(feature = "next")]
 mod note;
+mod opaque_kind;
 mod outcome;
 mod predicate_definition;
 mod retraction;
@@ -34,6 +35,7 @@ pub use field::{
 pub use gold_standard::{ArchivedGoldStandard, GoldStandard};
 #[cfg(feature = "next")]
 pub use note::Note;
+pub use opaque_kind::{KnownKind, OpaqueKind, OpaqueTopic};
 pub use outcome::{ArchivedOutcome, Outcome};
 pub use predicate_definition::{ObjectType, PredicateDefinition};
 pub use retraction::{ArchivedRetraction, Retraction};
@@ -52,6 +54,13 @@ pub const BODY_VERSION: u64 = 1;
 pub const BODY_BYTES_MAX: usize = 128 * 1024;
 /// The longest canonical body of a `source` in bytes: 1.2 MiB.
 pub const SOURCE_BYTES_MAX: usize = 1_258_291;
+
+/// The kinds of opaque bodies that this release can read.
+const OPAQUE_KINDS: &[KnownKind] = &[
+    KnownKind::of::<PredicateDefinition>(),
+    #[cfg(feature = "next")]
+    KnownKind::of::<Note>(),
+];
 
 /// A body that this release knows, or one that it only keeps and forwards.
 #[derive(Clone, Debug, PartialEq)]

@@ -4,7 +4,7 @@
 //! no format of its own, and nodes of an earlier release may be in the cluster.
 
 use super::field::{Authors, Brief, Predicate};
-use super::{BODY_VERSION, OpaqueBody};
+use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
 use crate::canonical::{CanonicalReader, JsonObject, hex_array, integer, string};
 use crate::home::Home;
 use crate::id::AgentId;
@@ -65,12 +65,12 @@ pub struct PredicateDefinition {
     pub unit: Brief,
 }
 
-impl PredicateDefinition {
-    /// The word that stands in `kind`.
-    pub const KIND: &str = "predicate";
+impl OpaqueKind for PredicateDefinition {
+    const KIND: &str = "predicate";
+    const SINCE: u16 = 1;
+    const LIST: Option<u8> = Some(1);
 
-    /// The form in which every release keeps it.
-    pub fn into_opaque(self) -> OpaqueBody {
+    fn into_opaque(self) -> OpaqueBody {
         let canonical = self.canonical();
         OpaqueBody {
             home: Home::GLOBAL,
@@ -79,9 +79,7 @@ impl PredicateDefinition {
         }
     }
 
-    /// The definition with these canonical bytes; `None` if they are of another kind, or break a
-    /// rule.
-    pub fn from_canonical(canonical: &[u8]) -> Option<Self> {
+    fn from_canonical(canonical: &[u8]) -> Option<Self> {
         let mut reader = CanonicalReader::new(canonical);
         let authors = reader.strings("authors")?;
         let authors = authors.iter().map(|author| AgentId::from_hex(author));
@@ -111,6 +109,15 @@ impl PredicateDefinition {
         (definition.canonical() == canonical).then_some(definition)
     }
 
+    fn topic(self) -> OpaqueTopic {
+        OpaqueTopic {
+            subject: None,
+            predicate: Some(self.predicate),
+        }
+    }
+}
+
+impl PredicateDefinition {
     fn canonical(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(512);
         let mut body = JsonObject::open(&mut out);

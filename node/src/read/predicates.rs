@@ -4,7 +4,7 @@ use crate::read::QueryCoordinator;
 use crate::read::curated::{said_by, upheld, whole, withdrawals};
 use api::database::{DefinedPredicate, ReadError};
 use model::lens::{AuthorStanding, Cardinality, clamped};
-use model::record::Predicate;
+use model::record::{OpaqueKind as _, Predicate, PredicateDefinition};
 use model::{RecordId, Stamp, Timestamp};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -15,6 +15,7 @@ use storage::stored::StoredRecord;
 
 /// The most definitions by one curator that are looked at.
 const DEFINITIONS_MAX: usize = 10_000;
+const ALL_DEFINITIONS: ReferenceAnchor = ReferenceAnchor::list(PredicateDefinition::LIST.unwrap());
 
 /// How many values an author may hold of a property as of a time: what curators said last of it.
 /// Rules for agents stand side by side where nobody says otherwise.
@@ -23,10 +24,7 @@ pub(crate) fn cardinality(
     predicate: &Predicate,
     as_of: Stamp,
 ) -> Result<Cardinality, store::ReadError> {
-    let about = (
-        ReferenceAnchor::predicate(predicate),
-        ReferenceKind::Definition,
-    );
+    let about = (ReferenceAnchor::predicate(predicate), ReferenceKind::Opaque);
     let times = (Stamp::ZERO, as_of);
     let said = said_by(
         (reader, standing),
@@ -37,7 +35,7 @@ pub(crate) fn cardinality(
     )?;
     let mut newest: Option<(Rank, Cardinality)> = None;
     for record in &said.records {
-        let Some(definition) = record.predicate_definition() else {
+        let Some(definition) = record.view::<PredicateDefinition>() else {
             continue;
         };
         let rank = rank(record, definition.timestamp);
@@ -83,7 +81,7 @@ impl QueryCoordinator {
         self.node.must_answer()?;
         let standing = self.node.standing(Stamp::MAX);
         let read = self.node.store.read(move |reader| {
-            let all = (ReferenceAnchor::PREDICATES, ReferenceKind::Definition);
+            let all = (ALL_DEFINITIONS, ReferenceKind::Opaque);
             let times = (Stamp::ZERO, Stamp::MAX);
             let said = whole(said_by(
                 (reader, &standing),
@@ -94,7 +92,7 @@ impl QueryCoordinator {
             ))?;
             let mut newest = BTreeMap::<Predicate, (Rank, DefinedPredicate)>::new();
             for record in upheld(reader, said, &standing, Stamp::MAX)? {
-                let Some(definition) = record.predicate_definition() else {
+                let Some(definition) = record.view::<PredicateDefinition>() else {
                     continue;
                 };
                 let rank = rank(&record, definition.timestamp);

@@ -320,7 +320,7 @@ fn judgements(
         | ReferenceKind::Alias
         | ReferenceKind::GoldStandard
         | ReferenceKind::Successor
-        | ReferenceKind::Definition
+        | ReferenceKind::Opaque
         | ReferenceKind::Likeness
         | ReferenceKind::Quarantine => None,
     };

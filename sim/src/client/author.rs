@@ -4,8 +4,8 @@ use curve25519_dalek::edwards::EdwardsPoint;
 use curve25519_dalek::scalar::Scalar;
 use ed25519_dalek::SigningKey;
 use model::record::{
-    Authors, Confidence, Lifecycle, Meta, Note, Object, Predicate, SourceClass, Subject, Text,
-    Validity, Vector,
+    Authors, Confidence, Lifecycle, Meta, Note, Object, OpaqueKind as _, Predicate, SourceClass,
+    Subject, Text, Validity, Vector,
 };
 use model::{
     AgentId, Assertion, Envelope, InputRefusal, Record, RecordBody, RefusalCode, Signature,

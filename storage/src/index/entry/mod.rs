@@ -10,11 +10,12 @@ pub mod set;
 
 use crate::log::{LogPosition, RecordKind};
 use crate::reference::{ReferenceAnchor, ReferenceKind};
-use model::record::{Predicate, Subject};
+use model::record::{KnownKind, Predicate, Subject};
 use model::{AgentId, Home, Question, RecordId, Stamp, Timestamp};
 
-/// The version of the entries. An index of another version is rebuilt.
-pub const FORMAT: u16 = 13;
+/// The version of the entries. An index of another version is rebuilt. Each kind of opaque
+/// records that is filed raises it.
+pub const FORMAT: u16 = 12 + KnownKind::LISTED;
 
 /// What ends a subject or a predicate inside a key.
 const END: u8 = 0;
