@@ -93,6 +93,18 @@ fn a_table_is_shown_before_it_is_imported_and_its_meaning_is_kept() {
     let done = import.import(&next, &["--mapping", kept.to_str().unwrap()]);
     assert!(done.contains("1 replaced"), "{done}");
     assert_eq!(import.answer("drug://Semaglutide", "max_dose"), 7.2);
+
+    // A mapping keeps no decimal mark that nobody chose.
+    let english = import.file(
+        "english.csv",
+        b"Name,Class,Max dose (mg)\nA,x,1.250\nB,x,2.5\n",
+    );
+    import.import(&english, &["--mapping", kept.to_str().unwrap()]);
+    assert_eq!(import.answer("drug://A", "max_dose"), 1.25);
+
+    let open = import.file("open.csv", b"Name;Dose\nA;1.250\n");
+    let shown: Value = import.import(&open, &["--json"]).parse().unwrap();
+    assert_eq!(shown["refused"][0]["line"], 2, "{shown}");
 }
 
 #[test]

@@ -33,10 +33,13 @@ pub enum ReadDay {
     Either(Date, Date),
 }
 
-/// Reads a day: `2026-12-22`, `22.12.2026`, `22/12/2026`, `12/22/2026`. `order` settles what could
+/// Reads a day: `2026-12-22`, `22.12.2026`, `22/12/2026`, `12/22/2026`, `22 Dec 2026`. `order` settles what could
 /// be two days.
 pub fn day(text: &str, order: Option<DateOrder>) -> Option<ReadDay> {
     let text = text.trim();
+    if let Some(day) = plain_day(text) {
+        return Some(ReadDay::Day(day));
+    }
     if let Ok(day) = text.parse::<Date>() {
         return is_day(text).then_some(ReadDay::Day(day));
     }
@@ -68,6 +71,27 @@ pub fn day(text: &str, order: Option<DateOrder>) -> Option<ReadDay> {
     }
 }
 
+/// A day that has one reading: with the English name of its month, or with its year first.
+fn plain_day(text: &str) -> Option<Date> {
+    const FORMS: [&str; 8] = [
+        "%Y/%m/%d",
+        "%d %b %Y",
+        "%d %B %Y",
+        "%d-%b-%Y",
+        "%b %d, %Y",
+        "%B %d, %Y",
+        "%b %d %Y",
+        "%B %d %Y",
+    ];
+    // Every cell of a table comes here, and few look like this.
+    let is_like_one = (8..=18).contains(&text.len())
+        && text.ends_with(|last: char| last.is_ascii_digit())
+        && text.matches([' ', '-', '/']).count() == 2;
+    let forms = FORMS.iter().filter(|_| is_like_one);
+    let mut days = forms.filter_map(|form| Date::strptime(form, text).ok());
+    days.find(|day| day.year() > 999)
+}
+
 /// Whether a text is a day and no more: a library takes more forms.
 fn is_day(text: &str) -> bool {
     text.len() == 10 && text.bytes().filter(|byte| *byte == b'-').count() == 2
@@ -78,13 +102,31 @@ fn a_day_that_may_be_two_is_told_from_one() {
     let read = |text| day(text, None);
     let date = |year, month, day| Date::new(year, month, day).unwrap();
     let one = Some(ReadDay::Day(date(2026, 12, 22)));
-    for text in ["2026-12-22", "22.12.2026", " 22/12/2026 ", "12/22/2026"] {
+    for text in [
+        "2026-12-22",
+        "22.12.2026",
+        " 22/12/2026 ",
+        "12/22/2026",
+        "2026/12/22",
+        "22 Dec 2026",
+        "22-DEC-2026",
+        "December 22, 2026",
+    ] {
         assert_eq!(read(text), one, "{text}");
     }
     let either = ReadDay::Either(date(2026, 4, 3), date(2026, 3, 4));
     assert_eq!(read("3/4/2026"), Some(either));
     assert_eq!(read("3.4.2026"), Some(ReadDay::Day(date(2026, 4, 3))));
-    for wrong in ["", "now", "2026-13-01", "31.2.2026", "1.2.3", "20261222"] {
+    for wrong in [
+        "",
+        "now",
+        "2026-13-01",
+        "31.2.2026",
+        "1.2.3",
+        "20261222",
+        "10/11/12",
+        "1 May 26",
+    ] {
         assert_eq!(read(wrong), None, "{wrong}");
     }
 }

@@ -9,11 +9,14 @@ use dates::{DateOrder, day};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Mapping {
-    /// Fills in what the mapping leaves open and the table shows.
-    pub fn complete(&mut self, table: &Table) {
+    /// Fills in the decimal mark and the order of dates, where the mapping leaves them open.
+    pub fn read_conventions(&mut self, table: &Table) {
         self.decimal_comma = self.decimal_comma.or_else(|| decimal_comma(table));
         self.date_order = self.date_order.or_else(|| date_order(table));
-        // `Weight (kg)` and `Weight (lb)` are two properties.
+    }
+
+    /// Names the columns that would else be one property, like `Weight (kg)` and `Weight (lb)`.
+    pub fn name_columns(&mut self, table: &Table) {
         let mut by_predicate = BTreeMap::<_, Vec<_>>::new();
         for column in &table.columns {
             by_predicate

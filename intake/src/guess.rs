@@ -72,7 +72,8 @@ impl Mapping {
         if counts_rows(table) {
             mapping.columns.entry(UNNAMED.to_owned()).or_default().skip = true;
         }
-        mapping.complete(table);
+        mapping.read_conventions(table);
+        mapping.name_columns(table);
         mapping
     }
 }

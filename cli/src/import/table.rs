@@ -157,7 +157,7 @@ impl TableOptions {
             .filter(|name| name != "-")
             .unwrap_or_else(|| "input".to_owned());
         let name = name.split('.').next().unwrap_or_default();
-        let mapping = self.mapping(&table, path, name)?;
+        let mut mapping = self.mapping(&table, path, name)?;
         if let Some(path) = &self.save_mapping {
             let written = OutputFile::create(path, 0o644).and_then(|mut file| {
                 file.write_all(mapping.to_toml().as_bytes())?;
@@ -167,6 +167,8 @@ impl TableOptions {
                 |error| CommandFailure::of(format!("cannot write {}", path.display()), &error);
             written.map_err(failed)?;
         }
+        // What this table shows of its numbers and days is not kept: the next one may differ.
+        mapping.read_conventions(&table);
         if !self.yes && !self.is_told() && !table.has_claims() {
             if !json {
                 console.line(console.paint(TextTone::Strong, &harmless(&file.to_string())))?;
@@ -193,7 +195,11 @@ impl TableOptions {
                 Mapping::from_toml(&text)
                     .map_err(|why| CommandFailure::Usage(format!("{file}: {why}")))?
             }
-            None => Mapping::guess(table, name),
+            None => Mapping {
+                decimal_comma: None,
+                date_order: None,
+                ..Mapping::guess(table, name)
+            },
         };
         let Self {
             subject,
@@ -211,7 +217,7 @@ impl TableOptions {
         mapping.confidence = self.confidence.or(mapping.confidence);
         mapping.date_order = self.date_order.or(mapping.date_order);
         mapping.decimal_comma = self.decimal_comma.or(mapping.decimal_comma);
-        mapping.complete(table);
+        mapping.name_columns(table);
         let mut rule = |column: &str, change: &dyn Fn(&mut ColumnRule)| {
             change(mapping.columns.entry(column.to_owned()).or_default());
         };
@@ -291,10 +297,20 @@ fn show(
         .filter_map(|row| mapping.claims(row).ok())
         .flatten();
     let claims: Vec<_> = claims.take(SHOWN).collect();
+    let refused = table.first.iter().filter_map(|row| {
+        let refusal = mapping.claims(row).err()?;
+        Some(RefusedLine::of_row(row.place, refusal))
+    });
     if json {
         let columns: Vec<_> = table.columns.iter().map(|column| &**column).collect();
-        let shown =
-            json!({"columns": columns, "mapping": mapping, "claims": claims, "stored": false});
+        let refused: Vec<_> = refused.collect();
+        let shown = json!({
+            "columns": columns,
+            "mapping": mapping,
+            "claims": claims,
+            "refused": refused,
+            "stored": false,
+        });
         return Ok(console.json(&shown)?);
     }
     let mut columns = console.table(&["column", "for example"]);
@@ -321,10 +337,6 @@ fn show(
         shown.add_row(fields.map(|field| claim.pointer(field).map(text).unwrap_or_default()));
     }
     console.line(shown)?;
-    let refused = table.first.iter().filter_map(|row| {
-        let refusal = mapping.claims(row).err()?;
-        Some(RefusedLine::of_row(row.place, refusal))
-    });
     for refused in refused.take(EXAMPLES) {
         console.line(console.paint(TextTone::Warning, &refused.text()))?;
     }

@@ -74,7 +74,10 @@ impl ReportCommand {
         loop {
             let page = client.get_with_names("/v1/skeptic", &parameters)?.taken()?;
             if let Some(time) = page.pointer("/meta/as_of").and_then(|time| time.as_str()) {
-                time.clone_into(&mut as_of);
+                as_of = match time.parse::<model::Stamp>() {
+                    Ok(stamp) => format!("{} (--as-of {time})", crate::backup::time(stamp.ms())),
+                    Err(_no_stamp) => time.to_owned(),
+                };
             }
             let page: QueryReply = understood(page)?;
             let mut show = ShowOptions::new(console, names.clone());

@@ -169,8 +169,10 @@ fn unsigned(mut fields: JsonFields<'_>) -> Result<UnsignedClaim, InputRefusal> {
     Ok(UnsignedClaim {
         source: fields.required("source", source)?,
         timestamp: stated.or(published),
-        subject: fields.required("subject", |raw| Subject::new(text("subject", raw)?))?,
-        predicate: fields.required("predicate", |raw| Predicate::new(text("predicate", raw)?))?,
+        subject: fields.required("subject", |raw| Subject::new(text("subject", raw)?.trim()))?,
+        predicate: fields.required("predicate", |raw| {
+            Predicate::new(text("predicate", raw)?.trim())
+        })?,
         object: fields.required("object", object)?,
         confidence: fields.optional("confidence", |raw| {
             Confidence::new(number("confidence", raw)?.get())
@@ -497,8 +499,14 @@ impl<'a> JsonFields<'a> {
         path: &'static str,
         read: impl FnOnce(&'a RawValue) -> Result<T, InputRefusal>,
     ) -> Result<T, InputRefusal> {
-        self.optional(path, read)?
-            .ok_or_else(|| InputRefusal::new(RefusalCode::MissingField, path, "this field"))
+        match self.take(path) {
+            Some(raw) if raw.get() != "null" => read(raw),
+            Some(_) | None => Err(InputRefusal::new(
+                RefusalCode::MissingField,
+                path,
+                "this field",
+            )),
+        }
     }
 
     /// Removes a field that may only have one value.

@@ -120,6 +120,16 @@ fn a_stated_timestamp_beats_the_date_of_publication() {
 }
 
 #[test]
+fn blanks_around_a_name_are_no_part_of_it() {
+    let clean = line("");
+    let padded = clean
+        .replace(r#""s""#, r#"" s ""#)
+        .replace(r#""p""#, r#""p ""#);
+    assert_ne!(padded, clean);
+    assert_eq!(canonical_of(&padded), Ok(canonical_of(&clean).unwrap()));
+}
+
+#[test]
 fn a_year_is_not_taken_for_milliseconds() {
     for field in [
         r#""valid_to":"2030""#,
