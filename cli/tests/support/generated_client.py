@@ -108,7 +108,7 @@ def main() -> None:
         for name, given in {
             "issuer": {},
             "logout": {},
-            "login": {"body": models.Login.from_dict({"token": "none"})},
+            "login": {"body": models.Login.from_dict({"id_token": "none"})},
             "define_predicate": {"body": models.PredicateEnvelope.from_dict(definition)},
         }.items():
             reply = route(name).sync_detailed(client=client, **given)
