@@ -183,6 +183,31 @@ fn everybody_hears_of_what_they_ask_for_and_of_nothing_else() {
 }
 
 #[test]
+fn a_filter_that_skips_thousands_of_records_does_not_end_the_feed() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = NodeServer::start(folder.path(), &[]);
+    let node = NodeClient::new(&server.url).unwrap();
+    // Its relay keeps all records in one window, which the next reader finds filled.
+    let mut first = FeedFollower::at(&node, &[("from", "start")]);
+    let skipped = (0..9_000).map(|number| claim(&key(1), "other://a", "is", "x", number));
+    for batch in skipped.collect::<Vec<_>>().chunks(1_000) {
+        store(&node, batch);
+    }
+    let wanted = [claim(&key(1), "test://a", "is", "here", 1)];
+    store(&node, &wanted);
+    first.receive(&wanted);
+
+    let terms = [
+        ("from", "start"),
+        ("prefix", "test://"),
+        ("follow", "false"),
+    ];
+    let mut filtered = FeedFollower::at(&node, &terms);
+    let told: Vec<_> = std::iter::from_fn(|| filtered.next()).flatten().collect();
+    assert_eq!(told, [wanted[0].id().to_string()]);
+}
+
+#[test]
 fn the_feed_is_served_as_ndjson_and_as_events() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), &[]);

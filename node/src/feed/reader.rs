@@ -43,8 +43,11 @@ pub(super) struct FeedReader {
 
 /// The result of reading the window.
 enum WindowLook {
-    /// All entries for this subscriber were taken.
-    Taken,
+    /// All entries for this subscriber were taken. `is_level` says whether the relay had caught up
+    /// with the owners by then.
+    Taken { is_level: bool },
+    /// There are more entries than one look examines.
+    Partial,
     /// It must continue from its cursor in another relay: it was too slow, or this relay has ended.
     Elsewhere { is_behind: bool },
 }
@@ -87,11 +90,14 @@ impl FeedReader {
             }
             let mut updates = self.place.relay.updates.subscribe();
             match self.look(&mut items) {
-                WindowLook::Taken if !items.is_empty() => {}
-                WindowLook::Taken if !self.plan.follow && self.place.relay.held().is_level => {
-                    return None;
+                WindowLook::Taken { .. } | WindowLook::Partial if !items.is_empty() => {}
+                // The filter has skipped all of these entries, and may take the next ones.
+                WindowLook::Partial => {
+                    tokio::task::yield_now().await;
+                    continue;
                 }
-                WindowLook::Taken => {
+                WindowLook::Taken { is_level: true } if !self.plan.follow => return None,
+                WindowLook::Taken { .. } => {
                     tokio::select! {
                         biased;
                         _ = self.stop.wait_for(|stop| *stop) => return None,
@@ -122,7 +128,7 @@ impl FeedReader {
             number,
         } = &mut self.place;
         let mut held = relay.held();
-        let (mut reached, mut outcome, mut bytes) = (false, WindowLook::Taken, 0);
+        let (mut reached, mut outcome, mut bytes) = (false, WindowLook::Partial, 0);
         for _ in 0..LOOKS_MAX {
             let item = match reading.step(&held.window) {
                 WindowStep::New(FeedEntry::Record {
@@ -147,7 +153,11 @@ impl FeedReader {
                     outcome = WindowLook::Elsewhere { is_behind: false };
                     break;
                 }
-                WindowStep::Nothing => break,
+                WindowStep::Nothing => {
+                    let is_level = held.is_level;
+                    outcome = WindowLook::Taken { is_level };
+                    break;
+                }
                 WindowStep::Behind => {
                     outcome = WindowLook::Elsewhere { is_behind: true };
                     break;

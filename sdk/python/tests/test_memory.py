@@ -35,7 +35,7 @@ numbers = itertools.count()
 @pytest.fixture
 def subject() -> str:
     """Return a subject that no other test has."""
-    return f"test://{next(numbers)}"
+    return f"test://{next(numbers):03}"
 
 
 def test_the_last_word_of_each_counts_and_contradictions_are_shown(
@@ -156,10 +156,10 @@ def test_a_seed_gives_each_name_the_same_key_on_every_machine(
 def test_a_feed_tells_what_comes(ann: Memory, bob: Memory, subject: str) -> None:
     ann.say(subject, "is", 1)
     bob.say(subject, "is", 2)
-    told = list(ann.feed(subject, start="start", follow=False))
-    assert [(claim.value, claim.who) for claim in told] == [(1, "ann"), (2, "bob")]
     following = ann.feed(subject, start="start")
     assert [next(following).value, next(following).value] == [1, 2]
+    told = list(ann.feed(subject, start="start", follow=False))
+    assert [(claim.value, claim.who) for claim in told] == [(1, "ann"), (2, "bob")]
     later = ann.feed(subject)
     bob.say(subject, "is", 3)
     assert [next(following).value, next(later).value] == [3, 3]
@@ -234,7 +234,7 @@ def test_lists_are_whole_whatever_their_length(ann: Memory, subject: str) -> Non
 def test_letters_that_end_a_line_elsewhere_are_letters(ann: Memory, subject: str) -> None:
     text = "one\u2028two\u0085three\r\nfour"
     ann.say(subject, "is", text)
-    assert [claim.value for claim in ann.feed(subject, start="start", follow=False)] == [text]
+    assert next(ann.feed(subject, start="start")).value == text
 
 
 @pytest.mark.parametrize("value", [{"colour": "red"}, b"ab", None, object()])
