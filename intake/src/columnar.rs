@@ -5,6 +5,7 @@ use crate::table::{Table, TableError};
 use crate::whole;
 use jiff::Timestamp;
 use parquet::basic::{LogicalType, TimeUnit};
+use parquet::file::metadata::ColumnChunkMetaData;
 use parquet::file::reader::{FileReader as _, SerializedFileReader};
 use parquet::record::Field;
 use parquet::record::reader::RowIter;
@@ -21,6 +22,11 @@ pub(crate) fn is_parquet(head: &[u8]) -> bool {
 pub(crate) fn table(file: impl Read) -> Result<Table, TableError> {
     let malformed = |error: parquet::errors::ParquetError| TableError::Malformed(error.to_string());
     let file = SerializedFileReader::new(bytes::Bytes::from(whole(file)?)).map_err(malformed)?;
+    let chunks = file.metadata().row_groups().iter();
+    if chunks.flat_map(|group| group.columns()).any(is_nowhere) {
+        let why = "it is damaged: a column has a negative place or length";
+        return Err(TableError::Malformed(why.to_owned()));
+    }
     let columns = file.metadata().file_metadata().schema().get_fields();
     let ticks: Vec<_> = columns.iter().map(tick_ns).collect();
     let rows = RowIter::from_file_into(Box::new(file));
@@ -34,6 +40,14 @@ pub(crate) fn table(file: impl Read) -> Result<Table, TableError> {
         Ok(row(place, cells.collect()))
     });
     Table::of(Box::new(rows))
+}
+
+/// The library panics on such a chunk.
+fn is_nowhere(chunk: &ColumnChunkMetaData) -> bool {
+    let start = chunk
+        .dictionary_page_offset()
+        .unwrap_or(chunk.data_page_offset());
+    start < 0 || chunk.compressed_size() < 0
 }
 
 fn value(field: &Field) -> Value {
