@@ -33,8 +33,8 @@ pub enum ReadDay {
     Either(Date, Date),
 }
 
-/// Reads a day: `2026-12-22`, `22.12.2026`, `22/12/2026`, `12/22/2026`, `22 Dec 2026`. `order` settles what could
-/// be two days.
+/// Reads a day: `2026-12-22`, `22.12.2026`, `22/12/2026`, `12/22/2026`, `22 Dec 2026`. `order`
+/// settles what could be two days.
 pub fn day(text: &str, order: Option<DateOrder>) -> Option<ReadDay> {
     let text = text.trim();
     if let Some(day) = plain_day(text) {

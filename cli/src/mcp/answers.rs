@@ -1,5 +1,5 @@
-//! Answers as agents read them: few lines, with every value whole and as JSON, so that a text is
-//! told apart from a number.
+//! Answers as agents read them: few lines, with values as JSON, so that a text is told apart from a
+//! number. A value is cut only where the answer would be too long.
 
 use crate::text::{grouped, short};
 use serde_json::Value;
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 /// The most bytes of an answer: an agent has to read all of it.
 const BYTES_MAX: usize = 12 << 10;
-/// The fewest bytes of a value that are shown.
+/// Values are cut no further once they are shorter than this.
 const VALUE_BYTES_MIN: usize = 200;
 /// Ends a line or a value that is not whole.
 const CUT: &str = "[…]";
