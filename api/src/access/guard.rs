@@ -7,10 +7,10 @@ use super::ring::{Access, KeyGrant, KeySigners};
 use super::scope::{KeyScope, SubjectScope};
 use super::write_limits::{in_order, unrefused};
 use crate::database::{
-    AnswerPage, AuditPage, AuditPlan, AuditedRequest, ClaimFilter, CountPlan, Database,
-    DatabaseFuture, DefinedPredicate, ExportPage, ExportPosition, Feed, FeedItem, FeedPlan,
-    GoldPage, HiddenAncestors, QueryPlan, QuestionSelection, ReadError, RecordTrace, SearchPage,
-    SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, ValidAt, WriteReceipt,
+    AnswerPage, AuditPage, AuditPlan, ClaimFilter, CountPlan, Database, DatabaseFuture,
+    DefinedPredicate, ExportPage, ExportPosition, Feed, FeedItem, FeedPlan, GoldPage,
+    HiddenAncestors, QueryPlan, QuestionSelection, ReadError, RecordTrace, SearchPage, SearchPlan,
+    StoredEnvelope, SubmitError, SubmitTerms, ValidAt, WriteReceipt,
 };
 use crate::problem::RequestFault;
 use model::acceptance::accept;
@@ -69,6 +69,17 @@ impl<'a> GuardedDatabase<'a> {
     /// The whole database, for those who make keys.
     pub(crate) fn keys(self) -> Result<&'a dyn Database, RequestFault> {
         self.must_have(&KeyScope::Root)?;
+        Ok(self.database.as_ref())
+    }
+
+    /// The whole database, for a key that has `right` and may read every subject: no answer needs
+    /// to be cut for it.
+    pub(crate) fn uncut(self, right: &KeyScope) -> Result<&'a dyn Database, RequestFault> {
+        self.must_have(right)?;
+        self.must_be_current()?;
+        if *self.reads()? != SubjectScope::Every {
+            return Err(self.lacks("read *"));
+        }
         Ok(self.database.as_ref())
     }
 
@@ -534,20 +545,6 @@ impl<'a> GuardedDatabase<'a> {
             });
         }
         Ok(page)
-    }
-
-    /// As [`Database::audited_requests`]. They tell what everybody does, so a key needs to read
-    /// all.
-    pub(crate) async fn audited_requests(
-        self,
-        plan: AuditPlan,
-    ) -> Result<AuditPage<AuditedRequest>, RequestFault> {
-        self.must_have(&KeyScope::Audit)?;
-        self.must_be_current()?;
-        if *self.reads()? != SubjectScope::Every {
-            return Err(self.lacks("read *"));
-        }
-        Ok(self.database.audited_requests(plan).await?)
     }
 
     /// Which subjects it may read about.

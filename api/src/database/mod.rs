@@ -66,6 +66,9 @@ pub type DatabaseFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 ///
 /// Every method may be called from many requests at once. What a method cannot do now it refuses
 /// with an error that says when to try again; it never waits without bound.
+///
+/// A method that a database may lack has a default that refuses. The node implements all methods,
+/// and a lint holds it to that.
 pub trait Database: Send + Sync + 'static {
     /// Verifies, stamps and stores a batch of envelopes; one result each, in the same order.
     ///
@@ -146,7 +149,9 @@ pub trait Database: Send + Sync + 'static {
 
     /// Copies what is new in this node's log to where its backups are kept, and returns when it is
     /// there. Refused where the node keeps none.
-    fn backup(&self) -> DatabaseFuture<'_, Result<BackupSummary, ChangeError>>;
+    fn backup(&self) -> DatabaseFuture<'_, Result<BackupSummary, ChangeError>> {
+        Box::pin(async { Err(ChangeError::Refused("no backups are kept".to_owned())) })
+    }
 
     /// Figures for an operator.
     fn status(&self) -> DatabaseFuture<'_, Result<NodeStatus, ReadError>>;

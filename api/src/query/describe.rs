@@ -1,14 +1,12 @@
 //! The parameters of reads as the OpenAPI document describes them: one table for it and for the
 //! parser's list of names.
 
+use model::lens::Rule;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
 use utoipa::openapi::schema::{AdditionalProperties, ArrayBuilder};
 use utoipa::openapi::{Object, ObjectBuilder, RefOr, Required, Schema, Type};
 use utoipa::{IntoParams, PartialSchema, ToSchema};
 
-pub(crate) const LENSES: &str = "one of `none`, `recency`, `confidence`, `consensus`, `vote_aware_consensus`, \
-     `authority`, `trust_aware_authority`, `skeptic`, `layered`, `constraints`, alone or after `epoch_aware:` as in \
-     `epoch_aware:authority`";
 pub(crate) const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";
 pub(crate) const LIFECYCLES: &str =
@@ -110,6 +108,7 @@ enum Takes {
     Text { bytes_max: usize },
     Words(&'static str),
     Pattern(&'static str),
+    Lens,
     Count,
     Place,
 }
@@ -120,8 +119,6 @@ struct Described {
     what: &'static str,
 }
 
-const LENS_PATTERN: &str = "^(epoch_aware:)?(none|recency|confidence|consensus|vote_aware_consensus|authority|\
-     trust_aware_authority|skeptic|layered|constraints)$";
 const HEX_64_PATTERN: &str = "^[0-9a-f]{64}$";
 
 /// The one parameter that a request cannot leave out.
@@ -247,7 +244,7 @@ const PARAMETERS: &[Described] = &[
     },
     Described {
         name: "lens",
-        takes: Takes::Pattern(LENS_PATTERN),
+        takes: Takes::Lens,
         what: "How contradictions are resolved; `authority` if not given. After `epoch_aware:` claims of superseded epochs \
                are dropped first.",
     },
@@ -316,6 +313,11 @@ fn schema(takes: &Takes) -> Object {
             .enum_values(Some(listed.split('`').skip(1).step_by(2)))
             .build(),
         Takes::Pattern(pattern) => text.pattern(Some(*pattern)).build(),
+        Takes::Lens => {
+            let words: Vec<_> = Rule::ALL.iter().map(|rule| rule.as_str()).collect();
+            let pattern = format!("^(epoch_aware:)?({})$", words.join("|"));
+            text.pattern(Some(pattern)).build()
+        }
         Takes::Place => ObjectBuilder::new()
             .schema_type(Type::Integer)
             .minimum(Some(0))
@@ -341,20 +343,4 @@ fn parameter(one: &Described) -> Parameter {
         .description(Some(one.what))
         .schema(Some(schema(&one.takes)))
         .build()
-}
-
-#[test]
-fn the_words_for_lenses_are_those_of_the_model() {
-    let words: Vec<_> = model::lens::Rule::ALL
-        .iter()
-        .map(|rule| rule.as_str())
-        .collect();
-    assert_eq!(
-        LENS_PATTERN,
-        format!("^(epoch_aware:)?({})$", words.join("|"))
-    );
-    assert!(
-        LENSES.starts_with(&format!("one of `{}`, alone", words.join("`, `"))),
-        "{LENSES}"
-    );
 }

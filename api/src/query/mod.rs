@@ -79,7 +79,7 @@ pub(crate) fn request(
             .get(
                 "lens",
                 RefusalCode::UnknownValue,
-                describe::LENSES,
+                Lens::CHOICES,
                 Lens::from_word,
             )?
             .unwrap_or(LENS_DEFAULT),

@@ -41,7 +41,7 @@ pub(crate) fn search(
     let lens = parameters.get(
         "lens",
         RefusalCode::UnknownValue,
-        describe::LENSES,
+        Lens::CHOICES,
         Lens::from_word,
     )?;
     let lens = lens.unwrap_or(LENS_DEFAULT);

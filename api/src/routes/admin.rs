@@ -1,12 +1,12 @@
 //! What operators ask, on a listener of their own.
 
-use super::App;
 use super::body;
 use super::describe::{
     AdminProblems, BackupProblems, ChangeProblems, ChangeShape, ClusterShape, EraseProblems,
     Erased, Glance, Naming, NodesShape, RulingShape, SettingsChange, StatusShape, SteeringProblems,
     SteeringShape,
 };
+use super::{App, DescribedRoutes};
 use crate::database::{
     BackupCopies, BackupSummary, ChangeReceipt, ClusterSettings, CompactionReport,
     CurrentAuthorities, DatedRuling, ErasureReceipt, NewSettings, NodeJudgement, OperatorRuling,
@@ -18,6 +18,22 @@ use axum::Json;
 use axum::body::Body;
 use axum::http::HeaderMap;
 use model::{InputRefusal, RefusalCode};
+use utoipa_axum::routes;
+
+/// The routes of this file.
+pub(super) fn routes() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .routes(routes!(erase))
+        .routes(routes!(compact))
+        .routes(routes!(backup))
+        .routes(routes!(status))
+        .routes(routes!(cluster))
+        .routes(routes!(settings))
+        .routes(routes!(authorities, rule))
+        .routes(routes!(change))
+        .routes(routes!(nodes))
+        .routes(routes!(repair, steer_repair))
+}
 
 /// Erase the body of a record for ever.
 ///

@@ -1,8 +1,9 @@
 //! Who asked what: noted with every answer, and shown to whoever asks. So is who did what else.
 
-use super::App;
 use super::describe::ExportProblems;
 use super::served::Requester;
+use super::{App, DescribedRoutes};
+use crate::access::KeyScope;
 use crate::database::{
     AUDITED_IDS_MAX, AnswerPage, AskedQuestion, AuditedAnswer, AuditedRequest, RelayedAnswer,
     ResultDigest,
@@ -24,6 +25,7 @@ use model::record::Subject;
 use serde::Serialize;
 use std::convert::Infallible;
 use utoipa::ToSchema;
+use utoipa_axum::routes;
 
 /// What is noted of an answer before it is rendered.
 #[derive(Debug, Default)]
@@ -152,6 +154,13 @@ pub(crate) struct AuditedQuestions {
     cursor: Option<String>,
 }
 
+/// The routes of this file.
+pub(super) fn routes() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .routes(routes!(audit))
+        .routes(routes!(requests))
+}
+
 /// Who asked this node what, and which claims they were shown.
 ///
 /// The last questions first. Each node keeps its own, for as long and as many as `audit.keep_days`
@@ -202,7 +211,8 @@ pub(crate) async fn requests(
     RawQuery(query): RawQuery,
 ) -> Result<Json<AuditedRequests>, RequestFault> {
     let plan = plan_of_requests(query.as_deref(), &app.settings)?;
-    let page = app.database()?.audited_requests(plan).await?;
+    let database = app.database()?.uncut(&KeyScope::Audit)?;
+    let page = database.audited_requests(plan).await?;
     Ok(Json(AuditedRequests {
         node_id: app.identity().node_id,
         requests: page.entries,

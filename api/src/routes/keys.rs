@@ -1,8 +1,8 @@
 //! Keys of clients: who has one, and for what. For operators with a root key.
 
-use super::App;
 use super::body;
 use super::describe::{AdminProblems, ChangeProblems};
+use super::{App, DescribedRoutes};
 use crate::access::{ClientKey, IssuedKey, KeyId, KeyLimits, KeyScope, NewKey, StorageMeter};
 use crate::json::{parse_ending_key, parse_new_key};
 use crate::problem::RequestFault;
@@ -11,6 +11,7 @@ use axum::body::Body;
 use axum::http::HeaderMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use utoipa_axum::routes;
 
 /// All keys.
 #[derive(Serialize, ToSchema)]
@@ -84,6 +85,14 @@ pub(crate) struct EndingKeyShape {
     id: String,
     /// For how long it still holds, in milliseconds.
     grace_ms: Option<u64>,
+}
+
+/// The routes of this file.
+pub(super) fn routes() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .routes(routes!(keys, create_key))
+        .routes(routes!(rotate_key))
+        .routes(routes!(revoke_key))
 }
 
 /// The keys of clients, and what each allows.

@@ -46,6 +46,9 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use utoipa_swagger_ui::{Config, SwaggerUi};
 
+/// Routes, each with its part of the OpenAPI document.
+type DescribedRoutes = OpenApiRouter<SharedState>;
+
 /// Those of all requests of clients, of uploads and exports, and of bodies that are on their way.
 type Places = [Arc<SharedPlaces>; 3];
 
@@ -75,7 +78,7 @@ fn client_router(database: Arc<dyn Database>, settings: ApiSettings, places: Pla
         .merge(behind(&app, RequestAdmission::Strangers, logins()))
         .merge(behind(&app, RequestAdmission::Streams, streams()))
         .merge(behind(&app, RequestAdmission::Endless, endless()))
-        .merge(behind(&app, RequestAdmission::Free, probes()))
+        .merge(behind(&app, RequestAdmission::Free, probe::routes()))
         .merge(elsewhere(&app, docs));
     router.with_state(app)
 }
@@ -92,7 +95,7 @@ fn admin_router(database: Arc<dyn Database>, settings: ApiSettings, places: Plac
     let router = behind(
         &app,
         RequestAdmission::Operators,
-        administration().merge(probes()),
+        administration().merge(probe::routes()),
     );
     router.merge(elsewhere(&app, Router::new())).with_state(app)
 }
@@ -103,80 +106,43 @@ fn client_openapi() -> utoipa::openapi::OpenApi {
             .merge(logins())
             .merge(streams())
             .merge(endless())
-            .merge(probes())
+            .merge(probe::routes())
             .into_openapi(),
     )
 }
 
 fn admin_openapi() -> utoipa::openapi::OpenApi {
-    describe::document(administration().merge(probes()).into_openapi())
+    describe::document(administration().merge(probe::routes()).into_openapi())
 }
 
 /// Routes whose answer must begin within `request_ms_max`.
-fn answers() -> OpenApiRouter<SharedState> {
-    OpenApiRouter::default()
-        .routes(routes!(write::assert))
-        .routes(routes!(write::vote))
-        .routes(routes!(write::alias))
-        .routes(routes!(write::retract))
-        .routes(routes!(write::epoch))
-        .routes(routes!(write::source))
-        .routes(routes!(write::gold, trace::gold_standards))
-        .routes(routes!(write::outcome))
-        .routes(routes!(write::define_predicate, predicates::predicates))
-        .routes(routes!(read::query, read::long_query))
-        .routes(routes!(read::skeptic))
-        .routes(routes!(read::layered))
-        .routes(routes!(read::constraints))
-        .routes(routes!(read::record))
-        .routes(routes!(search::search))
-        .routes(routes!(search::terms))
-        .routes(routes!(audit::audit))
-        .routes(routes!(audit::requests))
-        .routes(routes!(trace::trace))
-        .routes(routes!(trace::impact))
+fn answers() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .merge(write::routes())
+        .merge(read::routes())
+        .merge(search::routes())
+        .merge(audit::routes())
+        .merge(trace::routes())
         .routes(routes!(login::logout))
 }
 
 /// Routes for those who have no key yet.
-fn logins() -> OpenApiRouter<SharedState> {
-    OpenApiRouter::default().routes(routes!(login::issuer, login::login))
+fn logins() -> DescribedRoutes {
+    DescribedRoutes::default().routes(routes!(login::issuer, login::login))
 }
 
 /// Routes whose answer is as long as what they are about.
-fn streams() -> OpenApiRouter<SharedState> {
-    OpenApiRouter::default().routes(routes!(bulk::records, export::export))
+fn streams() -> DescribedRoutes {
+    DescribedRoutes::default().routes(routes!(bulk::records, export::export))
 }
 
 /// Routes whose answer never ends by itself; the database limits how many there are.
-fn endless() -> OpenApiRouter<SharedState> {
-    OpenApiRouter::default().routes(routes!(feed::feed))
+fn endless() -> DescribedRoutes {
+    DescribedRoutes::default().routes(routes!(feed::feed))
 }
 
-/// Routes that answer however busy the node is.
-fn probes() -> OpenApiRouter<SharedState> {
-    OpenApiRouter::default()
-        .routes(routes!(probe::health))
-        .routes(routes!(probe::ready))
-        .routes(routes!(probe::metrics))
-        .routes(routes!(probe::openapi))
-}
-
-fn administration() -> OpenApiRouter<SharedState> {
-    OpenApiRouter::default()
-        .routes(routes!(admin::erase))
-        .routes(routes!(admin::compact))
-        .routes(routes!(admin::backup))
-        .routes(routes!(admin::status))
-        .routes(routes!(admin::cluster))
-        .routes(routes!(admin::settings))
-        .routes(routes!(admin::authorities, admin::rule))
-        .routes(routes!(admin::change))
-        .routes(routes!(admin::nodes))
-        .routes(routes!(admin::repair, admin::steer_repair))
-        .routes(routes!(keys::keys, keys::create_key))
-        .routes(routes!(keys::rotate_key))
-        .routes(routes!(keys::revoke_key))
+fn administration() -> DescribedRoutes {
+    admin::routes().merge(keys::routes())
 }
 
 fn share(
@@ -201,7 +167,7 @@ fn share(
 fn behind(
     app: &SharedState,
     admission: RequestAdmission,
-    routes: OpenApiRouter<SharedState>,
+    routes: DescribedRoutes,
 ) -> Router<SharedState> {
     let (router, _described) = routes.split_for_parts();
     router.layer(from_fn_with_state((app.clone(), admission), layers::front))

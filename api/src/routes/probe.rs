@@ -1,11 +1,21 @@
 //! What load balancers, Prometheus and readers of the interface ask.
 
-use super::App;
 use super::describe::{Health, KeyProblems, ProbeProblems, Readiness};
+use super::{App, DescribedRoutes};
 use crate::database::HttpObservation;
 use crate::problem::RequestFault;
 use axum::Json;
 use axum::http::{HeaderName, header};
+use utoipa_axum::routes;
+
+/// Routes that answer however busy the node is.
+pub(super) fn routes() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .routes(routes!(health))
+        .routes(routes!(ready))
+        .routes(routes!(metrics))
+        .routes(routes!(openapi))
+}
 
 /// Whether the node is alive. It never says whether the node can serve.
 #[utoipa::path(

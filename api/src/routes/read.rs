@@ -1,10 +1,10 @@
 //! Questions in, resolved answers out; and one record by its id.
 
-use super::App;
 use super::audit::{AnswerFacts, AuditedQuestion, noted};
 use super::body;
 use super::describe::{AnyEnvelope, LongQueryProblems, QueryProblems, RecordProblems};
 use super::served::Requester;
+use super::{App, DescribedRoutes};
 use crate::answer::{self, shape::ConstraintsAnswer, shape::QueryAnswer};
 use crate::database::{AnswerPage, HttpObservation, QueryPlan, ResolvedQuestion};
 use crate::json::{envelope_json, parse_question};
@@ -24,6 +24,7 @@ use model::record::Subject;
 use model::{RecordId, RefusalCode};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
+use utoipa_axum::routes;
 
 /// The most questions that one request for constraints has the database answer at once.
 const QUESTIONS_IN_FLIGHT_MAX: usize = 8;
@@ -37,6 +38,16 @@ const QUESTION: &[&str] = &["application/json", "application/x-www-form-urlencod
 const RECEIVED_AT: HeaderName = HeaderName::from_static("stemedb-received-at");
 /// Says of a vote what is known of its target here.
 const TARGET: HeaderName = HeaderName::from_static("stemedb-target");
+
+/// The routes of this file.
+pub(super) fn routes() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .routes(routes!(query, long_query))
+        .routes(routes!(skeptic))
+        .routes(routes!(layered))
+        .routes(routes!(constraints))
+        .routes(routes!(record))
+}
 
 /// Ask questions, resolved by a lens.
 ///

@@ -1,11 +1,11 @@
 //! Finding questions by words and by ranges of values, and the lists of names in use.
 
-use super::App;
 use super::audit::{AnswerFacts, AuditedQuestion, noted};
 use super::describe::QueryProblems;
 use super::read::ask;
 use super::served::Requester;
 use super::source_names::{NamedSource, class_of};
+use super::{App, DescribedRoutes};
 use crate::answer::{self, shape::Decimal};
 use crate::database::{QueryPlan, SearchPlan};
 use crate::problem::RequestFault;
@@ -22,6 +22,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use utoipa_axum::routes;
 
 /// The most questions of one search that are answered at once, and names of sources that are looked
 /// up.
@@ -75,6 +76,13 @@ pub(crate) struct SearchMeta {
     agents: BTreeMap<String, String>,
     /// Where the next page begins; null on the last.
     cursor: Option<String>,
+}
+
+/// The routes of this file.
+pub(super) fn routes() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .routes(routes!(search))
+        .routes(routes!(terms))
 }
 
 /// Search claims by their words, and by ranges of their values.

@@ -1,9 +1,9 @@
 //! Where a record comes from and what became of it; gold standards; and what a source carries.
 
-use super::App;
 use super::describe::{AnyEnvelope, QueryProblems, RecordProblems};
 use super::read::{QUERY, resolve};
 use super::served::Requester;
+use super::{App, DescribedRoutes};
 use crate::answer::shape::QueryAnswer;
 use crate::database::{HiddenAncestors, JudgingRecord, NamedEvidence, RecordTrace, StoredEnvelope};
 use crate::json::envelope_json;
@@ -19,6 +19,7 @@ use model::{Envelope, RecordId, RefusalCode};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
+use utoipa_axum::routes;
 
 /// A record as it was signed.
 #[derive(Serialize, ToSchema)]
@@ -96,6 +97,13 @@ pub(crate) struct GoldStandards {
     gold_standards: Vec<SignedRecord>,
     /// Where to go on, if there may be more.
     cursor: Option<String>,
+}
+
+/// The routes of this file. Gold standards are listed at the path where they are written.
+pub(super) fn routes() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .routes(routes!(trace))
+        .routes(routes!(impact))
 }
 
 /// Where a record comes from and what became of it: the claims that it follows, its source and

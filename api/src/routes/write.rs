@@ -1,6 +1,5 @@
 //! One record in, one receipt out.
 
-use super::App;
 use super::body::{self, JSON};
 use super::describe::{
     AliasEnvelope, AssertionEnvelope, EpochEnvelope, GoldStandardEnvelope, OutcomeEnvelope,
@@ -8,6 +7,7 @@ use super::describe::{
     WriteProblems,
 };
 use super::effect::effect;
+use super::{App, DescribedRoutes, predicates, trace};
 use crate::database::{AckLevel, SubmitError, SubmitOutcome, SubmitTerms};
 use crate::json::{EnvelopeKind, parse_envelope};
 use crate::problem::RequestFault;
@@ -17,9 +17,24 @@ use axum::body::Body;
 use axum::extract::RawQuery;
 use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use model::RefusalCode;
+use utoipa_axum::routes;
 
 /// The answer to one record that was taken: 201 for a new one, 200 for one that was there.
 type WriteResponse = (StatusCode, [(HeaderName, String); 1], Json<Receipt>);
+
+/// The routes of this file. Two paths also list what was written there.
+pub(super) fn routes() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .routes(routes!(assert))
+        .routes(routes!(vote))
+        .routes(routes!(alias))
+        .routes(routes!(retract))
+        .routes(routes!(epoch))
+        .routes(routes!(source))
+        .routes(routes!(gold, trace::gold_standards))
+        .routes(routes!(outcome))
+        .routes(routes!(define_predicate, predicates::predicates))
+}
 
 /// Store one claim.
 ///

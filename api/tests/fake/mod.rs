@@ -393,10 +393,6 @@ impl Database for FakeDatabase {
         })
     }
 
-    fn backup(&self) -> DatabaseFuture<'_, Result<BackupSummary, ChangeError>> {
-        Box::pin(async { Err(ChangeError::Refused("no backups are kept".to_owned())) })
-    }
-
     fn status(&self) -> DatabaseFuture<'_, Result<NodeStatus, ReadError>> {
         let status = self.status.lock().unwrap().clone();
         Box::pin(async {

@@ -23,6 +23,7 @@ use super::client::{NodeClient, NodeReply};
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
 use super::keys::KeyFolder;
+use model::lens::Lens;
 use node::text_input::composed;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -169,10 +170,9 @@ pub struct QueryCommand {
     /// What to ask.
     #[command(flatten)]
     pub terms: ReadTerms,
-    /// How to resolve claims that contradict each other: none, recency, confidence, consensus,
-    /// vote_aware_consensus, authority, trust_aware_authority, skeptic, layered, constraints; or
-    /// epoch_aware:authority, and so with each of them
+    /// The lens, as the node reads it.
     #[arg(long, default_value = "authority")]
+    #[arg(help = format!("How to resolve claims that contradict each other: {}", Lens::CHOICES))]
     pub lens: String,
     /// How much of the answer, and how.
     #[command(flatten)]

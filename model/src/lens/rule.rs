@@ -23,6 +23,15 @@ const EPOCH_AWARE: &str = "epoch_aware:";
 
 macro_rules! rules {
     ($($(#[$doc:meta])* $rule:ident = $word:literal;)*) => {
+        impl Lens {
+            /// The words for lenses, as messages and help texts list them.
+            pub const CHOICES: &str = concat!(
+                "one of ",
+                $("`", $word, "`, ",)*
+                "alone or after `epoch_aware:` as in `epoch_aware:authority`"
+            );
+        }
+
         /// A rule that resolves the claims on one question.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Rule {

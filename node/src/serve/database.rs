@@ -81,6 +81,7 @@ pub(super) struct KeptBackups {
 #[derive(Debug, Clone)]
 pub(super) struct SharedDatabase(pub(super) Arc<NodeDatabase>);
 
+#[deny(clippy::missing_trait_methods)]
 impl Database for SharedDatabase {
     fn submit(
         &self,
