@@ -1,27 +1,88 @@
 //! A cluster of a released program that becomes one of this build, node by node, while a client
-//! writes; one node goes back once.
+//! writes; one node goes back once. And an upgraded node that is asked while it rebuilds its index.
 //!
 //! The programs are no part of the repository. `RELEASED` names them, with `:` between two;
 //! `.ci/run` sets it where releases lie beside the checkout. Without it there is nothing to upgrade
 //! from, and the test says that it is left out.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::program;
+use crate::support::{NodeServer, claim, client, get, key, post, program};
 use crate::upgrade::{replace, write_during};
-use std::path::Path;
+use api::json::envelope_json;
+use node::clock::{NodeClock as _, SystemClock};
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 const NODES: usize = 3;
 /// The node that goes back to the released program, and returns. The others are of this build by
 /// then.
 const UNDECIDED: usize = 1;
+/// So many claims take seconds to index.
+const REBUILT_CLAIMS: u64 = 60_000;
+
+fn released() -> Vec<PathBuf> {
+    let released = std::env::var_os("RELEASED");
+    if released.is_none() {
+        eprintln!("left out: RELEASED names no released program");
+    }
+    released.iter().flat_map(std::env::split_paths).collect()
+}
 
 #[test]
 fn a_released_cluster_is_upgraded_under_writes_and_a_node_may_go_back() {
-    let Some(released) = std::env::var_os("RELEASED") else {
-        eprintln!("left out: RELEASED names no released program");
-        return;
+    released().iter().for_each(|program| upgrade_from(program));
+}
+
+#[test]
+fn an_upgraded_node_answers_right_or_tells_how_long_its_rebuild_takes() {
+    released().iter().for_each(|program| rebuild_after(program));
+}
+
+/// An author changes her mind in the last record of the log: half an index has her first word.
+fn rebuild_after(released: &Path) {
+    let (folder, client, ann) = (tempfile::tempdir().unwrap(), client(), key(1));
+    let old = NodeServer::try_start_program(released, folder.path(), &[], &[]).unwrap();
+    let said = |number| match number {
+        0 => claim(&ann, "project://x", "deadline", "January", 1_000),
+        REBUILT_CLAIMS => claim(&ann, "project://x", "deadline", "February", 2_000),
+        _ => claim(&ann, &format!("other://{number}"), "is", "there", 1_000),
     };
-    std::env::split_paths(&released).for_each(|program| upgrade_from(&program));
+    let line = |number| [envelope_json(said(number).envelope()), vec![b'\n']].concat();
+    for numbers in Vec::from_iter(0..=REBUILT_CLAIMS).chunks(1_000) {
+        let lines: Vec<_> = numbers.iter().copied().flat_map(line).collect();
+        let (_, receipts) = post(&client, &format!("{}/v1/records", old.url), &lines).unwrap();
+        assert_eq!(receipts.matches("created").count(), numbers.len());
+    }
+    assert!(old.terminate().success());
+
+    let new = NodeServer::start(folder.path(), &[]);
+    let question = format!(
+        "{}/v1/query?subject=project://x&predicate=deadline",
+        new.url
+    );
+    let (clock, mut refusals, mut answer) = (SystemClock::start(), Vec::new(), Value::Null);
+    until("the index is whole", || match get(&client, &question) {
+        (200, page) => {
+            answer = serde_json::from_str::<Value>(&page).unwrap()["result"]["answers"][0].take();
+            Ok(())
+        }
+        (status, refusal) => {
+            assert_eq!(status, 503, "{refusal}");
+            refusals.push(refusal.clone());
+            Err(refusal)
+        }
+    });
+    let took = clock.monotonic();
+    assert_eq!(answer["winner"]["object"]["value"], "February", "{answer}");
+    assert_eq!(answer["excluded"][0]["reason"], "outdated", "{answer}");
+    let tells = |part: &str| refusals.iter().any(|refusal| refusal.contains(part));
+    assert!(tells("rebuilding from the log"), "{refusals:?}");
+    // The pace is known after a second or two, which a fast machine does not need.
+    assert!(
+        took < Duration::from_secs(4) || tells(" left"),
+        "{refusals:?}"
+    );
 }
 
 fn upgrade_from(released: &Path) {

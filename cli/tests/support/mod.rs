@@ -82,7 +82,17 @@ impl NodeServer {
         flags: &[&str],
         variables: &[(&str, &str)],
     ) -> Result<Self, ExitStatus> {
-        let mut child = Command::new(program())
+        Self::try_start_program(&program(), data_dir, flags, variables)
+    }
+
+    /// [`NodeServer::try_start_in`] with another program, such as a released one.
+    pub fn try_start_program(
+        program: &Path,
+        data_dir: &Path,
+        flags: &[&str],
+        variables: &[(&str, &str)],
+    ) -> Result<Self, ExitStatus> {
+        let mut child = Command::new(program)
             .args([
                 "serve",
                 "--bind-addr",

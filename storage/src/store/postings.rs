@@ -40,6 +40,8 @@ pub struct VisitSummary {
     /// From where in the log on more may be found later: nothing before that has a stamp after the
     /// time asked for.
     pub next: LogPosition,
+    /// Whether the visit ended at its limit, so that more is there from `next` on.
+    pub is_cut: bool,
 }
 
 /// Which of many records are wanted.
@@ -162,7 +164,7 @@ impl StoreReader {
     ) -> Result<PostedRecords, ReadError> {
         let prefix = referring_to(&to, relation);
         self.note(&prefix);
-        if self.counts().of(relation.kind()) == 0 {
+        if self.has_none(relation)? {
             return Ok(PostedRecords::default());
         }
         self.all(
@@ -185,18 +187,36 @@ impl StoreReader {
         as_of: Stamp,
         visit: &mut dyn FnMut(StoredRecord),
     ) -> Result<VisitSummary, ReadError> {
+        self.visit_first_referring((to, relation), from, as_of, usize::MAX, visit)
+    }
+
+    /// As [`StoreReader::visit_referring`], but it ends after `max` records.
+    ///
+    /// # Errors
+    ///
+    /// The same.
+    pub fn visit_first_referring(
+        &self,
+        (to, relation): (ReferenceAnchor, ReferenceKind),
+        from: LogPosition,
+        as_of: Stamp,
+        max: usize,
+        visit: &mut dyn FnMut(StoredRecord),
+    ) -> Result<VisitSummary, ReadError> {
         let prefix = referring_to(&to, relation);
         self.note(&prefix);
         let mut visited = VisitSummary {
             next: from,
             ..VisitSummary::default()
         };
-        if self.counts().of(relation.kind()) == 0 {
+        if self.has_none(relation)? {
             return Ok(visited);
         }
         let (mut from, mut left_out, mut changes) = (from, None, 0);
+        let mut left = max;
         loop {
-            let page = self.postings(&prefix, from, as_of, (VISITED_AT_ONCE, u64::MAX))?;
+            let at_once = left.min(VISITED_AT_ONCE);
+            let page = self.postings(&prefix, from, as_of, (at_once, u64::MAX))?;
             let mut changed = false;
             for (key, posting) in page.found {
                 match self.filed(&key, &posting, &refers(to, relation))? {
@@ -211,8 +231,10 @@ impl StoreReader {
                 continue;
             }
             left_out = left_out.or(page.left_out);
-            if page.full.is_none() {
+            left -= at_once;
+            if page.full.is_none() || left == 0 {
                 visited.next = left_out.unwrap_or(page.next);
+                visited.is_cut = page.full.is_some();
                 return Ok(visited);
             }
             from = page.next;
@@ -236,7 +258,7 @@ impl StoreReader {
     ) -> Result<PostedRecords, ReadError> {
         let prefix = referring_to(&to, relation);
         self.note(&prefix);
-        if self.counts().of(relation.kind()) == 0 {
+        if self.has_none(relation)? {
             return Ok(PostedRecords::default());
         }
         self.all(
@@ -261,7 +283,7 @@ impl StoreReader {
         signers
             .into_iter()
             .for_each(|signer| self.note(&referring_to(&to.by_agent(signer), relation)));
-        if self.counts().of(relation.kind()) == 0 {
+        if self.has_none(relation)? {
             return Ok(false);
         }
         let first = self.postings(
@@ -271,6 +293,17 @@ impl StoreReader {
             (0, u64::MAX),
         )?;
         Ok(first.full.is_some())
+    }
+
+    /// Whether no record is of the kind that has this relation, so that no look is needed.
+    fn has_none(&self, relation: ReferenceKind) -> Result<bool, ReadError> {
+        let counts_none = || self.counts().of(relation.kind()) == 0;
+        if !counts_none() {
+            return Ok(false);
+        }
+        // A rebuild counts from zero, and may end just now.
+        self.shared.must_have_postings()?;
+        Ok(counts_none())
     }
 
     /// The postings under `prefix` from a position on and up to `as_of`, each with its key: no

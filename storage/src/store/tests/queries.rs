@@ -1,7 +1,7 @@
 //! Writing and reading, with nothing going wrong.
 
 use super::super::{
-    AppendError, AppendOutcome, IdLookup, PostedRecords, QuestionSelector, ReadError,
+    AppendError, AppendOutcome, IdLookup, PostedRecords, PostingsEnd, QuestionSelector, ReadError,
     RebuildReason, StoreReader, StoreState,
 };
 use super::world::{
@@ -11,7 +11,7 @@ use crate::disk::{Disk, DiskCrash, DiskFault};
 use crate::index::conformance::copy_folder;
 use crate::index::{IndexEngine, IndexError};
 use crate::log::LogPosition;
-use crate::reference::ReferenceKind;
+use crate::reference::{ReferenceAnchor, ReferenceKind};
 use model::{RecordId, Stamp, Timestamp};
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -284,6 +284,19 @@ fn while_the_index_is_rebuilt_in_the_background_reads_by_id_go_on_and_writes_wai
         reader.get(&record(0).id()),
         Err(ReadError::Rebuilding(_))
     ));
+    // Nothing is counted yet, which does not say that there is nothing.
+    let (to, vote) = (ReferenceAnchor::from(&record(0).id()), ReferenceKind::Vote);
+    let (start, newest) = (LogPosition::START, PostingsEnd::Newest);
+    for refused in [
+        reader.referring(to, vote, Stamp::MAX, 9, u64::MAX).err(),
+        reader
+            .visit_referring(to, vote, start, Stamp::MAX, &mut drop)
+            .err(),
+        reader.some_referring(to, vote, newest, Stamp::MAX, 9).err(),
+        reader.may_be_referred_to(to, vote, []).err(),
+    ] {
+        assert!(matches!(refused, Some(ReadError::Rebuilding(_))));
+    }
     let mut maintenance = appender.maintenance();
     assert!(maintenance.step().unwrap());
     assert!(matches!(
