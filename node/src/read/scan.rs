@@ -163,6 +163,8 @@ pub(crate) enum ScanError {
     DamagedHint,
     /// The vectors of this node's claims take more memory than it gives them.
     TooManyVectors,
+    /// The vectors are still being read into memory.
+    LoadingVectors,
 }
 
 impl ScanError {
@@ -180,6 +182,7 @@ impl ScanError {
                 "the claims of a node have more vectors than it can search; more nodes share them out"
                     .to_owned(),
             ),
+            Self::LoadingVectors => not_ready("the vectors are being read into memory".to_owned()),
             Self::DamagedHint => not_ready(
                 "a record kept for other nodes is damaged on disk; ask again when they have it, or with consistency=one"
                     .to_owned(),

@@ -7,25 +7,25 @@
 //! exactly ([`SimilarityQuery::likeness`]).
 //!
 //! The copies follow the log in the background ([`QueryCoordinator::follow_log`]); a search reads
-//! what came since.
+//! what came since. It never waits until all are made: after a start it is refused meanwhile.
 
 use crate::read::QueryCoordinator;
 use crate::read::scan::ScanError;
-use crate::store::blocking_pool::BlockingPool;
 use crate::world::BrokenWork;
 use model::near::{SimilarityQuery, bits_apart};
 use model::record::{Predicate, Subject};
 use model::search::QuestionScope;
-use model::{Home, Question};
+use model::{Home, Question, Stamp};
 use proto::HomeSet;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{ReadError, StoreReader};
 use storage::stored::StoredRecord;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{sleep, timeout};
 
 /// The most questions that one search finds: those with the nearest claims.
 pub(crate) const FOUND_MAX: usize = 1_024;
@@ -35,12 +35,22 @@ const COPY_ERROR: f32 = 0.02;
 const BLOCK_VECTORS: usize = 1_024;
 /// The most bytes that the copies take.
 const BYTES_MAX: usize = 4 << 30;
-/// How often the copies are brought up to date while nobody searches.
-const FOLLOW_EVERY: Duration = Duration::from_secs(10);
+/// How many claims are read in one step.
+const CLAIMS_AT_ONCE: usize = 512;
+/// Reading a claim costs as much as so many elements of its vector.
+const CLAIM_WORK: usize = 256;
+/// The most that a search reads itself, in elements: 4,096 vectors of 768, in a fifth of a second.
+const TAIL_WORK_MAX: usize = 4 << 20;
+/// The pause between steps while vectors come.
+const BUSY_PAUSE: Duration = Duration::from_millis(20);
+/// The pause between steps while only other records come.
+const IDLE_PAUSE: Duration = Duration::from_millis(500);
+/// How often an idle node looks whether its index was replaced.
+const LOOK_EVERY: Duration = Duration::from_secs(10);
 
 /// What is kept of one node's claims.
 pub(crate) struct SimilarClaims {
-    kept: Mutex<KeptClaims>,
+    copies: Mutex<CopyGenerations>,
     /// One looks at a time.
     turns: Arc<Semaphore>,
 }
@@ -48,14 +58,23 @@ pub(crate) struct SimilarClaims {
 impl Default for SimilarClaims {
     fn default() -> Self {
         Self {
-            kept: Mutex::default(),
+            copies: Mutex::default(),
             turns: Arc::new(Semaphore::new(1)),
         }
     }
 }
 
 #[derive(Default)]
+struct CopyGenerations {
+    answering: KeptClaims,
+    /// After an erasure all copies are made anew, beside those that answer.
+    next: KeptClaims,
+}
+
+#[derive(Default)]
 struct KeptClaims {
+    /// How many records were erased when it was begun.
+    erased: u64,
     /// Up to where the log was gone over, in the index of this number.
     read: Option<(u64, LogPosition)>,
     questions: Vec<(Home, Question)>,
@@ -66,6 +85,19 @@ struct KeptClaims {
     vectors: BTreeMap<usize, CopiedVectors>,
     /// How many bytes the elements take.
     bytes: usize,
+    /// How much was read into it, in elements.
+    work: usize,
+}
+
+/// Where a step over the log ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum LogProgress {
+    /// More claims wait to be read.
+    Behind,
+    /// Searches find all, and another step may have work soon.
+    CaughtUp,
+    /// There was nothing to do.
+    NothingNew,
 }
 
 /// Copies of vectors with one number of elements.
@@ -136,63 +168,109 @@ impl SimilarClaims {
         near: (&SimilarityQuery, &QuestionScope),
         (homes, wanted): (&HomeSet, usize),
     ) -> Result<BTreeSet<Question>, ScanError> {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.read_on(reader)?;
+        let kept = &mut self.copies().answering;
+        kept.read_tail(reader, TAIL_WORK_MAX)?;
         if kept.bytes > BYTES_MAX {
             return Err(ScanError::TooManyVectors);
         }
         Ok(kept.find(near, homes, wanted.min(FOUND_MAX)))
     }
 
-    fn catch_up(&self, reader: &StoreReader) -> Result<(), ReadError> {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.read_on(reader)
+    /// Reads a step on, and says how far that got.
+    fn follow(&self, reader: &StoreReader) -> Result<LogProgress, ReadError> {
+        let CopyGenerations { answering, next } = &mut *self.copies();
+        let progress = answering.read_on(reader)?;
+        if progress == LogProgress::Behind || answering.erased == reader.counts().erased {
+            return Ok(progress);
+        }
+        if next.read_on(reader)? != LogProgress::Behind {
+            *answering = std::mem::take(next);
+        }
+        Ok(LogProgress::CaughtUp)
+    }
+
+    fn copies(&self) -> MutexGuard<'_, CopyGenerations> {
+        self.copies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl QueryCoordinator {
-    /// Brings the copies up to date now and then, so that no search waits for it after a start or
-    /// an import.
-    pub(crate) async fn follow_log(self: Arc<Self>, blocking_pool: BlockingPool) {
+    /// Keeps the copies up to date, in short steps between which searches have their turn.
+    pub(crate) async fn follow_log(self: Arc<Self>) {
+        let mut stored = self.node.store.state.watch_stored();
         loop {
-            let (caches, reader) = (Arc::clone(&self.caches), self.node.store.reader().clone());
-            let followed = blocking_pool.run(move |_| caches.similar.catch_up(&reader));
-            match followed.await {
+            stored.borrow_and_update();
+            let (turn, caches) = (self.caches.similar.turn().await, Arc::clone(&self.caches));
+            let step = self.node.store.read(move |reader| {
+                let _turn = turn;
+                caches.similar.follow(reader)
+            });
+            match step.await {
+                Ok(Ok(LogProgress::Behind)) => {}
+                Ok(Ok(LogProgress::CaughtUp)) => sleep(BUSY_PAUSE).await,
                 // An index that is being rebuilt is read once it is whole.
-                Ok(Ok(()) | Err(ReadError::Rebuilding(_))) => {}
-                Ok(Err(error)) => tracing::warn!(
-                    error = &error as &dyn std::error::Error,
-                    "cannot read the claims with vectors; the next search tries again"
-                ),
+                Ok(Err(ReadError::Rebuilding(_))) => sleep(IDLE_PAUSE).await,
+                Ok(Ok(LogProgress::NothingNew)) => {
+                    sleep(IDLE_PAUSE).await;
+                    timeout(LOOK_EVERY, stored.changed()).await.ok();
+                }
+                Ok(Err(error)) => {
+                    tracing::warn!(
+                        error = &error as &dyn std::error::Error,
+                        "cannot read the claims with vectors"
+                    );
+                    sleep(LOOK_EVERY).await;
+                }
                 Err(BrokenWork) => return, // it was logged
             }
-            tokio::time::sleep(FOLLOW_EVERY).await;
         }
     }
 }
 
 impl KeptClaims {
-    fn read_on(&mut self, reader: &StoreReader) -> Result<(), ReadError> {
+    /// Reads the claims that came last, unless they are more than a search waits for.
+    fn read_tail(&mut self, reader: &StoreReader, work_max: usize) -> Result<(), ScanError> {
+        let work_before = self.work;
+        while self.read_on(reader)? == LogProgress::Behind {
+            if self.work.saturating_sub(work_before) >= work_max {
+                return Err(ScanError::LoadingVectors);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads at most [`CLAIMS_AT_ONCE`] claims that it has not seen.
+    fn read_on(&mut self, reader: &StoreReader) -> Result<LogProgress, ReadError> {
         let index = reader.index_number();
         let from = match self.read {
             Some((read, from)) if read == index => from,
             _ => {
-                *self = Self::default();
+                *self = Self {
+                    erased: reader.counts().erased,
+                    work: self.work,
+                    ..Self::default()
+                };
                 LogPosition::START
             }
         };
-        let (to, relation) = (ReferenceAnchor::LIKENESS, ReferenceKind::Likeness);
-        let as_of = model::Stamp::MAX;
+        let referring = (ReferenceAnchor::LIKENESS, ReferenceKind::Likeness);
+        let work_before = self.work;
+        let mut take = |record| self.take(&record);
         let visited =
-            reader.visit_referring(to, relation, from, as_of, &mut |record| self.take(&record))?;
+            reader.visit_first_referring(referring, from, Stamp::MAX, CLAIMS_AT_ONCE, &mut take)?;
         self.read = Some((index, visited.next));
-        Ok(())
+        Ok(match (visited.is_cut, self.work > work_before) {
+            (true, _) => LogProgress::Behind,
+            (false, true) => LogProgress::CaughtUp,
+            (false, false) => LogProgress::NothingNew,
+        })
     }
 
     fn take(&mut self, record: &StoredRecord) {
         let Some(claim) = record.assertion().map(|signed| &signed.body) else {
             return;
         };
+        self.work += CLAIM_WORK + claim.vector.elements().len();
         let image = claim.visual_hash.as_ref();
         let vector = CopiedVector::of(claim.vector.elements());
         let question = Subject::new(claim.subject.as_str())
@@ -307,7 +385,11 @@ impl CopiedVectors {
 )]
 mod tests {
     use super::*;
+    use crate::read::answer_cache::tests::{WALL_MS, WrittenChange, agent, open, record};
+    use ed25519_dalek::SigningKey;
     use model::record::Vector;
+    use model::{RecordBody, RecordId, Timestamp, acceptance};
+    use storage::store::StoreWriter;
 
     /// Directions in a plane, a degree apart, each on a question of its own.
     fn kept(degrees: impl Iterator<Item = usize>) -> KeptClaims {
@@ -356,6 +438,71 @@ mod tests {
             );
         }
         assert_eq!(nearest(&kept, 0, 0), Vec::<String>::new());
+    }
+
+    /// Stores so many claims with vectors, each on a question of its own.
+    fn store(writer: &mut StoreWriter, count: usize) -> Vec<RecordId> {
+        let claim = WrittenChange::Claim {
+            author: 0,
+            subject: 0,
+            value: 0,
+            rests: false,
+            of_epoch: false,
+            follows: false,
+        };
+        let (body, _) = record(claim, 1, &[]).unwrap().into_envelope().into_parts();
+        let stored = (0..count).map(|number| {
+            let mut body = body.clone();
+            if let RecordBody::Assertion(claim) = &mut body {
+                claim.subject = Subject::new(format!("s{number:04}")).unwrap();
+                claim.vector = Vector::new(&elements(number)).unwrap();
+            }
+            let record = acceptance::sign(body, &[SigningKey::from_bytes(&[1; 32])]).unwrap();
+            let id = record.id();
+            writer.append(vec![record], WALL_MS).unwrap();
+            id
+        });
+        stored.collect()
+    }
+
+    #[test]
+    fn an_erased_claim_leaves_the_copies_while_searches_go_on() {
+        let (mut writer, reader) = open();
+        let (ids, similar) = (
+            store(&mut writer, CLAIMS_AT_ONCE + 7),
+            SimilarClaims::default(),
+        );
+        let steps = || {
+            let steps = std::iter::repeat_with(|| similar.follow(&reader).unwrap());
+            let steps = steps.take_while(|step| *step != LogProgress::NothingNew);
+            let copies = steps.map(|_| similar.copies().answering.questions.len());
+            copies.take(9).collect::<Vec<_>>()
+        };
+        assert_eq!(steps(), [CLAIMS_AT_ONCE, ids.len()]);
+        writer
+            .erase(*ids.first().unwrap(), agent(0), Timestamp::EPOCH)
+            .unwrap();
+        assert_eq!(steps(), [ids.len(), ids.len() - 1]);
+        assert_eq!(nearest(&similar.copies().answering, 0, 1), ["s0360"]);
+    }
+
+    #[test]
+    fn a_search_reads_a_short_tail_itself_and_is_refused_behind_a_long_one() {
+        let (mut writer, reader) = open();
+        let count = store(&mut writer, 3 * CLAIMS_AT_ONCE + 7).len();
+        let (mut kept, work_max) = (KeptClaims::default(), CLAIMS_AT_ONCE * CLAIM_WORK);
+        let refused = kept.read_tail(&reader, work_max);
+        assert!(matches!(refused, Err(ScanError::LoadingVectors)));
+        assert_eq!(kept.questions.len(), CLAIMS_AT_ONCE);
+        assert_eq!(kept.read_on(&reader).unwrap(), LogProgress::Behind);
+        assert_eq!(kept.read_on(&reader).unwrap(), LogProgress::Behind);
+        kept.read_tail(&reader, work_max).unwrap();
+        assert_eq!(
+            kept.vectors.get(&3).unwrap().heads.len(),
+            count,
+            "each once"
+        );
+        assert_eq!(kept.read_on(&reader).unwrap(), LogProgress::NothingNew);
     }
 
     #[test]

@@ -302,7 +302,7 @@ impl RunningNode {
         );
         tasks.spawn(world.tasks.watch("compaction", compaction));
         warn_if_reachable(settings, &world, &cluster, &mut tasks);
-        let similarity = Arc::clone(&cluster.queries).follow_log(compactions.clone());
+        let similarity = Arc::clone(&cluster.queries).follow_log();
         tasks.spawn(world.tasks.watch("similarity-index", similarity));
         let readers_max = usize::try_from(settings.feed_readers_max).unwrap_or(usize::MAX);
         let database = Arc::new(NodeDatabase {
