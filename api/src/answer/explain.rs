@@ -136,7 +136,7 @@ pub(super) fn conflict(conflict: &LensConflict) -> String {
         }
         ConflictVerdict::Unanimous => "Everybody holds one value.".into(),
         ConflictVerdict::Agreed if conflict.score == Some(0) => {
-            format!("{values} values that stand side by side.")
+            format!("{values} values, and those that carry weight do not contradict each other.")
         }
         ConflictVerdict::Agreed => {
             format!("{values} values, but one clearly prevails (conflict {score}).")
