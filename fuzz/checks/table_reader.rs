@@ -14,7 +14,9 @@ pub(crate) fn check(bytes: &[u8]) {
     else {
         return;
     };
-    let mapping = Mapping::guess(&table, "file");
+    let mut mapping = Mapping::guess(&table, "file");
+    mapping.name_columns(&table);
+    mapping.read_conventions(&table);
     assert_eq!(
         Mapping::from_toml(&mapping.to_toml()).as_ref(),
         Ok(&mapping),

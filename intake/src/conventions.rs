@@ -7,6 +7,7 @@ use crate::table::Table;
 use crate::value::{holds_names, readings};
 use dates::{DateOrder, day};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 impl Mapping {
     /// Fills in the decimal mark and the order of dates, where the mapping leaves them open.
@@ -18,7 +19,11 @@ impl Mapping {
     /// Names the columns that would else be one property, like `Weight (kg)` and `Weight (lb)`.
     pub fn name_columns(&mut self, table: &Table) {
         let mut by_predicate = BTreeMap::<_, Vec<_>>::new();
-        for column in &table.columns {
+        // A rule would make a property of the column that names the subject.
+        let is_free = |column: &&Arc<str>| {
+            self.columns.contains_key(&***column) || self.named().all(|taken| taken != &***column)
+        };
+        for column in table.columns.iter().filter(is_free) {
             by_predicate
                 .entry(property(column).0)
                 .or_default()

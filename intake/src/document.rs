@@ -1,5 +1,6 @@
 //! JSON: one document with records somewhere in it, or a record a line.
 
+use crate::json_fault::json_fault;
 use crate::lines::numbered;
 use crate::table::{Row, Table, TableError, TableLayout, some_of};
 use crate::{whole, wikidata};
@@ -24,7 +25,7 @@ pub(crate) fn table(
         Ok(document) => document,
         // Its first line is longer than `head`.
         Err(_) if is_by_line(&text) => return lines(Cursor::new(text)),
-        Err(error) => return Err(TableError::Malformed(error.to_string())),
+        Err(error) => return Err(TableError::Malformed(json_fault(&text, &error))),
     };
     if let Some(entities) = entities(&document) {
         let claims = entities.into_iter().flatten();
@@ -44,9 +45,13 @@ pub(crate) fn table(
 fn is_by_line(text: &[u8]) -> bool {
     let lines = text.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
     let mut lines = lines.filter(|line| !line.is_empty());
-    let is_record =
-        |line: &[u8]| line.starts_with(b"{") && serde_json::from_slice::<Value>(line).is_ok();
-    lines.next().is_some_and(is_record) && lines.next().is_some()
+    let is_braced = |line: &[u8]| line.starts_with(b"{") && line.ends_with(b"}");
+    let is_record = |line: &[u8]| is_braced(line) && serde_json::from_slice::<Value>(line).is_ok();
+    match (lines.next(), lines.next()) {
+        // A broken first record is refused by itself.
+        (Some(first), Some(second)) => is_record(first) || is_braced(first) && is_braced(second),
+        _ => false,
+    }
 }
 
 /// The claims of the entities of Wikidata that a document holds, if it does.
@@ -74,7 +79,7 @@ fn lines(text: impl Read + 'static) -> Result<Table, TableError> {
                 .map(|record| Ok(row(place, record)))
                 .collect(),
             Err(error) => {
-                let found = error.to_string().replace("line 1 ", "");
+                let found = json_fault(line.as_bytes(), &error).replace("line 1 ", "");
                 vec![Ok(Row::broken(place, "a JSON object", found))]
             }
         },
@@ -89,7 +94,7 @@ fn records(
     document: Value,
     wanted: Option<&str>,
 ) -> Result<(Vec<Value>, Option<String>), TableError> {
-    let fields = match document {
+    let mut fields = match document {
         Value::Array(all) => return Ok((all, None)),
         Value::Object(fields) if wanted != Some(WHOLE) => fields,
         one @ (Value::Null
@@ -98,29 +103,29 @@ fn records(
         | Value::String(_)
         | Value::Object(_)) => return Ok((vec![one], None)),
     };
-    let mut cells = Vec::new();
-    flatten("", fields.clone(), &mut cells);
+    let mut members = Vec::new();
+    leaves("", &mut fields, &mut members);
     let length = |value: &Value| {
         let list = value
             .as_array()
             .filter(|all| all.iter().any(Value::is_object));
         list.map(Vec::len)
     };
-    let lists = cells.iter().enumerate();
+    let lists = members.iter().enumerate();
     let mut lists = lists.filter_map(|(at, (path, value))| Some((length(value)?, at, path)));
     let chosen = match wanted {
         None => lists.max(),
         Some(wanted) => {
-            let paths = lists.clone().map(|(.., path)| path.to_string()).collect();
-            let named = lists.find(|(.., path)| &***path == wanted);
+            let paths = lists.clone().map(|(.., path)| path.clone()).collect();
+            let named = lists.find(|(.., path)| *path == wanted);
             Some(named.ok_or(TableError::NoSheet(paths))?)
         }
     };
     let Some((_, at, _)) = chosen else {
         return Ok((vec![fields.into()], None));
     };
-    let (path, list) = cells.remove(at);
-    let others: Vec<_> = cells.iter().map(|(path, _)| &**path).collect();
+    let (path, list) = members.remove(at);
+    let others: Vec<_> = members.iter().map(|(path, _)| path.as_str()).collect();
     let note = (wanted.is_none() && !others.is_empty()).then(|| {
         format!(
             "the records are those in `{path}`, and this is left out: {}; --records names another \
@@ -128,10 +133,26 @@ fn records(
             some_of(&others)
         )
     });
-    let Value::Array(records) = list else {
+    let Value::Array(records) = list.take() else {
         unreachable!("only lists have a length")
     };
     Ok((records, note))
+}
+
+/// What is no object in an object or in those below it, each with its path.
+fn leaves<'a>(
+    path: &str,
+    fields: &'a mut Map<String, Value>,
+    found: &mut Vec<(String, &'a mut Value)>,
+) {
+    for (name, value) in fields {
+        let name = format!("{path}{name}");
+        if let Value::Object(inner) = value {
+            leaves(&format!("{name}."), inner, found);
+        } else {
+            found.push((name, value));
+        }
+    }
 }
 
 /// What the reference server for the memory of agents keeps on a line: an entity with observations,
@@ -159,32 +180,19 @@ fn remembered(line: &Value) -> Option<Vec<Value>> {
 /// What every claim has.
 const OF_CLAIMS: [&str; 3] = ["subject", "predicate", "object"];
 
-pub(crate) fn row(place: u64, record: Value) -> Row {
-    let mut cells = Vec::new();
+pub(crate) fn row(place: u64, mut record: Value) -> Row {
     let is_claim = OF_CLAIMS.iter().all(|name| record.get(name).is_some())
         && record.get("object").is_some_and(Value::is_object);
     let claim = is_claim.then(|| record.clone());
-    if let Value::Object(fields) = record {
-        flatten("", fields, &mut cells);
-    } else {
-        cells.push((Arc::from("value"), record));
+    let mut found = Vec::new();
+    match record.as_object_mut() {
+        Some(fields) => leaves("", fields, &mut found),
+        None => return Row::of_cells(place, vec![(Arc::from("value"), record)]),
     }
+    let cells = found.into_iter();
+    let cells = cells.map(|(path, value)| (path.into(), value.take()));
     Row {
-        place,
-        cells,
-        fault: None,
         claim,
-    }
-}
-
-/// The fields of an object, those of objects in it by their path.
-fn flatten(path: &str, fields: Map<String, Value>, cells: &mut Vec<(Arc<str>, Value)>) {
-    for (name, value) in fields {
-        let name = format!("{path}{name}");
-        if let Value::Object(inner) = value {
-            flatten(&format!("{name}."), inner, cells);
-        } else {
-            cells.push((name.into(), value));
-        }
+        ..Row::of_cells(place, cells.collect())
     }
 }

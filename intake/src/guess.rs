@@ -26,6 +26,9 @@ const UNNAMED: &str = "column 1";
 
 impl Mapping {
     /// What a table seems to mean; `file` is what its file is called, without the ending.
+    ///
+    /// A person may correct it, before [`Mapping::name_columns`] and [`Mapping::read_conventions`]
+    /// complete it.
     pub fn guess(table: &Table, file: &str) -> Self {
         let find = |names: &[&str]| {
             let is = |wanted: &str| {
@@ -72,8 +75,6 @@ impl Mapping {
         if counts_rows(table) {
             mapping.columns.entry(UNNAMED.to_owned()).or_default().skip = true;
         }
-        mapping.read_conventions(table);
-        mapping.name_columns(table);
         mapping
     }
 }

@@ -2,8 +2,13 @@
 
 use crate::table::{Row, SAMPLE_ROWS, Table, TableError, is_empty};
 use serde_json::Value;
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// How many notes of a table are told one by one, and how much of each.
+const NOTES_TOLD: u64 = 5;
+const NOTE_CHARS_MAX: usize = 60;
 
 /// The number of a line, and its cells.
 pub(crate) type CellLine = (u64, Vec<Value>);
@@ -20,12 +25,23 @@ pub(crate) fn headed(
     let mut rows = first.into_iter().skip(titles);
     let (place, head) = rows.next().ok_or(TableError::Empty)?;
     let names = names(head.clone());
-    // Files that were joined, and printed pages, repeat the names.
-    let is_no_row = move |(_, cells): &CellLine| *cells == head || is_note(cells);
-    let rest = rows.map(Ok).chain(lines);
-    let rest = rest.filter(move |line| !line.as_ref().is_ok_and(&is_no_row));
-    let rest = rest.map(move |line| Ok(row(&names, line?)));
-    let mut table = Table::of(Box::new(rest))?;
+    let mut notes = 0;
+    let rest = rows
+        .map(Ok)
+        .chain(lines)
+        .filter_map(move |line| match line {
+            // Files that were joined, and printed pages, repeat the names.
+            Ok((_, cells)) if cells == head => None,
+            Ok((place, cells)) if is_note(&cells) => {
+                notes += 1;
+                note(place, &cells, notes).map(Ok)
+            }
+            line => Some(line.map(|line| row(&names, line))),
+        });
+    let mut table = match Table::of(Box::new(rest)) {
+        Err(TableError::Empty) => return Err(TableError::NoRows(place)),
+        table => table?,
+    };
     if titles > 0 {
         table.left_out.push(format!(
             "line {place} names the columns, and what is above it is left out; --header corrects that"
@@ -41,12 +57,24 @@ fn row(names: &[Arc<str>], (place, cells): CellLine) -> Row {
         let expected = "nothing behind the last column (a cell with a separator needs quotes)";
         return Row::broken(place, expected, surplus.to_string());
     }
-    Row {
-        place,
-        cells: names.iter().cloned().zip(cells).collect(),
-        fault: None,
-        claim: None,
-    }
+    Row::of_cells(place, names.iter().cloned().zip(cells).collect())
+}
+
+/// What stands for the note of that number, unless enough were told.
+fn note(place: u64, cells: &[Value], number: u64) -> Option<Row> {
+    let first = cells.first().and_then(Value::as_str).unwrap_or_default();
+    let first: String = first.chars().take(NOTE_CHARS_MAX).collect();
+    let told = match number.cmp(&(NOTES_TOLD + 1)) {
+        Ordering::Less => format!("line {place} is a note, and is left out: {first}"),
+        Ordering::Equal => {
+            format!("line {place} is a note, too; further ones are left out without a word")
+        }
+        Ordering::Greater => return None,
+    };
+    Some(Row {
+        left_out: Some(told),
+        ..Row::of_cells(place, Vec::new())
+    })
 }
 
 /// Whether a line is a note below a table, like `Source: WHO, 2024`.

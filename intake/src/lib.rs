@@ -10,6 +10,7 @@ mod delimited;
 mod document;
 mod guess;
 mod header;
+mod json_fault;
 mod lines;
 mod mapping;
 mod markdown;
@@ -22,6 +23,7 @@ mod value;
 mod wikidata;
 
 pub use dates::{DateOrder, ReadDay, day as read_day};
+pub use json_fault::json_fault;
 pub use mapping::{ColumnRule, MappedClaim, Mapping, RowRefusal};
 pub use table::{Row, Table, TableError, TableLayout};
 pub use template::Template;

@@ -18,6 +18,8 @@ pub struct Row {
     /// By the names of their columns. Texts are as they stand; numbers, switches and lists come
     /// from files that tell them apart.
     pub cells: Vec<(Arc<str>, Value)>,
+    /// If the line is no row and has no cells: what a person is told of it.
+    pub left_out: Option<String>,
     /// Why it cannot be read. The rows around it can.
     pub(crate) fault: Option<RowRefusal>,
     /// The whole of it, if it is a claim already.
@@ -25,32 +27,39 @@ pub struct Row {
 }
 
 impl Row {
+    /// One with these cells.
+    pub(crate) fn of_cells(place: u64, cells: Vec<(Arc<str>, Value)>) -> Self {
+        Self {
+            place,
+            cells,
+            left_out: None,
+            fault: None,
+            claim: None,
+        }
+    }
+
     /// One that is a claim already.
     pub(crate) fn of_claim(place: u64, claim: Value) -> Self {
         let cells = ["subject", "predicate"].into_iter();
         let cells = cells.filter_map(|name| Some((Arc::from(name), claim.get(name)?.clone())));
         let value = claim.pointer("/object/value").cloned();
+        let cells = cells.chain(value.map(|value| (Arc::from("value"), value)));
+        let row = Self::of_cells(place, cells.collect());
         Self {
-            place,
-            cells: cells
-                .chain(value.map(|value| (Arc::from("value"), value)))
-                .collect(),
-            fault: None,
             claim: Some(claim),
+            ..row
         }
     }
 
     /// One that is not what the format expects.
     pub(crate) fn broken(place: u64, expected: &'static str, found: String) -> Self {
         Self {
-            place,
-            cells: Vec::new(),
             fault: Some(RowRefusal {
                 field: "row".to_owned(),
                 expected,
                 found: Some(found),
             }),
-            claim: None,
+            ..Self::of_cells(place, Vec::new())
         }
     }
 }
@@ -72,6 +81,8 @@ pub struct TableLayout {
 pub enum TableError {
     /// There is nothing in it.
     Empty,
+    /// The line of this number names columns, and that is all.
+    NoRows(u64),
     /// It cannot be read.
     Unreadable(io::Error),
     /// It is none of the formats, or not well-formed; why.
@@ -88,6 +99,7 @@ impl std::fmt::Display for TableError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Empty => f.write_str("there is nothing in it"),
+            Self::NoRows(line) => write!(f, "line {line} names the columns, and no row follows"),
             Self::Unreadable(error) => write!(f, "{error}"),
             Self::Malformed(why) => f.write_str(why),
             Self::TooLarge(bytes) => write!(
@@ -128,7 +140,7 @@ pub struct Table {
     pub columns: Vec<Arc<str>>,
     /// The first rows.
     pub first: Vec<Row>,
-    /// Which parts of the file are not in the table, each with the flag that corrects it.
+    /// Which parts of the file are not in the table, as far as it was read.
     pub left_out: Vec<String>,
     /// What parts the cells of a text.
     pub(crate) separator: Option<u8>,
@@ -146,10 +158,12 @@ impl std::fmt::Debug for Table {
 impl Table {
     /// Reads the first of these rows.
     pub(crate) fn of(mut rows: Rows) -> Result<Self, TableError> {
-        let first = rows
+        let mut first = rows
             .by_ref()
             .take(SAMPLE_ROWS)
             .collect::<Result<Vec<_>, _>>()?;
+        let notes = first.extract_if(.., |row| row.left_out.is_some());
+        let left_out = notes.filter_map(|row| row.left_out).collect();
         if first.is_empty() {
             return Err(TableError::Empty);
         }
@@ -162,7 +176,7 @@ impl Table {
         Ok(Self {
             columns,
             first,
-            left_out: Vec::new(),
+            left_out,
             separator: None,
             rest: rows,
         })

@@ -11,8 +11,16 @@ fn read(file: impl std::io::Read + 'static) -> Result<Table, TableError> {
 /// The claims of a file by the guess, one a line: subject, property, value, source.
 fn claims(file: &str, bytes: impl Into<Vec<u8>>) -> Vec<String> {
     let table = read(Cursor::new(bytes.into())).unwrap();
-    let mapping = Mapping::guess(&table, file);
+    let mapping = guess(&table, file);
     told(&mapping, table)
+}
+
+/// What a table seems to mean if nobody corrects it.
+fn guess(table: &Table, file: &str) -> Mapping {
+    let mut mapping = Mapping::guess(table, file);
+    mapping.name_columns(table);
+    mapping.read_conventions(table);
+    mapping
 }
 
 fn told(mapping: &Mapping, table: Table) -> Vec<String> {
@@ -132,7 +140,7 @@ fn claims_in_a_document_stay_as_they_are() {
     let claim = r#"{"subject":"s","predicate":"p","object":{"type":"Reference","value":"t"},"source":"x","confidence":1}"#;
     let table = read(Cursor::new(format!("[{claim}]"))).unwrap();
     assert!(table.has_claims());
-    let mapping = Mapping::guess(&table, "x");
+    let mapping = guess(&table, "x");
     let expected: Value = serde_json::from_str(claim).unwrap();
     assert_eq!(mapping.claims(&table.first[0]), Ok(vec![expected]));
 }
@@ -231,7 +239,7 @@ proptest::proptest! {
     ) {
         let bytes = [begin.as_bytes(), &rest].concat();
         if let Ok(table) = read(Cursor::new(bytes)) {
-            let mapping = Mapping::guess(&table, "x");
+            let mapping = guess(&table, "x");
             let kept = Mapping::from_toml(&mapping.to_toml());
             proptest::prop_assert_eq!(kept.as_ref(), Ok(&mapping));
             for row in table.rows().map_while(Result::ok) {
@@ -406,7 +414,7 @@ fn workbooks_that_were_written_as_a_stream_are_tables() {
             ["t://a dose 2.4 t", "t://a approved \"2021-06-04\" t"]
         );
         let table = read(file).unwrap();
-        let said = Mapping::guess(&table, "t").claims(&table.first[0]).unwrap();
+        let said = guess(&table, "t").claims(&table.first[0]).unwrap();
         assert_eq!(said[0]["meta"]["unit"], "mg");
     }
 }
@@ -440,7 +448,7 @@ fn no_row_is_taken_for_the_names_of_the_columns() {
         sheet: None,
     };
     let table = crate::read(&b"by:Ann\nname:age\na:1\nb:2\n"[..], &layout).unwrap();
-    assert_eq!(told(&Mapping::guess(&table, "t"), table), both);
+    assert_eq!(told(&guess(&table, "t"), table), both);
 }
 
 #[test]
@@ -536,7 +544,7 @@ fn a_decimal_mark_may_come_after_many_whole_numbers() {
 #[test]
 fn other_columns_of_a_long_table_are_notes() {
     let table = read(&b"subject,property,value,Unit,source\na,dose,5,mg,WHO\n"[..]).unwrap();
-    let said = Mapping::guess(&table, "t").claims(&table.first[0]).unwrap();
+    let said = guess(&table, "t").claims(&table.first[0]).unwrap();
     assert_eq!(said[0]["meta"], serde_json::json!({"unit": "mg"}));
 }
 
@@ -550,10 +558,7 @@ fn a_document_tells_which_of_its_parts_is_read() {
         };
         let table = crate::read(&file[..], &layout).map_err(|error| error.to_string())?;
         let left_out = table.left_out.concat();
-        Ok::<_, String>((
-            told(&Mapping::guess(&table, "t"), table).remove(0),
-            left_out,
-        ))
+        Ok::<_, String>((told(&guess(&table, "t"), table).remove(0), left_out))
     };
     let (first, left_out) = part(None).unwrap();
     assert_eq!(first, "t://Rex age 3 t");
@@ -584,7 +589,7 @@ fn a_broken_line_is_refused_and_the_others_are_read() {
         "t",
         "{\"name\":\"a\",\"v\":1}\n{\"name\":\n{\"name\":\"b\",\"v\":2}\n",
     );
-    let broken = "row: EOF while parsing a value at column 8";
+    let broken = "row: it ends too early, at column 8";
     assert_eq!(said, ["t://a v 1 t", broken, "t://b v 2 t"]);
     let triples = "<a:b> <a:c> \"x\" .\n".repeat(4_000);
     let said = claims("t", format!("{triples}<a:b> no\n<a:b> <a:c> \"y\" .\n"));
@@ -601,4 +606,60 @@ fn a_format_is_not_mistaken_by_its_beginning() {
     let blanks = " ".repeat(100_000);
     let lines = format!("{{\"name\":\"a\",{blanks}\"v\":1}}\n{{\"name\":\"b\",\"v\":2}}\n");
     assert_eq!(claims("t", lines), ["t://a v 1 t", "t://b v 2 t"]);
+}
+
+#[test]
+fn notes_between_the_rows_are_left_out_and_told() {
+    let rows: String = (0..150).map(|row| format!("n{row},{row}\n")).collect();
+    let file = format!(
+        "name,age\nNote: in years\n{rows}{}",
+        "Source: WHO\n".repeat(9)
+    );
+    let table = read(Cursor::new(file)).unwrap();
+    assert_eq!(
+        table.left_out,
+        ["line 2 is a note, and is left out: Note: in years"]
+    );
+    let mapping = guess(&table, "t");
+    let rows: Vec<_> = table.rows().map(Result::unwrap).collect();
+    let notes: Vec<_> = rows
+        .iter()
+        .filter_map(|row| row.left_out.as_deref())
+        .collect();
+    assert_eq!(notes.len(), 5);
+    assert_eq!(notes[0], "line 153 is a note, and is left out: Source: WHO");
+    assert_eq!(
+        notes[4],
+        "line 157 is a note, too; further ones are left out without a word"
+    );
+    let claims = rows.iter().flat_map(|row| mapping.claims(row).unwrap());
+    assert_eq!(claims.count(), 150);
+}
+
+#[test]
+fn names_of_columns_alone_are_told_from_an_empty_file() {
+    let refused = read(Cursor::new("name,age\n")).unwrap_err();
+    assert_eq!(
+        refused.to_string(),
+        "line 1 names the columns, and no row follows"
+    );
+}
+
+#[test]
+fn the_column_of_the_subject_is_no_property_beside_one_of_the_same_name() {
+    let table = read(Cursor::new("Name (en),Name (de)\nMunich,München\n")).unwrap();
+    assert_eq!(
+        told(&guess(&table, "t"), table),
+        ["t://Munich name \"München\" t"]
+    );
+}
+
+#[test]
+fn a_broken_first_line_of_json_lines_costs_no_other() {
+    let said = claims(
+        "t",
+        "{\"name\":\"a\",\"size\":NaN}\n{\"name\":\"b\",\"size\":2}\n",
+    );
+    assert!(said[0].contains("JSON has no NaN"), "{said:?}");
+    assert_eq!(said[1..], ["t://b size 2 t"]);
 }

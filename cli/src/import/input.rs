@@ -8,6 +8,7 @@ use crate::stop::StopRequest;
 use flate2::bufread::MultiGzDecoder;
 use intake::RowRefusal;
 use node::text_input::without_mark;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
@@ -110,8 +111,8 @@ impl ImportInput {
         })
     }
 
-    /// Whether this is a table, and no file of claims, by its first line. If a person says what the
-    /// columns mean (`is_mapped`), all is a table that may be one.
+    /// Whether this is a table, and no file of claims, by its first line that is no broken object.
+    /// If a person says what the columns mean (`is_mapped`), all is a table that may be one.
     ///
     /// # Errors
     ///
@@ -119,15 +120,31 @@ impl ImportInput {
     pub fn is_table(&mut self, is_mapped: bool) -> io::Result<bool> {
         let mut head = Vec::new();
         let mut begin = self.lines.by_ref().take(LINE_BYTES_MAX as u64);
-        let mut last = 0;
-        while begin.read_until(b'\n', &mut head)? > 0 && content(&head, last).is_empty() {
+        let (mut last, mut is_table) = (0, None);
+        while begin.read_until(b'\n', &mut head)? > 0 {
+            let line = content(&head, last);
             last = head.len();
+            let is_object =
+                line.starts_with(b"{") && serde_json::from_slice::<IgnoredAny>(line).is_ok();
+            if !line.is_empty() && (is_object || is_table.is_none()) {
+                is_table = Some(!is_claim(line, is_mapped));
+            }
+            if is_object || is_table == Some(true) || names_predicate(line) {
+                break;
+            }
         }
-        let first = content(&head, last);
-        let is_table = !first.is_empty() && !is_claim(first, is_mapped);
         let rest = std::mem::replace(&mut self.lines, Box::new(io::empty()));
         self.lines = Box::new(io::Cursor::new(head).chain(rest));
-        Ok(is_table)
+        Ok(is_table == Some(true))
+    }
+
+    /// Whether it begins with these bytes.
+    ///
+    /// # Errors
+    ///
+    /// Those of reading.
+    pub fn begins_with(&mut self, bytes: &[u8]) -> io::Result<bool> {
+        Ok(self.lines.fill_buf()?.starts_with(bytes))
     }
 
     /// The text from its beginning, and how far it was read.
@@ -213,13 +230,7 @@ fn content(text: &[u8], from: usize) -> &[u8] {
 fn is_claim(line: &[u8], is_mapped: bool) -> bool {
     let Ok(Value::Object(fields)) = serde_json::from_slice(line) else {
         // A broken claim is told what is wrong with it. A document goes on behind its first line.
-        let names = |field: &[u8]| {
-            line.windows(field.len())
-                .take(PART_BYTES)
-                .any(|part| part == field)
-        };
-        let is_meant =
-            line.ends_with(b"}") && line.len() < LINE_BYTES_MAX || names(b"\"predicate\"");
+        let is_meant = line.ends_with(b"}") && line.len() < LINE_BYTES_MAX || names_predicate(line);
         return !is_mapped && line.starts_with(b"{") && is_meant;
     };
     let has = |name| fields.contains_key(name);
@@ -230,6 +241,12 @@ fn is_claim(line: &[u8], is_mapped: bool) -> bool {
     let is_meant = named.count() >= 2 && (is_typed || !is_mapped && !has("value"));
     is_meant
         || claim::parse(line).is_ok_and(|line| !is_mapped || !matches!(line, ImportLine::Envelope))
+}
+
+fn names_predicate(line: &[u8]) -> bool {
+    let field = b"\"predicate\"";
+    let mut parts = line.windows(field.len()).take(PART_BYTES);
+    parts.any(|part| part == field)
 }
 
 /// Lines may end as on old Macs, with a carriage return alone. Workbooks and UTF-16 have zeros.
@@ -346,6 +363,18 @@ mod tests {
         assert_eq!(lines(gzip.finish().unwrap()), expected);
         assert_eq!(lines(Vec::new()), []);
         assert_eq!(lines(b"a\rb\r".to_vec()), [line(1, "a"), line(2, "b")]);
+    }
+
+    #[test]
+    fn a_broken_first_line_does_not_say_what_a_file_is() {
+        let is_table = |text: &str| {
+            let input = ImportInput::new(Cursor::new(text.to_owned()), None);
+            input.unwrap().is_table(false).unwrap()
+        };
+        let claim = r#"{"subject":"a","predicate":"b","object":{"type":"Text","value":"c"}}"#;
+        assert!(is_table("{\"size\":NaN}\n\n{\"size\":2}\n"));
+        assert!(!is_table(&format!("{{\"size\":NaN}}\n{claim}\n")));
+        assert!(!is_table("{\"predicate\":NaN}\n"));
     }
 
     #[test]

@@ -147,9 +147,7 @@ impl TableOptions {
             separator: self.separator,
         };
         let table = intake::read(text, &layout).map_err(refused)?;
-        for note in &table.left_out {
-            writeln!(io::stderr(), "{file}: {}", harmless(note)).ok(); // it is read all the same
-        }
+        table.left_out.iter().for_each(|note| tell(path, note));
         let name = path
             .file_name()
             .map(|name| name.to_string_lossy().into_owned());
@@ -176,7 +174,12 @@ impl TableOptions {
             show(&table, &mapping, json, console)?;
             return Ok(None);
         }
-        let claims = table.rows().flat_map(move |row| lines(&mapping, row));
+        let path = path.to_owned();
+        let claims = table.rows().flat_map(move |row| {
+            let note = row.as_ref().ok().and_then(|row| row.left_out.as_ref());
+            note.into_iter().for_each(|note| tell(&path, note));
+            lines(&mapping, row)
+        });
         Ok(Some(ImportInput::of_claims(Box::new(claims), progress)))
     }
 
@@ -195,11 +198,7 @@ impl TableOptions {
                 Mapping::from_toml(&text)
                     .map_err(|why| CommandFailure::Usage(format!("{file}: {why}")))?
             }
-            None => Mapping {
-                decimal_comma: None,
-                date_order: None,
-                ..Mapping::guess(table, name)
-            },
+            None => Mapping::guess(table, name),
         };
         let Self {
             subject,
@@ -240,6 +239,12 @@ impl TableOptions {
         }
         Ok(mapping)
     }
+}
+
+/// Tells which part of a file is left out.
+fn tell(file: &Path, note: &str) {
+    // The rest is read all the same.
+    writeln!(io::stderr(), "{}: {}", file.display(), harmless(note)).ok();
 }
 
 /// Names the columns that there are, and the one that may be meant.

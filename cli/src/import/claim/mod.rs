@@ -7,7 +7,7 @@
 use super::sources::{LineDefaults, words};
 use crate::signing::sole_author;
 use crate::text::moment;
-use intake::ReadDay;
+use intake::{ReadDay, json_fault};
 use model::id::VisualHash;
 use model::record::{
     Confidence, FiniteNumber, Lifecycle, Meta, Object, Predicate, SourceClass, Subject, Text,
@@ -105,12 +105,10 @@ impl UnsignedClaim {
 /// [`InputRefusal`] with the field and what would be accepted.
 pub fn parse(line: &[u8]) -> Result<ImportLine, InputRefusal> {
     let malformed = |error: serde_json::Error| {
-        InputRefusal::new(
-            RefusalCode::MalformedJson,
-            "body",
-            // The line is the import's: what the library counts is always its first.
-            format!("one JSON object a line: {error}").replace(" at line 1 column ", " at column "),
-        )
+        // The line is the import's: what the library counts is always its first.
+        let why = json_fault(line, &error).replace("at line 1 column ", "at column ");
+        let expected = format!("one JSON object a line: {why}");
+        InputRefusal::new(RefusalCode::MalformedJson, "body", expected)
     };
     let mut fields: JsonFields<'_> = serde_json::from_slice(line).map_err(malformed)?;
     if let Some(twice) = fields.first_duplicate() {
