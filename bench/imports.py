@@ -23,6 +23,7 @@ def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--rows", type=int, default=1_000_000)
     arguments.add_argument("--only", choices=("ndjson", "csv"))
+    arguments.add_argument("--again", action="store_true", help="imports each file twice: then its source is known")
     options = arguments.parse_args()
     program = find_stemedb()
     with tempfile.TemporaryDirectory(prefix="stemedb-imports-") as work, Processes(Path(work)) as processes:
@@ -31,14 +32,21 @@ def main() -> None:
             (make_table if form == "csv" else make_claims)(file, "bench://row", options.rows)
             port = start_alone(program, processes, form)
             command = [program, "import", file, "--yes", "--json", "--url", url(port), "--key-dir", f"{work}/{form}-keys"]
-            begun = time.monotonic()
-            importing = subprocess.Popen(command)
-            _, status, used = os.wait4(importing.pid, 0)
-            if status != 0:
-                fail(f"the import of {file.name} failed")
-            print(f"{form}: {time.monotonic() - begun:.1f} s, {used.ru_maxrss / 1024:.0f} MiB for the command", flush=True)
+            measure(form, command)
+            if options.again:
+                measure(f"{form} again", command)
             processes.end(form, signal.SIGKILL)
             shutil.rmtree(processes.work / form)
+
+
+def measure(name: str, command: list[str | Path]) -> None:
+    """Runs an import, and prints its time and memory."""
+    begun = time.monotonic()
+    importing = subprocess.Popen(command)
+    _, status, used = os.wait4(importing.pid, 0)
+    if status != 0:
+        fail(f"the import failed: {name}")
+    print(f"{name}: {time.monotonic() - begun:.1f} s, {used.ru_maxrss / 1024:.0f} MiB for the command", flush=True)
 
 
 def make_table(out: Path, subject: str, count: int) -> None:

@@ -61,16 +61,16 @@ impl NamedKey {
         AgentId(self.secret.verifying_key().to_bytes())
     }
 
-    /// The source that the claims of this key rest on; nothing where its name is no title.
-    pub fn source(&self) -> Option<Source> {
+    /// The source that the claims of this key rest on; nothing where its name is no title. Claims
+    /// of an older key rest on none until it is given an address, so that they keep their ids.
+    pub fn source(&self, url: Option<&Brief>, source_class: SourceClass) -> Option<Source> {
         Some(Source {
             authors: sole_author(self.agent_id()).ok()?,
-            timestamp: self.source_since?,
+            timestamp: self.source_since.or(url.map(|_| Timestamp::EPOCH))?,
             title: Brief::new(self.name.as_str()).ok()?,
-            url: Brief::new("").ok()?,
+            url: url.cloned().or_else(|| Brief::new("").ok())?,
             content: Content::new("").ok()?,
-            // No claim weighs less for it: how much each weighs is said where it is imported.
-            source_class: SourceClass::Regulatory,
+            source_class,
         })
     }
 

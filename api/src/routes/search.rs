@@ -4,7 +4,7 @@ use super::audit::{AnswerFacts, AuditedQuestion, noted};
 use super::describe::QueryProblems;
 use super::read::ask;
 use super::served::Requester;
-use super::source_names::{NamedSource, class_of};
+use super::source_names::NamedSource;
 use super::{App, DescribedRoutes};
 use crate::answer::{self, shape::Decimal};
 use crate::database::{QueryPlan, SearchPlan};
@@ -345,7 +345,7 @@ async fn term(
     Ok(CountedTerm {
         title: text(source.title.as_str()),
         url: text(source.url.as_str()),
-        source_class: class_of(source),
+        source_class: Some(source.source_class.as_str()),
         ..term
     })
 }

@@ -5,7 +5,6 @@
 
 use super::looked_up::LookedUp;
 use crate::database::Database;
-use model::record::{Source, SourceClass};
 use model::{RecordBody, RecordId};
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -32,19 +31,9 @@ pub(crate) struct NamedSource {
     #[serde(skip_serializing_if = "String::is_empty")]
     #[schema(required = false)]
     url: String,
-    /// What kind of source it is, unless each claim says that for itself.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, nullable = false, examples("expert"))]
-    source_class: Option<&'static str>,
-}
-
-/// The class of a source. An import makes records that only give a name; they have the highest
-/// class, since the class of a source limits that of its claims.
-pub(super) fn class_of(source: &Source) -> Option<&'static str> {
-    let is_only_a_name = source.source_class == SourceClass::Regulatory
-        && source.url.as_str().is_empty()
-        && source.content.as_str().is_empty();
-    (!is_only_a_name).then(|| source.source_class.as_str())
+    /// What kind of source it is: no claim that rests on it weighs more.
+    #[schema(value_type = String, examples("expert"))]
+    source_class: &'static str,
 }
 
 /// The titles that were looked up last.
@@ -90,7 +79,7 @@ async fn look_up(database: &dyn Database, id: RecordId) -> Option<NamedSource> {
     Some(NamedSource {
         title: source.title.to_string(),
         url: source.url.to_string(),
-        source_class: class_of(source),
+        source_class: source.source_class.as_str(),
     })
 }
 

@@ -5,9 +5,9 @@
 //! counts as never written: entries are synced before the claims they date are sent, so a claim
 //! that a node has is always in the ledger.
 
+use super::scratch::ScratchMap;
 use crate::failure::CommandFailure;
 use model::{AgentId, Timestamp, hex};
-use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufRead as _, Write as _};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
@@ -19,7 +19,7 @@ const FILE: &str = "timestamps.ledger";
 #[derive(Debug)]
 pub struct ImportLedger {
     path: PathBuf,
-    times: BTreeMap<[u8; 32], Timestamp>,
+    times: ScratchMap,
     is_loaded: bool,
     unsynced: Vec<u8>,
     /// Nothing in a dry run.
@@ -47,7 +47,7 @@ impl ImportLedger {
             cut_torn_tail(file).map_err(failed)?;
         }
         Ok(Self {
-            times: BTreeMap::new(),
+            times: ScratchMap::default(),
             is_loaded: false,
             unsynced: Vec::new(),
             file,
@@ -55,56 +55,81 @@ impl ImportLedger {
         })
     }
 
-    /// Reads the entries into memory, once. No time is known before that; new sources need none.
+    /// Reads the entries, once. No time is known before that; new sources need none.
     ///
     /// # Errors
     ///
     /// [`CommandFailure::Failed`] if it cannot be read.
     pub fn load(&mut self) -> Result<(), CommandFailure> {
-        if !self.is_loaded {
-            self.times = entries(&self.path).map_err(|error| {
-                CommandFailure::of(format!("cannot read {}", self.path.display()), &error)
-            })?;
-            self.is_loaded = true;
+        if std::mem::replace(&mut self.is_loaded, true) {
+            return Ok(());
+        }
+        let path = self.path.clone();
+        let failed = |error| CommandFailure::of(format!("cannot read {}", path.display()), &error);
+        let mut file = match File::open(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            opened => io::BufReader::new(opened.map_err(failed)?),
+        };
+        let mut line = Vec::new();
+        while file.read_until(b'\n', &mut line).map_err(failed)? > 0 {
+            if let Some((saying, time)) = line.strip_suffix(b"\n").and_then(entry) {
+                self.remember(saying, time)?;
+            }
+            line.clear();
         }
         Ok(())
     }
 
     /// When that was said, if an import gave it a time.
-    pub fn known_time(&self, saying: &[u8; 32]) -> Option<Timestamp> {
-        self.times.get(saying).copied()
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if the temporary files of a large ledger fail.
+    pub fn known_time(&self, saying: &[u8; 32]) -> Result<Option<Timestamp>, CommandFailure> {
+        let ms = self.times.get(saying)?.and_then(|ms| ms.try_into().ok());
+        Ok(ms.map(u64::from_be_bytes).and_then(Timestamp::from_ms))
     }
 
     /// When `agent` first said that in `line`: what the ledger says, or `now`, which is the same
     /// for all of an import and is kept from then on.
+    ///
+    /// # Errors
+    ///
+    /// As [`ImportLedger::known_time`].
     pub fn time_of(
         &mut self,
         saying: [u8; 32],
         (agent, line): (AgentId, &[u8]),
         now: Timestamp,
-    ) -> Timestamp {
-        if let Some(known) = self.known_time(&saying) {
-            return known;
+    ) -> Result<Timestamp, CommandFailure> {
+        if let Some(known) = self.known_time(&saying)? {
+            return Ok(known);
         }
         let mut hasher = blake3::Hasher::new();
         hasher.update(agent.as_ref()).update(line);
-        match self.known_time(hasher.finalize().as_bytes()) {
-            Some(time) => {
-                self.set_time(saying, time);
-                time
-            }
+        match self.known_time(hasher.finalize().as_bytes())? {
+            Some(time) => self.set_time(saying, time).map(|()| time),
             // Whoever says it again in this import gets the same time, so memory need not have it.
             None => {
                 self.write(&saying, now);
-                now
+                Ok(now)
             }
         }
     }
 
     /// Keeps the time at which that was said last.
-    pub fn set_time(&mut self, saying: [u8; 32], time: Timestamp) {
-        self.times.insert(saying, time);
+    ///
+    /// # Errors
+    ///
+    /// As [`ImportLedger::known_time`].
+    pub fn set_time(&mut self, saying: [u8; 32], time: Timestamp) -> Result<(), CommandFailure> {
         self.write(&saying, time);
+        self.remember(saying, time)
+    }
+
+    fn remember(&mut self, saying: [u8; 32], time: Timestamp) -> Result<(), CommandFailure> {
+        self.times
+            .insert(saying.into(), time.ms().to_be_bytes().into())
     }
 
     fn write(&mut self, saying: &[u8; 32], time: Timestamp) {
@@ -169,20 +194,6 @@ fn cut_torn_tail(file: &File) -> io::Result<()> {
     file.set_len(whole)
 }
 
-fn entries(path: &Path) -> io::Result<BTreeMap<[u8; 32], Timestamp>> {
-    let mut entries = BTreeMap::new();
-    let mut file = match File::open(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(entries),
-        opened => io::BufReader::new(opened?),
-    };
-    let mut line = Vec::new();
-    while file.read_until(b'\n', &mut line)? > 0 {
-        entries.extend(line.strip_suffix(b"\n").and_then(entry));
-        line.clear();
-    }
-    Ok(entries)
-}
-
 fn entry(line: &[u8]) -> Option<([u8; 32], Timestamp)> {
     let (key, ms) = std::str::from_utf8(line).ok()?.split_once(' ')?;
     Some((hex::parse(key)?, Timestamp::from_ms(ms.parse().ok()?)?))
@@ -210,19 +221,26 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let keys = folder.path().join("keys");
         let mut first = loaded(&keys, false).unwrap();
-        assert_eq!(first.time_of(ONE, (A, b"line"), at(5)), at(5));
-        assert_eq!(first.time_of(ONE, (A, b"the same"), at(5)), at(5));
+        assert_eq!(first.time_of(ONE, (A, b"line"), at(5)).unwrap(), at(5));
+        assert_eq!(first.time_of(ONE, (A, b"the same"), at(5)).unwrap(), at(5));
         first.sync().unwrap();
-        first.time_of(TWO, (A, b"never synced"), at(6));
+        first.time_of(TWO, (A, b"never synced"), at(6)).unwrap();
         drop(first);
         let mut again = loaded(&keys, false).unwrap();
-        assert_eq!(again.time_of(ONE, (A, b"line"), at(7)), at(5));
-        assert_eq!(again.time_of(TWO, (A, b"never synced"), at(7)), at(7));
-        again.set_time(ONE, at(8));
+        assert_eq!(again.time_of(ONE, (A, b"line"), at(7)).unwrap(), at(5));
+        assert_eq!(
+            again.time_of(TWO, (A, b"never synced"), at(7)).unwrap(),
+            at(7)
+        );
+        again.set_time(ONE, at(8)).unwrap();
         again.sync().unwrap();
         drop(again);
         let last = loaded(&keys, true).unwrap();
-        assert_eq!(last.known_time(&ONE), Some(at(8)), "the last time counts");
+        assert_eq!(
+            last.known_time(&ONE).unwrap(),
+            Some(at(8)),
+            "the last time counts"
+        );
     }
 
     #[test]
@@ -236,9 +254,14 @@ mod tests {
             .to_hex();
         fs::write(folder.path().join(FILE), format!("{key} 5\n")).unwrap();
         let mut ledger = loaded(folder.path(), false).unwrap();
-        assert_eq!(ledger.time_of(ONE, (A, b"line"), at(7)), at(5));
-        assert_eq!(ledger.time_of(ONE, (A, b"line saved again"), at(7)), at(5));
-        assert_eq!(ledger.time_of(TWO, (A, b"another"), at(7)), at(7));
+        assert_eq!(ledger.time_of(ONE, (A, b"line"), at(7)).unwrap(), at(5));
+        assert_eq!(
+            ledger
+                .time_of(ONE, (A, b"line saved again"), at(7))
+                .unwrap(),
+            at(5)
+        );
+        assert_eq!(ledger.time_of(TWO, (A, b"another"), at(7)).unwrap(), at(7));
     }
 
     #[test]
@@ -246,7 +269,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let mut ledger = loaded(folder.path(), false).unwrap();
         for (saying, ms) in [(ONE, 1), (TWO, 2)] {
-            ledger.set_time(saying, at(ms));
+            ledger.set_time(saying, at(ms)).unwrap();
         }
         ledger.sync().unwrap();
         drop(ledger);
@@ -255,11 +278,21 @@ mod tests {
         for cut in whole.len() / 2..whole.len() {
             fs::write(&path, &whole[..cut]).unwrap();
             let mut ledger = loaded(folder.path(), false).unwrap();
-            assert_eq!(ledger.time_of(ONE, (A, b"1"), at(9)), at(1), "cut at {cut}");
-            assert_eq!(ledger.time_of(TWO, (A, b"2"), at(9)), at(9), "cut at {cut}");
+            assert_eq!(
+                ledger.time_of(ONE, (A, b"1"), at(9)).unwrap(),
+                at(1),
+                "cut at {cut}"
+            );
+            assert_eq!(
+                ledger.time_of(TWO, (A, b"2"), at(9)).unwrap(),
+                at(9),
+                "cut at {cut}"
+            );
             ledger.sync().unwrap();
             drop(ledger);
-            assert_eq!(loaded(folder.path(), true).unwrap().times.len(), 2);
+            let again = loaded(folder.path(), true).unwrap();
+            let times = [ONE, TWO].map(|saying| again.known_time(&saying).unwrap());
+            assert_eq!(times, [Some(at(1)), Some(at(9))]);
         }
     }
 
@@ -276,7 +309,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let keys = folder.path().join("keys");
         let mut ledger = loaded(&keys, true).unwrap();
-        ledger.set_time(ONE, at(5));
+        ledger.set_time(ONE, at(5)).unwrap();
         ledger.sync().unwrap();
         assert!(!keys.exists());
     }

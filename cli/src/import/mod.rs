@@ -13,11 +13,13 @@ mod progress;
 pub mod report;
 mod resume;
 mod run;
+mod scratch;
 mod send;
 mod settle;
 mod sign;
 pub mod sources;
 mod stated;
+mod stated_questions;
 mod table;
 mod tally;
 mod undo;
@@ -40,7 +42,7 @@ use run::ImportRun;
 use send::BatchSender;
 use sign::LineSigner;
 use sources::KnownSources;
-use stated::StatedQuestions;
+use stated_questions::StatedQuestions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
 use std::path::PathBuf;
@@ -51,8 +53,6 @@ pub use undo::ImportsCommand;
 
 /// A batch is sent once it has this many lines.
 const BATCH_LINES_MAX: usize = 1024;
-/// Stands for the standard input.
-const STANDARD_INPUT: &str = "-";
 
 /// What to import.
 #[derive(Clone, Debug, clap::Args)]
@@ -62,7 +62,8 @@ pub struct ImportCommand {
     /// reads the standard input
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// A sources table in TOML: class, confidence, lifecycle and date by the name of the source
+    /// A sources table in TOML: address, class, confidence, lifecycle and date by the name of the
+    /// source
     #[arg(long, value_name = "FILE")]
     pub sources: Option<PathBuf>,
     /// When claims were made whose line and source give no date, as in 2026-07-14T23:44:10Z
@@ -108,11 +109,11 @@ impl ImportCommand {
         console: &mut CommandConsole<'_>,
     ) -> Result<ImportSummary, CommandFailure> {
         let stop = Arc::new(StopRequest::default());
-        let found = ImportFiles::of(&self.file)?;
+        let mut found = ImportFiles::of(&self.file, &stop)?;
         // Tables that nobody explained are only shown, which takes neither a node nor keys.
         let mut files = found.files.iter();
         while let Some(file) = files.next() {
-            if let Some(input) = self.open(file, &stop, json, console)? {
+            if let Some(input) = self.open(file, found.stream.take(), json, console)? {
                 let inputs = ImportInputs {
                     first: (file, input),
                     others: files.as_slice(),
@@ -125,19 +126,15 @@ impl ImportCommand {
         Ok(ImportSummary::default())
     }
 
-    /// The lines of a file, unless it is only shown.
+    /// The lines of a file, or of the stream that stands for it, unless it is only shown.
     fn open(
         &self,
         file: &ImportFile,
-        stop: &Arc<StopRequest>,
+        stream: Option<ImportInput>,
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<Option<ImportInput>, CommandFailure> {
-        let input = if file.path.as_os_str() == STANDARD_INPUT {
-            ImportInput::standard(stop)?
-        } else {
-            ImportInput::open(&file.path)?
-        };
+        let input = stream.map_or_else(|| ImportInput::open(&file.path), Ok)?;
         self.table.open(input, &file.name, json, console)
     }
 
@@ -163,7 +160,6 @@ impl ImportCommand {
             keys: KeyFolder::new(keys, self.dry_run).of_sources(resumed.unwrap_or(now)),
             sources_met: BTreeMap::new(),
             tally: SourceTally::default(),
-            compared: 0,
             without_value: 0,
             unread: BTreeSet::new(),
             ledger,
@@ -194,7 +190,7 @@ impl ImportCommand {
             &self.file
         };
         let report = Mutex::new(ImportReport::default());
-        let stated = Mutex::new(StatedQuestions::new());
+        let stated = Mutex::new(StatedQuestions::default());
         let began = signer.resumed.unwrap_or(console.now);
         let mut journal = ImportJournal::new(keys, name, client.url(), began);
         if signer.resumed.is_some() {
@@ -223,7 +219,7 @@ impl ImportCommand {
             let (file, input) = inputs.first;
             run.send(input, (!is_one_file).then_some(&file.name))?;
             for file in inputs.others.iter().take_while(|_| !stop.is_asked()) {
-                if let Some(input) = self.open(file, &stop, json, run.console)? {
+                if let Some(input) = self.open(file, None, json, run.console)? {
                     run.send(input, Some(&file.name))?;
                 }
             }

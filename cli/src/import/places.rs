@@ -2,12 +2,15 @@
 //!
 //! What is fetched or unpacked lies in a folder of its own until the import is done.
 
+use super::input::ImportInput;
 use crate::failure::CommandFailure;
+use crate::stop::StopRequest;
 use crate::text::grouped;
 use crate::tls::TlsConnector;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use tempfile::TempDir;
 use ureq::Agent;
@@ -30,6 +33,8 @@ const ENDINGS: [&str; 17] = [
 ];
 /// Pages that come with data, and are none.
 const PAGES: [&str; 3] = ["readme.md", "license.md", "changelog.md"];
+/// Stands for the standard input.
+const STANDARD_INPUT: &str = "-";
 /// What a zip archive begins with.
 const ZIP: &[u8] = b"PK\x03\x04";
 
@@ -42,10 +47,21 @@ pub(super) struct ImportFile {
     pub(super) name: PathBuf,
 }
 
+impl ImportFile {
+    fn at(path: &Path) -> Self {
+        Self {
+            path: path.to_owned(),
+            name: path.to_owned(),
+        }
+    }
+}
+
 /// The files that an argument stands for.
 #[derive(Debug)]
 pub(super) struct ImportFiles {
     pub(super) files: Vec<ImportFile>,
+    /// The standard input, if that is the one file, until it is read.
+    pub(super) stream: Option<ImportInput>,
     /// Kept while they are read.
     _unpacked: Vec<TempDir>,
     /// How many more bytes all archives may unpack to.
@@ -58,9 +74,10 @@ impl ImportFiles {
     /// # Errors
     ///
     /// [`CommandFailure`] if there are none, if they are too large, or if something cannot be read.
-    pub(super) fn of(argument: &Path) -> Result<Self, CommandFailure> {
+    pub(super) fn of(argument: &Path, stop: &Arc<StopRequest>) -> Result<Self, CommandFailure> {
         let mut found = Self {
             files: Vec::new(),
+            stream: None,
             _unpacked: Vec::new(),
             bytes_left: BYTES_MAX,
         };
@@ -68,13 +85,15 @@ impl ImportFiles {
         let is_address = text.starts_with("http://") || text.starts_with("https://");
         let file = if is_address {
             found.fetch(&text)?
+        } else if text == STANDARD_INPUT {
+            found.open_standard_input(stop)?
         } else {
-            ImportFile {
-                path: argument.to_owned(),
-                name: argument.to_owned(),
-            }
+            ImportFile::at(argument)
         };
-        found.add(file, 0)?;
+        match found.stream {
+            Some(_) => found.files.push(file),
+            None => found.add(file, 0)?,
+        }
         if found.files.is_empty() {
             return Err(CommandFailure::Refused(format!(
                 "there is nothing to import in {}: names end in {}",
@@ -128,6 +147,32 @@ impl ImportFiles {
         Ok(())
     }
 
+    /// Opens the standard input. An archive is read from its end, so it becomes a file first.
+    fn open_standard_input(
+        &mut self,
+        stop: &Arc<StopRequest>,
+    ) -> Result<ImportFile, CommandFailure> {
+        let unreadable = |error| CommandFailure::of("cannot read the input", &error);
+        let mut file = ImportFile::at(Path::new(STANDARD_INPUT));
+        let mut input = ImportInput::standard(stop)?;
+        if !input.begins_with(ZIP).map_err(unreadable)? {
+            self.stream = Some(input);
+            return Ok(file);
+        }
+        let kept = self.keep(input.into_parts().0).map_err(unreadable)?;
+        file.path = kept.ok_or_else(|| too_large("the input"))?;
+        Ok(file)
+    }
+
+    /// Copies a stream into a file; nothing if it has more than [`BYTES_MAX`].
+    fn keep(&mut self, stream: impl Read) -> io::Result<Option<PathBuf>> {
+        let folder = TempDir::new()?;
+        let path = folder.path().join("kept");
+        let written = io::copy(&mut stream.take(BYTES_MAX + 1), &mut File::create(&path)?)?;
+        self._unpacked.push(folder);
+        Ok((written <= BYTES_MAX).then_some(path))
+    }
+
     /// Fetches what is at an address.
     fn fetch(&mut self, address: &str) -> Result<ImportFile, CommandFailure> {
         let tls = match address.starts_with("https://") {
@@ -146,23 +191,10 @@ impl ImportFiles {
         };
         let answer = agent.get(address).call().map_err(|error| failed(&error))?;
         let path = address.split(['?', '#']).next().unwrap_or_default();
-        let name = path.rsplit('/').next().unwrap_or_default();
-        let name = if name.is_empty() || name == ".." {
-            "fetched"
-        } else {
-            name
-        };
-        let folder = TempDir::new().map_err(|error| failed(&error))?;
-        let file = folder.path().join(name);
         let body = answer.into_body().into_with_config().limit(u64::MAX);
-        let mut body = body.reader().take(BYTES_MAX + 1);
-        let written = File::create(&file).and_then(|mut file| io::copy(&mut body, &mut file));
-        if written.map_err(|error| failed(&error))? > BYTES_MAX {
-            return Err(too_large(address));
-        }
-        self._unpacked.push(folder);
+        let kept = self.keep(body.reader()).map_err(|error| failed(&error))?;
         Ok(ImportFile {
-            path: file,
+            path: kept.ok_or_else(|| too_large(address))?,
             name: PathBuf::from(path),
         })
     }
@@ -245,7 +277,7 @@ mod tests {
     use std::io::Write as _;
 
     fn names(argument: &Path) -> Vec<String> {
-        let found = ImportFiles::of(argument).unwrap();
+        let found = ImportFiles::of(argument, &Arc::default()).unwrap();
         let name = |file: &ImportFile| {
             let inside = file.name.strip_prefix(argument.parent().unwrap()).unwrap();
             inside.display().to_string()
@@ -295,12 +327,14 @@ mod tests {
         let large = unpack(&archive, &mut 7).unwrap_err().to_string();
         assert!(large.contains("z.zip has more than"), "{large}");
         fs::create_dir_all(root.join("a/".repeat(DEPTH_MAX + 1))).unwrap();
-        let deep = ImportFiles::of(&root).unwrap_err().to_string();
+        let deep = ImportFiles::of(&root, &Arc::default())
+            .unwrap_err()
+            .to_string();
         assert!(deep.contains("folders or archives deep"), "{deep}");
         fs::remove_dir_all(&root).unwrap();
         fs::create_dir(&root).unwrap();
         assert!(
-            ImportFiles::of(&root)
+            ImportFiles::of(&root, &Arc::default())
                 .unwrap_err()
                 .to_string()
                 .contains("nothing to import")

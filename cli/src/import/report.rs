@@ -181,6 +181,11 @@ impl ImportReport {
         self.unprinted.push(refused);
     }
 
+    /// Forgets which claims were counted: those of other questions follow.
+    pub fn begin_questions(&mut self) {
+        self.counted.clear();
+    }
+
     /// Notes a claim that no longer counts, once; some are kept to be shown.
     pub fn replace(&mut self, replaced: ReplacedClaim) {
         if self.counted.insert(replaced.id) {

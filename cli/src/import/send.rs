@@ -5,8 +5,10 @@
 //! fruitless attempts the import fails.
 
 use super::journal::{ImportJournal, OwnRecord};
+use super::lock;
 use super::report::{ImportReport, RefusedLine};
-use super::stated::{SourceQuestion, StatedClaim, StatedQuestions};
+use super::stated::{SourceQuestion, StatedClaim};
+use super::stated_questions::StatedQuestions;
 use crate::client::{NodeClient, NodeReply, describe};
 use crate::failure::CommandFailure;
 use crate::keys::NamedKey;
@@ -14,7 +16,7 @@ use crate::signing::signed_line;
 use crate::stop::StopRequest;
 use model::{Assertion, InputRefusal, RecordBody};
 use serde_json::Value;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// How many times in a row a batch may get nowhere.
@@ -81,6 +83,24 @@ struct SignedLine {
     stated: Option<(SourceQuestion, StatedClaim)>,
 }
 
+/// What is noted of the lines that a node took.
+#[derive(Default)]
+struct TakenLines {
+    /// What the import signed and the node did not have.
+    created: Vec<OwnRecord>,
+    stated: Vec<(SourceQuestion, StatedClaim)>,
+}
+
+impl TakenLines {
+    fn add(&mut self, line: &mut SignedLine, is_new: bool) {
+        self.created.extend(line.own.take().filter(|_| is_new));
+        if let Some((question, claim)) = line.stated.take() {
+            self.stated
+                .push((question, StatedClaim { is_new, ..claim }));
+        }
+    }
+}
+
 /// What an answer says of one line.
 enum LineOutcome {
     Created,
@@ -109,20 +129,17 @@ impl BatchSender<'_> {
         let mut fruitless = 0;
         while !pending.is_empty() {
             let before = pending.len();
-            let mut created = Vec::new();
+            let mut taken = TakenLines::default();
             let (why, wait) = match self.post(&pending) {
                 Ok(reply) if reply.is_success() => {
-                    let why = self.sort_out(&reply, &mut pending, &mut created);
+                    let why = self.sort_out(&reply, &mut pending, &mut taken);
                     (why, reply.retry_after)
                 }
                 Ok(reply) if reply.is_worth_retrying() => (reply.refusal(), reply.retry_after),
                 Ok(reply) => return Err(reply.refusal()),
                 Err(failure) => (failure, None),
             };
-            if let Some(journal) = self.journal {
-                let mut journal = journal.lock().unwrap_or_else(PoisonError::into_inner);
-                journal.note(&created)?;
-            }
+            self.note(taken)?;
             if pending.is_empty() {
                 break;
             }
@@ -197,30 +214,28 @@ impl BatchSender<'_> {
     }
 
     /// Counts the lines that have an outcome and leaves the others in `pending`; why they were
-    /// left. What the import signed and the node did not have is put into `created`.
+    /// left.
     fn sort_out(
         &self,
         reply: &NodeReply,
         pending: &mut Vec<SignedLine>,
-        created: &mut Vec<OwnRecord>,
+        taken: &mut TakenLines,
     ) -> CommandFailure {
         let mut why = "the node stopped in the middle of its answer".to_owned();
         let mut answers = reply
             .body
             .split(|byte| *byte == b'\n')
             .filter(|line| !line.is_empty());
-        let mut taken = Vec::new();
         self.count(|report| {
             pending.retain_mut(|signed| match answers.next().map(read_outcome) {
                 Some(LineOutcome::Created) => {
                     report.summary.created += u64::from(signed.is_counted);
-                    created.extend(signed.own.take());
-                    taken.extend(signed.stated.take().map(|stated| (stated, true)));
+                    taken.add(signed, true);
                     false
                 }
                 Some(LineOutcome::Exists) => {
                     report.summary.existing += u64::from(signed.is_counted);
-                    taken.extend(signed.stated.take().map(|stated| (stated, false)));
+                    taken.add(signed, false);
                     false
                 }
                 Some(LineOutcome::Refused {
@@ -244,16 +259,20 @@ impl BatchSender<'_> {
                 None => true,
             });
         });
-        let mut questions = self.stated.lock().unwrap_or_else(PoisonError::into_inner);
-        for ((question, claim), is_new) in taken {
-            let answer = questions.entry(question).or_default();
-            answer.claims.push(StatedClaim { is_new, ..claim });
-        }
         CommandFailure::Failed(why)
     }
 
+    fn note(&self, taken: TakenLines) -> Result<(), CommandFailure> {
+        if let Some(journal) = self.journal {
+            lock(journal).note(&taken.created)?;
+        }
+        let mut questions = lock(self.stated);
+        let mut stated = taken.stated.into_iter();
+        stated.try_for_each(|(question, claim)| questions.push(&question, claim))
+    }
+
     fn count(&self, change: impl FnOnce(&mut ImportReport)) {
-        change(&mut self.report.lock().unwrap_or_else(PoisonError::into_inner));
+        change(&mut lock(self.report));
     }
 }
 

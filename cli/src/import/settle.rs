@@ -5,7 +5,8 @@ use super::journal::OwnRecord;
 use super::ledger::ImportLedger;
 use super::report::{ImportReport, ReplacedClaim};
 use super::send::{BatchSender, SendItem, SendPayload};
-use super::stated::{Settlement, SourceQuestion, StatedAnswer, StatedQuestions};
+use super::stated::{Settlement, SourceQuestion, StatedAnswer};
+use super::stated_questions::StatedQuestions;
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
 use crate::keys::NamedKey;
@@ -50,11 +51,15 @@ impl FileSettler<'_> {
     /// # Errors
     ///
     /// [`CommandFailure`] if the node refuses, keeps failing or does not answer.
-    pub(super) fn settle(&mut self, questions: StatedQuestions) -> Result<(), CommandFailure> {
-        let mut questions = questions.into_iter().peekable();
-        while questions.peek().is_some() && !self.sender.stop.is_asked() {
-            let part = questions.by_ref().take(QUESTIONS_AT_ONCE);
+    pub(super) fn settle(&mut self, mut questions: StatedQuestions) -> Result<(), CommandFailure> {
+        while !self.sender.stop.is_asked() {
+            let part = questions.take(QUESTIONS_AT_ONCE)?;
+            if part.is_empty() {
+                break;
+            }
+            self.report().begin_questions();
             let mut open: Vec<_> = part
+                .into_iter()
                 .map(|(question, stated)| OpenQuestion {
                     question,
                     stated,
@@ -231,7 +236,7 @@ impl FileSettler<'_> {
         let signed = signed_line(RecordBody::Assertion(Box::new(anew)), key);
         let (new, line) = signed.map_err(|refusal| refused(&refusal))?;
         if let Some(saying) = question.stated.replace(id, new, at) {
-            self.ledger.set_time(saying, at);
+            self.ledger.set_time(saying, at)?;
         }
         let own = OwnRecord {
             agent,

@@ -11,14 +11,10 @@ use crate::failure::CommandFailure;
 use crate::keys::{KeyFolder, NamedKey};
 use crate::schemes::SchemeChoice;
 use crate::signing::{not_ahead, signed_line};
-use crate::text::grouped;
-use model::record::Object;
+use model::record::{Object, SourceClass};
 use model::{AgentId, Assertion, InputRefusal, RecordBody, RecordId, Timestamp, canonical};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How many claims are kept in memory to be compared with what their sources said before; each
-/// takes about 300 bytes.
-const COMPARED_MAX: u64 = 5_000_000;
 /// How much of a text is kept to tell what replaces it.
 const VALUE_LETTERS: usize = 60;
 /// How many names of fields are remembered that say nothing to the database.
@@ -36,16 +32,14 @@ pub(super) struct LineSigner {
     pub(super) now: Timestamp,
     /// When this import first began, if it was interrupted.
     pub(super) resumed: Option<Timestamp>,
-    /// How many claims are compared with what their sources said before.
-    pub(super) compared: u64,
     /// How many lines were left out because they have no value.
     pub(super) without_value: u64,
     /// Names of fields that say nothing to the database, as far as they were met.
     pub(super) unread: BTreeSet<String>,
     /// Whose claims the file has.
     pub(super) tally: SourceTally,
-    /// What the claims of each agent rest on, of those that the file names.
-    pub(super) sources_met: BTreeMap<AgentId, Option<RecordId>>,
+    /// What the claims of each agent rest on, by the class of that source.
+    pub(super) sources_met: BTreeMap<(AgentId, SourceClass), Option<RecordId>>,
 }
 
 /// Why a line is not sent.
@@ -72,6 +66,7 @@ impl LineSigner {
             .key_of(&claim.source)
             .map_err(UnsentReason::Failed)?;
         let mut defaults = self.sources.defaults(&claim.source);
+        let listed_class = defaults.source_class;
         defaults
             .source_class
             .get_or_insert_with(|| self.schemes.class_of(claim.subject.as_str()));
@@ -89,7 +84,10 @@ impl LineSigner {
         let mut assertion = claim
             .into_assertion(agent, &defaults, date.unwrap_or(UNDATED))
             .map_err(UnsentReason::Refused)?;
-        let (rests_on, source) = self.source_of(&key).map_err(UnsentReason::Refused)?;
+        // No claim weighs more than its source, and the table never overrides a line.
+        let class = assertion.source_class;
+        let class = listed_class.map_or(class, |listed| listed.min(class));
+        let (rests_on, source) = self.source_of(&key, class).map_err(UnsentReason::Refused)?;
         assertion.source_hash = assertion.source_hash.or(rests_on);
         self.tally.count(agent, &key.name, assertion.source_class);
         let saying = saying(&assertion, date.is_some());
@@ -99,14 +97,15 @@ impl LineSigner {
             self.ledger.load().map_err(UnsentReason::Failed)?;
         }
         let now = self.resumed.filter(|_| is_new).unwrap_or(self.now);
-        assertion.timestamp = match date {
-            Some(date) => self.ledger.known_time(&saying).unwrap_or(date),
+        let time = match date {
+            Some(date) => self
+                .ledger
+                .known_time(&saying)
+                .map(|known| known.unwrap_or(date)),
             None => self.ledger.time_of(saying, (agent, line), now),
         };
-        let stated = match is_new {
-            true => None,
-            false => Some(self.stated(&assertion, (agent, date, saying))?),
-        };
+        assertion.timestamp = time.map_err(UnsentReason::Failed)?;
+        let stated = (!is_new).then(|| stated(&assertion, (agent, date, saying)));
         let claim = Box::new(assertion);
         let claim = SendPayload::Claim(Box::new(ImportedClaim { claim, key, stated }));
         Ok(source.into_iter().chain([claim]).collect())
@@ -116,46 +115,40 @@ impl LineSigner {
     fn source_of(
         &mut self,
         key: &NamedKey,
+        class: SourceClass,
     ) -> Result<(Option<RecordId>, Option<SendPayload>), InputRefusal> {
-        let agent = key.agent_id();
-        if let Some(known) = self.sources_met.get(&agent) {
+        let met = (key.agent_id(), class);
+        if let Some(known) = self.sources_met.get(&met) {
             return Ok((*known, None));
         }
-        let signed = key.source().map(|source| signed_line(source.into(), key));
+        let source = key.source(self.sources.url(&key.name), class);
+        let signed = source.map(|source| signed_line(source.into(), key));
         let (id, line) = signed.transpose()?.unzip();
-        self.sources_met.insert(agent, id);
+        self.sources_met.insert(met, id);
         Ok((id, line.map(SendPayload::Source)))
     }
+}
 
-    /// What the file says by a claim, to be compared with what its source said before.
-    fn stated(
-        &mut self,
-        claim: &Assertion,
-        (agent, date, saying): (AgentId, Option<Timestamp>, Saying),
-    ) -> Result<(SourceQuestion, StatedClaim), UnsentReason> {
-        self.compared += 1;
-        if self.compared > COMPARED_MAX {
-            return Err(UnsentReason::Failed(CommandFailure::Refused(format!(
-                "more than {} claims of sources that spoke before: divide the file by subject",
-                grouped(COMPARED_MAX)
-            ))));
-        }
-        let question = SourceQuestion {
-            agent,
-            subject: claim.subject.as_str().into(),
-            predicate: claim.predicate.as_str().into(),
-        };
-        let value = value_text(&claim.object);
-        let claim = StatedClaim {
-            id: RecordId([0; 32]), // known once it is signed
-            timestamp: claim.timestamp,
-            date,
-            saying,
-            is_new: true,
-            value,
-        };
-        Ok((question, claim))
-    }
+/// What the file says by a claim, to be compared with what its source said before.
+fn stated(
+    claim: &Assertion,
+    (agent, date, saying): (AgentId, Option<Timestamp>, Saying),
+) -> (SourceQuestion, StatedClaim) {
+    let question = SourceQuestion {
+        agent,
+        subject: claim.subject.as_str().into(),
+        predicate: claim.predicate.as_str().into(),
+    };
+    let value = value_text(&claim.object);
+    let claim = StatedClaim {
+        id: RecordId([0; 32]), // known once it is signed
+        timestamp: claim.timestamp,
+        date,
+        saying,
+        is_new: true,
+        value,
+    };
+    (question, claim)
 }
 
 /// What a claim says, whenever it is said; its date is part of it where the file gives one.

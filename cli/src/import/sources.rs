@@ -1,4 +1,4 @@
-//! The sources table: how each source is ranked, and when it was published.
+//! The sources table: where each source is found, how it is ranked, and when it was published.
 //!
 //! It fills in what a line leaves out; it never overrides a line.
 
@@ -8,7 +8,7 @@ use jiff::Timestamp as Moment;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use model::Timestamp;
-use model::record::{Confidence, Lifecycle, SourceClass};
+use model::record::{Brief, Confidence, Lifecycle, SourceClass};
 use node::text_input::{self, composed};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -29,6 +29,7 @@ pub struct LineDefaults {
 
 /// A source of which nothing is known: 0.5, proposed.
 const UNKNOWN: SourceRow = SourceRow {
+    url: None,
     source_class: None,
     confidence: None,
     lifecycle: None,
@@ -37,11 +38,18 @@ const UNKNOWN: SourceRow = SourceRow {
 
 /// Every known source by its name, and by its name as people read it.
 #[derive(Clone, Debug, Default)]
-pub struct KnownSources(BTreeMap<String, LineDefaults>);
+pub struct KnownSources(BTreeMap<String, ListedSource>);
+
+#[derive(Clone, Debug)]
+struct ListedSource {
+    url: Option<Brief>,
+    defaults: LineDefaults,
+}
 
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SourceRow {
+    url: Option<String>,
     source_class: Option<String>,
     confidence: Option<f64>,
     lifecycle: Option<String>,
@@ -70,14 +78,14 @@ impl KnownSources {
     fn parse(text: &str) -> Result<Self, String> {
         let rows: BTreeMap<String, SourceRow> =
             toml::from_str(text).map_err(|error| error.to_string())?;
-        let defaults = |(name, row): (&String, &SourceRow)| match row.defaults() {
-            Ok(defaults) => Ok((composed(name), defaults)),
+        let listed = |(name, row): (&String, &SourceRow)| match row.listed() {
+            Ok(listed) => Ok((composed(name), listed)),
             Err(reason) => Err(format!("{name:?}: {reason}")),
         };
-        let mut known: BTreeMap<_, _> = rows.iter().map(defaults).collect::<Result<_, _>>()?;
+        let mut known: BTreeMap<_, _> = rows.iter().map(listed).collect::<Result<_, _>>()?;
         for name in rows.keys().map(|name| composed(name)) {
-            if let Some(defaults) = known.get(&name).copied() {
-                known.entry(as_read(&name)).or_insert(defaults);
+            if let Some(listed) = known.get(&name).cloned() {
+                known.entry(as_read(&name)).or_insert(listed);
             }
         }
         Ok(Self(known))
@@ -95,15 +103,34 @@ impl KnownSources {
                 .defaults()
                 .unwrap_or_else(|_| unreachable!("the defaults are well-formed"))
         };
-        self.0
-            .get(&composed(source))
-            .or_else(|| self.0.get(&as_read(source)))
-            .copied()
-            .unwrap_or_else(unknown)
+        self.find(source)
+            .map_or_else(unknown, |listed| listed.defaults)
+    }
+
+    /// Where `source` is found, if the table says.
+    pub fn url(&self, source: &str) -> Option<&Brief> {
+        self.find(source)?.url.as_ref()
+    }
+
+    fn find(&self, source: &str) -> Option<&ListedSource> {
+        let exact = self.0.get(&composed(source));
+        exact.or_else(|| self.0.get(&as_read(source)))
     }
 }
 
 impl SourceRow {
+    fn listed(&self) -> Result<ListedSource, String> {
+        let url = self.url.as_deref().map(str::trim);
+        let url = url
+            .filter(|url| !url.is_empty())
+            .map(Brief::new)
+            .transpose();
+        Ok(ListedSource {
+            url: url.map_err(|refusal| format!("url: expected {}", refusal.expected))?,
+            defaults: self.defaults()?,
+        })
+    }
+
     fn defaults(&self) -> Result<LineDefaults, String> {
         let class = |word: &str| {
             SourceClass::from_word(word).ok_or_else(|| {

@@ -23,9 +23,6 @@ pub(super) struct SourceQuestion {
     pub predicate: Box<str>,
 }
 
-/// What a file says, by question.
-pub(super) type StatedQuestions = BTreeMap<SourceQuestion, StatedAnswer>;
-
 /// A claim of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct StatedClaim {

@@ -3,7 +3,7 @@
 use super::journal::{OwnRecord, PastImport};
 use super::report::ImportReport;
 use super::send::{BatchSender, SendItem, SendPayload};
-use super::stated::StatedQuestions;
+use super::stated_questions::StatedQuestions;
 use super::{BATCH_LINES_MAX, lock};
 use crate::client::NodeClient;
 use crate::console::CommandConsole;
@@ -144,7 +144,7 @@ fn undo(
 ) -> Result<u64, CommandFailure> {
     let stop = StopRequest::default();
     let report = Mutex::new(ImportReport::default());
-    let stated = Mutex::new(StatedQuestions::new());
+    let stated = Mutex::new(StatedQuestions::default());
     let sender = BatchSender {
         client,
         dry_run: false,
