@@ -26,13 +26,17 @@ impl TableImport {
         path
     }
 
-    fn run(&self, arguments: &[&str]) -> Output {
-        Command::new(program())
+    fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new(program());
+        command
             .args(arguments)
             .env("STEMEDB_URL", &self.node.url)
-            .env("STEMEDB_KEY_DIR", self.folder.path().join("keys"))
-            .output()
-            .unwrap()
+            .env("STEMEDB_KEY_DIR", self.folder.path().join("keys"));
+        command
+    }
+
+    fn run(&self, arguments: &[&str]) -> Output {
+        self.command(arguments).output().unwrap()
     }
 
     fn import(&self, file: &Path, more: &[&str]) -> String {
@@ -342,7 +346,7 @@ fn a_part_of_an_export_brings_no_retracted_claim_back() {
         source = listed["terms"][0].clone();
         source.is_object().then_some(()).ok_or(listed)
     });
-    assert_eq!(source.get("source_class"), None, "it is only a name");
+    assert_eq!(source["source_class"], "community");
     // A short id, and letters as macOS types them.
     let (source, size) = (&source["name"].as_str().unwrap()[..10], "gro\u{308}ße");
     let part = import.run(&["export", "--source", source, "--predicate", size]);
@@ -444,4 +448,96 @@ fn editions_before_1970_keep_their_order_and_a_misspelt_source_is_named() {
     assert_eq!(import.answer("t://x", "size"), 2);
     let records = String::from_utf8(import.run(&["export"]).stdout).unwrap();
     assert!(records.contains(r#""published":"1950-03-12""#), "{records}");
+}
+
+#[test]
+fn the_most_contested_questions_come_page_by_page_as_of_the_first() {
+    let import = TableImport::start();
+    let say = |source: &str, rows: &str| {
+        let file = import.file(source, format!("Name,size\n{rows}").as_bytes());
+        import.import(&file, &["--subject", "t://{Name}"]);
+    };
+    say("one.csv", "a,10\nb,10\nc,10\nd,10\ne,10\nf,10\n");
+    say("other.csv", "a,11\nb,50\nc,20\nd,20\ne,10\nf,90\n");
+    let (mut subjects, mut cursor) = (Vec::new(), None::<String>);
+    for page in 0..3 {
+        let mut arguments = vec!["contested", "--json", "--limit", "2"];
+        arguments.extend(cursor.iter().flat_map(|cursor| ["--cursor", cursor]));
+        let found: Value = serde_json::from_slice(&import.run(&arguments).stdout).unwrap();
+        assert_eq!(found["contested"], 5, "{found}");
+        let answers = found["answers"].as_array().unwrap().iter();
+        subjects.extend(answers.map(|answer| answer["subject"].clone()));
+        cursor = found["cursor"].as_str().map(str::to_owned);
+        assert_eq!(cursor.is_some(), page < 2);
+        say("other.csv", "a,10\ne,1000\n");
+    }
+    assert_eq!(subjects, ["t://f", "t://b", "t://c", "t://d", "t://a"]);
+    assert_eq!(
+        import.run(&["contested", "--cursor", "x"]).status.code(),
+        Some(2)
+    );
+}
+
+#[test]
+fn a_source_is_a_record_with_title_address_and_class() {
+    let import = TableImport::start();
+    let table = "[Labels]\nurl = 'https://example.org/labels'\nsource_class = 'clinical'\n\
+        [Office]\nsource_class = 'regulatory'\n";
+    let table = import.file("sources.toml", table.as_bytes());
+    let line = |(source, more): (&str, &str)| {
+        let claim = r#""subject":"t://a","object":{"type":"Number","value":1}"#;
+        format!(
+            "{{{claim},\"predicate\":\"p{}\",\"source\":\"{source}\"{more}}}\n",
+            more.len()
+        )
+    };
+    let lines = [
+        ("Labels", ""),
+        ("Labels", r#","source_class":"anecdotal""#),
+        ("Labels", r#","source_class":"regulatory""#),
+        ("Office", ""),
+        ("Blog", ""),
+    ];
+    let file = import.file("claims.ndjson", lines.map(line).concat().as_bytes());
+    let described = ["--sources", table.to_str().unwrap()];
+    import.import(&file, &described);
+    assert!(
+        import
+            .import(&file, &described)
+            .starts_with("0 created, 5 existing")
+    );
+    let page = import.run(&["query", "--json", "--prefix", "t://"]).stdout;
+    let page: Value = serde_json::from_slice(&page).unwrap();
+    let sources = page["meta"]["sources"].as_object().unwrap().values();
+    let mut sources: Vec<_> = sources.map(Value::to_string).collect();
+    sources.sort();
+    assert_eq!(
+        sources,
+        [
+            r#"{"source_class":"clinical","title":"Labels","url":"https://example.org/labels"}"#,
+            r#"{"source_class":"community","title":"Blog"}"#,
+            r#"{"source_class":"regulatory","title":"Labels","url":"https://example.org/labels"}"#,
+            r#"{"source_class":"regulatory","title":"Office"}"#,
+        ]
+    );
+}
+
+#[test]
+fn a_table_and_an_archive_come_on_the_standard_input() {
+    let import = TableImport::start();
+    let mut archive = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
+    let options = zip::write::SimpleFileOptions::default();
+    archive.start_file("sizes.csv", options).unwrap();
+    archive.write_all(b"Name,size\nzipped,2\n").unwrap();
+    let archive = archive.finish().unwrap().into_inner();
+    for bytes in [b"Name,size\nplain,1\nNote: in metres\n".to_vec(), archive] {
+        let mut command = import.command(&["import", "-", "--subject", "t://{Name}"]);
+        let input = std::fs::File::open(import.file("input", &bytes)).unwrap();
+        let output = command.stdin(input).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let tells_note = String::from_utf8_lossy(&output.stderr).contains("line 3 is a note");
+        assert_eq!(tells_note, bytes.starts_with(b"Name"));
+    }
+    assert_eq!(import.answer("t://plain", "size"), 1);
+    assert_eq!(import.answer("t://zipped", "size"), 2);
 }

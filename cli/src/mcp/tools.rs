@@ -99,14 +99,17 @@ pub(super) const TOOLS: [AgentTool; 7] = [
     AgentTool {
         name: "contested",
         about: "What agents and sources disagree on, the most contested first.",
-        fields: &[(
-            "prefix",
-            "Only subjects that begin so, like project://",
-            false,
-        )],
+        fields: &[
+            (
+                "prefix",
+                "Only subjects that begin so, like project://",
+                false,
+            ),
+            CURSOR,
+        ],
         changes: false,
         command: &["contested", "--limit", "10"],
-        flags: &[("prefix", "--prefix")],
+        flags: &[("prefix", "--prefix"), ("cursor", "--cursor")],
         words: &[],
         prints: PrintedAnswer::Text,
     },

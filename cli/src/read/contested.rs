@@ -1,7 +1,7 @@
 //! `contested`: the questions on which sources disagree, the most contested first.
 
 use super::shape::{
-    AnswerReply, ConflictReply, ObjectReply, OutcomeReply, PositionReply, QueryReply,
+    AnswerReply, ConflictReply, ObjectReply, OutcomeReply, PositionReply, QueryReply, SourceReply,
 };
 use super::show::ShowOptions;
 use super::understood;
@@ -10,9 +10,12 @@ use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
 use crate::text::{grouped, harmless};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use comfy_table::{Cell, CellAlignment};
 use node::text_input::composed;
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -37,6 +40,32 @@ pub struct ContestedCommand {
     /// How many questions, the most contested first
     #[arg(long, value_name = "NUMBER", default_value_t = 20)]
     pub limit: usize,
+    /// Goes on behind a page, as of the time of the first one
+    #[arg(long, value_parser = ContestedCursor::parse)]
+    pub cursor: Option<ContestedCursor>,
+}
+
+/// Where a page ended.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ContestedCursor {
+    as_of: String,
+    last: QuestionRank,
+}
+
+/// The place of a question: by its weight in billionths, the greatest first; then by subject and
+/// predicate.
+type QuestionRank = (Reverse<u64>, String, String);
+
+/// The most contested questions behind a cursor.
+#[derive(Default)]
+struct ContestedPage {
+    top: Vec<ContestedQuestion>,
+    /// How many there are on all pages.
+    count: u64,
+    /// Where the next page begins, if there is one.
+    cursor: Option<String>,
+    sources: BTreeMap<String, SourceReply>,
+    agents: BTreeMap<String, String>,
 }
 
 /// A question on which sources disagree.
@@ -44,15 +73,51 @@ struct ContestedQuestion {
     score: f64,
     /// How far numbers lie apart, next to the largest; 1 for texts.
     spread: f64,
+    rank: QuestionRank,
     answer: AnswerReply,
     /// As it came.
     json: Value,
 }
 
 impl ContestedQuestion {
-    /// What disagrees a little is less contested than what disagrees by a lot.
-    fn weight(&self) -> f64 {
-        self.score * self.spread
+    #[expect(clippy::cast_possible_truncation, reason = "a weight is 0 to 1")]
+    fn of((answer, json): (AnswerReply, Value)) -> Option<Self> {
+        let conflict = conflict(&answer)?;
+        let (score, spread) = (conflict.score.unwrap_or(0.0), spread(conflict));
+        // What disagrees a little is less contested than what disagrees by a lot.
+        let weight = Reverse((score * spread * 1e9) as u64);
+        Some(Self {
+            score,
+            spread,
+            rank: (weight, answer.subject.clone(), answer.predicate.clone()),
+            answer,
+            json,
+        })
+    }
+
+    /// Whether one of these agents claims something there.
+    fn has_any(&self, agents: &BTreeMap<String, String>) -> bool {
+        let values = conflict(&self.answer)
+            .into_iter()
+            .flat_map(|conflict| &conflict.values);
+        let mut authors = values
+            .flat_map(|value| &value.claims)
+            .flat_map(|claim| &claim.authors);
+        authors.any(|author| agents.contains_key(author))
+    }
+
+    /// The cursor of the page that it ends.
+    fn cursor(&self, as_of: String) -> String {
+        let last = self.rank.clone();
+        URL_SAFE_NO_PAD.encode(json!(ContestedCursor { as_of, last }).to_string())
+    }
+}
+
+impl ContestedCursor {
+    fn parse(text: &str) -> Result<Self, String> {
+        let json = URL_SAFE_NO_PAD.decode(text).ok();
+        let cursor = json.and_then(|json| serde_json::from_slice(&json).ok());
+        cursor.ok_or_else(|| "expected a cursor that `contested` printed".to_owned())
     }
 }
 
@@ -89,56 +154,19 @@ impl ContestedCommand {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let names = KeyFolder::new(keys, true).names();
-        let mut parameters = vec![
-            ("verdict", "contested".to_owned()),
-            ("limit", PAGE.to_owned()),
-        ];
-        let prefix = self.prefix.as_deref().map(composed);
-        parameters.extend(prefix.map(|prefix| ("prefix", prefix)));
-        let predicate = self.predicate.clone();
-        parameters.extend(predicate.map(|predicate| ("predicate", predicate)));
-        let (mut top, mut count) = (Vec::new(), 0_u64);
-        let (mut sources, mut agents) = (BTreeMap::new(), BTreeMap::new());
-        loop {
-            let page = client.get_with_names("/v1/skeptic", &parameters)?.taken()?;
-            let answers = page.pointer("/result/answers").and_then(Value::as_array);
-            let answers = answers.cloned().unwrap_or_default();
-            let page: QueryReply = understood(page)?;
-            for (answer, json) in page.result.answers.into_iter().zip(answers) {
-                let Some(conflict) = conflict(&answer) else {
-                    continue;
-                };
-                let is_mine = || {
-                    let mut claims = conflict.values.iter().flat_map(|value| &value.claims);
-                    claims.any(|claim| claim.authors.iter().any(|one| names.contains_key(one)))
-                };
-                if self.mine && !is_mine() {
-                    continue;
-                }
-                count += 1;
-                let score = conflict.score.unwrap_or(0.0);
-                let spread = spread(conflict);
-                top.push(ContestedQuestion {
-                    score,
-                    spread,
-                    answer,
-                    json,
-                });
-            }
-            top.sort_by(|one, other| other.weight().total_cmp(&one.weight()));
-            top.truncate(self.limit);
-            sources.extend(page.meta.sources);
-            agents.extend(page.meta.agents);
-            let Some(next) = page.meta.cursor else { break };
-            parameters.retain(|(name, _)| *name != "cursor");
-            parameters.push(("cursor", next));
-        }
+        let ContestedPage {
+            top,
+            count,
+            cursor,
+            sources,
+            agents,
+        } = self.page(client, &names)?;
         if json {
             let answers: Vec<_> = top.into_iter().map(|question| question.json).collect();
-            let found = serde_json::json!({"answers": answers, "contested": count});
+            let found = json!({"answers": answers, "contested": count, "cursor": cursor});
             return Ok(console.json(&found)?);
         }
-        if top.is_empty() {
+        if count == 0 {
             return Ok(console.line("Nothing is contested.")?);
         }
         let mut show = ShowOptions::new(console, names);
@@ -164,9 +192,58 @@ impl ContestedCommand {
             ]);
         }
         show.console.line(table.trim_fmt())?;
-        let hint = format!("{} questions are contested in all", grouped(count));
+        let more = cursor.map_or_else(String::new, |next| {
+            format!("; for more, ask the same with --cursor {next}")
+        });
+        let hint = format!("{} questions are contested in all{more}", grouped(count));
         let hint = show.console.paint(TextTone::Dim, &hint);
         Ok(show.console.line(hint)?)
+    }
+
+    /// Goes over all questions, and keeps the most contested behind the cursor. `names` has the
+    /// keys of this machine.
+    fn page(
+        &self,
+        client: &NodeClient,
+        names: &BTreeMap<String, String>,
+    ) -> Result<ContestedPage, CommandFailure> {
+        let mut terms = vec![
+            ("verdict", "contested".to_owned()),
+            ("limit", PAGE.to_owned()),
+        ];
+        let prefix = self.prefix.as_deref().map(composed);
+        terms.extend(prefix.map(|prefix| ("prefix", prefix)));
+        let predicate = self.predicate.clone();
+        terms.extend(predicate.map(|predicate| ("predicate", predicate)));
+        let after = self.cursor.as_ref();
+        terms.extend(after.map(|after| ("as_of", after.as_of.clone())));
+        let (mut kept, mut has_more) = (ContestedPage::default(), false);
+        loop {
+            let page = client.get_with_names("/v1/skeptic", &terms)?.taken()?;
+            let answers = page.pointer("/result/answers").and_then(Value::as_array);
+            let answers = answers.cloned().unwrap_or_default();
+            let QueryReply { result, meta } = understood(page)?;
+            let questions = result.answers.into_iter().zip(answers);
+            let questions = questions.filter_map(ContestedQuestion::of);
+            for question in questions.filter(|question| !self.mine || question.has_any(names)) {
+                kept.count += 1;
+                if after.is_none_or(|after| question.rank > after.last) {
+                    kept.top.push(question);
+                }
+            }
+            kept.top.sort_by(|one, other| one.rank.cmp(&other.rank));
+            has_more |= kept.top.len() > self.limit;
+            kept.top.truncate(self.limit);
+            kept.sources.extend(meta.sources);
+            kept.agents.extend(meta.agents);
+            let Some(next) = meta.cursor else {
+                let last = kept.top.last().filter(|_| has_more);
+                kept.cursor = last.map(|last| last.cursor(meta.as_of));
+                return Ok(kept);
+            };
+            terms.retain(|(name, _)| *name != "cursor");
+            terms.push(("cursor", next));
+        }
     }
 }
 

@@ -18,6 +18,8 @@ pub(super) struct PageReply {
 #[derive(Deserialize)]
 pub(super) struct AnswerMeta {
     pub(super) lens: String,
+    #[serde(default)]
+    pub(super) as_of: String,
     pub(super) cursor: Option<String>,
     /// How old what was read may be; none if nobody knows.
     pub(super) freshness_ms: Option<u64>,
