@@ -24,10 +24,10 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-const NODES: usize = 3;
+pub(crate) const NODES: usize = 3;
 const KEYS: &str = "/v1/admin/keys";
 /// Stands in all that the key may not see, and in no question.
-const SECRET: &str = "SECRETWORD";
+pub(crate) const SECRET: &str = "SECRETWORD";
 /// A revocation counts within a second; a machine that runs other tests takes its time.
 const PATIENCE: Duration = Duration::from_secs(3);
 
@@ -40,7 +40,7 @@ fn post(client: &NodeClient, path: &str, body: &[u8]) -> NodeReply {
 }
 
 /// Makes a key by way of a node's own machine, and returns what its holder sends and its id.
-fn make_key(admin: &NodeClient, scopes: &[&str]) -> (AccessKey, String) {
+pub(crate) fn make_key(admin: &NodeClient, scopes: &[&str]) -> (AccessKey, String) {
     static NUMBER: AtomicU32 = AtomicU32::new(0);
     let name = format!("test {}", NUMBER.fetch_add(1, Ordering::Relaxed));
     let body = json!({"name": name, "scopes": scopes}).to_string();
@@ -54,7 +54,7 @@ fn make_key(admin: &NodeClient, scopes: &[&str]) -> (AccessKey, String) {
 }
 
 /// A client of each node on the machine of the first one.
-fn operator(cluster: &ProcessCluster) -> NodeClient {
+pub(crate) fn operator(cluster: &ProcessCluster) -> NodeClient {
     let key = AccessKey::of_machine(&cluster.data_dir(0));
     assert!(key.is_some());
     cluster.admins[0].clone().with_key(key)
@@ -72,7 +72,7 @@ fn subject(text: &str) -> Subject {
 
 /// What is stored before: of each kind something that the key may see and something that it may
 /// not. Returns the ids of the latter.
-fn store(cluster: &ProcessCluster) -> (Vec<Record>, BTreeSet<String>) {
+pub(crate) fn store(cluster: &ProcessCluster) -> (Vec<Record>, BTreeSet<String>) {
     let curator = key(9);
     let appoint = json!({
         "ruling": "appoint",

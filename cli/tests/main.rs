@@ -8,6 +8,7 @@
 )]
 
 mod access;
+mod access_writes;
 mod agents;
 mod answers;
 mod audit;

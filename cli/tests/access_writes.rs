@@ -1,0 +1,228 @@
+//! What a key with prefixes learns by sending: nothing. A record that names a hidden one is answered
+//! like a record that names none, and no route of operators answers at all.
+
+use crate::access::{NODES, SECRET, make_key, operator, store};
+use crate::support::cluster::{ProcessCluster, until};
+use crate::support::key;
+use api::json::{envelope_json, parse_envelope};
+use cli::client::{NodeClient, NodeReply};
+use model::{AgentId, Record, RecordId, acceptance};
+use proptest::prelude::*;
+use proptest::sample::Index;
+use proptest::test_runner::{Config, TestRunner};
+use serde_json::{Value, json};
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+
+const SUBJECTS: [&str; 4] = ["open://a", "open://a/below", "open://ab", "hidden://a"];
+const KINDS: [(&str, &str); 9] = [
+    ("/v1/assert", "assertion"),
+    ("/v1/vote", "vote"),
+    ("/v1/aliases", "alias"),
+    ("/v1/retract", "retraction"),
+    ("/v1/sources", "source"),
+    ("/v1/epoch", "epoch"),
+    ("/v1/gold", "gold_standard"),
+    ("/v1/outcomes", "outcome"),
+    ("/v1/predicates", "predicate"),
+];
+/// An author of hidden records, a stranger, and the curator.
+const SIGNERS: [u8; 3] = [1, 5, 9];
+
+/// A record that a key sends.
+#[derive(Clone, Copy, Debug)]
+struct SentRecord {
+    kind: &'static str,
+    subject: &'static str,
+    signer: u8,
+    /// Chooses among three forms of the kind.
+    variant: usize,
+}
+
+impl SentRecord {
+    /// Its envelope, which names `target` wherever the kind can. `number` makes it a new record.
+    fn naming(self, target: &str, number: u64) -> Vec<u8> {
+        let Self { subject, .. } = self;
+        let object = json!({"type": "Reference", "value": "hidden://a"});
+        let mut body = match self.kind {
+            "assertion" => json!({
+                "subject": subject, "predicate": format!("p{number}"), "object": object,
+                "confidence": 1, "source_class": "expert", "lifecycle": "approved",
+                (["source_hash", "parent_hash", "epoch"][self.variant]): target,
+            }),
+            "vote" => json!({"subject": subject, "target": target, "weight": 1}),
+            "alias" => {
+                json!({"from": subject, "to": (["open://a/other", "open://hidden", "hidden://vector"][self.variant])})
+            }
+            "retraction" if self.variant == 0 => {
+                json!({"target": target, "reason": ""})
+            }
+            "retraction" => json!({"subject": subject, "target": target, "reason": ""}),
+            "source" => {
+                json!({"title": target, "url": "", "content": "", "source_class": "expert"})
+            }
+            "epoch" => json!({"name": "next", "supersedes": [target], "supersession": "replaces"}),
+            "gold_standard" => json!({"subject": subject, "predicate": "is", "object": object}),
+            "outcome" => json!({"agent": target, "correct": true, "claim": target, "gold": target}),
+            _ => json!({"predicate": "is", "cardinality": "one"}),
+        };
+        let signer = key(self.signer);
+        let agent = AgentId(signer.verifying_key().to_bytes()).to_string();
+        body["kind"] = self.kind.into();
+        body["timestamp"] = (1_700_000_000_000 + number).into();
+        body["signatures"] = json!([{"agent_id": agent, "signature": "0".repeat(128)}]);
+        let unsigned = parse_envelope(body.to_string().as_bytes(), None).unwrap();
+        let record = acceptance::sign(unsigned.into_parts().0, &[signer]).unwrap();
+        envelope_json(record.envelope())
+    }
+}
+
+/// The paths that a listener takes a method at.
+fn paths(client: &NodeClient, method: &str) -> Vec<String> {
+    let document = client
+        .get("/v1/openapi.json", &[])
+        .unwrap()
+        .taken()
+        .unwrap();
+    let paths = document["paths"].as_object().unwrap();
+    for methods in paths.values() {
+        let mut methods = methods.as_object().unwrap().keys();
+        assert!(methods.all(|method| method == "get" || method == "post"));
+    }
+    let paths = paths
+        .iter()
+        .filter(|(_, methods)| methods[method].is_object());
+    paths.map(|(path, _)| path.clone()).collect()
+}
+
+/// An answer without what differs between any two records.
+fn comparable(reply: &NodeReply) -> (u16, Value) {
+    let mut answer: Value = serde_json::from_slice(&reply.body).unwrap();
+    for field in ["id", "received_at", "copies", "request_id"] {
+        answer.as_object_mut().unwrap().remove(field);
+    }
+    (reply.status, answer)
+}
+
+/// A client of each node with a new key, once all know it.
+fn clients_with(cluster: &ProcessCluster, scopes: &[&str]) -> Vec<NodeClient> {
+    let (key, _) = make_key(&operator(cluster), scopes);
+    let clients = cluster.clients.iter();
+    let clients: Vec<_> = clients
+        .map(|client| client.clone().with_key(Some(key.clone())))
+        .collect();
+    for (client, stranger) in clients.iter().zip(&cluster.clients) {
+        until("the node knows the key", || {
+            let status = |client: &NodeClient| client.get("/v1/predicates", &[]).unwrap().status;
+            let statuses = [status(client), status(stranger)];
+            (statuses == [200, 401])
+                .then_some(())
+                .ok_or(format!("{statuses:?}"))
+        });
+    }
+    clients
+}
+
+#[test]
+fn a_write_that_names_a_hidden_record_is_answered_like_one_that_names_none() {
+    let cluster = ProcessCluster::start(NODES);
+    let (mut records, ids) = store(&cluster);
+    // A source has no subject: a claim that rests on it makes it known.
+    records.retain(|record| record.envelope().body().kind() != Some("source"));
+    let hidden = records.iter().map(Record::id);
+    let hidden: Vec<_> = hidden.filter(|id| ids.contains(&id.to_string())).collect();
+    let root = clients_with(&cluster, &["root"]);
+    let own = clients_with(&cluster, &["read open://a", "write open://"]);
+    let mut routes = paths(&own[0], "post");
+    // These take no records: a query is asked in `access::`, and the others below.
+    routes.retain(|path| !["/v1/query", "/v1/login", "/v1/logout"].contains(&path.as_str()));
+    let (number, differs) = (Cell::new(0), RefCell::new(BTreeSet::new()));
+    let choices = (any::<[Index; 6]>(), 0..3_usize);
+    let checked = TestRunner::new(Config::with_cases(200)).run(&choices, |(choices, variant)| {
+        let [route, kind, subject, signer, target, node] = choices;
+        let (path, target) = (route.get(&routes), target.get(&hidden));
+        let (kind, media, parameters) = match KINDS.iter().find(|(known, _)| known == path) {
+            Some((_, kind)) => (
+                *kind,
+                "application/json",
+                vec![("effect", "true".to_owned())],
+            ),
+            None => {
+                prop_assert_eq!(path, "/v1/records", "a new route needs a body here");
+                (kind.get(&KINDS).1, "application/x-ndjson", Vec::new())
+            }
+        };
+        let record = SentRecord {
+            kind,
+            subject: SUBJECTS[subject.index(SUBJECTS.len())],
+            signer: *signer.get(&SIGNERS),
+            variant,
+        };
+        let twins = |client: &NodeClient, record: SentRecord| {
+            [*target, RecordId(target.0.map(|byte| !byte))].map(|target| {
+                number.set(number.get() + 1);
+                let body = record.naming(&target.to_string(), number.get());
+                comparable(&client.post(path, &parameters, media, &body).unwrap())
+            })
+        };
+        let [named, unnamed] = twins(node.get(&own), record);
+        let told = named.1.to_string();
+        prop_assert!(named.0 < 300 || named.0 == 403, "{path} {record:?}: {told}");
+        prop_assert_eq!(&named, &unnamed, "{} {:?}", path, record);
+        prop_assert!(!told.contains(SECRET), "{path} {record:?}: {told}");
+        prop_assert!(
+            !ids.iter().any(|id| told.contains(id)),
+            "{path} {record:?}: {told}"
+        );
+        // Somebody who may see all is told the difference: else the test could not fail.
+        let [named, unnamed] = twins(
+            node.get(&root),
+            SentRecord {
+                signer: 5,
+                ..record
+            },
+        );
+        if named != unnamed {
+            differs.borrow_mut().insert(path.clone());
+        }
+        Ok(())
+    });
+    checked.unwrap();
+    let differs = differs.into_inner();
+    assert!(
+        differs.contains("/v1/vote") || differs.contains("/v1/retract"),
+        "{differs:?}"
+    );
+    cluster.stop();
+}
+
+#[test]
+fn a_key_without_operate_gets_nothing_from_the_routes_of_operators_and_logins() {
+    let cluster = ProcessCluster::start(NODES);
+    store(&cluster);
+    clients_with(&cluster, &["root"]);
+    let scopes = ["read *", "write *", "feed", "export", "audit"];
+    let (own, _) = make_key(&operator(&cluster), &scopes);
+    let admin = cluster.admins[0].clone().with_key(Some(own.clone()));
+    let client = cluster.clients[0].clone().with_key(Some(own));
+    let send = |client: &NodeClient, path: &str| client.post(path, &[], "application/json", b"{}");
+    let open = ["/v1/health", "/v1/ready", "/v1/openapi.json"];
+    let (gets, posts) = (
+        paths(&operator(&cluster), "get"),
+        paths(&operator(&cluster), "post"),
+    );
+    assert!(gets.len() >= 10 && posts.len() >= 10);
+    for path in gets.iter().filter(|path| !open.contains(&path.as_str())) {
+        assert_eq!(admin.get(path, &[]).unwrap().status, 403, "{path}");
+    }
+    for path in &posts {
+        assert_eq!(send(&admin, path).unwrap().status, 403, "{path}");
+    }
+    for path in ["/v1/login", "/v1/logout"] {
+        assert!(
+            (400..500).contains(&send(&client, path).unwrap().status),
+            "{path}"
+        );
+    }
+    cluster.stop();
+}
