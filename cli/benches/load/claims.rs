@@ -6,8 +6,8 @@ use api::json::envelope_json;
 use ed25519_dalek::SigningKey;
 use model::canonical::{canonical_bytes, signing_message};
 use model::record::{
-    Assertion, Authors, Brief, Confidence, Content, Lifecycle, Meta, Object, Predicate, Source,
-    SourceClass, Subject, Text, Validity, Vector, Weight,
+    Assertion, Authors, Brief, Confidence, Content, Lifecycle, Meta, Object, Predicate, Retraction,
+    Source, SourceClass, Subject, Text, Validity, Vector, Weight,
 };
 use model::{AgentId, RecordBody, RecordId, Signature, Timestamp, Vote, acceptance};
 use serde::Deserialize;
@@ -131,6 +131,35 @@ pub fn contested_by(question: &LoadQuestion, agent: u64) -> SignedClaim {
         &key(&format!("agent {agent}")),
         assertion(question, value, MADE_MS + agent),
     )
+}
+
+/// Claims of so many bytes that one agent makes on a question, one after the other.
+pub fn said_again(question: &LoadQuestion, numbers: Range<u64>, bytes: usize) -> Vec<SignedClaim> {
+    let numbers: Vec<_> = numbers.collect();
+    in_parallel(&numbers, |number| {
+        let claim = assertion(question, value(*number, bytes), MADE_MS + number);
+        sign(&key("talker"), claim)
+    })
+}
+
+/// Retractions of a claim on `question` by somebody who is not its author.
+pub fn retractions(
+    question: &LoadQuestion,
+    of: &SignedClaim,
+    numbers: Range<u64>,
+) -> Vec<SignedClaim> {
+    let (key, numbers) = (key("stranger"), Vec::from_iter(numbers));
+    let target = RecordId(*of.message.last_chunk().unwrap());
+    in_parallel(&numbers, |number| {
+        let retraction = Retraction {
+            authors: Authors::new(vec![AgentId(key.verifying_key().to_bytes())]).unwrap(),
+            timestamp: Timestamp::from_ms(MADE_MS + number).unwrap(),
+            target,
+            subject: Some(Subject::new(question.subject.as_str()).unwrap()),
+            reason: Brief::new("").unwrap(),
+        };
+        signed(&key, retraction.into())
+    })
 }
 
 /// Claims with vectors of so many numbers.

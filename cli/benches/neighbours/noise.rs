@@ -1,6 +1,6 @@
 //! What one client does to others, on purpose or not.
 
-use super::load::claims::{self, LoadQuestion};
+use super::load::claims::{self, LoadQuestion, SignedClaim};
 use super::load::import::ImportRequests;
 use super::load::wire::{KeptConnection, get, host, percent, post, with_key};
 use super::load::{now, sleep_until};
@@ -8,6 +8,7 @@ use rustix::net::{AddressFamily, SocketType, bind, connect, socket};
 use serde_json::json;
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -15,6 +16,11 @@ use std::time::Duration;
 const ADDRESS: &str = "127.0.0.2:0";
 /// How many agents speak on the hot question.
 const CROWD: u64 = 50_000;
+/// How many long claims one key has made on a question, and how long each is.
+const LONG_CLAIMS: u64 = 600;
+const LONG_BYTES: usize = 60 << 10;
+/// How often a stranger has retracted a claim.
+const RETRACTIONS: u64 = 28_000;
 /// The claims of others that a noise writes begin here.
 const FLOOD: u64 = 1 << 40;
 /// How long a client waits that was refused.
@@ -29,10 +35,10 @@ pub struct Noise {
 }
 
 /// All that is measured.
-pub const NOISES: [Noise; 7] = [
+pub const NOISES: [Noise; 10] = [
     Noise {
         name: "60 connections ask for long answers and read none",
-        make: |client, is_over| client.holds(60, is_over, |client| client.asks_crowd("100000")),
+        make: |client, is_over| client.holds(60, is_over, &client.asks(&crowd(), "")),
     },
     Noise {
         name: "1,024 uploads send a byte now and then",
@@ -40,13 +46,36 @@ pub const NOISES: [Noise; 7] = [
     },
     Noise {
         name: "1,024 followers read nothing",
-        make: |client, is_over| client.holds(1_024, is_over, |_| "/v1/feed?from=now".to_owned()),
+        make: |client, is_over| client.holds(1_024, is_over, &client.get("/v1/feed?from=now")),
+    },
+    Noise {
+        name: "1,000 connections say nothing",
+        make: |client, is_over| client.holds(1_000, is_over, &[]),
+    },
+    Noise {
+        name: "a question with 600 claims of 60 KiB by one key, asked and added to",
+        make: |client, is_over| {
+            client.repeats(4, is_over, |client| {
+                [client.long_claims.take(), Some(client.asks(&long(), ""))]
+            });
+        },
+    },
+    Noise {
+        name: "a claim with 28,000 retractions by a stranger, asked and added to",
+        make: |client, is_over| {
+            client.repeats(4, is_over, |client| {
+                [
+                    client.retractions.take(),
+                    Some(client.asks(&retracted(), "")),
+                ]
+            });
+        },
     },
     Noise {
         name: "a question with 50,000 claims, asked and added to",
         make: |client, is_over| {
             client.repeats(4, is_over, |client| {
-                let ask = client.get(&client.asks_crowd("10"));
+                let ask = client.asks(&crowd(), "&claims=10");
                 [client.rivals.take(), Some(ask)]
             });
         },
@@ -66,18 +95,45 @@ pub const NOISES: [Noise; 7] = [
 ];
 
 fn crowd() -> LoadQuestion {
+    question("contested://0")
+}
+
+fn long() -> LoadQuestion {
+    question("long://0")
+}
+
+fn retracted() -> LoadQuestion {
+    question("retracted://0")
+}
+
+fn question(subject: &str) -> LoadQuestion {
     LoadQuestion {
-        subject: "contested://0".to_owned(),
+        subject: subject.to_owned(),
         predicate: "is".to_owned(),
     }
 }
 
+/// These retractions of the one claim on [`retracted`].
+fn retractions(numbers: Range<u64>) -> Vec<SignedClaim> {
+    claims::retractions(
+        &retracted(),
+        &claims::contested_by(&retracted(), 0),
+        numbers,
+    )
+}
+
 /// Stores what the noises are about.
 pub fn prepare(url: &str) {
-    let (claims, _) = claims::contested(1, CROWD);
-    ImportRequests::of(&claims, url).send(url);
-    let vectors = claims::with_vectors(0..6_000, 768);
-    ImportRequests::of(&vectors, url).send(url);
+    let send = |records: &[SignedClaim]| {
+        ImportRequests::of(records, url).send(url);
+    };
+    send(&claims::contested(1, CROWD).0);
+    send(&claims::with_vectors(0..6_000, 768));
+    claims::said_again(&long(), 0..LONG_CLAIMS, LONG_BYTES)
+        .chunks(100)
+        .for_each(send);
+    send(&[claims::contested_by(&retracted(), 0)]);
+    send(&retractions(0..RETRACTIONS));
 }
 
 /// Requests that were made beforehand: whoever makes them takes a processor from the node.
@@ -106,6 +162,8 @@ pub struct NoisyClient {
     url: String,
     token: String,
     rivals: MadeRequests,
+    long_claims: MadeRequests,
+    retractions: MadeRequests,
     likeness: MadeRequests,
     sources: MadeRequests,
     claims: MadeRequests,
@@ -120,6 +178,8 @@ impl NoisyClient {
         let writes = seconds * 200;
         let rivals = (0..writes).map(|number| claims::contested_by(&crowd(), CROWD + number));
         let sources = (0..seconds * 8).map(|number| claims::source(number, 1 << 20));
+        let long = claims::said_again(&long(), LONG_CLAIMS..LONG_CLAIMS + writes / 2, LONG_BYTES);
+        let retractions = retractions(RETRACTIONS..RETRACTIONS + writes);
         let search = |number| {
             let vector = claims::direction(number, 768);
             json!({"vector": vector, "similarity": 0}).to_string()
@@ -128,6 +188,10 @@ impl NoisyClient {
             url: url.to_owned(),
             token: token.to_owned(),
             rivals: MadeRequests::of(rivals.map(|rival| claim(&rival.line))),
+            long_claims: MadeRequests::of(long.iter().map(|one| claim(&one.line))),
+            retractions: MadeRequests::of(
+                retractions.iter().map(|one| send("/v1/retract")(&one.line)),
+            ),
             likeness: MadeRequests::of(
                 (0..64).map(|number| send("/v1/query")(search(number).as_bytes())),
             ),
@@ -153,25 +217,21 @@ impl NoisyClient {
         with_key(get(&self.url, path), &self.token)
     }
 
-    fn asks_crowd(&self, claims: &str) -> String {
-        let LoadQuestion { subject, predicate } = crowd();
-        let (subject, predicate) = (percent(&subject), percent(&predicate));
-        let claims = match claims {
-            "100000" => String::new(),
-            some => format!("&claims={some}"),
-        };
-        format!("/v1/query?subject={subject}&predicate={predicate}{claims}")
+    fn asks(&self, question: &LoadQuestion, more: &str) -> Vec<u8> {
+        let (subject, predicate) = (percent(&question.subject), percent(&question.predicate));
+        self.get(&format!(
+            "/v1/query?subject={subject}&predicate={predicate}{more}"
+        ))
     }
 
-    /// Asks on so many connections, and never reads what comes.
-    fn holds(&self, connections: usize, is_over: &AtomicBool, path: impl Fn(&Self) -> String) {
-        let request = self.get(&path(self));
+    /// Sends a request on so many connections, and never reads what comes.
+    fn holds(&self, connections: usize, is_over: &AtomicBool, request: &[u8]) {
         let mut held = Vec::new();
         while !is_over.load(Ordering::SeqCst) {
             if held.len() < connections
                 && let Ok(mut stream) = self.connect()
             {
-                stream.write_all(&request).ok(); // whoever is refused is gone
+                stream.write_all(request).ok(); // whoever is refused is gone
                 held.push(stream);
             } else {
                 sleep_until(now() + PAUSE);
