@@ -75,7 +75,7 @@ fn javascript_signs_as_a_node_does_and_speaks_to_one() {
     };
     let said = String::from_utf8_lossy(&tested.stdout);
     assert!(tested.status.success(), "{said}");
-    assert!(said.contains("# pass 5"), "{said}");
+    assert!(said.contains("# pass 9"), "{said}");
 }
 
 #[test]
@@ -92,7 +92,9 @@ fn a_client_made_of_the_description_works_on_every_route() {
     let project = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
     let used = Command::new(python)
         .arg(format!("{project}/cli/tests/support/generated_client.py"))
-        .arg(&server.url)
+        .arg(program())
+        .args([&server.url, &server.admin_url])
+        .arg(folder.path())
         .arg(format!("{project}/sdk/openapi-python-client.yaml"))
         .arg(format!("{project}/model/vectors/records.json"))
         .status();

@@ -1,5 +1,6 @@
 /**
- * Signs claims and asks StemeDB, in browsers and in Node.js from version 20 on, without other packages.
+ * Signs and verifies claims and asks StemeDB, in browsers and in Node.js from version 20 on, without
+ * other packages.
  *
  *     import { AgentKey, Memory } from "./stemedb.js";
  *     const memory = new Memory(["http://127.0.0.1:18180"], await AgentKey.create());
@@ -23,9 +24,13 @@ const DEADLINE_MS = 30_000;
  *   A date becomes a text, and `{ subject }` a reference.
  * @typedef {{ agent_id: string, signature: string }} Signature
  * @typedef {Record<string, unknown>} Body What a record says: an envelope without its signatures.
+ * @typedef {Uint8Array<ArrayBuffer>} Bytes
  */
 
-/** A node refused a request, or answered none. `problem` is its problem document (RFC 9457). */
+/**
+ * A node or `verify` refused something, or no node answered. `problem` is the problem document
+ * (RFC 9457), with `code` and `field`.
+ */
 export class StemeError extends Error {
   /**
    * @param {string} message
@@ -43,7 +48,11 @@ export class AgentKey {
   /** @type {CryptoKey} */
   #secret;
 
-  /** @private */
+  /**
+   * @private
+   * @param {CryptoKey} secret
+   * @param {string} id
+   */
   constructor(secret, id) {
     this.#secret = secret;
     /** @type {string} 64 hex digits */
@@ -59,16 +68,18 @@ export class AgentKey {
   /** The key of a seed. Without a seed the key ends with the program.
    * @param {string} [seed] 64 hex digits */
   static async create(seed = AgentKey.newSeed()) {
-    if (!/^[0-9a-f]{64}$/.test(seed)) throw new TypeError("the seed of a key has 64 lower-case hex digits");
+    if (!/^[0-9a-f]{64}$/.test(seed)) {
+      throw new TypeError("the seed of a key has 64 lower-case hex digits");
+    }
     const packed = joined([PKCS8_FIRST, bytesOf(seed)]);
     const readable = await crypto.subtle.importKey("pkcs8", packed, "Ed25519", true, ["sign"]);
-    const { x } = await crypto.subtle.exportKey("jwk", readable);
+    const { x = "" } = await crypto.subtle.exportKey("jwk", readable);
     const id = atob(x.replaceAll("-", "+").replaceAll("_", "/"));
     const secret = await crypto.subtle.importKey("pkcs8", packed, "Ed25519", false, ["sign"]);
     return new AgentKey(secret, hexOf(Uint8Array.from(id, (character) => character.charCodeAt(0))));
   }
 
-  /** @param {Uint8Array} bytes @returns {Promise<string>} the signature, 128 hex digits */
+  /** @param {Bytes} bytes @returns {Promise<string>} the signature, 128 hex digits */
   async sign(bytes) {
     return hexOf(new Uint8Array(await crypto.subtle.sign("Ed25519", this.#secret, bytes)));
   }
@@ -83,11 +94,18 @@ export class AgentKey {
 export function canonical(value) {
   if (Array.isArray(value)) return `[${value.map(canonical).join(",")}]`;
   if (value !== null && typeof value === "object") {
-    const names = Object.keys(value).filter((name) => value[name] !== undefined);
-    return `{${names.sort().map((name) => `${canonical(name)}:${canonical(value[name])}`).join(",")}}`;
+    const members = Object.entries(value).filter(([, member]) => member !== undefined);
+    members.sort(([one], [other]) => (one < other ? -1 : 1));
+    return `{${
+      members.map(([name, member]) => `${canonical(name)}:${canonical(member)}`).join(",")
+    }}`;
   }
-  if (typeof value === "number" && !Number.isFinite(value)) throw new TypeError(`${value} is no JSON`);
-  if (typeof value === "string" && /\p{Surrogate}/u.test(value)) throw new TypeError("half a character is no text");
+  if (typeof value === "number" && !Number.isFinite(value)) {
+    throw new TypeError(`${value} is no JSON`);
+  }
+  if (typeof value === "string" && /\p{Surrogate}/u.test(value)) {
+    throw new TypeError("half a character is no text");
+  }
   const text = JSON.stringify(value);
   if (text === undefined) throw new TypeError(`${typeof value} is no JSON`);
   return text;
@@ -108,10 +126,45 @@ export function recordId(body) {
  */
 export async function sign(body, ...keys) {
   const authors = [...keys].sort((one, other) => (one.id < other.id ? -1 : 1));
-  const whole = { ...body, authors: authors.map((key) => key.id) };
+  const whole = { ...asSigned(body), authors: authors.map((key) => key.id) };
   const signed = joined([SIGNED_FIRST, bytesOf(recordId(whole))]);
-  const signatures = authors.map(async (key) => ({ agent_id: key.id, signature: await key.sign(signed) }));
+  const signatures = authors.map(async (key) => ({
+    agent_id: key.id,
+    signature: await key.sign(signed),
+  }));
   return { ...whole, signatures: await Promise.all(signatures) };
+}
+
+/**
+ * Checks a signed record as a node does, and returns its id.
+ *
+ * @param {string | object} envelope as JSON, or as `GET /v1/records/{id}` gives it
+ * @param {string} [kind] the kind that is expected
+ * @returns {Promise<string>}
+ * @throws {StemeError} with the `code` and the `field` of a node's refusal
+ */
+export async function verify(envelope, kind) {
+  const read = strictJson(typeof envelope === "string" ? envelope : JSON.stringify(envelope));
+  const { body, signatures } = wellFormed(read, kind);
+  const bytes = new TextEncoder().encode(canonical(body));
+  const bytesMax = body.kind === "source" ? SOURCE_BYTES_MAX : BODY_BYTES_MAX;
+  must(bytes.length <= bytesMax, "too_large", "body", `at most ${bytesMax} canonical bytes`);
+  const id = blake3(bytes);
+  for (const [at, { agent_id: agent, signature }] of signatures.entries()) {
+    must(
+      publicKey(bytesOf(agent)),
+      "weak_key",
+      `signatures[${at}].agent_id`,
+      "an Ed25519 public key",
+    );
+    const holds = await signatureHolds(
+      bytesOf(agent),
+      joined([SIGNED_FIRST, id]),
+      bytesOf(signature),
+    );
+    must(holds, "bad_signature", `signatures[${at}].signature`, "the signature of this agent");
+  }
+  return hexOf(id);
 }
 
 /** What an agent knows and says, on the nodes of one cluster. */
@@ -144,7 +197,7 @@ export class Memory {
    * @returns {Promise<string>} the id of the claim
    */
   async say(subject, predicate, value, more = {}) {
-    return this.#write("/v1/assert", {
+    return await this.#write("/v1/assert", {
       kind: "assertion",
       subject: subject.normalize(),
       predicate: predicate.normalize(),
@@ -165,7 +218,10 @@ export class Memory {
    * @returns {Promise<any>}
    */
   async ask(subject, predicate, terms = {}) {
-    const query = new URLSearchParams({ subject: subject.normalize(), predicate: predicate.normalize() });
+    const query = new URLSearchParams({
+      subject: subject.normalize(),
+      predicate: predicate.normalize(),
+    });
     for (const [name, value] of Object.entries(terms)) query.set(name, String(value));
     return (await this.#request(`/v1/query?${query}`)).result.answers[0];
   }
@@ -192,16 +248,27 @@ export class Memory {
    * @returns {Promise<string>} the id of the retraction
    */
   async retract(claim, subject, reason = "") {
-    return this.#write("/v1/retract", { kind: "retraction", target: claim, subject: subject.normalize(), reason });
+    return await this.#write("/v1/retract", {
+      kind: "retraction",
+      target: claim,
+      subject: subject.normalize(),
+      reason,
+    });
   }
 
+  /**
+   * @param {string} path
+   * @param {Body} body
+   * @returns {Promise<string>} the id of the record
+   */
   async #write(path, body) {
-    const envelope = await sign({ v: 1, timestamp: this.#moment(body), ...body }, this.#key);
+    const envelope = await sign({ timestamp: this.#moment(body), ...body }, this.#key);
     // A record has the same id each time, so it may be sent again.
     return (await this.#request(path, JSON.stringify(envelope))).id;
   }
 
-  /** Of two claims on a question the later one counts, also if both are of one millisecond. */
+  /** Of two claims on a question the later one counts, also if both are of one millisecond.
+   * @param {Body} body */
   #moment({ subject, predicate }) {
     const [now, question] = [Date.now(), JSON.stringify([subject, predicate])];
     if (now > this.#latest) this.#said.clear();
@@ -211,7 +278,11 @@ export class Memory {
     return moment;
   }
 
-  /** @returns {Promise<any>} */
+  /**
+   * @param {string} path
+   * @param {string} [body]
+   * @returns {Promise<any>}
+   */
   async #request(path, body) {
     let failure;
     for (let attempt = 0; attempt < TRIES_MAX; attempt += 1) {
@@ -229,20 +300,29 @@ export class Memory {
         });
         const answer = await response.json();
         if (response.ok) return answer;
-        failure = new StemeError(answer.detail ?? answer.title ?? `${node} answered ${response.status}`, answer);
+        failure = new StemeError(
+          answer.detail ?? answer.title ?? `${node} answered ${response.status}`,
+          answer,
+        );
         if (response.status < 500 && response.status !== 429) throw failure;
         const asked = Number(response.headers.get("retry-after")) * 1000;
         pause = response.status === 429 ? Math.max(pause, asked) : pause;
       } catch (error) {
         if (error === failure) throw error;
-        failure = new StemeError(`${node} does not answer: ${error.cause?.message ?? error.message}`);
+        failure = new StemeError(`${node} does not answer: ${causeOf(error)}`);
       }
       // Another request may have moved on already.
-      if (this.#nodes[0] === node) this.#nodes.push(this.#nodes.shift());
+      if (this.#nodes[0] === node) this.#nodes = [...this.#nodes.slice(1), node];
       await new Promise((resolve) => setTimeout(resolve, pause * (0.5 + Math.random() / 2)));
     }
     throw failure;
   }
+}
+
+/** @param {unknown} error @returns {string} */
+function causeOf(error) {
+  if (!(error instanceof Error)) return String(error);
+  return error.cause ? causeOf(error.cause) : error.message;
 }
 
 /** @param {Value} value */
@@ -254,15 +334,472 @@ function objectOf(value) {
   return { type: "Reference", value: value.subject.normalize() };
 }
 
+// The form of records.
+
+/** @typedef {(value: any, field: string) => void} Check It throws what is wrong with a value. */
+
+const [BODY_BYTES_MAX, SOURCE_BYTES_MAX, AUTHORS_MAX] = [131_072, 1_258_291, 16];
+const [SUBJECT, PREDICATE, BRIEF, ID] = [name(1024), name(256), text(1024), hex(64)];
+const CLASS = word("regulatory", "clinical", "observational", "expert", "community", "anecdotal");
+const TIME = number(
+  (time) => Number.isSafeInteger(time) && time >= 0,
+  "whole milliseconds since the Unix epoch",
+);
+/** @type {Record<string, Check>} */
+const VALUES = {
+  Text: text(65_536),
+  Number: typed("number"),
+  Boolean: typed("boolean"),
+  Reference: SUBJECT,
+};
+const TYPE = word(...Object.keys(VALUES));
+
+/** The fields of each kind. Those with a `?` may be left out.
+ * @type {Record<string, Record<string, Check>>} */
+const KINDS = {
+  assertion: {
+    subject: SUBJECT,
+    predicate: PREDICATE,
+    object: checkObject,
+    confidence: number((share) => share >= 0 && share <= 1, "a number from 0 to 1"),
+    source_class: CLASS,
+    lifecycle: word("proposed", "under_review", "approved", "deprecated", "rejected"),
+    "source_hash?": ID,
+    "parent_hash?": ID,
+    "epoch?": ID,
+    "visual_hash?": hex(16),
+    "vector?": list(number((element) => Math.fround(element) === element, "a 32-bit float"), 4096),
+    "valid_from?": TIME,
+    "valid_to?": TIME,
+    "meta?": checkMeta,
+  },
+  vote: {
+    subject: SUBJECT,
+    target: ID,
+    weight: number((weight) => Math.abs(weight) <= 1, "a number from -1 to 1"),
+  },
+  alias: { from: SUBJECT, to: SUBJECT },
+  retraction: { target: ID, "subject?": SUBJECT, reason: BRIEF },
+  source: { title: BRIEF, url: BRIEF, content: text(1_048_576), source_class: CLASS },
+  epoch: {
+    name: BRIEF,
+    "supersedes?": idSet(256),
+    "supersession?": word("replaces", "refines", "corrects"),
+  },
+  gold_standard: { subject: SUBJECT, predicate: PREDICATE, object: checkObject },
+  outcome: { agent: ID, correct: typed("boolean"), claim: ID, gold: ID },
+  predicate: {
+    predicate: PREDICATE,
+    cardinality: word("one", "many"),
+    "description?": BRIEF,
+    "type?": TYPE,
+    "unit?": BRIEF,
+  },
+};
+/** @type {Record<string, Check>} */
+const EVERY_KIND = {
+  "v?": (v, field) => (typed("number")(v, field), must(v === 1, "unknown_value", field, "1")),
+  "kind?": typed("string"),
+  "authors?": idSet(AUTHORS_MAX),
+  timestamp: TIME,
+  signatures: checkSignatures,
+};
+
+/**
+ * The body of an envelope, with what it may leave out, and its signatures.
+ *
+ * @param {any} envelope
+ * @param {string} [expectedKind]
+ * @returns {{ body: Body, signatures: Signature[] }}
+ */
+function wellFormed(envelope, expectedKind) {
+  typed("object")(envelope, "body");
+  if ("kind" in envelope) typed("string")(envelope.kind, "kind");
+  const kind = envelope.kind ?? expectedKind;
+  const kinds = expectedKind ? [expectedKind] : Object.keys(KINDS);
+  must(kind !== undefined, "missing_field", "kind", kinds.join(", "));
+  must(kinds.includes(kind), "unknown_kind", "kind", kinds.join(", "));
+  members({ ...EVERY_KIND, ...KINDS[kind] })(envelope, "");
+  const { signatures, ...body } = { kind, ...envelope };
+  must(!(body.valid_to <= body.valid_from), "out_of_range", "valid_to", "a time after valid_from");
+  must(
+    kind !== "alias" || body.from !== body.to,
+    "not_distinct",
+    "to",
+    "another subject than `from`",
+  );
+  must(!body.supersedes || body.supersession, "missing_field", "supersession", "how it supersedes");
+  must(
+    !body.supersession || body.supersedes,
+    "missing_field",
+    "supersedes",
+    "the epochs that it supersedes",
+  );
+  /** @type {string[]} */
+  const signers = signatures.map((/** @type {Signature} */ signature) => signature.agent_id);
+  body.authors ??= signers;
+  const expected = "one signature for each author";
+  must(
+    signers.every((signer) => body.authors.includes(signer)),
+    "extra_signature",
+    "signatures",
+    expected,
+  );
+  must(signers.length === body.authors.length, "missing_signature", "signatures", expected);
+  return { body: asSigned(body), signatures };
+}
+
+/** A body with its version, and without the texts that a definition of a predicate leaves empty.
+ * @param {Body} body @returns {Body} */
+function asSigned(body) {
+  const fields = Object.entries({ v: 1, ...body });
+  const isEmpty = (/** @type {string} */ key) =>
+    ["description", "unit"].includes(key) && !body[key];
+  return Object.fromEntries(fields.filter(([key]) => !isEmpty(key)));
+}
+
+/** @type {Check} */
+function checkSignatures(signatures, field) {
+  typed("array")(signatures, field);
+  must(signatures.length > 0, "missing_signature", field, "one signature for each author");
+  list(members({ agent_id: ID, signature: hex(128) }), AUTHORS_MAX)(signatures, field);
+  const signers = signatures.map((/** @type {Signature} */ signature) => signature.agent_id);
+  must(ascends(signers), "unsorted_signatures", field, "distinct signers in ascending order");
+}
+
+/** @type {Check} */
+function checkObject(object, field) {
+  members({ type: TYPE, value: () => {} })(object, field);
+  VALUES[object.type](object.value, `${field}.value`);
+}
+
+/** @type {Check} */
+function checkMeta(meta, field) {
+  typed("object")(meta, field);
+  const pairs = Object.entries(meta);
+  const expected = "1 to 32 texts, each with its key at most 1,024 bytes";
+  must(pairs.length > 0, "empty", field, expected);
+  must(pairs.length <= 32, "too_large", field, expected);
+  for (const [key, value] of pairs) {
+    typed("string")(value, `${field}.${key}`);
+    text(1024)(key + value, field);
+  }
+}
+
+/** An object with these members and no others.
+ * @param {Record<string, Check>} checks @returns {Check} */
+function members(checks) {
+  return (object, path) => {
+    typed("object")(object, path);
+    for (const [key, value] of Object.entries(object)) {
+      const known = [key, `${key}?`].find((known) =>
+        !key.endsWith("?") && Object.hasOwn(checks, known)
+      );
+      must(
+        known && value !== null,
+        "unknown_field",
+        below(path, key),
+        "only the fields of the kind, and no null",
+      );
+      checks[known](value, below(path, key));
+    }
+    for (const key of Object.keys(checks)) {
+      must(key.endsWith("?") || key in object, "missing_field", below(path, key), "a value");
+    }
+  };
+}
+
+/** @param {Check} check @param {number} lengthMax @returns {Check} */
+function list(check, lengthMax) {
+  return (/** @type {unknown[]} */ all, field) => {
+    typed("array")(all, field);
+    must(all.length > 0, "empty", field, `1 to ${lengthMax} elements`);
+    must(all.length <= lengthMax, "too_large", field, `1 to ${lengthMax} elements`);
+    all.forEach((one, at) => check(one, `${field}[${at}]`));
+  };
+}
+
+/** @param {number} lengthMax @returns {Check} */
+function idSet(lengthMax) {
+  return (ids, field) => {
+    list(ID, lengthMax)(ids, field);
+    must(ascends(ids), "not_sorted", field, "distinct ids in ascending order");
+  };
+}
+
+/** A subject or a predicate.
+ * @param {number} bytesMax @returns {Check} */
+function name(bytesMax) {
+  return (value, field) => {
+    text(bytesMax)(value, field);
+    must(value !== "", "empty", field, "a name");
+    must(!/\p{Cc}/u.test(value), "control_character", field, "no control characters");
+  };
+}
+
+/** @param {number} bytesMax @returns {Check} */
+function text(bytesMax) {
+  return (value, field) => {
+    typed("string")(value, field);
+    must(
+      new TextEncoder().encode(value).length <= bytesMax,
+      "too_large",
+      field,
+      `at most ${bytesMax} bytes`,
+    );
+  };
+}
+
+/** @param {number} digits @returns {Check} */
+function hex(digits) {
+  return (value, field) => {
+    typed("string")(value, field);
+    must(
+      value.length === digits && /^[0-9a-f]*$/.test(value),
+      "bad_hex",
+      field,
+      `${digits} lower-case hex digits`,
+    );
+  };
+}
+
+/** @param {string[]} words @returns {Check} */
+function word(...words) {
+  return (value, field) => {
+    typed("string")(value, field);
+    must(words.includes(value), "unknown_value", field, words.join(", "));
+  };
+}
+
+/** @param {(value: number) => boolean} isInRange @param {string} expected @returns {Check} */
+function number(isInRange, expected) {
+  return (value, field) => {
+    typed("number")(value, field);
+    must(isInRange(value), "out_of_range", field, expected);
+  };
+}
+
+/** @param {string} type of JSON @returns {Check} */
+function typed(type) {
+  return (value, field) => {
+    const found = Array.isArray(value) ? "array" : value === null ? "null" : typeof value;
+    // A field without a value is left out.
+    const isField = found === "null" && field !== "body" && !field.endsWith("]");
+    must(found === type, isField ? "unknown_field" : "wrong_type", field, `a JSON ${type}`);
+  };
+}
+
+/** @param {string[]} ids */
+function ascends(ids) {
+  return ids.every((id, at) => at === 0 || ids[at - 1] < id);
+}
+
+/** @param {string} path @param {string} key */
+function below(path, key) {
+  return path ? `${path}.${key}` : key;
+}
+
+/**
+ * @param {unknown} holds
+ * @param {string} code
+ * @param {string} field
+ * @param {string} expected
+ * @returns {asserts holds}
+ */
+function must(holds, code, field, expected) {
+  if (!holds) throw new StemeError(`${field}: expected ${expected}`, { code, field, expected });
+}
+
+// JSON with one reading: `JSON.parse` takes a key twice, and rounds long integers.
+
+const DEPTH_MAX = 8;
+
+/** @param {string} json @returns {any} */
+function strictJson(json) {
+  const tokens = /[ \t\n\r]*("[^"\\]*(?:\\.[^"\\]*)*"|[-+.\w]+|[^]|$)/y;
+  const next = () => tokens.exec(json)?.[1] ?? "";
+  /** @param {unknown} holds */
+  const mustBeJson = (holds) => must(holds, "malformed_json", "body", "JSON");
+
+  /** @param {string} token @param {string} path @param {number} depth @returns {any} */
+  function value(token, path, depth) {
+    if (token !== "[" && token !== "{") return scalar(token, path);
+    must(depth < DEPTH_MAX, "too_deep", path, `at most ${DEPTH_MAX} levels of nesting`);
+    const [all, end] = token === "[" ? [[], "]"] : [Object.create(null), "}"];
+    token = next();
+    if (token === end) return all;
+    for (;; token = next()) {
+      if (Array.isArray(all)) {
+        all.push(value(token, `${path}[${all.length}]`, depth + 1));
+      } else {
+        mustBeJson(token.startsWith('"') && next() === ":");
+        const key = scalar(token, path);
+        must(!(key in all), "duplicate_key", below(path, key), "every key once");
+        all[key] = value(next(), below(path, key), depth + 1);
+      }
+      token = next();
+      if (token === end) return all;
+      mustBeJson(token === ",");
+    }
+  }
+
+  const whole = value(next(), "", 0);
+  mustBeJson(next() === "");
+  return whole;
+}
+
+/** @param {string} token @param {string} path @returns {any} */
+function scalar(token, path) {
+  let value;
+  try {
+    value = JSON.parse(token);
+  } catch {
+    must(false, "malformed_json", "body", "JSON");
+  }
+  must(
+    typeof value !== "string" || !/\p{Surrogate}/u.test(value),
+    "malformed_json",
+    "body",
+    "whole characters",
+  );
+  if (typeof value === "number") {
+    const losesDigits = /^-?\d+$/.test(token) && Math.abs(value) >= 2 ** 53 &&
+      String(value) !== token;
+    must(
+      Number.isFinite(value) && !losesDigits,
+      "out_of_range",
+      path,
+      "a number that a 64-bit float holds",
+    );
+  }
+  return value;
+}
+
+// Ed25519 by the rule of the nodes (RFC 8032 with the cofactor). WebCrypto differs from it in
+// corner cases, and from one browser to the next. Only public values come here.
+
+/** @typedef {[bigint, bigint, bigint, bigint]} Point In extended coordinates: X, Y, Z and T. */
+
+const PRIME = 2n ** 255n - 19n;
+const ORDER = 2n ** 252n + 27742317777372353535851937790883648493n;
+const CURVE_D = reduced(-121665n * power(121666n, PRIME - 2n));
+const ROOT_OF_MINUS_ONE = power(2n, (PRIME - 1n) / 4n);
+/** @type {Point} */
+const NEUTRAL = [0n, 1n, 1n, 0n];
+const BASE = /** @type {Point} */ (point(bytesOf("58".padEnd(64, "6"))));
+
+/**
+ * Whether a node takes a signature of a message.
+ *
+ * @param {Bytes} key 32 bytes
+ * @param {Bytes} message
+ * @param {Bytes} signature 64 bytes
+ */
+export async function signatureHolds(key, message, signature) {
+  const [a, r, s] = [
+    publicKey(key),
+    point(signature.subarray(0, 32)),
+    integer(signature.subarray(32)),
+  ];
+  if (!a || !r || s >= ORDER) return false;
+  // What holds without the cofactor holds with it, and WebCrypto is ten times as fast.
+  const known = await crypto.subtle.importKey("raw", key, "Ed25519", false, ["verify"]);
+  if (await crypto.subtle.verify("Ed25519", known, signature, message)) return true;
+  const hash = await crypto.subtle.digest(
+    "SHA-512",
+    joined([signature.subarray(0, 32), key, message]),
+  );
+  const k = integer(new Uint8Array(hash)) % ORDER;
+  // sB - kA, both at once.
+  let total = NEUTRAL;
+  const terms = [NEUTRAL, BASE, negated(a), sum(BASE, negated(a))];
+  for (let bit = 252n; bit >= 0n; bit -= 1n) {
+    const term = Number(((s >> bit) & 1n) + 2n * ((k >> bit) & 1n));
+    total = sum(total, total);
+    if (term) total = sum(total, terms[term]);
+  }
+  return hasSmallOrder(sum(total, negated(r)));
+}
+
+/** @param {Uint8Array} bytes */
+function publicKey(bytes) {
+  const key = point(bytes);
+  return key && !hasSmallOrder(key) ? key : undefined;
+}
+
+/** The point whose one encoding this is.
+ * @param {Uint8Array} bytes @returns {Point | undefined} */
+function point(bytes) {
+  const [y, isOdd] = [BigInt.asUintN(255, integer(bytes)), integer(bytes) >> 255n];
+  const [u, v] = [reduced(y * y - 1n), reduced(CURVE_D * y * y + 1n)];
+  const guess = reduced(u * v ** 3n * power(reduced(u * v ** 7n), (PRIME - 5n) / 8n));
+  const root = [guess, reduced(guess * ROOT_OF_MINUS_ONE)].find((x) => reduced(v * x * x) === u);
+  if (y >= PRIME || root === undefined || (root === 0n && isOdd)) return undefined;
+  const x = (root & 1n) === isOdd ? root : PRIME - root;
+  return [x, y, 1n, reduced(x * y)];
+}
+
+/** @param {Point} one @param {Point} other @returns {Point} */
+function sum([x1, y1, z1, t1], [x2, y2, z2, t2]) {
+  const [a, b] = [((y1 - x1) * (y2 - x2)) % PRIME, ((y1 + x1) * (y2 + x2)) % PRIME];
+  const [c, d] = [(2n * CURVE_D * t1 * t2) % PRIME, (2n * z1 * z2) % PRIME];
+  const [e, f, g, h] = [b - a, d - c, d + c, b + a];
+  return [(e * f) % PRIME, (g * h) % PRIME, (f * g) % PRIME, (e * h) % PRIME];
+}
+
+/** @param {Point} one @returns {Point} */
+function negated([x, y, z, t]) {
+  return [-x, y, z, -t];
+}
+
+/** Whether eight times a point is the neutral one.
+ * @param {Point} one */
+function hasSmallOrder(one) {
+  const [x, y, z] = [2, 4, 8].reduce((half) => sum(half, half), one);
+  return reduced(x) === 0n && reduced(y - z) === 0n;
+}
+
+/** @param {bigint} base @param {bigint} exponent */
+function power(base, exponent) {
+  let product = 1n;
+  for (; exponent > 0n; exponent >>= 1n, base = (base * base) % PRIME) {
+    if (exponent & 1n) product = (product * base) % PRIME;
+  }
+  return product;
+}
+
+/** @param {bigint} value */
+function reduced(value) {
+  return ((value % PRIME) + PRIME) % PRIME;
+}
+
+/** @param {Uint8Array} bytes little-endian */
+function integer(bytes) {
+  return bytes.reduceRight((value, byte) => (value << 8n) | BigInt(byte), 0n);
+}
+
 // BLAKE3, as its specification describes it: https://github.com/BLAKE3-team/BLAKE3-specs
 
 const FIRST_STATE = [
-  0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19,
+  0x6a09e667,
+  0xbb67ae85,
+  0x3c6ef372,
+  0xa54ff53a,
+  0x510e527f,
+  0x9b05688c,
+  0x1f83d9ab,
+  0x5be0cd19,
 ];
 const NEXT_WORDS = [2, 6, 3, 10, 7, 0, 4, 13, 1, 11, 12, 5, 9, 14, 15, 8];
 const MIXED = [
-  [0, 4, 8, 12], [1, 5, 9, 13], [2, 6, 10, 14], [3, 7, 11, 15],
-  [0, 5, 10, 15], [1, 6, 11, 12], [2, 7, 8, 13], [3, 4, 9, 14],
+  [0, 4, 8, 12],
+  [1, 5, 9, 13],
+  [2, 6, 10, 14],
+  [3, 7, 11, 15],
+  [0, 5, 10, 15],
+  [1, 6, 11, 12],
+  [2, 7, 8, 13],
+  [3, 4, 9, 14],
 ];
 const [CHUNK_START, CHUNK_END, PARENT, ROOT] = [1, 2, 4, 8];
 const [BLOCK_BYTES, CHUNK_BYTES, ROUNDS] = [64, 1024, 7];
@@ -274,7 +811,8 @@ export function blake3(bytes) {
   return new Uint8Array(out.buffer);
 }
 
-/** The eight words of a part of the input that begins with a chunk's number. */
+/** The eight words of a part of the input that begins with a chunk's number.
+ * @param {Uint8Array} bytes @param {number} chunk @param {number} isRoot @returns {number[]} */
 function hashed(bytes, chunk, isRoot) {
   if (bytes.length <= CHUNK_BYTES) return hashedChunk(bytes, chunk, isRoot);
   // On the left there is the greatest whole tree that leaves something for the right.
@@ -287,6 +825,7 @@ function hashed(bytes, chunk, isRoot) {
   return compressed(FIRST_STATE, halves, 0, BLOCK_BYTES, PARENT | isRoot);
 }
 
+/** @param {Uint8Array} bytes @param {number} chunk @param {number} isRoot */
 function hashedChunk(bytes, chunk, isRoot) {
   let state = FIRST_STATE;
   const last = Math.max(0, Math.ceil(bytes.length / BLOCK_BYTES) - 1);
@@ -302,8 +841,23 @@ function hashedChunk(bytes, chunk, isRoot) {
   return state;
 }
 
+/**
+ * @param {number[]} chained
+ * @param {number[]} words
+ * @param {number} chunk
+ * @param {number} length
+ * @param {number} flags
+ */
 function compressed(chained, words, chunk, length, flags) {
-  const state = Uint32Array.of(...chained, ...FIRST_STATE.slice(0, 4), chunk, chunk / 2 ** 32, length, flags);
+  const state = Uint32Array.of(
+    ...chained,
+    ...FIRST_STATE.slice(0, 4),
+    chunk,
+    chunk / 2 ** 32,
+    length,
+    flags,
+  );
+  /** @param {number} word @param {number} by */
   const turned = (word, by) => (word >>> by) | (word << (32 - by));
   for (let round = 0; round < ROUNDS; round += 1) {
     MIXED.forEach(([a, b, c, d], at) => {
@@ -321,7 +875,10 @@ function compressed(chained, words, chunk, length, flags) {
 
 /** @param {string} hex */
 function bytesOf(hex) {
-  return Uint8Array.from({ length: hex.length / 2 }, (_, at) => parseInt(hex.slice(at * 2, at * 2 + 2), 16));
+  return Uint8Array.from(
+    { length: hex.length / 2 },
+    (_, at) => parseInt(hex.slice(at * 2, at * 2 + 2), 16),
+  );
 }
 
 /** @param {Uint8Array} bytes */

@@ -1,13 +1,37 @@
 // `node --test` in this folder. With STEMEDB_URL it also speaks to that node.
 
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
+import process from "node:process";
 import test from "node:test";
-import { AgentKey, Memory, StemeError, blake3, canonical, recordId, sign } from "./stemedb.js";
+import {
+  AgentKey,
+  blake3,
+  canonical,
+  Memory,
+  recordId,
+  sign,
+  signatureHolds,
+  StemeError,
+  verify,
+} from "./stemedb.js";
 
-const cases = JSON.parse(readFileSync(new URL("../../model/vectors/records.json", import.meta.url), "utf8"));
+const vectors = (name) =>
+  JSON.parse(readFileSync(new URL(`../../model/vectors/${name}.json`, import.meta.url), "utf8"));
+const cases = vectors("records");
+const KINDS = {
+  "/v1/assert": "assertion",
+  "/v1/vote": "vote",
+  "/v1/aliases": "alias",
+  "/v1/retract": "retraction",
+  "/v1/sources": "source",
+  "/v1/epoch": "epoch",
+  "/v1/gold": "gold_standard",
+  "/v1/outcomes": "outcome",
+};
 
 const HASHES = [
   [0, "af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9adc112b7cc9a93cae41f3262"],
@@ -41,26 +65,61 @@ test("every record of the test vectors is signed as a node does it", async () =>
     const keys = await Promise.all(seeds.map((seed) => AgentKey.create(seed)));
     assert.deepEqual(await sign(unsigned, ...keys), envelope, name);
     assert.equal(signatures.length, seeds.length);
+    assert.equal(await verify(envelope), id, name);
+  }
+});
+
+test("every refusal of the test vectors has the code and the field of a node", async () => {
+  const refusals = vectors("refusals");
+  assert.ok(refusals.length >= 113);
+  for (const { name, path, input, code, field } of refusals) {
+    const { problem } = await verify(input, KINDS[path]).catch((error) => error);
+    assert.deepEqual([problem?.code, field && problem?.field], [code, field], name);
+  }
+});
+
+test("what a body may leave out is signed as a node reads it", async () => {
+  const body = { kind: "predicate", predicate: "is", cardinality: "one", unit: "", timestamp: 1 };
+  const envelope = await sign(body, await AgentKey.create());
+  assert.deepEqual([envelope.v, envelope.unit], [1, undefined]);
+  assert.equal(await verify({ ...envelope, unit: "" }), await verify(envelope));
+});
+
+test("corner cases of Ed25519 are judged as a node does it", async () => {
+  const holds = ({ pub_key: key, message, signature }) =>
+    signatureHolds(...[key, message, signature].map((text) => Buffer.from(text, "hex")));
+  const verdicts = await Promise.all(vectors("ed25519-speccheck").map(holds));
+  assert.deepEqual(verdicts.flatMap((holds, at) => (holds ? [at] : [])), [2, 3, 4, 5]);
+});
+
+test("names that objects have by themselves are no fields", async () => {
+  for (const name of ["__proto__", "constructor", "epoch?"]) {
+    const json = `{"${name}":"x",${JSON.stringify(cases[0].envelope).slice(1)}`;
+    await assert.rejects(verify(json), ({ problem }) => problem.code === "unknown_field");
   }
 });
 
 test("hashes of every length up to four chunks are those of the reference", () => {
   // `b3sum` of 0, 1, 2, ... 250, 0, 1, ... as in the test vectors of BLAKE3.
   const input = (length) => Uint8Array.from({ length }, (_, at) => at % 251);
-  for (const [length, expected] of HASHES) assert.equal(hex(blake3(input(length))), expected, String(length));
+  for (const [length, expected] of HASHES) {
+    assert.equal(hex(blake3(input(length))), expected, String(length));
+  }
 });
 
 test("what is no JSON is refused before it is signed", () => {
-  for (const value of [NaN, Infinity, "\ud800", 1n, () => 1, [undefined]]) assert.throws(() => canonical(value), TypeError);
+  for (const value of [NaN, Infinity, "\ud800", 1n, () => 1, [undefined]]) {
+    assert.throws(() => canonical(value), TypeError);
+  }
   assert.equal(canonical({ b: undefined, a: -0 }), '{"a":0}');
 });
 
 test("claims that are made at once are not dated in the future", async (context) => {
   const sent = [];
   context.mock.method(Date, "now", () => 1_785_000_000_000);
-  context.mock.method(globalThis, "fetch", async (_url, { body }) => {
+  context.mock.method(globalThis, "fetch", (_url, { body }) => {
     sent.push(JSON.parse(body).timestamp - Date.now());
-    return Response.json({ id: "" });
+    return Promise.resolve(Response.json({ id: "" }));
   });
   const memory = new Memory(["http://127.0.0.1:18180"], await AgentKey.create());
   for (const subject of ["a://1", "a://2", "a://3", "a://1"]) await memory.say(subject, "is", 1);
@@ -76,13 +135,18 @@ test("two agents say, ask and take back", { skip: !process.env.STEMEDB_URL }, as
   const [ann, bob] = await Promise.all([AgentKey.create(), AgentKey.create()]);
   const [hers, his] = [ann, bob].map((key) => new Memory([nobody, process.env.STEMEDB_URL], key));
   const question = [`project://javascript/${ann.id}`, "deadline"];
-  assert.deepEqual(await Promise.all([his.ask(...question), his.ask(...question)]), [undefined, undefined]);
+  assert.deepEqual(await Promise.all([his.ask(...question), his.ask(...question)]), [
+    undefined,
+    undefined,
+  ]);
   const guess = await hers.say(...question, "2027-01-15", { confidence: 0.9 });
   await his.say(...question, "2027-03-01");
   let answer = await his.ask(...question);
   assert.equal(answer.winner.id, guess);
   assert.deepEqual(answer.winner.authors, [ann.id]);
   assert.equal(answer.runners_up.length, 1);
+  const stored = await fetch(`${process.env.STEMEDB_URL}/v1/records/${guess}`);
+  assert.equal(await verify(await stored.text()), guess);
   await hers.retract(guess, question[0], "it was a guess");
   answer = await hers.ask(...question);
   assert.equal(answer.winner.object.value, "2027-03-01");

@@ -1,6 +1,7 @@
 """A client that `openapi-python-client` makes of a node's own description, used on every route.
 
-Arguments: the address of a node, the generator's settings, and the test vectors of records.
+Arguments: the program, the addresses of a node for clients and for operators, its data folder, the
+generator's settings, and the test vectors of records.
 """
 
 import importlib
@@ -13,11 +14,11 @@ import tempfile
 import time
 from pathlib import Path
 from types import ModuleType
+from typing import Any
 
 import httpx
 
-NODE, SETTINGS, VECTORS = sys.argv[1:]
-PACKAGE = "steme_db_client"
+PROGRAM, NODE, ADMIN, DATA, SETTINGS, VECTORS = sys.argv[1:]
 # By kind: the module that writes it.
 WRITERS = {
     "assertion": "assert_",
@@ -31,89 +32,126 @@ WRITERS = {
 }
 
 
-def generate(folder: Path) -> None:
-    """Makes the client. A warning names a route or a field that it would lack."""
-    description = folder / "openapi.json"
-    description.write_bytes(httpx.get(f"{NODE}/v1/openapi.json").raise_for_status().content)
-    command = [sys.executable, "-m", "openapi_python_client", "generate", "--meta", "none", "--path", str(description)]
-    # It formats what it writes with a program that was installed beside it.
-    found = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
-    command += ["--config", SETTINGS, "--output-path", str(folder / PACKAGE)]
-    made = subprocess.run(command, capture_output=True, text=True, check=True, env=os.environ | found)
-    assert "arning" not in made.stdout + made.stderr, made.stdout
+class GeneratedClient:
+    """The client of one listener, which notes the routes that were used."""
+
+    def __init__(self, url: str, package: Path) -> None:
+        """Makes it. A warning names a route or a field that it would lack."""
+        description = package.with_suffix(".json")
+        description.write_bytes(httpx.get(f"{url}/v1/openapi.json").raise_for_status().content)
+        command = [sys.executable, "-m", "openapi_python_client", "generate", "--meta", "none", "--path", str(description)]
+        # It formats what it writes with a program that was installed beside it.
+        found = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+        command += ["--config", SETTINGS, "--output-path", str(package)]
+        made = subprocess.run(command, capture_output=True, text=True, check=True, env=os.environ | found)
+        assert "arning" not in made.stdout + made.stderr, made.stdout
+        self.client = importlib.import_module(package.name).Client(base_url=url)
+        self.models = importlib.import_module(f"{package.name}.models")
+        self.types = importlib.import_module(f"{package.name}.types")
+        files = [file for file in (package / "api").glob("*/*.py") if file.stem != "__init__"]
+        self.routes = {file.stem: f"{package.name}.api.{file.parent.name}.{file.stem}" for file in files}
+        self.untried = set(self.routes)
+
+    def route(self, name: str) -> ModuleType:
+        """The module of a route."""
+        self.untried.discard(name)
+        return importlib.import_module(self.routes[name])
+
+    def told(self, name: str, *path: str, **query: object) -> Any:
+        """What a route answers, read into its class and out of it again."""
+        for _ in range(900):
+            reply = self.route(name).sync_detailed(*path, client=self.client, **query)
+            if reply.status_code != 503:  # the text index is still being made
+                break
+            time.sleep(0.1)
+        assert reply.status_code in {200, 201}, (name, reply.content)
+        known = reply.parsed.to_dict() if hasattr(reply.parsed, "to_dict") else reply.parsed
+        assert known, name
+        return known
+
+    def is_refused(self, name: str, **given: object) -> None:
+        """A refusal is read, too."""
+        reply = self.route(name).sync_detailed(client=self.client, **given)
+        assert 400 <= reply.parsed.status == reply.status_code < 500, (name, reply.content)
 
 
 def main() -> None:
-    """Writes a record of every kind, and reads what every route says of them."""
+    """Uses every route of both listeners."""
     with tempfile.TemporaryDirectory() as folder:
-        generate(Path(folder))
         sys.path.append(folder)
-        client = importlib.import_module(PACKAGE).Client(base_url=NODE)
-        models = importlib.import_module(f"{PACKAGE}.models")
-        files = (Path(folder) / PACKAGE / "api").glob("*/*.py")
-        routes = {file.stem: f"{PACKAGE}.api.{file.parent.name}.{file.stem}" for file in files if file.stem != "__init__"}
-        tried: set[str] = set()
+        for url, use in ((NODE, write_and_read), (ADMIN, operate)):
+            generated = GeneratedClient(url, Path(folder) / use.__name__)
+            use(generated)
+            assert not generated.untried, generated.untried
 
-        def route(name: str) -> ModuleType:
-            tried.add(name)
-            return importlib.import_module(routes[name])
 
-        def told(name: str, *path: str, **query: object) -> dict[str, object]:
-            """What a route answers, read into its class and out of it again."""
-            for _ in range(900):
-                reply = route(name).sync_detailed(*path, client=client, **query)
-                if reply.status_code != 503:  # the text index is still being made
-                    break
-                time.sleep(0.1)
-            assert reply.status_code == 200, (name, reply.content)
-            known = reply.parsed.to_dict() if hasattr(reply.parsed, "to_dict") else reply.parsed
-            assert known, name
-            return known
+def write_and_read(generated: GeneratedClient) -> None:
+    """Writes a record of every kind, and reads what every route says of them."""
+    client, models, route, told = generated.client, generated.models, generated.route, generated.told
+    written: dict[str, dict[str, object]] = {}
+    cases = json.loads(Path(VECTORS).read_text())
+    for case in cases:
+        envelope = case["envelope"]
+        kind = envelope["kind"]
+        model = getattr(models, "".join(word.title() for word in kind.split("_")) + "Envelope")
+        reply = route(WRITERS[kind]).sync_detailed(client=client, body=model.from_dict(envelope))
+        assert reply.status_code in {200, 201}, (case["name"], reply.content)
+        assert reply.parsed.id == case["id"], case["name"]
+        written.setdefault(kind, {"id": case["id"], **envelope})
+    assert written.keys() == WRITERS.keys()
 
-        written: dict[str, dict[str, object]] = {}
-        cases = json.loads(Path(VECTORS).read_text())
-        for case in cases:
-            envelope = case["envelope"]
-            kind = envelope["kind"]
-            model = getattr(models, "".join(word.title() for word in kind.split("_")) + "Envelope")
-            reply = route(WRITERS[kind]).sync_detailed(client=client, body=model.from_dict(envelope))
-            assert reply.status_code in {200, 201}, (case["name"], reply.content)
-            assert reply.parsed.id == case["id"], case["name"]
-            written.setdefault(kind, {"id": case["id"], **envelope})
-        assert written.keys() == WRITERS.keys()
+    claim = written["assertion"]
+    for name in ("query", "skeptic", "layered"):
+        answers = told(name, subject=claim["subject"], predicate=claim["predicate"])["result"]["answers"]
+        assert answers[0]["subject"] == claim["subject"], answers
+    told("long_query", body=models.QueryBody.from_dict({"subject": claim["subject"]}))
+    told("constraints", context=claim["subject"])
+    assert told("trace", claim["id"])["record"]["id"] == claim["id"]
+    assert told("record", claim["id"])
+    assert told("impact", written["source"]["id"])
+    assert told("gold_standards")["gold_standards"]
+    for name in ("predicates", "terms", "search", "health", "ready", "openapi"):
+        told(name)
+    told("export")
+    lines = "".join(json.dumps(case["envelope"]) + "\n" for case in cases)
+    sent = generated.types.File(payload=io.BytesIO(lines.encode()))
+    results = [json.loads(line) for line in told("records", body=sent).splitlines()]
+    assert [result["id"] for result in results] == [case["id"] for case in cases], results
+    for name in ("metrics", "audit", "requests"):
+        told(name)
+    fed = told("feed", from_="start", follow=False)
+    assert claim["id"] in fed, fed
+    # This node has no issuer, and these signatures are those of a claim.
+    definition = {"predicate": "is", "cardinality": "one", "timestamp": 1, "signatures": claim["signatures"]}
+    for name, given in {
+        "issuer": {},
+        "logout": {},
+        "login": {"body": models.Login.from_dict({"id_token": "none"})},
+        "define_predicate": {"body": models.PredicateEnvelope.from_dict(definition)},
+    }.items():
+        generated.is_refused(name, **given)
 
-        claim = written["assertion"]
-        for name in ("query", "skeptic", "layered"):
-            answers = told(name, subject=claim["subject"], predicate=claim["predicate"])["result"]["answers"]
-            assert answers[0]["subject"] == claim["subject"], answers
-        told("long_query", body=models.QueryBody.from_dict({"subject": claim["subject"]}))
-        told("constraints", context=claim["subject"])
-        assert told("trace", claim["id"])["record"]["id"] == claim["id"]
-        assert told("record", claim["id"])
-        assert told("impact", written["source"]["id"])
-        assert told("gold_standards")["gold_standards"]
-        for name in ("predicates", "terms", "search", "health", "ready", "openapi"):
-            told(name)
-        told("export")
-        lines = "".join(json.dumps(case["envelope"]) + "\n" for case in cases)
-        sent = importlib.import_module(f"{PACKAGE}.types").File(payload=io.BytesIO(lines.encode()))
-        results = [json.loads(line) for line in told("records", body=sent).splitlines()]
-        assert [result["id"] for result in results] == [case["id"] for case in cases], results
-        for name in ("metrics", "audit", "requests"):
-            told(name)
-        fed = told("feed", from_="start", follow=False)
-        assert claim["id"] in fed, fed
-        # This node has no issuer, and these signatures are those of a claim: refusals are read, too.
-        definition = {"predicate": "is", "cardinality": "one", "timestamp": 1, "signatures": claim["signatures"]}
-        for name, given in {
-            "issuer": {},
-            "logout": {},
-            "login": {"body": models.Login.from_dict({"id_token": "none"})},
-            "define_predicate": {"body": models.PredicateEnvelope.from_dict(definition)},
-        }.items():
-            reply = route(name).sync_detailed(client=client, **given)
-            assert 400 <= reply.parsed.status == reply.status_code < 500, (name, reply.content)
-        assert tried == set(routes), set(routes) ^ tried
+
+def operate(generated: GeneratedClient) -> None:
+    """Looks at a node, changes it, and at last closes it with a key."""
+    models, told = generated.models, generated.told
+    for name in ("health", "ready", "metrics", "openapi", "status", "cluster", "nodes", "repair", "authorities", "compact"):
+        told(name)
+    record = json.loads(Path(VECTORS).read_text())[0]
+    assert told("erase", body=models.Naming(id=record["id"]))["status"] == "erased"
+    assert told("settings", body=models.SettingsChange(agents_open=True))["agents_open"]
+    assert told("rule", body=models.RulingShape(ruling="grant", tier="expert", agent_id=record["envelope"]["authors"][0]))
+    assert told("steer_repair", body=models.SteeringShape(paused=True))["is_paused"]
+    # This node is alone, and keeps no backups.
+    generated.is_refused("change", body=models.ChangeShape(change="drain", node="0" * 16))
+    generated.is_refused("backup")
+    first_key = [PROGRAM, "key", "create", "operators", "--root", "--admin-url", ADMIN]
+    secret = subprocess.check_output(first_key, text=True, env=os.environ | {"STEMEDB_DATA_DIR": DATA}).strip()
+    generated.client = generated.client.with_headers({"authorization": f"Bearer {secret}"})
+    made = told("create_key", body=models.NewKey(name="readers", scopes=["read *"]))
+    rotated = told("rotate_key", body=models.EndingKey(id=made["id"]))
+    assert told("revoke_key", body=models.EndingKey(id=rotated["id"]))["state"] == "revoked"
+    assert len(told("keys")["keys"]) == 3
 
 
 main()

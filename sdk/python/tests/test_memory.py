@@ -2,11 +2,13 @@
 
 import asyncio
 import itertools
+import json
 import os
 import struct
 import subprocess
 import threading
 import time
+from collections.abc import AsyncIterator
 from dataclasses import replace
 from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
@@ -286,6 +288,72 @@ def test_a_claim_repeated_after_a_lost_answer_counts_once(ann: Memory, subject: 
 
     said = asyncio.run(say())
     assert [claim.id for claim in ann.history(subject, "is")] == [said]
+
+
+class BreaksFeeds(httpx.AsyncHTTPTransport):
+    """Breaks off each feed behind one claim more than the one before."""
+
+    def __init__(self) -> None:
+        """Begin with no feed."""
+        super().__init__()
+        self.hosts: list[str] = []
+
+    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        """Ask the node, and note under which name."""
+        response = await super().handle_async_request(request)
+        if request.url.path != "/v1/feed":
+            return response
+        self.hosts.append(request.url.host)
+        lines, claims_max = (await response.aread()).splitlines(keepends=True), len(self.hosts)
+
+        async def broken() -> AsyncIterator[bytes]:
+            claims = 0
+            for line in lines:
+                yield line
+                claims += b'"record"' in line
+                if claims == claims_max:
+                    raise httpx.ReadError("the node is gone")
+
+        return httpx.Response(response.status_code, content=broken())
+
+
+def test_a_feed_goes_on_at_the_next_node_and_tells_each_claim_once(
+    ann: Memory, subject: str
+) -> None:
+    for number in range(3):
+        ann.say(subject, f"property {number}", number)
+    following = ann.feed(subject, start="start")
+    assert [next(following).value for _ in range(3)] == [0, 1, 2]
+    url, transport = os.environ["STEMEDB_URL"], BreaksFeeds()
+
+    async def follow() -> list[object]:
+        nodes = [url, url.replace("127.0.0.1", "localhost")]
+        async with AsyncMemory("ann", url=nodes, transport=transport) as memory:
+            return [one.value async for one in memory.feed(subject, start="start", follow=False)]
+
+    assert asyncio.run(follow()) == [0, 1, 2]
+    assert transport.hosts[:2] == ["127.0.0.1", "localhost"]
+
+
+class AbridgesAnswers(httpx.AsyncHTTPTransport):
+    """Says of each answer what a node says of one with more than 200,000 claims."""
+
+    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        """Ask the node, and add to its answer."""
+        page = json.loads(await (await super().handle_async_request(request)).aread())
+        page["meta"]["abridged"] = [{"subject": "a://b", "predicate": "is", "claims_left_out": 1}]
+        return httpx.Response(200, json=page)
+
+
+def test_an_abridged_answer_comes_with_a_warning(ann: Memory, subject: str) -> None:
+    ann.say(subject, "is", 1)
+
+    async def ask() -> Answer:
+        async with AsyncMemory("ann", transport=AbridgesAnswers()) as memory:
+            return await memory.ask(subject, "is")
+
+    with pytest.warns(UserWarning, match="only the newest claims on a://b is count"):
+        assert asyncio.run(ask()).value == 1
 
 
 def test_the_next_node_is_asked_where_one_is_down(subject: str) -> None:
