@@ -12,6 +12,7 @@ mod rows;
 mod rules;
 mod shape;
 mod show;
+mod source_titles;
 
 pub use contested::ContestedCommand;
 pub use found::{ClaimTerms, ListCommand, ListedNames, SearchCommand};

@@ -4,6 +4,7 @@ use super::row_writer::RowWriter;
 use super::rows::ClaimRows;
 use super::shape::QueryReply;
 use super::show::{ReadableAnswer as _, ShowOptions};
+use super::source_titles::SourceTitles;
 use super::{ask, reply, understood};
 use crate::client::NodeClient;
 use crate::console::CommandConsole;
@@ -81,8 +82,12 @@ impl PageOptions {
                 is_anything_shown: false,
             },
         };
+        let mut titles = SourceTitles::default();
         loop {
-            let answer = reply(client, path, &parameters)?.taken()?;
+            let mut answer = reply(client, path, &parameters)?.taken()?;
+            if rows.is_some() {
+                titles.complete(client, &mut answer)?;
+            }
             let next = answer.pointer("/meta/cursor").and_then(Value::as_str);
             let next = next.filter(|_| self.all).map(str::to_owned);
             printer.print(answer, next.is_none())?;
