@@ -541,3 +541,38 @@ fn a_table_and_an_archive_come_on_the_standard_input() {
     assert_eq!(import.answer("t://plain", "size"), 1);
     assert_eq!(import.answer("t://zipped", "size"), 2);
 }
+
+#[test]
+fn every_row_has_its_source_however_many_there_are() {
+    let import = TableImport::start();
+    let rows: String = (0..130)
+        .map(|row| format!("n{row},{row},Atlas {row}\n"))
+        .collect();
+    let file = import.file("t.csv", format!("Name,size,Source\n{rows}").as_bytes());
+    import.import(&file, &["--yes"]);
+    let rows = import
+        .run(&["query", "--prefix", "t://", "--jsonl", "--limit", "200"])
+        .stdout;
+    let rows = String::from_utf8(rows).unwrap();
+    assert_eq!(rows.lines().count(), 130);
+    for row in rows.lines().map(|row| row.parse::<Value>().unwrap()) {
+        assert_eq!(
+            row["source"],
+            format!("Atlas {}", row["value"].as_str().unwrap())
+        );
+    }
+}
+
+#[test]
+fn an_empty_file_is_called_empty_and_flags_of_tables_are_refused_for_claims() {
+    let import = TableImport::start();
+    let said = |content: &str, flags: [&str; 2]| {
+        let file = import.file("t", content.as_bytes());
+        let output = import.run(&["import", file.to_str().unwrap(), flags[0], flags[1]]);
+        assert!(!output.status.success());
+        String::from_utf8(output.stderr).unwrap()
+    };
+    assert!(said("", ["--source", "S"]).contains("has no claims"));
+    let claim = r#"{"subject":"a","predicate":"b","object":{"type":"Text","value":"c"}}"#;
+    assert!(said(claim, ["--date-order", "dmy"]).contains("are for tables"));
+}

@@ -55,15 +55,11 @@ fn decimal_comma(table: &Table) -> Option<bool> {
     let mut has_point = false;
     let mut has_comma = false;
     let mut has_open_comma = false;
-    let mut has_open_point = false;
     for text in texts(table) {
         match readings(text) {
             [Some(_), None] => has_point |= text.contains(['.', ',']),
             [None, Some(_)] => has_comma = true,
-            [Some(_), Some(_)] => {
-                has_open_comma |= text.contains(',');
-                has_open_point |= text.contains('.');
-            }
+            [Some(_), Some(_)] => has_open_comma |= text.contains(','),
             [None, None] => {}
         }
     }
@@ -73,11 +69,9 @@ fn decimal_comma(table: &Table) -> Option<bool> {
         // list.
         (false, true, Some(b';')) => Some(true),
         (_, true, _) | (_, _, Some(b';')) => None,
-        // Whole numbers show nothing, and later rows may have either mark.
-        (false, false, separator) => {
-            let seems_point = has_open_point || separator == Some(b',');
-            (seems_point && !has_open_comma).then_some(false)
-        }
+        // Where commas part the cells, the point is left for numbers. Elsewhere whole numbers show
+        // nothing, and neither does 12.000.
+        (false, false, separator) => (separator == Some(b',') && !has_open_comma).then_some(false),
     }
 }
 

@@ -80,6 +80,7 @@ fn lines(text: impl Read + 'static) -> Result<Table, TableError> {
                 .collect(),
             Err(error) => {
                 let found = json_fault(line.as_bytes(), &error).replace("line 1 ", "");
+                let found = format!("this line: {found}");
                 vec![Ok(Row::broken(place, "a JSON object", found))]
             }
         },

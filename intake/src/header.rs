@@ -32,7 +32,7 @@ pub(crate) fn headed(
         .filter_map(move |line| match line {
             // Files that were joined, and printed pages, repeat the names.
             Ok((_, cells)) if cells == head => None,
-            Ok((place, cells)) if is_note(&cells) => {
+            Ok((place, cells)) if is_note(&cells, names.len()) => {
                 notes += 1;
                 note(place, &cells, notes).map(Ok)
             }
@@ -77,8 +77,12 @@ fn note(place: u64, cells: &[Value], number: u64) -> Option<Row> {
     })
 }
 
-/// Whether a line is a note below a table, like `Source: WHO, 2024`.
-fn is_note(cells: &[Value]) -> bool {
+/// Whether a line is a note below a table, like `Source: WHO, 2024`. A comma may cut a note in
+/// two; what fills more columns, and all of them, is a row.
+fn is_note(cells: &[Value], columns: usize) -> bool {
+    if columns > 2 && filled(cells) == columns {
+        return false;
+    }
     let first = cells.first().and_then(Value::as_str).unwrap_or_default();
     first.split_once(": ").is_some_and(|(lead, _)| {
         let leads = ["source", "sources", "note", "notes"];

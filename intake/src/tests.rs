@@ -589,7 +589,7 @@ fn a_broken_line_is_refused_and_the_others_are_read() {
         "t",
         "{\"name\":\"a\",\"v\":1}\n{\"name\":\n{\"name\":\"b\",\"v\":2}\n",
     );
-    let broken = "row: it ends too early, at column 8";
+    let broken = "row: this line: it ends too early, at column 8";
     assert_eq!(said, ["t://a v 1 t", broken, "t://b v 2 t"]);
     let triples = "<a:b> <a:c> \"x\" .\n".repeat(4_000);
     let said = claims("t", format!("{triples}<a:b> no\n<a:b> <a:c> \"y\" .\n"));
@@ -662,4 +662,32 @@ fn a_broken_first_line_of_json_lines_costs_no_other() {
     );
     assert!(said[0].contains("JSON has no NaN"), "{said:?}");
     assert_eq!(said[1..], ["t://b size 2 t"]);
+}
+
+#[test]
+fn a_point_before_three_digits_is_a_decimal_mark_only_between_commas() {
+    assert_eq!(claims("t", "name,count\na,12.000\n"), ["t://a count 12 t"]);
+    assert_eq!(
+        claims("t", "name\tcount\na\t12.000\nb\t\u{2212}3\n"),
+        [
+            "count: \"12.000\", which may be 12 or 12000",
+            "t://b count -3 t"
+        ]
+    );
+}
+
+#[test]
+fn a_row_that_fills_all_columns_is_no_note() {
+    let said = claims(
+        "t",
+        "Title,Year,Rating\nAlien,1979,\nSource: Code,2011,7\nSource: IMDb,2024\n",
+    );
+    assert_eq!(
+        said,
+        [
+            "t://Alien year 1979 t",
+            "t://Source: Code year 2011 t",
+            "t://Source: Code rating 7 t"
+        ]
+    );
 }

@@ -157,6 +157,10 @@ pub(crate) fn readings(text: &str) -> [Option<Number>; 2] {
 /// A number that means what was typed: `007` is a name. Among names `1.10` is a version; elsewhere
 /// programs write 3 as `3.0` and 0.00001 as `1e-05`.
 fn number(text: &str, style: CellStyle) -> Option<Number> {
+    // The minus sign of typeset tables.
+    if let Some(rest) = text.strip_prefix('\u{2212}') {
+        return number(&format!("-{rest}"), style);
+    }
     let text = &*plain(text, style);
     let (comma, group) = style.marks();
     let pointed = text.replace(comma, ".");

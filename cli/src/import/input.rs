@@ -138,6 +138,15 @@ impl ImportInput {
         Ok(is_table == Some(true))
     }
 
+    /// Whether it has no byte.
+    ///
+    /// # Errors
+    ///
+    /// Those of reading.
+    pub fn is_empty(&mut self) -> io::Result<bool> {
+        Ok(self.lines.fill_buf()?.is_empty())
+    }
+
     /// Whether it begins with these bytes.
     ///
     /// # Errors

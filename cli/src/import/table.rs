@@ -125,16 +125,22 @@ impl TableOptions {
         let file = path.display();
         let unreadable =
             |error: io::Error| CommandFailure::of(format!("cannot read {file}"), &error);
+        if input.is_empty().map_err(unreadable)? {
+            return Ok(Some(input));
+        }
         if !input.is_table(self.is_told()).map_err(unreadable)? {
             if self.is_told() {
                 let what =
                     format!("{file} has claims already: they need no --subject or --mapping");
                 return Err(CommandFailure::Usage(what));
             }
-            if self.source.is_some() || self.date.is_some() || self.confidence.is_some() {
+            let fills_in =
+                self.source.is_some() || self.date.is_some() || self.confidence.is_some();
+            if fills_in || self.date_order.is_some() || self.decimal_comma.is_some() {
                 return Err(CommandFailure::Usage(format!(
-                    "{file} has claims already: --source, --date and --confidence are for tables; \
-                     --sources and --timestamp fill in what claims leave out"
+                    "{file} has claims already: --source, --date, --confidence, --date-order and \
+                     --decimal are for tables; --sources and --timestamp fill in what claims \
+                     leave out"
                 )));
             }
             return Ok(Some(input));
