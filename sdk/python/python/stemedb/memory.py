@@ -6,6 +6,8 @@ import asyncio
 import json
 import time
 import warnings
+from collections import OrderedDict
+from contextlib import aclosing
 from typing import TYPE_CHECKING, Any, Self
 from weakref import WeakKeyDictionary
 
@@ -30,6 +32,8 @@ _SEARCH_PAGE = 100
 _WORDS_BYTES_MAX = 1024
 _TAKEN_BACK = ("retracted", "quarantined")
 _FEED_TRIES_MAX = 8
+_TOLD_MAX = 50_000
+"""A feed remembers so many claims: after a fail-over the next node tells the last ones again."""
 
 
 class AsyncMemory:
@@ -245,17 +249,20 @@ class AsyncMemory:
         return str(reply["meta"]["as_of"])
 
     async def _follow(self, cursor: str, terms: dict[str, Any]) -> AsyncIterator[Claim]:
-        told, attempt, reader = set[str](), 0, Reader(self._names)
+        told, attempt, reader = OrderedDict[str, None](), 0, Reader(self._names)
         cursor = await self.now() if cursor == "now" else cursor
         while attempt < _FEED_TRIES_MAX:
             node = self._nodes.first
             try:
-                async for item in self._nodes.lines("/v1/feed", {**terms, "from": cursor}):
-                    attempt = 0
-                    if "cursor" in item:
-                        cursor, told = item["cursor"], set()
-                    elif "record" in item and item["id"] not in told:
-                        told.add(item["id"])
+                items = self._nodes.lines("/v1/feed", {**terms, "from": cursor})
+                async with aclosing(items):
+                    async for item in items:
+                        attempt, cursor = 0, item.get("cursor", cursor)
+                        if "record" not in item or item["id"] in told:
+                            continue
+                        told[item["id"]] = None
+                        if len(told) > _TOLD_MAX:
+                            told.popitem(last=False)
                         record = item["record"]
                         verify_record(record)
                         about = {"id": item["id"], "received_at": item["received_at"]}

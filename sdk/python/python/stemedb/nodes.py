@@ -16,7 +16,7 @@ import httpx
 from stemedb.errors import RefusedError, StemeError, UnavailableError
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Mapping, MutableMapping, Sequence
+    from collections.abc import AsyncGenerator, Mapping, MutableMapping, Sequence
 
 DEFAULT_URL = "http://127.0.0.1:18180"
 _TRIES_MAX = 8
@@ -100,7 +100,7 @@ class Nodes:
             await self.leave(url, attempt)
         return results
 
-    async def lines(self, path: str, terms: Mapping[str, Any]) -> AsyncIterator[dict[str, Any]]:
+    async def lines(self, path: str, terms: Mapping[str, Any]) -> AsyncGenerator[dict[str, Any]]:
         """Follow a stream of JSON objects until it ends or breaks."""
         timeout = httpx.Timeout(_FEED_SILENCE_S, connect=5)
         headers, url = {"accept": "application/x-ndjson"}, self._urls[0] + path
