@@ -1,5 +1,5 @@
 //! A sorted map that an import needs until its end. It moves to a temporary folder when it grows,
-//! so that memory does not grow with the file.
+//! so that no file is too long for memory.
 
 use crate::failure::CommandFailure;
 use std::collections::BTreeMap;
