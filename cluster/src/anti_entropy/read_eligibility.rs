@@ -170,7 +170,8 @@ impl ReadEligibility {
     /// The age of the last cutoff at which `home` was in sync. `stamp` is the stamp that a new
     /// record would get now. Zero for the only owner, which misses nothing. `None` if the home was
     /// not in sync since the last start or stall: this node's records of it may then be of any age,
-    /// even if it may serve them because no other reader is reachable.
+    /// even if it may serve them because no other reader is reachable. `None`, too, if this node
+    /// is no reader of the home: a new table may take it away while a request is on its way.
     pub fn cutoff_age(
         &self,
         home: Home,
@@ -182,6 +183,7 @@ impl ReadEligibility {
             return Some(Millis(0));
         }
         self.last_in_sync(home)
+            .filter(|_| table.reads(me, home))
             .map(|cutoff| Millis(stamp.ms().saturating_sub(cutoff.ms())))
     }
 
@@ -328,6 +330,7 @@ mod tests {
         assert_eq!(cutoff_age(&eligibility, 1, 5_000), Some(Millis(0)));
         eligibility.note_in_sync(&[home(100)].into(), at(9));
         assert!(!is_eligible(&eligibility, 100, false, 9_000));
+        assert_eq!(cutoff_age(&eligibility, 100, 9_000), None);
     }
 
     #[test]

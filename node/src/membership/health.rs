@@ -357,16 +357,15 @@ impl LocalNode {
     }
 
     /// How long ago this node last synced with another reader of these homes, in milliseconds: the
-    /// longest such time among the homes that it serves. None if it has not synced one of them
-    /// since it started or stalled.
+    /// longest such time. None if it does not read one of them, or has not synced it since it
+    /// started or stalled.
     pub(crate) fn cutoff_age_ms(&self, homes: &HomeSet) -> Option<u64> {
         if self.is_alone() {
             return Some(0);
         }
         let (table, stamp) = (self.table()?, self.stamp_now());
         let account = self.health.lock();
-        let mut read = homes.iter().filter(|home| table.reads(self.id, *home));
-        let longest = read.try_fold(Millis(0), |longest, home| {
+        let longest = homes.iter().try_fold(Millis(0), |longest, home| {
             Some(
                 longest.max(
                     account

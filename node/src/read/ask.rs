@@ -67,12 +67,19 @@ impl QueryCoordinator {
                 stable_at,
             });
         }
+        // A read of all nodes also asks for homes that a node does not read.
+        let is_reader = self.node.table().is_some_and(|table| {
+            let mut homes = request.homes.iter();
+            homes.all(|home| table.reads(node, home))
+        });
         let answer = self
             .scan_there(node, request)
             .await
             .map_err(AskError::Call)?;
-        self.node
-            .note_peer_in_sync(node, answer.cutoff_age_ms.is_some());
+        if is_reader {
+            self.node
+                .note_peer_in_sync(node, answer.cutoff_age_ms.is_some());
+        }
         Ok(answer)
     }
 
