@@ -5,21 +5,28 @@
 //! counts as never written: entries are synced before the claims they date are sent, so a claim
 //! that a node has is always in the ledger.
 
-use super::scratch::ScratchMap;
+use super::ledger_index::LedgerIndex;
 use crate::failure::CommandFailure;
 use model::{AgentId, Timestamp, hex};
+use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, BufRead as _, Write as _};
+use std::io::{self, Write as _};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 const FILE: &str = "timestamps.ledger";
+const INDEX_FILE: &str = "timestamps.index";
+/// How many times are remembered that were taken over from an older ledger.
+const CARRIED_MAX: usize = 20_000;
 
 /// The times that imports gave to lines.
 #[derive(Debug)]
 pub struct ImportLedger {
     path: PathBuf,
-    times: ScratchMap,
+    /// What the ledger had when it was loaded.
+    index: Option<LedgerIndex>,
+    /// The times of older entries, by what their lines say.
+    carried: BTreeMap<[u8; 32], Timestamp>,
     is_loaded: bool,
     unsynced: Vec<u8>,
     /// Nothing in a dry run.
@@ -47,7 +54,8 @@ impl ImportLedger {
             cut_torn_tail(file).map_err(failed)?;
         }
         Ok(Self {
-            times: ScratchMap::default(),
+            index: None,
+            carried: BTreeMap::new(),
             is_loaded: false,
             unsynced: Vec::new(),
             file,
@@ -55,7 +63,7 @@ impl ImportLedger {
         })
     }
 
-    /// Reads the entries, once. No time is known before that; new sources need none.
+    /// Brings the index up to date, once. No time is known before that; new sources need none.
     ///
     /// # Errors
     ///
@@ -64,30 +72,56 @@ impl ImportLedger {
         if std::mem::replace(&mut self.is_loaded, true) {
             return Ok(());
         }
-        let path = self.path.clone();
-        let failed = |error| CommandFailure::of(format!("cannot read {}", path.display()), &error);
-        let mut file = match File::open(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            opened => io::BufReader::new(opened.map_err(failed)?),
-        };
-        let mut line = Vec::new();
-        while file.read_until(b'\n', &mut line).map_err(failed)? > 0 {
-            if let Some((saying, time)) = line.strip_suffix(b"\n").and_then(entry) {
-                self.remember(saying, time)?;
-            }
-            line.clear();
-        }
+        self.index = self.indexed().map_err(|error| self.unreadable(&error))?;
         Ok(())
+    }
+
+    /// Nothing if there is no ledger. A dry run makes an index of its own if it needs a newer one.
+    fn indexed(&self) -> io::Result<Option<LedgerIndex>> {
+        let ledger = match File::open(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            opened => opened?,
+        };
+        let path = self.path.with_file_name(INDEX_FILE);
+        let table = if self.file.is_some() {
+            let mut options = OpenOptions::new();
+            options.read(true).write(true).create(true).mode(0o600);
+            let table = options.open(path)?;
+            table.lock()?;
+            table
+        } else {
+            // An import that begins meanwhile waits with changes of the index.
+            if let Ok(table) = File::open(path)
+                && table.try_lock_shared().is_ok()
+            {
+                let kept = LedgerIndex::open(ledger.try_clone()?, table);
+                if kept.is_current()? {
+                    return Ok(Some(kept));
+                }
+            }
+            tempfile::tempfile()?
+        };
+        let mut index = LedgerIndex::open(ledger, table);
+        index.catch_up()?;
+        Ok(Some(index))
+    }
+
+    fn unreadable(&self, error: &io::Error) -> CommandFailure {
+        let (ledger, index) = (self.path.display(), INDEX_FILE);
+        let what = format!("cannot look up times in {ledger} ({index} beside it may be deleted)");
+        CommandFailure::of(what, error)
     }
 
     /// When that was said, if an import gave it a time.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if the temporary files of a large ledger fail.
+    /// [`CommandFailure::Failed`] if the ledger or its index cannot be read.
     pub fn known_time(&self, saying: &[u8; 32]) -> Result<Option<Timestamp>, CommandFailure> {
-        let ms = self.times.get(saying)?.and_then(|ms| ms.try_into().ok());
-        Ok(ms.map(u64::from_be_bytes).and_then(Timestamp::from_ms))
+        match (self.carried.get(saying), &self.index) {
+            (None, Some(index)) => index.get(saying).map_err(|error| self.unreadable(&error)),
+            (carried, _) => Ok(carried.copied()),
+        }
     }
 
     /// When `agent` first said that in `line`: what the ledger says, or `now`, which is the same
@@ -108,31 +142,24 @@ impl ImportLedger {
         let mut hasher = blake3::Hasher::new();
         hasher.update(agent.as_ref()).update(line);
         match self.known_time(hasher.finalize().as_bytes())? {
-            Some(time) => self.set_time(saying, time).map(|()| time),
+            Some(time) => {
+                if self.carried.len() == CARRIED_MAX {
+                    self.carried.clear();
+                }
+                self.carried.insert(saying, time);
+                self.set_time(&saying, time);
+                Ok(time)
+            }
             // Whoever says it again in this import gets the same time, so memory need not have it.
             None => {
-                self.write(&saying, now);
+                self.set_time(&saying, now);
                 Ok(now)
             }
         }
     }
 
-    /// Keeps the time at which that was said last.
-    ///
-    /// # Errors
-    ///
-    /// As [`ImportLedger::known_time`].
-    pub fn set_time(&mut self, saying: [u8; 32], time: Timestamp) -> Result<(), CommandFailure> {
-        self.write(&saying, time);
-        self.remember(saying, time)
-    }
-
-    fn remember(&mut self, saying: [u8; 32], time: Timestamp) -> Result<(), CommandFailure> {
-        self.times
-            .insert(saying.into(), time.ms().to_be_bytes().into())
-    }
-
-    fn write(&mut self, saying: &[u8; 32], time: Timestamp) {
+    /// Keeps the time at which that was said last, for later imports.
+    pub fn set_time(&mut self, saying: &[u8; 32], time: Timestamp) {
         hex::push(saying, &mut self.unsynced);
         self.unsynced
             .extend_from_slice(format!(" {}\n", time.ms()).as_bytes());
@@ -194,11 +221,6 @@ fn cut_torn_tail(file: &File) -> io::Result<()> {
     file.set_len(whole)
 }
 
-fn entry(line: &[u8]) -> Option<([u8; 32], Timestamp)> {
-    let (key, ms) = std::str::from_utf8(line).ok()?.split_once(' ')?;
-    Some((hex::parse(key)?, Timestamp::from_ms(ms.parse().ok()?)?))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -232,7 +254,7 @@ mod tests {
             again.time_of(TWO, (A, b"never synced"), at(7)).unwrap(),
             at(7)
         );
-        again.set_time(ONE, at(8)).unwrap();
+        again.set_time(&ONE, at(8));
         again.sync().unwrap();
         drop(again);
         let last = loaded(&keys, true).unwrap();
@@ -269,7 +291,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let mut ledger = loaded(folder.path(), false).unwrap();
         for (saying, ms) in [(ONE, 1), (TWO, 2)] {
-            ledger.set_time(saying, at(ms)).unwrap();
+            ledger.set_time(&saying, at(ms));
         }
         ledger.sync().unwrap();
         drop(ledger);
@@ -309,7 +331,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let keys = folder.path().join("keys");
         let mut ledger = loaded(&keys, true).unwrap();
-        ledger.set_time(ONE, at(5)).unwrap();
+        ledger.set_time(&ONE, at(5));
         ledger.sync().unwrap();
         assert!(!keys.exists());
     }

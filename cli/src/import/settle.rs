@@ -51,7 +51,8 @@ impl FileSettler<'_> {
     /// # Errors
     ///
     /// [`CommandFailure`] if the node refuses, keeps failing or does not answer.
-    pub(super) fn settle(&mut self, mut questions: StatedQuestions) -> Result<(), CommandFailure> {
+    pub(super) fn settle(&mut self, questions: StatedQuestions) -> Result<(), CommandFailure> {
+        let mut questions = questions.sorted()?;
         while !self.sender.stop.is_asked() {
             let part = questions.take(QUESTIONS_AT_ONCE)?;
             if part.is_empty() {
@@ -236,7 +237,7 @@ impl FileSettler<'_> {
         let signed = signed_line(RecordBody::Assertion(Box::new(anew)), key);
         let (new, line) = signed.map_err(|refusal| refused(&refusal))?;
         if let Some(saying) = question.stated.replace(id, new, at) {
-            self.ledger.set_time(saying, at)?;
+            self.ledger.set_time(&saying, at);
         }
         let own = OwnRecord {
             agent,

@@ -1,23 +1,25 @@
 //! What a file says, gathered by question in whatever order its lines come.
 
-use super::scratch::ScratchMap;
+use super::sorter::{EntrySorter, SortedEntries};
 use super::stated::{Saying, SourceQuestion, StatedAnswer, StatedClaim};
 use crate::failure::CommandFailure;
 use model::{AgentId, RecordId, Timestamp};
-use std::ops::ControlFlow;
+use std::io;
 
 /// The fields of a [`StatedClaim`], as they are kept.
 type PackedClaim = ([u8; 32], u64, Option<u64>, Saying, bool, String);
 
-/// The claims of a file. A key is the agent, the subject and the predicate, each text ended by a
-/// zero, which no subject or predicate has; and the number of the claim.
+/// The claims of a file. An entry has the agent; the subject and the predicate, each ended by a
+/// zero, which neither may hold; the number of the claim; and the claim.
 #[derive(Debug, Default)]
 pub(super) struct StatedQuestions {
-    claims: ScratchMap,
+    claims: EntrySorter,
     count: u64,
-    /// The first key that was not taken yet.
-    next: Vec<u8>,
 }
+
+/// The same in the order of the questions.
+#[derive(Debug)]
+pub(super) struct SortedQuestions(SortedEntries);
 
 impl StatedQuestions {
     /// Notes a claim on a question.
@@ -27,57 +29,69 @@ impl StatedQuestions {
         claim: StatedClaim,
     ) -> Result<(), CommandFailure> {
         self.count += 1;
-        let key = [
+        let entry = [
             question.agent.as_ref(),
             question.subject.as_bytes(),
             &[0],
             question.predicate.as_bytes(),
             &[0],
             &self.count.to_be_bytes(),
+            &pack(claim),
         ];
-        self.claims.insert(key.concat(), pack(claim))
+        let pushed = self.claims.push(entry.concat());
+        pushed.map_err(|error| failed(&error))
     }
 
-    /// The next questions in order, `max` of them, each with all of its claims; none at the end.
+    pub(super) fn sorted(self) -> Result<SortedQuestions, CommandFailure> {
+        let sorted = self.claims.sorted().map_err(|error| failed(&error))?;
+        Ok(SortedQuestions(sorted))
+    }
+}
+
+impl SortedQuestions {
+    /// The next questions, `max` of them, each with all of its claims; none at the end.
     pub(super) fn take(
         &mut self,
         max: usize,
     ) -> Result<Vec<(SourceQuestion, StatedAnswer)>, CommandFailure> {
         let mut taken: Vec<(SourceQuestion, StatedAnswer)> = Vec::new();
-        let (from, mut is_damaged) = (self.next.clone(), false);
-        self.claims.scan(&from, &mut |key, value| {
-            let Some((question, claim)) = question_of(key).zip(unpack(value)) else {
-                is_damaged = true;
-                return ControlFlow::Break(());
-            };
+        while let Some(entry) = self.0.peek() {
+            let damaged = || failed(&io::ErrorKind::InvalidData.into());
+            let (question, claim) = parse_entry(entry).ok_or_else(damaged)?;
             if taken.last().is_none_or(|(last, _)| *last != question) {
                 if taken.len() == max {
-                    return ControlFlow::Break(());
+                    break;
                 }
                 taken.push((question, StatedAnswer::default()));
             }
             if let Some((_, answer)) = taken.last_mut() {
                 answer.claims.push(claim);
             }
-            self.next = [key, &[0]].concat();
-            ControlFlow::Continue(())
-        })?;
-        if is_damaged {
-            let why = "a temporary file of the import is damaged: run the same command again";
-            return Err(CommandFailure::Failed(why.to_owned()));
+            self.0.pop().map_err(|error| failed(&error))?;
         }
         Ok(taken)
     }
 }
 
-fn question_of(key: &[u8]) -> Option<SourceQuestion> {
-    let (agent, texts) = key.split_first_chunk()?;
-    let mut texts = texts.split(|byte| *byte == 0).map(str::from_utf8);
-    Some(SourceQuestion {
+fn failed(error: &io::Error) -> CommandFailure {
+    let folder = std::env::temp_dir();
+    let what = format!(
+        "cannot keep a file in {} (TMPDIR names another folder)",
+        folder.display()
+    );
+    CommandFailure::of(what, error)
+}
+
+fn parse_entry(entry: &[u8]) -> Option<(SourceQuestion, StatedClaim)> {
+    let (agent, rest) = entry.split_first_chunk()?;
+    let mut parts = rest.splitn(3, |byte| *byte == 0);
+    let question = SourceQuestion {
         agent: AgentId(*agent),
-        subject: texts.next()?.ok()?.into(),
-        predicate: texts.next()?.ok()?.into(),
-    })
+        subject: str::from_utf8(parts.next()?).ok()?.into(),
+        predicate: str::from_utf8(parts.next()?).ok()?.into(),
+    };
+    let claim = unpack(parts.next()?.get(size_of::<u64>()..)?)?;
+    Some((question, claim))
 }
 
 fn pack(claim: StatedClaim) -> Vec<u8> {
@@ -126,6 +140,7 @@ fn claims_come_back_by_question_and_no_question_is_cut() {
     for (number, question) in (0..).zip([&second, &third, &first, &second]) {
         stated.push(question, claim(number)).unwrap();
     }
+    let mut stated = stated.sorted().unwrap();
     let mut take = || -> Vec<_> {
         let taken = stated.take(2).unwrap().into_iter();
         taken
