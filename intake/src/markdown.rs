@@ -6,18 +6,40 @@ use crate::table::{Table, TableError};
 use serde_json::Value;
 use std::io::Read;
 
+/// How a terminal's code begins.
+const COLOUR: &str = "\x1b[";
+
 /// Whether there is a table in a text: a line of bars and dashes.
 pub(crate) fn has_table(head: &[u8]) -> bool {
-    head.split(|byte| *byte == b'\n').any(|line| {
-        let line = line.trim_ascii();
-        line.starts_with(b"|") && is_rule(line)
+    String::from_utf8_lossy(head).lines().any(|line| {
+        let line = uncoloured(line.to_owned());
+        let line = line.trim();
+        line.starts_with('|') && is_rule(line.as_bytes())
     })
+}
+
+/// A line without the codes that colour it in a terminal, like `ESC [ 1 m`.
+fn uncoloured(mut line: String) -> String {
+    if line.contains(COLOUR) {
+        let mut parts = line.split(COLOUR);
+        let mut plain = parts.next().unwrap_or_default().to_owned();
+        for part in parts {
+            let rest = part.trim_start_matches(|one: char| one.is_ascii_digit() || one == ';');
+            match rest.strip_prefix('m') {
+                Some(text) => plain.push_str(text),
+                None => plain.extend([COLOUR, part]),
+            }
+        }
+        line = plain;
+    }
+    line
 }
 
 /// Reads the first table.
 pub(crate) fn table(text: impl Read + 'static, header: Option<u64>) -> Result<Table, TableError> {
     let is_prose = |line: &Result<(u64, String), TableError>| matches!(line, Ok((_, line)) if !line.trim_start().starts_with('|'));
     let rows = numbered(text)
+        .map(|line| line.map(|(place, line)| (place, uncoloured(line))))
         .skip_while(is_prose)
         .take_while(move |line| !is_prose(line))
         .filter(|line| !matches!(line, Ok((_, line)) if is_rule(line.trim().as_bytes())))

@@ -691,3 +691,9 @@ fn a_row_that_fills_all_columns_is_no_note() {
         ]
     );
 }
+
+#[test]
+fn a_markdown_table_copied_from_a_terminal_keeps_its_names() {
+    let file = "\x1b[1;32m| name | size |\x1b[0m\n|---|---|\n| a | \x1b[31m5\x1b[0m |\n";
+    assert_eq!(claims("t", file), ["t://a size 5 t"]);
+}

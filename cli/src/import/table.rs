@@ -335,6 +335,13 @@ fn show(
         columns.add_row([harmless(name), examples.join(", ")]);
     }
     console.line(columns)?;
+    if claims.is_empty() && refused.clone().next().is_none() {
+        let why = format!(
+            "\nThe first rows would become no claims: {}.",
+            why_silent(mapping)
+        );
+        return Ok(console.line(console.paint(TextTone::Warning, &why))?);
+    }
     console.line("\nThe first rows would become these claims:\n")?;
     let mut shown = console.table(&["subject", "predicate", "value", "source", "date"]);
     for claim in &claims {
@@ -353,6 +360,19 @@ fn show(
     }
     let hint = "\nNothing is stored yet. --yes imports it so; --subject, --source, --column and others in --help correct it.";
     Ok(console.line(console.paint(TextTone::Strong, hint))?)
+}
+
+/// Why rows that are not refused make no claim.
+fn why_silent(mapping: &Mapping) -> String {
+    match &mapping.value {
+        Some(column) => format!(
+            "the column {} is empty in them; --predicate and --value name other columns",
+            harmless(column)
+        ),
+        None => "they have no value beside subject, source and date; --subject, --source and \
+                 --date name other columns"
+            .to_owned(),
+    }
 }
 
 /// A value, short enough for a table.
