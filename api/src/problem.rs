@@ -38,6 +38,8 @@ pub(crate) enum RequestFault {
     Method,
     /// A web page asks what is for operators.
     Page,
+    /// The request is for a name that the node does not have.
+    Host,
     /// The request has no key, or none that counts.
     Unauthorized(AccessDenied),
     /// The key does not allow it.
@@ -272,6 +274,7 @@ impl Problem {
                 format!("the last {most} requests were refused for what they said: mend that first")
             }
             QuotaLimit::Records => format!("at most {most} records a second of each agent"),
+            QuotaLimit::AgentBytes => format!("at most {most} bytes a second of each agent"),
         };
         let detail = format!("{what}; try again in {wait} s");
         let title = "More than this client may use";
@@ -345,6 +348,12 @@ impl From<RequestFault> for Problem {
                 "page_refused",
                 "Not for web pages",
                 "this listener is for operators and their programs: it takes no request that a web page sends",
+            ),
+            RequestFault::Host => Self::new(
+                StatusCode::FORBIDDEN,
+                "host_refused",
+                "Not this node's name",
+                "the header Host has a name that the setting `http.hosts` does not list",
             ),
             RequestFault::Unauthorized(denied) => Self {
                 wants_key: true,

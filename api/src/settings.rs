@@ -39,12 +39,17 @@ pub struct ApiSettings {
     /// The origins of the pages that browsers let ask here, like `https://app.example.com`; `*`
     /// names all. Default: none.
     pub cors_origins: Vec<String>,
+    /// The names that requests may be for, besides IP addresses and `localhost`. Default: all.
+    pub hosts: Vec<String>,
     /// The proxies whose word counts on where a request comes from. Default: none.
     pub proxies: ProxyNetworks,
     /// How many questions a page answers unless `limit` says otherwise. Default 100.
     pub page_default: usize,
     /// The most questions that `limit` may ask for. Default 1,000.
     pub page_max: usize,
+    /// The most bytes of the answer to one question; a longer one lists only its strongest claims.
+    /// Default: any number.
+    pub answer_bytes_max: usize,
     /// What each client address may use in a cluster without keys. Default: what it likes, and
     /// nobody counts.
     pub meter: Option<KeyLimits>,
@@ -65,9 +70,11 @@ impl Default for ApiSettings {
             request_ms_max: 30_000,
             body_pause_ms_max: 30_000,
             cors_origins: Vec::new(),
+            hosts: Vec::new(),
             proxies: ProxyNetworks::default(),
             page_default: 100,
             page_max: 1000,
+            answer_bytes_max: usize::MAX,
             meter: None,
         }
     }

@@ -191,6 +191,9 @@ pub struct CreateKey {
     /// The most records a second that each agent may send under it, over all nodes
     #[arg(long, value_name = "NUMBER")]
     pub agent_rate: Option<u64>,
+    /// The most bytes of records a second that each agent may send under it, like 1MiB
+    #[arg(long, value_name = "SIZE", value_parser = size)]
+    pub agent_bytes: Option<u64>,
     /// After how long it ends, like 90d or 12h [default: never]
     #[arg(long, value_name = "SPAN", value_parser = span_ms)]
     pub expires: Option<u64>,
@@ -389,6 +392,7 @@ impl CreateKey {
             parallel: self.parallel,
             storage_bytes: self.storage,
             agent_records: self.agent_rate,
+            agent_bytes: self.agent_bytes,
         }
     }
 
@@ -576,6 +580,7 @@ fn at_most(key: &KeyAnswer) -> String {
         (limits.time_ms, "ms/s"),
         (limits.parallel, "at once"),
         (limits.agent_records, "records/s an agent"),
+        (limits.agent_bytes, "bytes/s an agent"),
     ];
     let limits = limits.into_iter();
     let limits = limits.filter_map(|(limit, unit)| Some(format!("{} {unit}", limit?)));

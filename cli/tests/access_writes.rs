@@ -206,7 +206,8 @@ fn a_key_without_operate_gets_nothing_from_the_routes_of_operators_and_logins() 
     let admin = cluster.admins[0].clone().with_key(Some(own.clone()));
     let client = cluster.clients[0].clone().with_key(Some(own));
     let send = |client: &NodeClient, path: &str| client.post(path, &[], "application/json", b"{}");
-    let open = ["/v1/health", "/v1/ready", "/v1/openapi.json"];
+    let open = ["/v1/health", "/v1/ready", "/v1/openapi.json", "/v1/login"];
+    let logins = ["/v1/login", "/v1/logout"];
     let (gets, posts) = (
         paths(&operator(&cluster), "get"),
         paths(&operator(&cluster), "post"),
@@ -215,14 +216,14 @@ fn a_key_without_operate_gets_nothing_from_the_routes_of_operators_and_logins() 
     for path in gets.iter().filter(|path| !open.contains(&path.as_str())) {
         assert_eq!(admin.get(path, &[]).unwrap().status, 403, "{path}");
     }
-    for path in &posts {
+    for path in posts.iter().filter(|path| !logins.contains(&path.as_str())) {
         assert_eq!(send(&admin, path).unwrap().status, 403, "{path}");
     }
-    for path in ["/v1/login", "/v1/logout"] {
-        assert!(
-            (400..500).contains(&send(&client, path).unwrap().status),
-            "{path}"
-        );
+    for path in logins {
+        for listener in [&client, &admin] {
+            let status = send(listener, path).unwrap().status;
+            assert!((400..500).contains(&status), "{path}");
+        }
     }
     cluster.stop();
 }

@@ -1,7 +1,8 @@
-//! What keys may write, on a real cluster: it counts over all nodes, and through their restarts.
+//! What clients may write and read, on real nodes: it counts over all of them, and through their
+//! restarts.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{claim, key};
+use crate::support::{NodeServer, claim, key};
 use api::json::envelope_json;
 use cli::access::AccessKey;
 use cli::client::NodeClient;
@@ -9,6 +10,7 @@ use model::Record;
 use node::clock::{NodeClock as _, SystemClock};
 use node::stop::StopRequest;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::Duration;
 
@@ -157,4 +159,84 @@ fn a_runaway_agent_leaves_the_others_of_its_key_their_records() {
     let is_held = taken >= 0.7 * wanted && taken <= wanted + beyond;
     assert!(is_held, "{taken} were taken, not {wanted}");
     cluster.stop();
+}
+
+/// Stores 6 MB on one question.
+fn store_long_question(client: &NodeClient) {
+    let text = "word ".repeat(12_000);
+    let claims = (1..=100).map(|agent| claim(&key(agent), "test://long", "is", &text, 1));
+    store(client, &claims.collect::<Vec<_>>());
+}
+
+/// How many claims each part of the answer on that question lists. No part is over `bytes_max`.
+fn parts_of_long_question(client: &NodeClient, bytes_max: usize) -> Vec<usize> {
+    let (mut parts, mut ids, mut from) = (Vec::new(), BTreeSet::new(), None);
+    loop {
+        let asked = [
+            ("subject", "test://long"),
+            ("predicate", "is"),
+            ("lens", "none"),
+        ];
+        let mut asked = asked.map(|(name, value)| (name, value.to_owned())).to_vec();
+        asked.push(("consistency", "all".to_owned()));
+        asked.extend(from.map(|from| ("claims_from", from)));
+        let reply = client.get("/v1/query", &asked).unwrap();
+        assert!(reply.body.len() <= bytes_max, "{}", reply.body.len());
+        let page = reply.taken().unwrap();
+        let claims = page["result"]["answers"][0]["candidates"]
+            .as_array()
+            .unwrap();
+        assert!(
+            claims
+                .iter()
+                .all(|claim| ids.insert(claim["id"].to_string()))
+        );
+        parts.push(claims.len());
+        let Some(next) = page.pointer("/meta/more_claims/0/claims_from") else {
+            return parts;
+        };
+        from = Some(next.to_string());
+    }
+}
+
+#[test]
+fn a_long_answer_comes_in_parts_of_the_size_that_is_set_and_commands_join_them() {
+    let cluster = ProcessCluster::start_with(NODES, &[("STEMEDB_HTTP_ANSWER_BYTES_MAX", "4MiB")]);
+    store_long_question(&cluster.clients[0]);
+    for client in &cluster.clients {
+        assert_eq!(parts_of_long_question(client, 4 << 20), [50, 50]);
+    }
+    // Its first part takes all that the key may have in that second.
+    limited(&cluster, ["--bytes", "2000000"]);
+    let rows = Command::new(env!("CARGO_BIN_EXE_stemedb"))
+        .args([
+            "skeptic",
+            "test://long",
+            "--consistency",
+            "all",
+            "--jsonl",
+            "--all",
+        ])
+        .env("STEMEDB_URL", cluster.clients[0].url())
+        .env("STEMEDB_ACCESS_KEY_FILE", cluster.folder().join("team.key"))
+        .env("STEMEDB_KEY_DIR", cluster.folder().join("keys"))
+        .output()
+        .unwrap();
+    assert_eq!(String::from_utf8_lossy(&rows.stderr), "");
+    let rows = String::from_utf8(rows.stdout).unwrap();
+    assert_eq!(rows.lines().collect::<BTreeSet<_>>().len(), 100);
+    cluster.stop();
+}
+
+#[test]
+fn without_keys_a_metered_address_gets_a_quarter_of_the_places() {
+    let folder = tempfile::tempdir().unwrap();
+    let flags = ["--meter-enabled=true", "--http-inflight-requests-max=8"];
+    let node = NodeServer::start(folder.path(), &flags);
+    let client = NodeClient::new(&node.url).unwrap();
+    store_long_question(&client);
+    assert_eq!(parts_of_long_question(&client, usize::MAX), [100]);
+    let follow = || ureq::get(format!("{}/v1/feed?from=now", node.url)).call();
+    let (_first, _second) = (follow().unwrap(), follow().unwrap());
+    assert!(matches!(follow(), Err(ureq::Error::StatusCode(429))));
 }

@@ -53,6 +53,10 @@ pub struct KeyLimits {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, nullable = false)]
     pub agent_records: Option<u64>,
+    /// Bytes of records a second of each such agent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 65536, nullable = false)]
+    pub agent_bytes: Option<u64>,
 }
 
 /// What was used: in a second, or in all.
@@ -99,6 +103,7 @@ pub(crate) enum QuotaLimit {
     Refused,
     /// Of an agent.
     Records,
+    AgentBytes,
 }
 
 /// Where a client stands with a limit.
@@ -268,24 +273,35 @@ impl QuotaMeter {
         })
     }
 
-    /// Lets a record of an agent through, if the agent has sent fewer than `most` in this second.
+    /// Lets a record of so many bytes through, if its agent is within the limits of the key.
     pub(crate) fn admit_record(
         self: &Arc<Self>,
         family: KeyId,
-        agent: Option<&AgentId>,
-        most: u64,
+        (agent, bytes): (Option<&AgentId>, u64),
+        of_key: &KeyLimits,
         now: Duration,
     ) -> Result<(), QuotaExceeded> {
         let limits = KeyLimits {
-            requests: Some(most),
+            requests: of_key.agent_records,
+            bytes: of_key.agent_bytes,
             ..KeyLimits::default()
         };
         let admitted = self.admit(QuotaHolder::agent(family, agent), "", &limits, now);
-        let exceeded = |exceeded| QuotaExceeded {
-            limit: QuotaLimit::Records,
+        let pass = admitted.map_err(|exceeded| QuotaExceeded {
+            limit: match exceeded.limit == QuotaLimit::Bytes {
+                true => QuotaLimit::AgentBytes,
+                false => QuotaLimit::Records,
+            },
             ..exceeded
-        };
-        admitted.map(drop).map_err(exceeded)
+        })?;
+        if bytes > 0 {
+            let used = QuotaUse {
+                bytes,
+                ..QuotaUse::default()
+            };
+            pass.charge(used, now);
+        }
+        Ok(())
     }
 
     /// What keys and their agents used here in the last second, for the other nodes.
@@ -559,6 +575,7 @@ mod tests {
         parallel: None,
         storage_bytes: None,
         agent_records: None,
+        agent_bytes: None,
     };
 
     fn at(ms: u64) -> Duration {
@@ -631,8 +648,13 @@ mod tests {
     fn each_agent_under_a_key_has_records_of_its_own_over_all_nodes() {
         let meters = meters(3);
         let (mut runaway, mut quiet) = (0, 0);
+        let limits = KeyLimits {
+            agent_records: Some(10),
+            ..KeyLimits::default()
+        };
         let sent = |meter: &Arc<QuotaMeter>, agent, ms| {
-            let admitted = meter.admit_record(KEY, Some(&AgentId([agent; 32])), 10, at(ms));
+            let admitted =
+                meter.admit_record(KEY, (Some(&AgentId([agent; 32])), 0), &limits, at(ms));
             usize::from(admitted.is_ok())
         };
         for ms in (0..10_000).step_by(20) {

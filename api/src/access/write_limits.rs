@@ -1,5 +1,5 @@
-//! Limits for what a client writes: how many records each of its agents may send, and how much its
-//! key may store in all.
+//! Limits for what a client writes: how much each of its agents may send, and how much its key may
+//! store in all.
 
 use super::guard::GuardedDatabase;
 use super::ring::KeyGrant;
@@ -19,13 +19,15 @@ impl GuardedDatabase<'_> {
         batch: Vec<Envelope>,
         terms: SubmitTerms,
     ) -> Vec<SubmitResult> {
-        let Some(most) = grant.limits.agent_records else {
+        let limits = &grant.limits;
+        if limits.agent_records.is_none() && limits.agent_bytes.is_none() {
             return self.submit_if_room(grant, batch, terms).await;
-        };
+        }
         let (meter, now) = (self.database.meter(), self.database.monotonic());
         let refusal = |envelope: &Envelope| {
             let author = envelope.body().authors().as_slice().first();
-            let admitted = meter.admit_record(grant.family, author, most, now);
+            let bytes = limits.agent_bytes.map_or(0, |_| size(envelope));
+            let admitted = meter.admit_record(grant.family, (author, bytes), limits, now);
             admitted.err().map(SubmitError::Quota)
         };
         let refusals: Vec<_> = batch.iter().map(refusal).collect();

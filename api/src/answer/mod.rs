@@ -26,8 +26,13 @@ const LISTED_MAX: usize = 100_000;
 const SHOWN_OF_LARGE: usize = 1_000;
 
 /// Renders a page. Claims that the database numbered wrongly are left out rather than failing the
-/// answer.
-pub(crate) fn render(plan: &QueryPlan, digest: &QueryDigest, page: AnswerPage) -> QueryAnswer {
+/// answer. An answer of more than `bytes_max` shows a shorter part of its lists.
+pub(crate) fn render(
+    plan: &QueryPlan,
+    digest: &QueryDigest,
+    page: AnswerPage,
+    bytes_max: usize,
+) -> QueryAnswer {
     let cursor = page.next.clone().map(|after| {
         QueryCursor {
             as_of: page.as_of,
@@ -36,26 +41,43 @@ pub(crate) fn render(plan: &QueryPlan, digest: &QueryDigest, page: AnswerPage) -
         .print(digest)
     });
     let relayed = page.relayed.iter().map(|relayed| Arc::clone(&relayed.text));
-    let printed = page.answers.iter().map(|answer| match plan.claims {
-        ClaimWindow::ALL => answer.text(plan.lens.rule, plan.detail), // as far as it shows them
-        // Such a part is asked for once.
-        part => print(&self::answer(answer, plan.lens.rule, plan.detail, part)),
+    let mut more_claims = Vec::new();
+    let printed = page.answers.iter().map(|answer| {
+        let (text, window) = fitted(answer, plan, bytes_max);
+        more_claims.extend(more(answer, window));
+        text
     });
-    let more_claims = page
-        .answers
-        .iter()
-        .filter_map(|answer| more(answer, answer.shown(plan.claims)));
-    let more_claims = more_claims.collect();
+    let answers = relayed.chain(printed).collect();
     QueryAnswer {
-        result: QueryResult {
-            answers: relayed.chain(printed).collect(),
-        },
+        result: QueryResult { answers },
         meta: Meta {
             cursor,
             more_claims,
             ..meta(plan.lens, page)
         },
     }
+}
+
+/// An answer as JSON, and the part of its lists that it shows: one claim of each at least.
+fn fitted(
+    question: &database::ResolvedQuestion,
+    plan: &QueryPlan,
+    bytes_max: usize,
+) -> (Arc<RawValue>, ClaimWindow) {
+    let (rule, detail) = (plan.lens.rule, plan.detail);
+    let mut window = question.shown(plan.claims);
+    let mut text = match plan.claims {
+        ClaimWindow::ALL => question.text(rule, detail),
+        // Such a part is asked for once.
+        _ => print(&answer(question, rule, detail, window)),
+    };
+    while text.get().len() > bytes_max && window.max > 1 {
+        let left = question.claims.len().saturating_sub(window.from);
+        let parts = text.get().len().div_ceil(bytes_max);
+        window.max = (window.max.min(left) / parts).max(1);
+        text = print(&answer(question, rule, detail, window));
+    }
+    (text, window)
 }
 
 impl database::ResolvedQuestion {

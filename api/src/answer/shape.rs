@@ -150,7 +150,7 @@ pub(crate) struct Meta {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) abridged: Vec<Abridged>,
-    /// Questions of this page of which `claims` leaves some out.
+    /// Questions of this page of which `claims`, or a limit of the node, leaves some out.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) more_claims: Vec<MoreClaims>,

@@ -36,7 +36,7 @@ const LONG_QUERY: &str = "/v1/query";
 pub(crate) enum RequestAdmission {
     /// All, however busy the node is.
     Free,
-    /// The same, but for those of web pages.
+    /// The same, but for those of other web pages than the console.
     Operators,
     /// As the last, also of those who have no key yet.
     Strangers,
@@ -117,8 +117,11 @@ async fn admit(
     request: Request,
     next: Next,
 ) -> Response {
+    if cors::is_for_foreign_host(&app.settings.hosts, &request) {
+        return RequestFault::Host.into_response();
+    }
     match admission {
-        RequestAdmission::Operators if cors::is_of_a_page(request.headers()) => {
+        RequestAdmission::Operators if cors::is_of_a_page(&request) => {
             return RequestFault::Page.into_response();
         }
         RequestAdmission::Free | RequestAdmission::Operators => return next.run(request).await,

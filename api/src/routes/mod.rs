@@ -9,6 +9,7 @@ mod arrival;
 mod audit;
 mod body;
 mod bulk;
+mod console;
 mod context;
 mod cors;
 mod date;
@@ -83,8 +84,8 @@ fn client_router(database: Arc<dyn Database>, settings: ApiSettings, places: Pla
     router.with_state(app)
 }
 
-/// The interface for operators: `/v1/admin`, with health, readiness and metrics. Only for an
-/// internal network.
+/// The interface for operators: `/v1/admin` and the console, with logins, health, readiness and
+/// metrics. Only for an internal network.
 fn admin_router(database: Arc<dyn Database>, settings: ApiSettings, places: Places) -> Router {
     // Pages never administer a node.
     let settings = ApiSettings {
@@ -92,12 +93,13 @@ fn admin_router(database: Arc<dyn Database>, settings: ApiSettings, places: Plac
         ..settings
     };
     let app = share(database, settings, places, &admin_openapi());
-    let router = behind(
-        &app,
-        RequestAdmission::Operators,
-        administration().merge(probe::routes()),
-    );
-    router.merge(elsewhere(&app, Router::new())).with_state(app)
+    let operators = administration().merge(probe::routes());
+    let router = Router::new()
+        .merge(behind(&app, RequestAdmission::Operators, operators))
+        .merge(behind(&app, RequestAdmission::Strangers, logins()))
+        .merge(behind(&app, RequestAdmission::Bounded, logouts()))
+        .merge(elsewhere(&app, console::routes()));
+    router.with_state(app)
 }
 
 fn client_openapi() -> utoipa::openapi::OpenApi {
@@ -112,7 +114,8 @@ fn client_openapi() -> utoipa::openapi::OpenApi {
 }
 
 fn admin_openapi() -> utoipa::openapi::OpenApi {
-    describe::document(administration().merge(probe::routes()).into_openapi())
+    let routes = administration().merge(probe::routes());
+    describe::document(routes.merge(logins()).merge(logouts()).into_openapi())
 }
 
 /// Routes whose answer must begin within `request_ms_max`.
@@ -123,7 +126,11 @@ fn answers() -> DescribedRoutes {
         .merge(search::routes())
         .merge(audit::routes())
         .merge(trace::routes())
-        .routes(routes!(login::logout))
+        .merge(logouts())
+}
+
+fn logouts() -> DescribedRoutes {
+    DescribedRoutes::default().routes(routes!(login::logout))
 }
 
 /// Routes for those who have no key yet.

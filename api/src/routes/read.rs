@@ -6,7 +6,7 @@ use super::describe::{AnyEnvelope, LongQueryProblems, QueryProblems, RecordProbl
 use super::served::Requester;
 use super::{App, DescribedRoutes};
 use crate::answer::{self, shape::ConstraintsAnswer, shape::QueryAnswer};
-use crate::database::{AnswerPage, HttpObservation, QueryPlan, ResolvedQuestion};
+use crate::database::{AnswerPage, ClaimWindow, HttpObservation, QueryPlan, ResolvedQuestion};
 use crate::json::{envelope_json, parse_question};
 use crate::problem::RequestFault;
 use crate::query::{
@@ -198,15 +198,30 @@ pub(crate) async fn resolve(
     rule: Option<Rule>,
 ) -> Result<Response, RequestFault> {
     let request = query::request(query, rule.map(Into::into), &app.settings)?;
+    let bytes_max = app.settings.answer_bytes_max;
+    let is_long = |page: &AnswerPage| {
+        let mut relayed = page.relayed.iter();
+        relayed.any(|relayed| relayed.text.get().len() > bytes_max)
+    };
     let page = match request.verdict {
-        None => ask(app, request.plan.clone()).await?,
+        None => match ask(app, request.plan.clone()).await? {
+            // What another node printed cannot be cut here.
+            page if is_long(&page) => ask(app, request.plan.clone().unrelayed()).await?,
+            page => page,
+        },
         Some(verdict) => ask_for(app, &request.plan, verdict).await?,
     };
     let mut facts = AnswerFacts::of(&page);
-    if let [alone] = page.answers.as_slice() {
-        facts.digest = alone.printed.with(request.plan.detail).digest.clone();
+    let digest = match page.answers.as_slice() {
+        [alone] => Some(alone.printed.with(request.plan.detail).digest.clone()),
+        _ => None,
+    };
+    let mut answer = answer::render(&request.plan, &request.digest, page, bytes_max);
+    // Only those who get the whole answer share its digest.
+    let is_whole = request.plan.claims == ClaimWindow::ALL && answer.meta.more_claims.is_empty();
+    if let Some(digest) = digest.filter(|_| is_whole) {
+        facts.digest = digest;
     }
-    let mut answer = answer::render(&request.plan, &request.digest, page);
     answer.meta.sources = app.sources_of(&answer.result.answers).await;
     let agents = app.agents_of(&request.parameters, &answer.result.answers);
     answer.meta.agents = agents.await?;

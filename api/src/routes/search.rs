@@ -58,6 +58,10 @@ pub(crate) struct SearchHit {
     /// The question with its answer, as `GET /v1/query` gives it.
     #[schema(value_type = answer::shape::Answer)]
     answer: Arc<RawValue>,
+    /// If the answer lists only its strongest claims: where a query goes on in each list.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    claims_from: Option<usize>,
 }
 
 /// How it was found.
@@ -174,12 +178,14 @@ async fn found_page(
             let (as_of, facts) = (page.as_of, AnswerFacts::of(&page));
             let candidates = page.answers.iter().flat_map(|answer| answer.candidates());
             let candidates: Vec<_> = candidates.map(|claim| claim.id).collect();
-            let printed = answer::render(&question, digest, page).result.answers;
+            let printed = answer::render(&question, digest, page, app.settings.answer_bytes_max);
+            let (printed, more) = (printed.result.answers, printed.meta.more_claims.first());
+            let claims_from = more.map(|more| more.claims_from);
             let question = found.question.clone();
             let standing = match printed.into_iter().next() {
                 Some(answer) => standing(app, &plan.search, found, &candidates)
                     .await?
-                    .map(|found| (found, answer)),
+                    .map(|found| (found, answer, claims_from)),
                 None => None,
             };
             Ok::<_, RequestFault>((as_of, question, facts, standing))
@@ -198,7 +204,7 @@ async fn found_page(
         };
         looked_at += 1;
         last = Some((as_of, question));
-        if let Some((found, answer)) = standing {
+        if let Some((found, answer, claims_from)) = standing {
             facts = Some(match facts {
                 Some(facts) => facts.and(of_this),
                 None => of_this,
@@ -208,6 +214,7 @@ async fn found_page(
                 all_words: found.is_whole,
                 claim: found.id.to_string(),
                 answer,
+                claims_from,
             });
         }
     }

@@ -369,7 +369,8 @@ async fn web_pages_get_nothing_that_is_for_operators() {
     for (header, value, status) in [
         ("origin", "http://127.0.0.1:18181", 403),
         ("sec-fetch-site", "cross-site", 403),
-        ("sec-fetch-site", "same-origin", 403),
+        ("sec-fetch-site", "same-site", 403),
+        ("sec-fetch-site", "same-origin", 200),
         ("sec-fetch-site", "none", 200),
         ("user-agent", "curl/8", 200),
     ] {
@@ -378,4 +379,44 @@ async fn web_pages_get_nothing_that_is_for_operators() {
         let answer = http.send(&http.admin, request).await;
         assert_eq!(answer.status, status, "{header}: {value}");
     }
+    let change = Request::post("/v1/admin/compact").header("sec-fetch-site", "same-origin");
+    let answer = http.send(&http.admin, change.body(Body::empty()).unwrap());
+    assert_eq!(answer.await.problem(), "403 page_refused -");
+}
+
+#[tokio::test]
+async fn a_node_with_names_answers_to_no_other() {
+    let http = TestHttp::with(api::ApiSettings {
+        hosts: vec!["db.example.com".to_owned()],
+        ..api::ApiSettings::default()
+    });
+    for (host, status) in [
+        ("DB.example.com:18181", 200),
+        ("localhost:18181", 200),
+        ("127.0.0.1", 200),
+        ("[::1]:18181", 200),
+        ("db.example.com.example.net", 403),
+        ("not a name", 403),
+    ] {
+        for router in [&http.admin, &http.client] {
+            let request = Request::get("/v1/health").header("host", host);
+            let answer = http.send(router, request.body(Body::empty()).unwrap());
+            assert_eq!(answer.await.status, status, "{host}");
+        }
+    }
+    let as_http2 = Request::get("http://example.net/v1/admin/repair");
+    let answer = http.send(&http.admin, as_http2.body(Body::empty()).unwrap());
+    assert_eq!(answer.await.problem(), "403 host_refused -");
+}
+
+#[tokio::test]
+async fn the_console_is_at_the_admin_listener_and_runs_only_its_own_script() {
+    let http = TestHttp::new();
+    let sent_back = Request::get("/console?code=a").header("sec-fetch-site", "cross-site");
+    let page = http.send(&http.admin, sent_back.body(Body::empty()).unwrap());
+    let page = page.await;
+    assert!(page.text.contains("console/page.js"), "{}", page.text);
+    let policy = page.header("content-security-policy");
+    assert!(policy.contains("script-src 'self';"), "{policy}");
+    assert_eq!(http.get("/console").await.status, 404);
 }

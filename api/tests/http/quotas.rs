@@ -195,3 +195,20 @@ async fn without_keys_addresses_are_counted_if_the_operator_wants_it() {
     };
     assert_eq!(ask_twice(Some(one)).await, [200, 429, 200]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_has_bytes_of_its_own() {
+    let client = LimitedClient::new(json!({"agent_bytes": 65_536})).await;
+    let claim = envelope_of("assertion");
+    let told = client.store("/v1/records", &vec![claim.clone(); 400]).await;
+    let body = api::json::parse_envelope(claim.as_bytes(), None).unwrap();
+    let bytes = model::canonical::canonical_bytes(body.body()).len();
+    let fit = 65_536_usize.div_ceil(bytes + size_of_val(body.signatures()));
+    assert_eq!(told.matches("quota_exceeded").count(), 400 - fit);
+    let of_other = |envelope: &String| envelope.contains("\"agent_id\":\"813977");
+    let both = [claim, envelopes().into_iter().find(of_other).unwrap()];
+    let path = "/v1/records";
+    assert_eq!(client.store(path, &both).await, "quota_exceeded created");
+    tokio::time::advance(Duration::from_secs(1)).await;
+    assert_eq!(client.store(path, &both).await, "exists exists");
+}

@@ -121,15 +121,17 @@ def write_and_read(generated: GeneratedClient) -> None:
         told(name)
     fed = told("feed", from_="start", follow=False)
     assert claim["id"] in fed, fed
-    # This node has no issuer, and these signatures are those of a claim.
+    # These signatures are those of a claim.
     definition = {"predicate": "is", "cardinality": "one", "timestamp": 1, "signatures": claim["signatures"]}
-    for name, given in {
-        "issuer": {},
-        "logout": {},
-        "login": {"body": models.Login.from_dict({"id_token": "none"})},
-        "define_predicate": {"body": models.PredicateEnvelope.from_dict(definition)},
-    }.items():
-        generated.is_refused(name, **given)
+    generated.is_refused("define_predicate", body=models.PredicateEnvelope.from_dict(definition))
+    log_in(generated)
+
+
+def log_in(generated: GeneratedClient) -> None:
+    """This node has no issuer."""
+    generated.is_refused("issuer")
+    generated.is_refused("login", body=generated.models.Login.from_dict({"id_token": "none"}))
+    generated.is_refused("logout")
 
 
 def operate(generated: GeneratedClient) -> None:
@@ -145,6 +147,7 @@ def operate(generated: GeneratedClient) -> None:
     # This node is alone, and keeps no backups.
     generated.is_refused("change", body=models.ChangeShape(change="drain", node="0" * 16))
     generated.is_refused("backup")
+    log_in(generated)
     first_key = [PROGRAM, "key", "create", "operators", "--root", "--admin-url", ADMIN]
     secret = subprocess.check_output(first_key, text=True, env=os.environ | {"STEMEDB_DATA_DIR": DATA}).strip()
     generated.client = generated.client.with_headers({"authorization": f"Bearer {secret}"})

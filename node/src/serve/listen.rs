@@ -122,12 +122,11 @@ fn http(idle_max: Duration) -> auto::Builder<TokioExecutor> {
     http
 }
 
-/// The origins in `http.cors_origins`.
-fn origins(listed: &str) -> impl Iterator<Item = &str> {
-    listed
-        .split(',')
-        .map(str::trim)
-        .filter(|origin| !origin.is_empty())
+/// The parts of a setting that lists several, with commas between them.
+fn listed(setting: &str) -> Vec<String> {
+    let parts = setting.split(',').map(str::trim);
+    let parts = parts.filter(|part| !part.is_empty());
+    parts.map(str::to_owned).collect()
 }
 
 /// What each client address may use in a cluster without keys.
@@ -137,6 +136,7 @@ fn meter(settings: &Settings) -> KeyLimits {
         requests: limited(settings.meter_requests),
         bytes: limited(settings.meter_bytes),
         time_ms: limited(settings.meter_time_ms),
+        parallel: Some(settings.http_inflight_requests_max.div_ceil(4)),
         ..KeyLimits::default()
     }
 }
@@ -156,12 +156,15 @@ fn limits(settings: &Settings) -> api::ApiSettings {
         inflight_requests_max: size(settings.http_inflight_requests_max),
         request_ms_max: settings.http_request_ms_max,
         body_pause_ms_max: settings.http_body_pause_ms_max,
-        cors_origins: origins(&settings.http_cors_origins)
-            .map(str::to_owned)
-            .collect(),
+        cors_origins: listed(&settings.http_cors_origins),
+        hosts: listed(&settings.http_hosts),
         proxies: ProxyNetworks::parse(&settings.http_proxies).unwrap_or_default(),
         page_default: size(settings.http_page_default),
         page_max: size(settings.http_page_max),
+        answer_bytes_max: match settings.http_answer_bytes_max {
+            0 => usize::MAX,
+            bytes => size(bytes),
+        },
         meter: settings.meter_enabled.then(|| meter(settings)),
     }
 }

@@ -102,6 +102,7 @@ impl Args for GivenFlags {
                 | SettingKind::Name
                 | SettingKind::Cluster
                 | SettingKind::Origins
+                | SettingKind::Hosts
                 | SettingKind::Networks
                 | SettingKind::Issuer
                 | SettingKind::Grants
@@ -129,6 +130,7 @@ fn value_name(kind: SettingKind) -> &'static str {
         SettingKind::Name => "NAME",
         SettingKind::Cluster => "ID",
         SettingKind::Origins => "ORIGINS",
+        SettingKind::Hosts => "NAMES",
         SettingKind::Networks => "NETWORKS",
         SettingKind::Issuer => "URL",
         SettingKind::Grants => "GRANTS",

@@ -58,6 +58,8 @@ pub enum SettingKind {
     Cluster,
     /// Origins of web pages, comma-separated.
     Origins,
+    /// Host names, comma-separated.
+    Hosts,
     /// Addresses and networks, comma-separated.
     Networks,
     /// The address of an issuer of tokens.
@@ -108,6 +110,7 @@ impl SettingKind {
                 "origins of pages, like https://app.example.com or http://localhost:3000, or *"
                     .to_owned()
             }
+            Self::Hosts => "host names without ports, like db.example.com,db-1".to_owned(),
             Self::Networks => "addresses and networks, like 10.0.0.7 or 192.168.0.0/16".to_owned(),
             Self::Issuer => {
                 "an address that begins with https://; http:// on this machine alone".to_owned()
@@ -137,6 +140,7 @@ impl SettingKind {
             | Self::Name
             | Self::Cluster
             | Self::Origins
+            | Self::Hosts
             | Self::Networks
             | Self::Issuer
             | Self::Grants
@@ -227,6 +231,7 @@ impl SettingValue for String {
         )]
         let is_sound = match kind {
             SettingKind::Origins => text.split(',').map(str::trim).all(is_origin),
+            SettingKind::Hosts => text.split(',').map(str::trim).all(is_host_name),
             SettingKind::Networks => ProxyNetworks::parse(text).is_some(),
             SettingKind::Issuer => is_issuer(text),
             SettingKind::Grants => PersonGrants::parse(text).is_some(),
@@ -264,6 +269,11 @@ fn is_origin(text: &str) -> bool {
         || host.is_some_and(|host| !host.is_empty() && !host.contains(['/', '?', '#', '@', ' ']))
 }
 
+fn is_host_name(text: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
+    !text.is_empty() && text.bytes().all(is_allowed)
+}
+
 impl SettingValue for ClusterId {
     const BLANK: Self = Self([0; 16]);
 
@@ -293,6 +303,7 @@ impl SettingValue for u64 {
             | SettingKind::Name
             | SettingKind::Cluster
             | SettingKind::Origins
+            | SettingKind::Hosts
             | SettingKind::Networks
             | SettingKind::Issuer
             | SettingKind::Grants
@@ -314,6 +325,7 @@ impl SettingValue for u64 {
             | SettingKind::Name
             | SettingKind::Cluster
             | SettingKind::Origins
+            | SettingKind::Hosts
             | SettingKind::Networks
             | SettingKind::Issuer
             | SettingKind::Grants

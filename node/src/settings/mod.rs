@@ -235,6 +235,10 @@ settings! {
     /// The origins of web pages that may call this node from a browser, comma-separated, like
     /// `https://app.example.com`; `*` allows all. Without it there are none.
     http_cors_origins: String = "", "http.cors_origins", SettingKind::Origins;
+    /// The names by which clients and operators reach this node, comma-separated, like
+    /// `db.example.com,db-1`. A request for another name gets 403, so no web page reads an open
+    /// cluster by DNS rebinding. IP addresses and `localhost` always count. Without it all names do.
+    http_hosts: String = "", "http.hosts", SettingKind::Hosts;
     /// The load balancers in front of this node, as addresses or networks, comma-separated, like
     /// `10.0.0.7,192.168.0.0/16`. What they say in `X-Forwarded-For` counts as the address of a
     /// client: in the audit, and wherever clients are told apart by their address.
@@ -243,9 +247,14 @@ settings! {
     http_page_default: u64 = "100", "http.page_default", SettingKind::Count { min: 1, max: 100_000 };
     /// The most questions that a query may ask for in one page.
     http_page_max: u64 = "1000", "http.page_max", SettingKind::Count { min: 1, max: 100_000 };
+    /// The most bytes of the answer to one question, like `4MiB`; the same on every node. A longer
+    /// answer lists its strongest claims, and `meta.more_claims` says where it goes on. 0 sets no
+    /// limit, as programs expect that do not read that field.
+    http_answer_bytes_max: u64 = "0", "http.answer_bytes_max", SettingKind::Bytes { min: 0, max: GIB };
     /// Counts what each client address uses in a cluster without access keys, and answers those
-    /// over the next three limits with 429. Clients behind a load balancer have its address. Keys
-    /// have limits of their own.
+    /// over the next three limits with 429. An address also gets at most a quarter of
+    /// `http.inflight_requests_max`. Clients behind a load balancer have its address, unless
+    /// `http.proxies` names it. Keys have limits of their own.
     meter_enabled: bool = "false", "meter.enabled", SettingKind::Switch;
     /// The most requests a second of a client address; 0 sets no limit.
     meter_requests: u64 = "1000", "meter.requests", SettingKind::Count { min: 0, max: 1_000_000_000 };

@@ -127,6 +127,7 @@ fn every_setting_can_be_set_by_file_variable_and_flag() {
             }
             SettingKind::Seeds => "elsewhere:1,[::1]:2".to_owned(),
             SettingKind::Origins => "https://a.example, http://b:3000".to_owned(),
+            SettingKind::Hosts => "db.example.com, db-1".to_owned(),
             SettingKind::Networks => "10.0.0.7, fd00::/8".to_owned(),
             SettingKind::Issuer => "https://login.example.com/realms/db".to_owned(),
             SettingKind::Grants => "groups=dba: root".to_owned(),

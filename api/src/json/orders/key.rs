@@ -130,8 +130,10 @@ fn key_limits(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<KeyLimi
             "parallel" => (&mut limits.parallel, 1),
             "storage_bytes" => (&mut limits.storage_bytes, 1),
             "agent_records" => (&mut limits.agent_records, 1),
+            "agent_bytes" => (&mut limits.agent_bytes, LIMIT_BYTES_MIN),
             _ => {
-                let expected = "`requests`, `bytes`, `time_ms`, `parallel`, `storage_bytes` and `agent_records`";
+                let expected = "`requests`, `bytes`, `time_ms`, `parallel`, `storage_bytes`, \
+                                `agent_records` and `agent_bytes`";
                 return Err(path.refuse(RefusalCode::UnknownField, expected));
             }
         };
