@@ -1,11 +1,12 @@
 //! A node as commands see it: requests over HTTP, answers told apart into taken, refused and
 //! failed.
 //!
-//! It never retries by itself; what may be sent again is for the command to know.
+//! It retries only where a command asks for it: what may be sent again is for the command to know.
 
 use super::access::{AccessKey, MACHINE_HINT};
 use super::failure::CommandFailure;
 use super::tls::TlsConnector;
+use node::stop::StopRequest;
 use serde_json::Value;
 use std::io::Read;
 use std::path::Path;
@@ -17,6 +18,9 @@ use ureq::unversioned::transport::{Connector as _, TcpConnector};
 
 /// The longest answer that is held in memory, in bytes.
 const ANSWER_BYTES_MAX: u64 = 256 * 1024 * 1024;
+/// How often a request waits for its turn, and for how long at most each time.
+const TURNS_MAX: usize = 10;
+const TURN_WAIT_MAX: Duration = Duration::from_secs(30);
 const CONNECT_SECONDS_MAX: u64 = 5;
 const ANSWER_SECONDS_MAX: u64 = 60;
 
@@ -167,6 +171,27 @@ impl NodeClient {
             .call()
             .map_err(|error| self.unreached(&error))?;
         self.read(response)
+    }
+
+    /// The same for one request of many: over a limit of its key, it waits for its turn.
+    ///
+    /// # Errors
+    ///
+    /// As there.
+    pub fn get_in_turn(
+        &self,
+        path: &str,
+        parameters: &[(&str, String)],
+    ) -> Result<NodeReply, CommandFailure> {
+        let mut reply = self.get(path, parameters)?;
+        for _ in 0..TURNS_MAX {
+            let Some(wait) = reply.retry_after.filter(|_| reply.status == 429) else {
+                break;
+            };
+            StopRequest::default().wait(wait.min(TURN_WAIT_MAX));
+            reply = self.get(path, parameters)?;
+        }
+        Ok(reply)
     }
 
     /// The same, and what authors call themselves, which a node of an earlier release does not

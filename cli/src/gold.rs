@@ -5,6 +5,7 @@ use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
 use super::signing::{refused, sole_author};
 use super::text::short;
+use super::whole_answer::whole;
 use super::write::{SigningOptions, object, send};
 use api::json::EnvelopeKind;
 use model::record::{GoldStandard, Outcome, Predicate, Subject};
@@ -258,12 +259,9 @@ fn compare(client: &NodeClient, gold: &Value) -> Result<Vec<MeasuredClaim>, Comm
         ("predicate", predicate.clone()),
     ];
     let terms = [("lens", "none".to_owned()), ("limit", PAGE.to_owned())];
-    let answer = client
-        .get(
-            "/v1/query",
-            &asked.into_iter().chain(terms).collect::<Vec<_>>(),
-        )?
-        .taken()?;
+    let terms = [asked, terms].concat();
+    let reply = client.get_in_turn("/v1/query", &terms)?;
+    let answer = whole(client, ("/v1/query", &terms), reply)?;
     let claims = answer
         .pointer("/result/answers/0/candidates")
         .and_then(Value::as_array)

@@ -2,6 +2,7 @@
 
 use super::client::NodeClient;
 use super::failure::CommandFailure;
+use super::whole_answer::whole;
 use model::{AgentId, RecordId, Timestamp};
 use node::text_input::composed;
 use serde_json::Value;
@@ -53,7 +54,8 @@ impl AgentQuestion<'_> {
             ("agent", self.agent.to_string()),
             ("valid_at", "any".to_owned()),
         ];
-        let answer = client.get("/v1/query", &parameters)?.taken()?;
+        let reply = client.get_in_turn("/v1/query", &parameters)?;
+        let answer = whole(client, ("/v1/query", &parameters), reply)?;
         Ok(known_claims(&answer))
     }
 }

@@ -40,6 +40,7 @@ mod sizing;
 mod statements;
 mod tls;
 mod trace;
+mod whole_answer;
 mod write;
 
 use access::AccessKey;

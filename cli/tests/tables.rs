@@ -576,3 +576,58 @@ fn an_empty_file_is_called_empty_and_flags_of_tables_are_refused_for_claims() {
     let claim = r#"{"subject":"a","predicate":"b","object":{"type":"Text","value":"c"}}"#;
     assert!(said(claim, ["--date-order", "dmy"]).contains("are for tables"));
 }
+
+#[test]
+fn a_table_that_makes_no_claims_is_shown_with_the_reason() {
+    let import = TableImport::start();
+    for (table, why) in [
+        (
+            "subject,property,value\na,b,\nc,d,\n",
+            "column value is empty",
+        ),
+        ("name,source\na,b\nc,d\n", "no value beside subject"),
+    ] {
+        let shown = import.import(&import.file("empty.csv", table.as_bytes()), &[]);
+        assert!(shown.contains(why) && !shown.contains("--yes"), "{shown}");
+    }
+}
+
+#[test]
+fn contested_goes_on_over_more_questions_than_a_node_answers_at_once() {
+    const QUESTIONS: usize = 1_050;
+    let import = TableImport::start();
+    // The later a subject, the further its values lie apart.
+    let rows = (1..=QUESTIONS).map(|at| format!("{at:04},10000,a\n{at:04},{},b\n", 10_000 + at));
+    let table = format!("name,size,source\n{}", rows.collect::<String>());
+    import.import(&import.file("t.csv", table.as_bytes()), &["--yes"]);
+    let (mut subjects, mut cursor) = (Vec::new(), None::<String>);
+    for _ in 0..3 {
+        let mut command = import.command(&["contested", "--json", "--limit", "400"]);
+        command.args(cursor.iter().flat_map(|cursor| ["--cursor", cursor]));
+        let page: Value = serde_json::from_slice(&command.output().unwrap().stdout).unwrap();
+        assert_eq!(page["contested"], QUESTIONS);
+        let answers = page["answers"].as_array().unwrap().iter();
+        subjects.extend(answers.map(|answer| answer["subject"].as_str().unwrap().to_owned()));
+        cursor = page["cursor"].as_str().map(str::to_owned);
+    }
+    let ranked = (1..=QUESTIONS).rev().map(|at| format!("t://{at:04}"));
+    assert_eq!((subjects, cursor), (ranked.collect(), None));
+}
+
+#[test]
+fn tables_and_reports_name_more_sources_than_a_node_does() {
+    let import = TableImport::start();
+    let rows: String = (0..120).map(|at| format!("a,{at},book{at}\n")).collect();
+    let table = format!("name,size,source\n{rows}");
+    import.import(&import.file("t.csv", table.as_bytes()), &["--yes"]);
+    let stranger = import.folder.path().join("stranger");
+    for asked in [&["report", "t://a"][..], &["skeptic", "t://a", "size"]] {
+        let mut command = import.command(asked);
+        let output = command.env("STEMEDB_KEY_DIR", &stranger).output().unwrap();
+        let shown = String::from_utf8(output.stdout).unwrap();
+        assert_eq!(shown.matches("book").count(), 120, "{shown}");
+    }
+    let part = import.run(&["query", "t://a", "size", "--claims", "10", "--csv"]);
+    let told = String::from_utf8(part.stderr).unwrap();
+    assert!(told.contains("--claims-from 10 goes on"), "{told}");
+}

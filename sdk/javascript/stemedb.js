@@ -211,6 +211,7 @@ export class Memory {
 
   /**
    * What holds, who says so, why it won, and what it overruled. Nothing if nobody claims anything.
+   * An answer that lists only its strongest claims has the `claims_from` that goes on.
    *
    * @param {string} subject
    * @param {string} predicate
@@ -223,7 +224,9 @@ export class Memory {
       predicate: predicate.normalize(),
     });
     for (const [name, value] of Object.entries(terms)) query.set(name, String(value));
-    return (await this.#request(`/v1/query?${query}`)).result.answers[0];
+    const { result, meta } = await this.#request(`/v1/query?${query}`);
+    const claims_from = meta.more_claims?.[0]?.claims_from;
+    return claims_from ? { ...result.answers[0], claims_from } : result.answers[0];
   }
 
   /**

@@ -219,7 +219,8 @@ impl<'a> AgentReply<'a> {
         let told = |name: &str, what: &str| (!list(meta, name).is_empty()).then(|| what.to_owned());
         let damaged = told("damaged", "Some is left out, since it is damaged.");
         let abridged = told("abridged", "Only the newest claims are looked at.");
-        let lines = [Some(answer), more, damaged, abridged]
+        let cut = told("more_claims", "Only the strongest claims are listed.");
+        let lines = [Some(answer), more, damaged, abridged, cut]
             .into_iter()
             .flatten();
         lines.collect::<Vec<_>>().join("\n")

@@ -10,6 +10,7 @@ use crate::console::CommandConsole;
 use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
 use crate::text::{harmless, short};
+use crate::whole_answer::whole;
 use crate::write::{SigningOptions, record_id, subject_of};
 use mark::{Curator, Mark};
 use model::record::Retraction;
@@ -229,9 +230,9 @@ impl ListArguments {
             let prefix = self.prefix.clone().map(|prefix| ("prefix", prefix));
             let cursor_term = cursor.map(|cursor| ("cursor", cursor));
             let terms = terms.into_iter().chain(prefix).chain(cursor_term);
-            let page = client
-                .get("/v1/query", &terms.collect::<Vec<_>>())?
-                .taken()?;
+            let terms: Vec<_> = terms.collect();
+            let reply = client.get_in_turn("/v1/query", &terms)?;
+            let page = whole(client, ("/v1/query", &terms), reply)?;
             let answers = page.pointer("/result/answers").and_then(Value::as_array);
             all.extend(answers.into_iter().flatten().flat_map(quarantined));
             cursor = page

@@ -10,6 +10,7 @@ use crate::console::CommandConsole;
 use crate::failure::CommandFailure;
 use crate::feed_stream::{FeedEvent, FeedStream};
 use crate::text::{grouped, harmless, parse_moment};
+use crate::whole_answer::whole;
 use crate::write::SigningOptions;
 use model::{RecordId, Timestamp};
 use serde_json::{Value, json};
@@ -137,7 +138,7 @@ fn stands_alone(client: &NodeClient, claim: &FedClaim) -> Result<bool, CommandFa
     ];
     let reply = client.get("/v1/query", &asked)?;
     // Of a question that cannot be answered nobody knows.
-    Ok(reply.is_success() && claim.stands_alone(&reply.taken()?))
+    Ok(reply.is_success() && claim.stands_alone(&whole(client, ("/v1/query", &asked), reply)?))
 }
 
 fn show(

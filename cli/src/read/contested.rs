@@ -4,12 +4,14 @@ use super::shape::{
     AnswerReply, ConflictReply, ObjectReply, OutcomeReply, PositionReply, QueryReply, SourceReply,
 };
 use super::show::ShowOptions;
+use super::source_titles::SourceTitles;
 use super::understood;
 use crate::client::NodeClient;
 use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
 use crate::text::{grouped, harmless};
+use crate::whole_answer::whole;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use comfy_table::{Cell, CellAlignment};
@@ -169,6 +171,11 @@ impl ContestedCommand {
         if count == 0 {
             return Ok(console.line("Nothing is contested.")?);
         }
+        let answers: Vec<_> = top.iter().map(|question| &question.json).collect();
+        let mut shown = json!({"result": answers, "meta": {"sources": sources}});
+        SourceTitles::default().complete(client, &mut shown)?;
+        let sources = shown.pointer_mut("/meta/sources").map(Value::take);
+        let sources = understood(sources.unwrap_or_default())?;
         let mut show = ShowOptions::new(console, names);
         (show.sources, show.agents) = (sources, agents);
         let mut table =
@@ -219,7 +226,8 @@ impl ContestedCommand {
         terms.extend(after.map(|after| ("as_of", after.as_of.clone())));
         let (mut kept, mut has_more) = (ContestedPage::default(), false);
         loop {
-            let page = client.get_with_names("/v1/skeptic", &terms)?.taken()?;
+            let reply = client.get_with_names("/v1/skeptic", &terms)?;
+            let page = whole(client, ("/v1/skeptic", &terms), reply)?;
             let answers = page.pointer("/result/answers").and_then(Value::as_array);
             let answers = answers.cloned().unwrap_or_default();
             let QueryReply { result, meta } = understood(page)?;

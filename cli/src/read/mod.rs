@@ -304,10 +304,11 @@ fn ask<A: ReadableAnswer>(
     json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let answer = reply(client, path, parameters)?.taken()?;
+    let mut answer = reply(client, path, parameters)?.taken()?;
     if json {
         return Ok(console.json(&answer)?);
     }
+    source_titles::SourceTitles::default().complete(client, &mut answer)?;
     let answer: A = understood(answer)?;
     let names = KeyFolder::new(keys, true).names();
     Ok(answer.show(&mut ShowOptions::new(console, names))?)

@@ -12,13 +12,14 @@ use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
 use crate::output_file::OutputFile;
 use crate::record_name::complete_ids;
+use crate::whole_answer::whole;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
 /// How much of an answer is printed, and how.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct PageOptions {
-    /// All pages; with --json, each on a line
+    /// All pages, and all claims of each answer; with --json, each on a line
     #[arg(long)]
     pub all: bool,
     /// Prints CSV, a row a claim, for spreadsheets and notebooks
@@ -82,10 +83,16 @@ impl PageOptions {
                 is_anything_shown: false,
             },
         };
+        let names_a_part = |(name, _): &(&str, String)| name.starts_with("claims");
+        let is_part = parameters.iter().any(names_a_part);
         let mut titles = SourceTitles::default();
         loop {
-            let mut answer = reply(client, path, &parameters)?.taken()?;
-            if rows.is_some() {
+            let first = reply(client, path, &parameters)?;
+            let mut answer = match self.all && !is_part {
+                true => whole(client, (path, &parameters), first)?,
+                false => first.taken()?,
+            };
+            if rows.is_some() || !json {
                 titles.complete(client, &mut answer)?;
             }
             let next = answer.pointer("/meta/cursor").and_then(Value::as_str);

@@ -2,6 +2,7 @@
 
 use super::shape::{AnswerReply, ClaimReply, ConflictReply, OutcomeReply, QueryReply};
 use super::show::ShowOptions;
+use super::source_titles::SourceTitles;
 use super::understood;
 use crate::client::NodeClient;
 use crate::console::CommandConsole;
@@ -9,6 +10,7 @@ use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
 use crate::output_file::OutputFile;
 use crate::text::{date, percent};
+use crate::whole_answer::whole;
 use model::Timestamp;
 use node::text_input::composed;
 use std::collections::BTreeMap;
@@ -71,8 +73,11 @@ impl ReportCommand {
         parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
         let (mut sections, mut as_of) = (Vec::new(), String::new());
         let names = KeyFolder::new(keys, true).names();
+        let mut titles = SourceTitles::default();
         loop {
-            let page = client.get_with_names("/v1/skeptic", &parameters)?.taken()?;
+            let reply = client.get_with_names("/v1/skeptic", &parameters)?;
+            let mut page = whole(client, ("/v1/skeptic", &parameters), reply)?;
+            titles.complete(client, &mut page)?;
             if let Some(time) = page.pointer("/meta/as_of").and_then(|time| time.as_str()) {
                 as_of = match time.parse::<model::Stamp>() {
                     Ok(stamp) => format!("{} (--as-of {time})", crate::backup::time(stamp.ms())),

@@ -182,5 +182,6 @@ fn missing(meta: &AnswerMeta) -> impl Iterator<Item = String> {
     let abridged = "questions are answered from their newest claims: see --json";
     let damaged = told(meta.damaged.len(), damaged);
     let abridged = told(meta.abridged.len(), abridged);
-    [old, damaged, abridged].into_iter().flatten()
+    let more = meta.more_claims.iter().map(|more| more.text());
+    [old, damaged, abridged].into_iter().flatten().chain(more)
 }

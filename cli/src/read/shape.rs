@@ -27,6 +27,8 @@ pub(super) struct AnswerMeta {
     pub(super) damaged: Vec<UnansweredReply>,
     #[serde(default)]
     pub(super) abridged: Vec<AbridgedReply>,
+    #[serde(default)]
+    pub(super) more_claims: Vec<MoreClaimsReply>,
     /// What claims of the page rest on, by id; an earlier release does not say.
     #[serde(default)]
     pub(super) sources: BTreeMap<String, SourceReply>,
@@ -36,7 +38,7 @@ pub(super) struct AnswerMeta {
 }
 
 /// A source, as people know it.
-#[derive(Clone, Deserialize)]
+#[derive(Clone, Deserialize, serde::Serialize)]
 pub(super) struct SourceReply {
     pub(super) title: String,
     #[serde(default)]
@@ -49,6 +51,25 @@ pub(super) struct AbridgedReply {
     pub(super) subject: String,
     pub(super) predicate: String,
     pub(super) claims_left_out: u64,
+}
+
+/// An answer that lists only a part of its claims.
+#[derive(Deserialize)]
+pub(super) struct MoreClaimsReply {
+    subject: String,
+    predicate: String,
+    claims_from: u64,
+}
+
+impl MoreClaimsReply {
+    pub(super) fn text(&self) -> String {
+        format!(
+            "{}  {}  has more claims than are listed: a query with --claims-from {} goes on",
+            crate::text::harmless(&self.subject),
+            crate::text::harmless(&self.predicate),
+            self.claims_from
+        )
+    }
 }
 
 /// A question without an answer, since a claim on it is damaged.

@@ -126,6 +126,10 @@ impl ShowOptions<'_, '_> {
             let warning = self.console.paint(TextTone::Warning, &warning);
             self.console.line(warning)?;
         }
+        for more in &meta.more_claims {
+            let warning = self.console.paint(TextTone::Warning, &more.text());
+            self.console.line(warning)?;
+        }
         for UnansweredReply {
             subject,
             predicate,

@@ -1,5 +1,5 @@
-//! The titles of all sources of a page. A node names only the first hundred beside its answer, and
-//! rows for a notebook need each.
+//! The titles of all sources of a page. A node names only the first hundred beside its answer,
+//! since each costs it a look-up; tables, reports and rows name all.
 
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
@@ -47,7 +47,7 @@ impl SourceTitles {
         if let Some(known) = self.0.get(&id) {
             return Ok(known.clone());
         }
-        let reply = client.get(&format!("/v1/records/{id}"), &[])?;
+        let reply = client.get_in_turn(&format!("/v1/records/{id}"), &[])?;
         let record = match reply.status {
             404 | 410 => Value::Null,
             _ => reply.taken()?,

@@ -342,6 +342,7 @@ class AbridgesAnswers(httpx.AsyncHTTPTransport):
         """Ask the node, and add to its answer."""
         page = json.loads(await (await super().handle_async_request(request)).aread())
         page["meta"]["abridged"] = [{"subject": "a://b", "predicate": "is", "claims_left_out": 1}]
+        page["meta"]["more_claims"] = [{"subject": "a://b", "predicate": "is", "claims_from": 1}]
         return httpx.Response(200, json=page)
 
 
@@ -352,8 +353,12 @@ def test_an_abridged_answer_comes_with_a_warning(ann: Memory, subject: str) -> N
         async with AsyncMemory("ann", transport=AbridgesAnswers()) as memory:
             return await memory.ask(subject, "is")
 
-    with pytest.warns(UserWarning, match="only the newest claims on a://b is count"):
+    with pytest.warns(UserWarning, match="a://b is") as told:
         assert asyncio.run(ask()).value == 1
+    assert [str(one.message) for one in told if one.category is UserWarning] == [
+        "only the newest claims on a://b is count",
+        "only the strongest claims on a://b is are listed",
+    ]
 
 
 def test_the_next_node_is_asked_where_one_is_down(subject: str) -> None:

@@ -158,6 +158,7 @@ class AsyncMemory:
             terms["limit"] = min(limit - len(found), _SEARCH_PAGE)
             reply = await self._query("/v1/search", **terms)
             reader = Reader(self._names, reply["meta"])
+            _warn_of_parts(reply)
             found.extend(reader.answer(hit["answer"]) for hit in reply["result"]["hits"])
             terms["cursor"] = reply["meta"]["cursor"]
             if not terms["cursor"]:
@@ -172,6 +173,7 @@ class AsyncMemory:
             raise ValueError("this memory has no `embed`, which makes vectors of texts")
         terms |= {"similarity": str(similarity), "limit": limit}
         reply = await self._query("/v1/query", vector=await self._vector(text), **terms)
+        _warn_of_parts(reply)
         reader = Reader(self._names, reply["meta"])
         return Answers(map(reader.answer, reply["result"]["answers"]))
 
@@ -315,9 +317,7 @@ class AsyncMemory:
             reader = Reader(self._names, reply["meta"])
             for answer in reply["result"]["answers"]:
                 yield reader, answer
-            for one in reply["meta"].get("abridged", ()):
-                question = f"{one['subject']} {one['predicate']}"
-                warnings.warn(f"only the newest claims on {question} count", stacklevel=2)
+            _warn_of_parts(reply)
             damaged += reply["meta"].get("damaged", ())
             left = None if left is None else left - len(reply["result"]["answers"])
             if not (cursor := reply["meta"]["cursor"]):
@@ -407,3 +407,15 @@ def verify_receipt(receipt: Receipt) -> list[str]:
         if not _model.holds(receipt.id, **signed):
             raise RefusedError(f"node {signed['node'][:16]} did not sign this")
     return list(dict.fromkeys(signed["node"] for signed in receipt.signed_by))
+
+
+def _warn_of_parts(reply: dict[str, Any]) -> None:
+    """Warn of each answer that does not count, or does not list, all claims."""
+    hits = reply["result"].get("hits", ())
+    cut = [hit["answer"] for hit in hits if "claims_from" in hit]
+    for one in reply["meta"].get("abridged", ()):
+        question = f"{one['subject']} {one['predicate']}"
+        warnings.warn(f"only the newest claims on {question} count", stacklevel=3)
+    for one in [*reply["meta"].get("more_claims", ()), *cut]:
+        question = f"{one['subject']} {one['predicate']}"
+        warnings.warn(f"only the strongest claims on {question} are listed", stacklevel=3)
