@@ -5,7 +5,7 @@ default:
 
 # the README's main job: three nodes, one of them killed while claims are written
 demo *args:
-    cargo run -p stemedb -- demo {{args}}
+    cargo run --profile demo -p stemedb -- demo {{args}}
 
 # what every change must pass
 ci:
@@ -84,6 +84,10 @@ runbooks *args:
 # alert rules with their tests, dashboards, and whether every metric they name exists
 monitoring *args:
     deploy/prometheus/check.py {{args}}
+
+# the console in a real browser, with a login; needs chromium, and what cli/tests/support/issuer.txt lists
+console *args:
+    deploy/console/check.py {{args}}
 
 # the systemd units, by systemd's own tool, and what the jobs run
 units:
