@@ -587,8 +587,12 @@ fn a_table_that_makes_no_claims_is_shown_with_the_reason() {
         ),
         ("name,source\na,b\nc,d\n", "no value beside subject"),
     ] {
-        let shown = import.import(&import.file("empty.csv", table.as_bytes()), &[]);
+        let file = import.file("empty.csv", table.as_bytes());
+        let shown = import.import(&file, &[]);
         assert!(shown.contains(why) && !shown.contains("--yes"), "{shown}");
+        let refused = import.run(&["import", file.to_str().unwrap(), "--yes"]);
+        let told = String::from_utf8(refused.stderr).unwrap();
+        assert!(told.contains(why) && !refused.status.success(), "{told}");
     }
 }
 

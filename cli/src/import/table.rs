@@ -180,6 +180,9 @@ impl TableOptions {
             show(&table, &mapping, json, console)?;
             return Ok(None);
         }
+        if let Some(why) = why_silent(&table, &mapping) {
+            tell(path, &why);
+        }
         let path = path.to_owned();
         let claims = table.rows().flat_map(move |row| {
             let note = row.as_ref().ok().and_then(|row| row.left_out.as_ref());
@@ -335,11 +338,8 @@ fn show(
         columns.add_row([harmless(name), examples.join(", ")]);
     }
     console.line(columns)?;
-    if claims.is_empty() && refused.clone().next().is_none() {
-        let why = format!(
-            "\nThe first rows would become no claims: {}.",
-            why_silent(mapping)
-        );
+    if let Some(why) = why_silent(table, mapping) {
+        let why = format!("\nNothing is stored: {why}.");
         return Ok(console.line(console.paint(TextTone::Warning, &why))?);
     }
     console.line("\nThe first rows would become these claims:\n")?;
@@ -362,17 +362,19 @@ fn show(
     Ok(console.line(console.paint(TextTone::Strong, hint))?)
 }
 
-/// Why rows that are not refused make no claim.
-fn why_silent(mapping: &Mapping) -> String {
-    match &mapping.value {
+/// Why the first rows make no claim, if they make none and none of them is refused.
+fn why_silent(table: &Table, mapping: &Mapping) -> Option<String> {
+    let is_silent = |row| mapping.claims(row).is_ok_and(|claims| claims.is_empty());
+    let why = match &mapping.value {
         Some(column) => format!(
-            "the column {} is empty in them; --predicate and --value name other columns",
+            "the column {} is empty in the first rows; --predicate and --value name other columns",
             harmless(column)
         ),
-        None => "they have no value beside subject, source and date; --subject, --source and \
-                 --date name other columns"
+        None => "the first rows have no value beside subject, source and date; --subject, \
+                 --source and --date name other columns"
             .to_owned(),
-    }
+    };
+    table.first.iter().all(is_silent).then_some(why)
 }
 
 /// A value, short enough for a table.
