@@ -26,7 +26,7 @@ use std::time::Duration;
 /// How long the nodes may take until they are one cluster.
 const FOUNDING_MAX: Duration = Duration::from_secs(60);
 /// How long a node that returns may take until nothing lacks a copy.
-const CATCHING_UP_MAX: Duration = Duration::from_secs(120);
+const CATCHING_UP_MAX: Duration = Duration::from_secs(300);
 /// How long is written before the kill.
 const BEFORE: Duration = Duration::from_secs(2);
 /// How every subject in the file begins.
