@@ -89,14 +89,15 @@ pub(crate) async fn run(this: Arc<AntiEntropy>) {
 }
 
 impl AntiEntropy {
-    /// The members that can take this node's records: it knows them, and they are alive.
+    /// The members that can take this node's records: those that are alive, or else all. Members
+    /// refuse the other calls of a removed node, so they soon seem away although they are not.
     fn salvagers(&self) -> BTreeSet<NodeId> {
         let view = self.node.view.borrow();
-        self.node
-            .member_ids()
-            .into_iter()
-            .filter(|node| *node != self.node.id && view.alive.contains_key(node))
-            .collect()
+        let members = self.node.member_ids().into_iter();
+        let others = members.filter(|node| *node != self.node.id);
+        let (alive, away): (BTreeSet<_>, _) =
+            others.partition(|node| view.alive.contains_key(node));
+        if alive.is_empty() { away } else { alive }
     }
 
     async fn homes_held(&self) -> Input {

@@ -54,7 +54,10 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     }
     run.pass_up_to_seconds(4)?;
     run.cluster.heal();
+    // It has to go on for longer than it takes the members for alive.
+    run.cluster.lose_calls(&["bequeath"]);
     answers_for_nobody(run, gone)?;
+    run.cluster.lose_calls(&[]);
     until_handed_over(run, gone)?;
     never_comes_back(run, &stay, &name)?;
     until_settled(run, &stay)
