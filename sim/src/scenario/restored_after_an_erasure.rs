@@ -6,7 +6,7 @@ use super::erased_while_an_owner_is_away::{until_erased, write};
 use super::keys::held;
 use super::{LIVENESS_MAX, Scenario};
 use crate::client::HttpRequest;
-use crate::cluster::ClusterShape;
+use crate::cluster::{ClusterShape, ClusterSite};
 use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 
@@ -49,6 +49,11 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     held(&SCENARIO, restored.is_ok(), || format!("{restored:?}"))?;
     // The lost cluster is none that it could ask.
     run.cluster.isolate(RESTORED);
+    // Its clients stay with it, too: the restored node is thrown away with all that it takes.
+    let clients = (0..run.cluster.clients()).map(ClusterSite::Client);
+    let clients: Vec<_> = clients.collect();
+    run.cluster
+        .partition(&[ClusterSite::Node(RESTORED)], &clients);
     run.cluster.start(RESTORED);
     until_found(run, "the restored node is ready", CHANGE_MAX, |run| {
         let answer = run.ask(RESTORED, HttpRequest::get("/v1/ready"))?;
