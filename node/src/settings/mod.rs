@@ -237,7 +237,7 @@ settings! {
     http_cors_origins: String = "", "http.cors_origins", SettingKind::Origins;
     /// The names by which clients and operators reach this node, comma-separated, like
     /// `db.example.com,db-1`. A request for another name gets 403, so no web page reads an open
-    /// cluster by DNS rebinding. IP addresses and `localhost` always count. Without it all names do.
+    /// cluster by DNS rebinding. IP addresses and `localhost` always count. Without it all do.
     http_hosts: String = "", "http.hosts", SettingKind::Hosts;
     /// The load balancers in front of this node, as addresses or networks, comma-separated, like
     /// `10.0.0.7,192.168.0.0/16`. What they say in `X-Forwarded-For` counts as the address of a
