@@ -100,3 +100,34 @@ fn each_question_is_noted_and_its_answer_can_be_checked_again() {
     ask(&server, "test://c");
     assert!(audit(&server, &["test://c"]).is_empty());
 }
+
+#[test]
+fn an_answer_that_was_cut_is_noted_as_it_was_sent() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = NodeServer::start(folder.path(), &["--http-answer-bytes-max", "2KiB"]);
+    let node = NodeClient::new(&server.url).unwrap();
+    for agent in 1..=8 {
+        let body = envelope_json(claim(&key(agent), "test://a", "is", "x", 1).envelope());
+        let stored = node.post("/v1/assert", &[], "application/json", &body);
+        stored.unwrap().taken().unwrap();
+    }
+    let question = [("subject", "test://a"), ("predicate", "is")];
+    for part in [None, Some(("claims", "1")), Some(("claims_from", "6"))] {
+        let asked = question.into_iter().chain(part);
+        let asked: Vec<_> = asked.map(|(name, text)| (name, text.to_owned())).collect();
+        node.get("/v1/query", &asked).unwrap().taken().unwrap();
+    }
+    until("all are noted", || match audit(&server, &[]).len() {
+        3 => Ok(()),
+        noted => Err(format!("{noted} are")),
+    });
+    let noted = audit(&server, &["--check"]);
+    let is_same = noted.iter().map(|one| one["is_same"].as_bool());
+    assert_eq!(is_same.collect::<Vec<_>>(), [Some(true); 3]);
+    until("a search tells of the cut", || {
+        let found = node.get("/v1/search", &[("q", "x".to_owned())]).unwrap();
+        let found = found.taken().unwrap();
+        let from = found.pointer("/result/hits/0/claims_from");
+        from.map(drop).ok_or(found.to_string())
+    });
+}
