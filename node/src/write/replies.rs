@@ -9,6 +9,7 @@ use ::cluster::replication::write::{Input, WriteOutcome as Reached};
 use api::database::{DurableRecord, SubmitError, SubmitOutcome, WriteReceipt};
 use model::{InputRefusal, RecordBody, RecordId, RefusalCode, Stamp};
 use proto::StoreVerdict;
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 /// After how many seconds a client may try again.
@@ -31,9 +32,23 @@ struct RecordReplies {
     own: Stamp,
     /// The smallest stamp that a node reported, or that of this write.
     stamp: Stamp,
-    /// Whether a node had the record before this write.
-    known: bool,
+    /// The strongest sign of which write stored it first.
+    origin: RecordOrigin,
     end: Option<WriteRefusal>,
+}
+
+/// What a reply shows of which write stored a record first, the weakest sign first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum RecordOrigin {
+    Untold,
+    /// A node has it under a later stamp. That may come from this write, too: a node stamps a
+    /// record anew if it has closed the time of the write.
+    StampedLater,
+    /// A node took it from this write, or is asked again by a newer placement table and has it
+    /// under this write's stamp.
+    ThisWrite,
+    /// A node has it under an earlier stamp.
+    EarlierWrite,
 }
 
 /// Why no node stores a record: it was erased for ever, or it is too large.
@@ -50,7 +65,7 @@ impl WriteReplies {
             assertion: matches!(record.body(), RecordBody::Assertion(_)),
             own: *stamp,
             stamp: *stamp,
-            known: false,
+            origin: RecordOrigin::Untold,
             end: None,
         };
         Self {
@@ -93,7 +108,7 @@ impl WriteReplies {
     pub(crate) fn created_assertions(&self) -> u64 {
         self.rows
             .iter()
-            .filter(|row| row.assertion && !row.known && row.end.is_none())
+            .filter(|row| row.assertion && !row.is_known() && row.end.is_none())
             .count() as u64
     }
 
@@ -133,18 +148,33 @@ impl RecordReplies {
     /// again.
     fn take(&mut self, verdict: StoreVerdict) -> bool {
         match verdict {
-            StoreVerdict::Created(stamp) => self.stamp = self.stamp.min(stamp),
+            StoreVerdict::Created(stamp) => self.note(stamp, RecordOrigin::ThisWrite),
             StoreVerdict::Exists(stamp) => {
-                self.stamp = self.stamp.min(stamp);
-                // A node that is asked again, by a newer placement table, has the record from this
-                // very write.
-                self.known |= stamp != self.own;
+                let origin = match stamp.cmp(&self.own) {
+                    Ordering::Less => RecordOrigin::EarlierWrite,
+                    Ordering::Equal => RecordOrigin::ThisWrite,
+                    Ordering::Greater => RecordOrigin::StampedLater,
+                };
+                self.note(stamp, origin);
             }
             StoreVerdict::Erased => self.end = Some(WriteRefusal::Erased),
             StoreVerdict::TooLarge(_) => self.end = self.end.or(Some(WriteRefusal::TooLarge)),
             StoreVerdict::Ahead(_) | StoreVerdict::Refused(_) => return false,
         }
         true
+    }
+
+    fn note(&mut self, stamp: Stamp, origin: RecordOrigin) {
+        self.stamp = self.stamp.min(stamp);
+        self.origin = self.origin.max(origin);
+    }
+
+    /// Whether a node had the record before this write.
+    fn is_known(&self) -> bool {
+        matches!(
+            self.origin,
+            RecordOrigin::StampedLater | RecordOrigin::EarlierWrite
+        )
     }
 
     fn answer(&self, copies: &Result<u16, SubmitError>) -> Result<WriteReceipt, SubmitError> {
@@ -159,13 +189,13 @@ impl RecordReplies {
         }
         let mut copies = copies.clone();
         if let Err(SubmitError::Unavailable { is_new, .. }) = &mut copies {
-            *is_new &= !self.known;
+            *is_new &= !self.is_known();
         }
         let durable = DurableRecord {
             copies: copies?,
             received_at: self.stamp,
         };
-        let outcome = if self.known {
+        let outcome = if self.is_known() {
             SubmitOutcome::Exists(durable)
         } else {
             SubmitOutcome::Created(durable)
@@ -184,14 +214,14 @@ fn count(nodes: usize) -> u16 {
 
 #[test]
 fn record_that_a_node_has_from_this_write_counts_as_created() {
-    let [own, earlier] = [5, 4].map(|ms| Stamp::new(ms, 0).unwrap());
+    let [earlier, own, later] = [4, 5, 6].map(|ms| Stamp::new(ms, 0).unwrap());
     let is_new = |verdicts: [StoreVerdict; 2]| {
         let row = RecordReplies {
             id: RecordId([0; 32]),
             assertion: true,
             own,
             stamp: own,
-            known: false,
+            origin: RecordOrigin::Untold,
             end: None,
         };
         let mut replies = WriteReplies {
@@ -210,6 +240,14 @@ fn record_that_a_node_has_from_this_write_counts_as_created() {
     assert!(
         is_new([StoreVerdict::Created(own), StoreVerdict::Exists(own)]),
         "asked again by a newer table"
+    );
+    assert!(
+        is_new([StoreVerdict::Created(own), StoreVerdict::Exists(later)]),
+        "asked again after it had stamped the record anew"
+    );
+    assert!(
+        !is_new([StoreVerdict::Exists(later), StoreVerdict::Exists(later)]),
+        "sent again, and stamped anew the first time"
     );
     assert!(!is_new([
         StoreVerdict::Created(own),
