@@ -19,7 +19,7 @@ use api::database::{
     AckLevel, DurableRecord, SubmitError, SubmitOutcome, SubmitTerms, WriteReceipt,
 };
 use futures_util::StreamExt;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use model::{Envelope, Home, Record, RecordBody};
 use std::collections::BTreeMap;
@@ -30,6 +30,8 @@ use tokio::sync::oneshot;
 /// Up to this many records, an owner is held to the adaptive timeout. How long more records take
 /// says nothing about the owner, and storing them on a stand-in would cost more than it gains.
 const PROMPT_RECORDS_MAX: usize = 16;
+/// How many targets of votes are looked up at once. One that nobody has waits for the slowest node.
+const TARGETS_AT_ONCE: usize = 16;
 
 /// Records with the same route, each with its place in the submission.
 #[derive(Default)]
@@ -120,12 +122,25 @@ impl WriteCoordinator {
             }
         }
         self.copy(copied, &verdicts).await;
-        for (place, vote) in votes {
-            if let Some(Ok(receipt)) = verdicts.get_mut(place) {
-                receipt.target_known = Some(self.knows(&vote).await);
+        self.tell_of_targets(votes, &mut verdicts).await;
+        Ok(verdicts)
+    }
+
+    /// Notes in the receipts of accepted votes whether their targets are known.
+    async fn tell_of_targets(
+        self: &Arc<Self>,
+        mut votes: Vec<(usize, Box<model::Vote>)>,
+        verdicts: &mut SubmitResults,
+    ) {
+        votes.retain(|(place, _)| verdicts.get(*place).is_some_and(Result::is_ok));
+        for votes in votes.chunks(TARGETS_AT_ONCE) {
+            let known = join_all(votes.iter().map(|(_, vote)| self.knows(vote))).await;
+            for ((place, _), is_known) in votes.iter().zip(known) {
+                if let Some(Ok(receipt)) = verdicts.get_mut(*place) {
+                    receipt.target_known = Some(is_known);
+                }
             }
         }
-        Ok(verdicts)
     }
 
     /// Stores accepted records of the global home in this node's own copy, too. Its answers depend
