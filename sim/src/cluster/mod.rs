@@ -39,6 +39,7 @@ use probe::{NodeProbe, ProbeAnswer};
 use stall::STEP;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -156,8 +157,8 @@ pub struct SimCluster {
     history: RunHistory,
     writing: Arc<AtomicBool>,
     access_key: SharedKey,
-    /// Who is stalled, and until when.
-    stalls: Vec<(usize, Duration)>,
+    /// Who is stalled, and from when until when.
+    stalls: Vec<(usize, Range<Duration>)>,
     /// What a fuse leaves on the disk of a node when it blows.
     fuses: Vec<DiskCrash>,
     control_logs: DiskLooks<Option<Arc<ControlView>>>,
@@ -416,7 +417,7 @@ impl SimCluster {
         let elapsed = self.elapsed();
         let (over, stalls) = std::mem::take(&mut self.stalls)
             .into_iter()
-            .partition(|(_, until)| *until <= elapsed);
+            .partition(|(_, time)| time.end <= elapsed);
         self.stalls = stalls;
         for (node, _) in over {
             self.change_links(|links| links.hold(node, false));
@@ -557,10 +558,15 @@ impl SimCluster {
     pub fn stall(&mut self, node: usize, time: Duration) {
         self.faults.insert(InjectedFault::Stall);
         self.note(node, "stalls");
-        let until = self.elapsed() + time;
-        self.stalls.push((node, until));
+        let now = self.elapsed();
+        self.stalls.push((node, now..now + time));
         self.change_links(|links| links.hold(node, true));
         self.host(node).ask_to_stall(time);
+    }
+
+    /// The times of the stalls that are not over.
+    pub fn stalls(&self) -> impl Iterator<Item = &Range<Duration>> {
+        self.stalls.iter().map(|(_, time)| time)
     }
 
     /// Loses whatever hosts of `one` and `other` send each other. Their connections are dead for

@@ -32,6 +32,8 @@ pub struct ReadsAreAsFreshAsTheySay {
     may_be_alone: bool,
     /// How far an answer may lag behind at most, even if its `freshness_ms` is greater.
     behind_max: Option<Duration>,
+    /// When each stall began, and how long it lasted.
+    stalls: BTreeMap<Duration, Duration>,
 }
 
 impl ReadsAreAsFreshAsTheySay {
@@ -44,8 +46,9 @@ impl ReadsAreAsFreshAsTheySay {
         }
     }
 
-    /// For scenarios in which an owner that missed nothing can always be reached. Answers may then
-    /// lack only records that were acknowledged within this time.
+    /// For scenarios whose only faults are stalls. Answers may then lack only records that were
+    /// acknowledged within this time. A stall that begins within that time does not count towards
+    /// it: it may hold up the one owner that has the record.
     #[must_use]
     pub fn behind_at_most(self, behind_max: Duration) -> Self {
         Self {
@@ -62,6 +65,7 @@ impl Default for ReadsAreAsFreshAsTheySay {
             acknowledged: BTreeMap::new(),
             may_be_alone: false,
             behind_max: None,
+            stalls: BTreeMap::new(),
         }
     }
 }
@@ -81,6 +85,9 @@ impl Invariant for ReadsAreAsFreshAsTheySay {
                 .or_default()
                 .push((cluster.elapsed(), write.record.id()));
         }
+        let stalls = cluster.stalls();
+        self.stalls
+            .extend(stalls.map(|time| (time.start, time.end.saturating_sub(time.start))));
         let read = self.reading.go_on(cluster, self.acknowledged.keys());
         read.map_or(Ok(()), |read| self.is_fresh(&read))
     }
@@ -91,6 +98,19 @@ impl Invariant for ReadsAreAsFreshAsTheySay {
 }
 
 impl ReadsAreAsFreshAsTheySay {
+    /// Whether a read must have a record, however old it says that its answer is.
+    fn is_overdue(&self, acknowledged: Duration, read: Duration) -> bool {
+        self.behind_max.is_some_and(|behind_max| {
+            let mut due = acknowledged + behind_max;
+            for (began, lasted) in self.stalls.range(acknowledged..) {
+                if *began < due {
+                    due += *lasted;
+                }
+            }
+            due < read
+        })
+    }
+
     fn is_fresh(&self, read: &AnsweredRead) -> InvariantVerdict {
         let AnsweredRead {
             node,
@@ -107,16 +127,12 @@ impl ReadsAreAsFreshAsTheySay {
                 "node {node}, asked at {began:?} for {subject}, does not say how fresh its answer is"
             ));
         };
-        let until = began.saturating_sub(
-            self.behind_max
-                .map_or(*freshness, |most| most.min(*freshness)),
-        );
         let due = self
             .acknowledged
             .get(subject)
             .into_iter()
             .flatten()
-            .filter(|(at, _)| *at < until);
+            .filter(|(at, _)| *at + *freshness < *began || self.is_overdue(*at, *began));
         match due.clone().find(|(_, id)| !claims.contains(id)) {
             None => Ok(()),
             Some((at, id)) => Err(format!(
@@ -126,4 +142,15 @@ impl ReadsAreAsFreshAsTheySay {
             )),
         }
     }
+}
+
+#[test]
+fn only_a_stall_after_the_acknowledgement_excuses_a_lag() {
+    let s = Duration::from_secs;
+    let mut invariant = ReadsAreAsFreshAsTheySay::default().behind_at_most(s(3));
+    invariant.stalls.insert(s(10), s(5));
+    assert!(!invariant.is_overdue(s(9), s(17)));
+    assert!(invariant.is_overdue(s(9), s(18)));
+    assert!(invariant.is_overdue(s(6), s(11)), "due before the stall");
+    assert!(invariant.is_overdue(s(11), s(15)), "missed in the stall");
 }
