@@ -4,7 +4,7 @@ use super::shape::{
     AnswerReply, ConflictReply, ObjectReply, OutcomeReply, PositionReply, QueryReply, SourceReply,
 };
 use super::show::ShowOptions;
-use super::source_titles::SourceTitles;
+use super::source_titles::{SourceTitles, sources_in};
 use super::understood;
 use crate::client::NodeClient;
 use crate::console::{CommandConsole, TextTone};
@@ -160,7 +160,7 @@ impl ContestedCommand {
             top,
             count,
             cursor,
-            sources,
+            mut sources,
             agents,
         } = self.page(client, &names)?;
         if json {
@@ -171,11 +171,9 @@ impl ContestedCommand {
         if count == 0 {
             return Ok(console.line("Nothing is contested.")?);
         }
-        let answers: Vec<_> = top.iter().map(|question| &question.json).collect();
-        let mut shown = json!({"result": answers, "meta": {"sources": sources}});
-        SourceTitles::default().complete(client, &mut shown)?;
-        let sources = shown.pointer_mut("/meta/sources").map(Value::take);
-        let sources = understood(sources.unwrap_or_default())?;
+        let mut missing = sources_in(top.iter().map(|question| &question.json));
+        missing.retain(|id| !sources.contains_key(&id.to_string()));
+        sources.extend(SourceTitles::default().of(client, missing)?);
         let mut show = ShowOptions::new(console, names);
         (show.sources, show.agents) = (sources, agents);
         let mut table =

@@ -38,7 +38,7 @@ pub(super) struct AnswerMeta {
 }
 
 /// A source, as people know it.
-#[derive(Clone, Deserialize, serde::Serialize)]
+#[derive(Clone, Debug, Deserialize, serde::Serialize)]
 pub(super) struct SourceReply {
     pub(super) title: String,
     #[serde(default)]

@@ -1,18 +1,25 @@
 //! The titles of all sources of a page. A node names only the first hundred beside its answer,
 //! since each costs it a look-up; tables, reports and rows name all.
 
+use super::shape::SourceReply;
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
 use model::RecordId;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Write as _};
 
 /// How many sources are remembered from one page to the next.
 const KEPT_MAX: usize = 10_000;
 
-/// Title and address of the sources that were looked up; nothing for one that the node lacks.
+/// Title and address of the sources that one command has looked up.
 #[derive(Debug, Default)]
-pub(super) struct SourceTitles(BTreeMap<RecordId, Option<Value>>);
+pub(super) struct SourceTitles {
+    /// Nothing for a source that the cluster lacks.
+    known: BTreeMap<RecordId, Option<SourceReply>>,
+    /// A node is away. Each source that never came would wait for it, so no more are looked up.
+    has_given_up: bool,
+}
 
 impl SourceTitles {
     /// Adds to `meta.sources` those that claims of the page rest on, and that it lacks.
@@ -21,48 +28,63 @@ impl SourceTitles {
         client: &NodeClient,
         page: &mut Value,
     ) -> Result<(), CommandFailure> {
-        let mut ids = BTreeSet::new();
-        page.get("result")
-            .into_iter()
-            .for_each(|result| gather(result, &mut ids));
-        // A node that names none has none.
+        let ids = sources_in(page.get("result"));
+        // Where a node names none, the claims rest on no records, or on ones that it gets soon.
         let Some(Value::Object(named)) = page.pointer_mut("/meta/sources") else {
             return Ok(());
         };
-        ids.retain(|id| !named.contains_key(&id.to_string()));
-        for id in ids {
-            named.extend(
-                self.look_up(client, id)?
-                    .map(|source| (id.to_string(), source)),
-            );
-        }
+        let missing = ids
+            .into_iter()
+            .filter(|id| !named.contains_key(&id.to_string()));
+        let found = self.of(client, missing)?;
+        named.extend(found.into_iter().map(|(id, source)| (id, json!(source))));
         Ok(())
     }
 
-    fn look_up(
+    /// Those of these sources that the cluster has, by their ids.
+    pub(super) fn of(
         &mut self,
         client: &NodeClient,
-        id: RecordId,
-    ) -> Result<Option<Value>, CommandFailure> {
-        if let Some(known) = self.0.get(&id) {
-            return Ok(known.clone());
+        ids: impl IntoIterator<Item = RecordId>,
+    ) -> Result<BTreeMap<String, SourceReply>, CommandFailure> {
+        let mut found = BTreeMap::new();
+        for id in ids {
+            if !self.known.contains_key(&id) && !self.has_given_up {
+                self.look_up(client, id)?;
+            }
+            let source = self.known.get(&id).cloned().flatten();
+            found.extend(source.map(|source| (id.to_string(), source)));
         }
+        Ok(found)
+    }
+
+    fn look_up(&mut self, client: &NodeClient, id: RecordId) -> Result<(), CommandFailure> {
         let reply = client.get_in_turn(&format!("/v1/records/{id}"), &[])?;
-        let record = match reply.status {
-            404 | 410 => Value::Null,
-            _ => reply.taken()?,
+        let source = match reply.status {
+            404 | 410 => None,
+            503 => {
+                self.has_given_up = true;
+                let warning = "a node does not answer, so some sources may lack their titles";
+                writeln!(io::stderr(), "{warning}").ok(); // the answer is printed all the same
+                return Ok(());
+            }
+            _ => serde_json::from_value(reply.taken()?).ok(),
         };
-        let texts = record.get("title").zip(record.get("url"));
-        let source = texts.map(|(title, url)| json!({"title": title, "url": url}));
-        if self.0.len() >= KEPT_MAX {
-            self.0.clear();
+        if self.known.len() >= KEPT_MAX {
+            self.known.clear();
         }
-        self.0.insert(id, source.clone());
-        Ok(source)
+        self.known.insert(id, source);
+        Ok(())
     }
 }
 
-/// The sources that claims name, anywhere in a part of an answer.
+/// The sources that claims name, anywhere in these parts of an answer.
+pub(super) fn sources_in<'a>(parts: impl IntoIterator<Item = &'a Value>) -> BTreeSet<RecordId> {
+    let mut ids = BTreeSet::new();
+    parts.into_iter().for_each(|part| gather(part, &mut ids));
+    ids
+}
+
 fn gather(part: &Value, ids: &mut BTreeSet<RecordId>) {
     let named = part.get("source_hash").and_then(Value::as_str);
     ids.extend(named.and_then(RecordId::from_hex));
