@@ -42,6 +42,7 @@ mod refusals;
 mod released;
 mod search;
 mod serve;
+mod source_names;
 mod supervisor;
 mod support;
 mod tables;

@@ -50,7 +50,7 @@ pub use write::{
 };
 
 use crate::access::{ClientKey, IssuedKey, KeyId, KeyRing, NewKey, QuotaMeter, TokenIssuer};
-use model::record::Subject;
+use model::record::{Source, Subject};
 use model::{AgentId, Envelope, Home, RecordId, Stamp, StorageProof};
 use std::future::Future;
 use std::num::NonZeroU8;
@@ -103,6 +103,9 @@ pub trait Database: Send + Sync + 'static {
         id: RecordId,
         subject: Option<Subject>,
     ) -> DatabaseFuture<'_, Result<StoredEnvelope, RecordError>>;
+
+    /// A source, if this node's own copy has it. Nobody is asked.
+    fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>>;
 
     /// A record with all that it rests on and that speaks about it.
     fn trace(

@@ -13,6 +13,8 @@ use crate::settings::ApiSettings;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
+use model::RecordId;
+use model::record::Source;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -80,6 +82,12 @@ impl HandlerState {
         answers: &[Arc<RawValue>],
     ) -> BTreeMap<String, Arc<NamedSource>> {
         self.sources.of(self.database.as_ref(), answers).await
+    }
+
+    /// As [`Database::source`], for a claim that the request may see: what that rests on is no
+    /// secret.
+    pub(crate) async fn source_of_a_claim(&self, id: RecordId) -> Option<Source> {
+        self.database.source(id).await
     }
 
     /// What the authors of these answers call themselves, by their ids, if the request asks for it.

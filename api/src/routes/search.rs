@@ -15,7 +15,7 @@ use axum::extract::RawQuery;
 use axum::response::Response;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::search::{ClaimSearch, CountedField, FoundClaim, SubjectPart};
-use model::{Question, RecordBody, RecordId, Stamp};
+use model::{Question, RecordId, Stamp};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -322,19 +322,15 @@ pub(crate) async fn terms(
     let terms = stream::iter(described).buffered(IN_FLIGHT_MAX);
     Ok(Json(Terms {
         by: by.as_str(),
-        terms: terms.try_collect().await?,
+        terms: terms.collect().await,
         cursor,
     }))
 }
 
-async fn term(
-    app: &App,
-    by: CountedField,
-    (name, claims): (String, u64),
-) -> Result<CountedTerm, RequestFault> {
+async fn term(app: &App, by: CountedField, (name, claims): (String, u64)) -> CountedTerm {
     let source = RecordId::from_hex(&name).filter(|_| by == CountedField::Source);
     let source = match source {
-        Some(id) => app.database()?.record(id, None).await.ok(), // a claim may name one that never came
+        Some(id) => app.source_of_a_claim(id).await,
         None => None,
     };
     let term = CountedTerm {
@@ -344,15 +340,14 @@ async fn term(
         url: None,
         source_class: None,
     };
-    let Some(RecordBody::Source(source)) = source.as_ref().map(|source| source.envelope.body())
-    else {
-        return Ok(term);
+    let Some(source) = source else {
+        return term;
     };
     let text = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
-    Ok(CountedTerm {
+    CountedTerm {
         title: text(source.title.as_str()),
         url: text(source.url.as_str()),
         source_class: Some(source.source_class.as_str()),
         ..term
-    })
+    }
 }

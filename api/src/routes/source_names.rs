@@ -5,7 +5,7 @@
 
 use super::looked_up::LookedUp;
 use crate::database::Database;
-use model::{RecordBody, RecordId};
+use model::RecordId;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,10 +72,7 @@ fn ids(answer: &str) -> impl Iterator<Item = RecordId> {
 }
 
 async fn look_up(database: &dyn Database, id: RecordId) -> Option<NamedSource> {
-    let stored = database.record(id, None).await.ok()?;
-    let RecordBody::Source(source) = stored.envelope.body() else {
-        return None;
-    };
+    let source = database.source(id).await?;
     Some(NamedSource {
         title: source.title.to_string(),
         url: source.url.to_string(),

@@ -10,9 +10,9 @@ use api::access::{
 use api::database::*;
 use model::acceptance::accept;
 use model::canonical::canonical_bytes;
-use model::record::{OpaqueKind as _, PredicateDefinition, Subject};
+use model::record::{OpaqueKind as _, PredicateDefinition, Source, Subject};
 use model::search::FoundClaim;
-use model::{AgentId, Envelope, Home, RecordId, Signature, Stamp, StorageProof};
+use model::{AgentId, Envelope, Home, RecordBody, RecordId, Signature, Stamp, StorageProof};
 use std::collections::{BTreeMap, VecDeque};
 use std::num::NonZeroU8;
 use std::sync::{Arc, LazyLock, Mutex};
@@ -219,6 +219,16 @@ impl Database for FakeDatabase {
                 received_at: Stamp::new(RECEIVED_AT, 0).unwrap(),
                 target: None,
             })
+        })
+    }
+
+    fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>> {
+        Box::pin(async move {
+            let records = self.records.lock().unwrap();
+            let RecordBody::Source(source) = records.get(&id)?.body() else {
+                return None;
+            };
+            Some(Source::clone(source))
         })
     }
 

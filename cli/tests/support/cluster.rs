@@ -208,12 +208,17 @@ impl ProcessCluster {
 
     /// SIGHUP.
     pub fn hang_up(&self, node: usize) {
+        self.signal(node, Signal::HUP);
+    }
+
+    /// SIGSTOP: its connections stay open, and it answers nothing until it is killed.
+    pub fn freeze(&self, node: usize) {
+        self.signal(node, Signal::STOP);
+    }
+
+    fn signal(&self, node: usize, signal: Signal) {
         let pid = self.running[node].as_ref().unwrap().pid();
-        kill_process(
-            Pid::from_raw(i32::try_from(pid).unwrap()).unwrap(),
-            Signal::HUP,
-        )
-        .unwrap();
+        kill_process(Pid::from_raw(i32::try_from(pid).unwrap()).unwrap(), signal).unwrap();
     }
 
     /// SIGTERM to all, which must end in order.

@@ -10,11 +10,12 @@ use ::cluster::NodeId;
 use api::database::{ReadError, RecordError, StoredEnvelope, VoteTarget};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use model::record::Subject;
-use model::{Home, RecordId, Vote};
+use model::record::{Source, Subject};
+use model::{Home, RecordBody, RecordId, Vote};
 use proto::FoundState;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use storage::store::IdLookup;
 
 /// What is known of an id in the cluster.
 pub(crate) enum KnownRecord {
@@ -55,6 +56,20 @@ impl QueryCoordinator {
             }
             .into()),
         }
+    }
+
+    /// A source from this node's copy of the global home, which is also what lenses go by. Claims
+    /// may name a source that never came, and to ask for it would be to wait for the slowest node.
+    pub(crate) async fn source(&self, id: RecordId) -> Option<Source> {
+        let found = self.node.store.read(move |reader| reader.get(&id)).await;
+        let Ok(Ok(IdLookup::Found(record))) = found else {
+            return None;
+        };
+        let envelope = record.to_envelope()?;
+        let RecordBody::Source(source) = envelope.body() else {
+            return None;
+        };
+        Some(Source::clone(source))
     }
 
     /// What is known of an id. Asks this node, then the owners of `home`, then everybody else.

@@ -28,7 +28,7 @@ use api::database::{
     SubmitTerms, Versions, WriteReceipt,
 };
 use model::lens::Rule;
-use model::record::Subject;
+use model::record::{Source, Subject};
 use model::{AgentId, Envelope, Home, RecordId, Stamp, StorageProof};
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -142,6 +142,10 @@ impl Database for SharedDatabase {
         subject: Option<Subject>,
     ) -> DatabaseFuture<'_, Result<StoredEnvelope, RecordError>> {
         Box::pin(async move { self.0.cluster.queries.record(id, subject).await })
+    }
+
+    fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>> {
+        Box::pin(self.0.cluster.queries.source(id))
     }
 
     fn trace(

@@ -1,0 +1,71 @@
+//! The titles of sources beside answers, while a node of the cluster is away.
+
+use crate::support::cluster::{PATIENCE, ProcessCluster, until};
+use crate::support::{claim, key};
+use api::json::envelope_json;
+use model::record::{Brief, Content, Source, SourceClass};
+use model::{Record, RecordBody, RecordId, acceptance};
+use node::clock::{NodeClock as _, SystemClock};
+use std::time::Duration;
+
+/// How many claims name a source that never came.
+const UNKNOWN: u8 = 20;
+
+fn sign(body: impl Into<RecordBody>) -> Record {
+    acceptance::sign(body.into(), &[key(1)]).unwrap()
+}
+
+/// A source, a claim that rests on it, and claims whose sources nobody has.
+fn records() -> Vec<Record> {
+    let plain = claim(&key(1), "test://a", "is", "so", 1);
+    let plain = plain.body().assertion().unwrap();
+    let source = sign(Source {
+        authors: plain.authors.clone(),
+        timestamp: plain.timestamp,
+        title: Brief::new("Handbook").unwrap(),
+        url: Brief::new("").unwrap(),
+        content: Content::new("").unwrap(),
+        source_class: SourceClass::Expert,
+    });
+    let unknown = (1..=UNKNOWN).map(|byte| RecordId([byte; 32]));
+    let claims = unknown.chain([source.id()]).map(|id| {
+        let mut assertion = plain.clone();
+        assertion.source_hash = Some(id);
+        sign(assertion)
+    });
+    claims.chain([source]).collect()
+}
+
+#[test]
+fn a_source_that_never_came_holds_up_no_answer() {
+    let mut cluster = ProcessCluster::start_with(3, &PATIENCE);
+    let client = &cluster.clients[0];
+    for record in records() {
+        let body = envelope_json(record.envelope());
+        let route = match record.body().assertion() {
+            Some(_) => "/v1/assert",
+            None => "/v1/sources",
+        };
+        let stored = client.post(route, &[], "application/json", &body);
+        stored.unwrap().taken().unwrap();
+    }
+    until("each owner has the claims", || cluster.rested());
+
+    cluster.freeze(2);
+    let clock = SystemClock::start();
+    let page = client.get("/v1/query", &[("subject", "test://a".to_owned())]);
+    let (page, took) = (page.unwrap().taken().unwrap(), clock.monotonic());
+    assert!(took < Duration::from_secs(5), "it waited {took:?}");
+    let sources = page["meta"]["sources"].as_object().unwrap().values();
+    let titles: Vec<_> = sources.map(|source| &source["title"]).collect();
+    assert_eq!(titles, ["Handbook"]);
+
+    cluster.kill(2);
+    let output = cluster.command(0, &["query", "test://a", "--csv"]);
+    let [rows, said] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
+    assert!(output.status.success(), "{said}");
+    assert_eq!(said.matches("may lack their titles").count(), 1, "{said}");
+    assert_eq!(rows.lines().count(), 2 + usize::from(UNKNOWN), "{rows}");
+    assert_eq!(rows.matches("Handbook").count(), 1, "{rows}");
+    cluster.stop();
+}
