@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
 use storage::disk::{Disk, DiskCrash, MemoryDisk, StdDisk};
 use storage::index::IndexEngine;
-use storage::log::{self, FIRST_VERSION};
+use storage::log::{self, DamageKind, FIRST_VERSION, LogDamage};
 use storage::store::{
     IdLookup, OpenReport, Store, StoreReader, StoreSettings, StoreSetup, StoreWriter,
 };
@@ -287,6 +287,17 @@ fn heal(world: &BlockWorld, (mut appender, reader, _): OpenedStore, said: &Store
     assert!(verified.is_sound(), "{verified:?}");
 }
 
+/// Compacts a segment, which keeps only what a walk through it finds.
+fn rewrite(appender: &StoreWriter, segment: u32) {
+    let mut maintenance = appender.maintenance();
+    while maintenance.step().unwrap() {}
+    maintenance.mend(&LogDamage {
+        kind: DamageKind::Frames,
+        ..LogDamage::missing(segment)
+    });
+    assert!(maintenance.compact().unwrap().is_some());
+}
+
 #[test]
 fn a_whole_frame_in_the_place_of_another_of_its_segment_is_not_served() {
     for world in BlockWorld::on_each_disk() {
@@ -383,6 +394,30 @@ fn blocks_of_a_sealed_segment_that_are_copies_of_others_are_not_served() {
             assert!(said.damaged.len() > 3 && said.lost.is_empty(), "{said:?}");
             heal(&world, open, &said);
         }
+    }
+}
+
+#[test]
+fn misplaced_blocks_hide_no_whole_record_from_a_compaction() {
+    for (shift, is_compacted) in (1..14).flat_map(|shift| [(shift, false), (shift, true)]) {
+        let [world, _] = BlockWorld::on_each_disk();
+        world.fill();
+        if is_compacted {
+            rewrite(&world.open().0, 2);
+        }
+        let path = &world.segments()[1];
+        let bytes = world.read(path);
+        let whole = bytes.len() / BLOCK;
+        for block in (0..whole).step_by(5) {
+            let from = (block + whole - shift) % whole;
+            world.write(path, block * BLOCK, &bytes[from * BLOCK..][..BLOCK]);
+        }
+        let (open, before) = ask(&world);
+        rewrite(&open.0, 2);
+        drop(open);
+        let (_, after) = ask(&world);
+        assert!(!before.damaged.is_empty() && after.lost.is_empty());
+        assert_eq!(after.damaged, before.damaged, "{shift}, {is_compacted}");
     }
 }
 

@@ -15,7 +15,7 @@ use super::report::{DamageKind, LogDamage};
 use super::segment::{SEGMENT_HEADER, SegmentHeader, file_name};
 use super::shared::{SharedLog, SharedSegment, failed};
 use super::spare::PIECE;
-use super::walk::{BatchPiece, WalkItem, is_whole, pieces};
+use super::walk::{BatchPiece, WalkItem, is_whole};
 use crate::disk::DiskFile;
 use model::Stamp;
 use std::collections::BTreeMap;
@@ -282,7 +282,8 @@ impl LogCompactor {
                     (from, None)
                 }
             };
-            self.copy_frames(old, walk.bytes(), from, &mut rewrite, known)?;
+            let is_damaged = number.is_none();
+            self.copy_frames(old, (walk.bytes(), from), is_damaged, &mut rewrite, known)?;
             // The last batch carries the last number, and the old segment need not have ended with
             // a batch of its own.
             if let Some(number) = number.filter(|number| *number < last_number) {
@@ -302,13 +303,13 @@ impl LogCompactor {
     fn copy_frames(
         &self,
         old: &SharedSegment,
-        bytes: &[u8],
-        base: u32,
+        (bytes, base): (&[u8], u32),
+        is_damaged: bool,
         rewrite: &mut SegmentRewrite,
         known: &mut dyn FrameKnowledge,
     ) -> Result<(), LogError> {
         let mut outcome = Ok(());
-        pieces(bytes, base, old.is_compacted(), &mut |piece| match piece {
+        let read = old.pieces((bytes, base), is_damaged, &mut |piece| match piece {
             BatchPiece::Bad(from, to) if outcome.is_ok() => {
                 let content = bytes
                     .get(wide(from - base)..wide(to - base))
@@ -333,7 +334,7 @@ impl LogCompactor {
                 rewrite.last_read = at.at;
             }
         });
-        outcome
+        read.map_err(failed("read a segment")).and(outcome)
     }
 
     /// Copies damaged bytes aside, unless a body in the segment was erased.

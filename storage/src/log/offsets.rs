@@ -49,7 +49,8 @@ impl SegmentOffsets {
         if matches!(found, WalkItem::Missing { .. }) {
             found = walk.step()?;
         }
-        let WalkItem::Batch { frames_at, .. } = found else {
+        // The table has a CRC of its own, so damage elsewhere in its batch does not matter.
+        let (WalkItem::Batch { frames_at, .. } | WalkItem::Tail { frames_at, .. }) = found else {
             return Ok(None);
         };
         let mut offsets = None;
@@ -94,6 +95,28 @@ impl SegmentOffsets {
         }
         all.sort_unstable();
         Ok(Self::Full(all))
+    }
+
+    /// All pairs of the table in the file; `None` if that is damaged.
+    pub(super) fn table(&self, segment: &SharedSegment) -> io::Result<Option<Vec<(u32, u32)>>> {
+        let Self::Sparse {
+            every,
+            pairs_at,
+            count,
+        } = self
+        else {
+            return Ok(None);
+        };
+        let mut pairs = vec![0; count * PAIR];
+        segment
+            .file
+            .read_exact_at(&mut pairs, u64::from(*pairs_at))?;
+        let crcs = pairs.chunks(STRIDE * PAIR).map(crc32c::crc32c);
+        if !crcs.eq(every.iter().map(|(_, crc)| *crc)) {
+            return Ok(None);
+        }
+        let pair = |pair| u32_at(pair, 0).zip(u32_at(pair, 4));
+        Ok(pairs.chunks(PAIR).map(pair).collect())
     }
 
     /// The offset of the frame that was at `at`; `None` if it was dropped.

@@ -10,7 +10,7 @@ use super::frame::{CheckedFrame, Frame};
 use super::position::LogPosition;
 use super::report::{DamageKind, LogDamage};
 use super::shared::{SharedLog, SharedSegment};
-use super::walk::{BatchPiece, SegmentWalk, WalkItem, is_whole, pieces};
+use super::walk::{BatchPiece, SegmentWalk, WalkItem, is_whole};
 use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -109,12 +109,13 @@ impl LogReader {
         let Some(segment) = self.shared.segment(position.segment) else {
             return Ok(false);
         };
+        let failed = |source| FrameReadError::Io {
+            at: position,
+            source,
+        };
         let mut walk = segment.walk().skipping_to(position.at);
         loop {
-            let found = walk.step().map_err(|source| FrameReadError::Io {
-                at: position,
-                source,
-            })?;
+            let found = walk.step().map_err(failed)?;
             let (base, is_whole) = match found {
                 WalkItem::End | WalkItem::Tail { .. } => return Ok(false),
                 WalkItem::Padding { .. } | WalkItem::Missing { .. } => continue,
@@ -122,10 +123,11 @@ impl LogReader {
                 WalkItem::Broken { from, .. } => (from, false),
             };
             let mut is_here = false;
-            pieces(walk.bytes(), base, segment.is_compacted(), &mut |piece| {
+            let read = segment.pieces((walk.bytes(), base), !is_whole, &mut |piece| {
                 is_here |=
                     matches!(piece, BatchPiece::Frame(_, frame) if frame.header.at == position.at);
             });
+            read.map_err(failed)?;
             if is_here {
                 return Ok(is_whole);
             }
@@ -300,7 +302,7 @@ pub(super) fn visit_next(
         }
     };
     let mut outcome = Ok(ControlFlow::Continue(()));
-    pieces(walk.bytes(), base, segment.is_compacted(), &mut |piece| {
+    let read = segment.pieces((walk.bytes(), base), is_reported, &mut |piece| {
         if !matches!(outcome, Ok(ControlFlow::Continue(()))) {
             return;
         }
@@ -330,5 +332,9 @@ pub(super) fn visit_next(
             }
         };
     });
+    read.map_err(|source| FrameReadError::Io {
+        at: place(base),
+        source,
+    })?;
     outcome.map(WalkStep::Batch)
 }

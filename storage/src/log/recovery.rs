@@ -605,7 +605,7 @@ fn store_of(
 fn has_batches(file: &dyn DiskFile, owner: BatchOwner) -> Result<bool, LogError> {
     let length =
         u32::try_from(file.length().map_err(failed("open a segment"))?).unwrap_or(u32::MAX);
-    let found = SegmentWalk::new(file, owner, true, None, length)
+    let found = SegmentWalk::new(file, owner, false, None, length)
         .step()
         .map_err(failed("read a segment"))?;
     Ok(!matches!(found, WalkItem::End | WalkItem::Tail { .. }))

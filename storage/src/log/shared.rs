@@ -11,7 +11,7 @@ use super::error::LogError;
 use super::manifest::LogManifest;
 use super::offsets::SegmentOffsets;
 use super::position::LogPosition;
-use super::walk::SegmentWalk;
+use super::walk::{BatchPiece, SegmentWalk, listed_pieces, pieces};
 use crate::disk::{Disk, DiskFile, DiskLock, is_full};
 use std::collections::BTreeMap;
 use std::io;
@@ -86,14 +86,35 @@ impl SharedSegment {
 
     /// The offset of the frame that was at `at` before compaction; `None` if it was dropped.
     pub(super) fn offset_of(&self, at: u32) -> io::Result<Option<u32>> {
-        let offsets = match self.offsets.get() {
-            Some(offsets) => offsets,
-            None => {
-                let loaded = SegmentOffsets::load(self)?;
-                self.offsets.get_or_init(|| loaded)
-            }
-        };
-        offsets.find(self, at)
+        self.offsets()?.find(self, at)
+    }
+
+    fn offsets(&self) -> io::Result<&SegmentOffsets> {
+        if let Some(offsets) = self.offsets.get() {
+            return Ok(offsets);
+        }
+        let loaded = SegmentOffsets::load(self)?;
+        Ok(self.offsets.get_or_init(|| loaded))
+    }
+
+    /// Takes the frames out of what a walk found at the offset `base`. In a damaged stretch of a
+    /// compacted segment it goes by the table, if that can be read: only the table tells where a
+    /// frame belongs.
+    pub(super) fn pieces<'a>(
+        &self,
+        (bytes, base): (&'a [u8], u32),
+        is_damaged: bool,
+        visit: &mut dyn FnMut(BatchPiece<'a>),
+    ) -> io::Result<()> {
+        if is_damaged
+            && self.is_compacted()
+            && let Some(table) = self.offsets()?.table(self)?
+        {
+            listed_pieces(bytes, base, &table, visit);
+        } else {
+            pieces(bytes, base, self.is_compacted(), visit);
+        }
+        Ok(())
     }
 
     /// A walk through what is durable.

@@ -340,7 +340,8 @@ impl<'f> SegmentWalk<'f> {
         let mut wanted = BATCH_HEADER + 8;
         while at < self.limit && found.header.is_none() {
             let next = (at & !7).saturating_add(wanted).min(self.limit);
-            let to = next.saturating_add(BATCH_HEADER).min(self.limit);
+            let headers = BATCH_HEADER + narrow(FRAME_HEADER);
+            let to = next.saturating_add(headers).min(self.limit);
             chunk.resize(wide(to - at), 0);
             self.ahead.read(self.file, &mut chunk, at, self.limit)?;
             self.search_chunk(&chunk, at, next, &mut found);
@@ -360,7 +361,7 @@ impl<'f> SegmentWalk<'f> {
                 .get(wide(at - from)..)
                 .filter(|bytes| bytes.starts_with(&BATCH_MAGIC))?;
             BatchHeader::read(bytes, self.owner)
-                .filter(|header| self.fits(at, header))
+                .filter(|header| self.fits(at, header) && !self.is_misplaced(at, header, bytes))
                 .map(|header| (at, header))
         });
         found.header = headers;
@@ -379,6 +380,23 @@ impl<'f> SegmentWalk<'f> {
     fn fits(&self, at: u32, header: &BatchHeader) -> bool {
         let end = u64::from(at) + u64::from(BATCH_HEADER) + u64::from(header.length);
         end <= u64::from(self.limit) && header.previous_end <= at
+    }
+
+    /// Whether the header at the start of `bytes` is a copy of an earlier one, which the disk put
+    /// at `at`. To believe it would be to pass over whole frames before and behind it.
+    ///
+    /// A batch begins where the one before ended, unless recovery cut something there. Then its
+    /// first frame tells where it was written. That frame may be damaged, so another offset in it
+    /// is not enough: it is that of the original, or the header leads back to what was passed.
+    fn is_misplaced(&self, at: u32, header: &BatchHeader, bytes: &[u8]) -> bool {
+        let original = align(header.previous_end);
+        if original == at {
+            return false;
+        }
+        let first = bytes.get(wide(BATCH_HEADER)..).and_then(FrameHeader::read);
+        let is_at =
+            |at: u32| first.is_some_and(|first| first.at == at.saturating_add(BATCH_HEADER));
+        self.compacted || is_at(original) || (header.previous_end < self.end && !is_at(at))
     }
 }
 
@@ -450,6 +468,32 @@ pub(super) fn pieces<'a>(
         offset += believed.map_or(1, |header| header.length());
     }
     report(&mut bad_from, bytes.len(), visit);
+}
+
+/// As [`pieces`], for a compacted segment whose table gives the `at` and the offset of each frame.
+/// A frame that the disk put elsewhere is none, and hides no other.
+pub(super) fn listed_pieces<'a>(
+    bytes: &'a [u8],
+    base: u32,
+    table: &[(u32, u32)],
+    visit: &mut dyn FnMut(BatchPiece<'a>),
+) {
+    let bad = |from: usize, to: usize| {
+        let [from_at, to_at] = [from, to].map(|offset| base.saturating_add(narrow(offset)));
+        let content = bytes.get(from..to).unwrap_or_default();
+        (!is_zero(content)).then_some(BatchPiece::Bad(from_at, to_at))
+    };
+    let mut done = 0;
+    for (at, offset) in table.iter().copied().filter(|(_, offset)| *offset >= base) {
+        let start = wide(offset - base);
+        let frame = bytes.get(start..).and_then(CheckedFrame::read);
+        if let Some(frame) = frame.filter(|frame| frame.header.at == at) {
+            bad(done, start).into_iter().for_each(&mut *visit);
+            done = start + frame.bytes.len();
+            visit(BatchPiece::Frame(offset, frame));
+        }
+    }
+    bad(done, bytes.len()).into_iter().for_each(visit);
 }
 
 /// Whether there is nothing but whole frames in `bytes`, and zeros. An end that was left like this
