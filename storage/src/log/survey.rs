@@ -67,7 +67,9 @@ impl SegmentSurvey {
                 }
                 WalkItem::Broken { from, to } => {
                     survey.damage(segment, DamageKind::Frames, from, to);
-                    survey.end = walk.end();
+                    // Behind it, also if no whole batch follows: the next one would else be in
+                    // order with the one before, and the frames between no part of the log.
+                    survey.end = walk.end().max(to);
                     survey.take(segment, (walk.bytes(), from), true, version_max)?;
                 }
                 WalkItem::Missing { from, at } => {

@@ -239,3 +239,32 @@ fn a_segment_of_another_store_is_refused() {
         .unwrap();
     assert!(matches!(open(&disk), Err(LogError::ForeignSegment { .. })));
 }
+
+/// A log in which a torn batch was cut once, and whose last batch is torn again. Returns what was
+/// acknowledged, and where the torn batch begins.
+fn torn_twice(path: &Path) -> (MemoryDisk, BTreeMap<u64, LogPosition>, u32) {
+    let (disk, mut expected, mut torn_at) = (MemoryDisk::new(), BTreeMap::new(), 0);
+    for n in [1, 6] {
+        let (mut log, _) = open(&disk).unwrap();
+        expected.extend((n..n + 2).zip(append(&mut log, n..n + 2).unwrap()));
+        torn_at = log.end().at;
+        let torn = append(&mut log, n + 10..n + 11).unwrap();
+        drop(log);
+        disk.flip(path, usize::try_from(torn[0].at).unwrap() + 30, 4);
+    }
+    (disk, expected, torn_at)
+}
+
+#[test]
+fn a_flipped_byte_before_a_torn_batch_costs_no_record_but_its_own() {
+    let path = Path::new(DIR).join("0000000001-0000.log");
+    for at in 64..torn_twice(&path).2 {
+        let (disk, mut expected, _) = torn_twice(&path);
+        disk.flip(&path, usize::try_from(at).unwrap(), 4);
+        expected.retain(|n, place| !(place.at..place.at + length(*n)).contains(&at));
+        let (mut log, _) = open(&disk).unwrap();
+        expected.extend((20..21).zip(append(&mut log, 20..21).unwrap()));
+        drop(log);
+        check_all(&open(&disk).unwrap().0, &expected);
+    }
+}
