@@ -104,7 +104,7 @@ impl WriteReplies {
         }
     }
 
-    /// How many assertions were new to every node that answered.
+    /// How many assertions this write was the first to store.
     pub(crate) fn created_assertions(&self) -> u64 {
         self.rows
             .iter()
