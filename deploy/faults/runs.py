@@ -340,7 +340,7 @@ def little_memory(trial: Trial) -> None:
 
 @fault()
 def slow_node(trial: Trial) -> None:
-    """One node gets a hundredth of its time: clients of the others wait one owner deadline at most, and it is named."""
+    """One node gets a hundredth of its time: it is named, and others wait one owner deadline at most."""
     nodes, slow = trial.found(), 2
     trial.stop_clients()
     trial.start_clients([0, 1])
