@@ -24,9 +24,8 @@ FIU = Path("/usr/lib/fiu")
 # A hundredth of what a disk is asked for fails, and some writes end early. What calls return then is an errno: EIO, ENOSPC.
 FAILING_CALLS = {"rw/pwrite": 28, "rw/pread": 5, "rw/ftruncate": 28, "rw/pwrite/reduce": 0, "sync/fdatasync": 5}
 FAILING = 0.01
-SLOWER_MAX = 1.25  # so much longer may answers take at the end of a steady load
+SLOWER_MAX = 1.25  # so much longer may answers take while one node is slow, and at the end of a steady load
 MORE_MAX = 1.5  # so much more memory and files may a node have at the end of a steady load
-OWNER_DEADLINE_S = 0.1  # so long does a write wait for an owner at most: write.owner_deadline_ms
 NOISE_S = 0.03  # differences below this are of the machine
 
 
@@ -340,7 +339,7 @@ def little_memory(trial: Trial) -> None:
 
 @fault()
 def slow_node(trial: Trial) -> None:
-    """One node gets a hundredth of its time: it is named, and others wait one owner deadline at most."""
+    """One node gets a hundredth of its time: clients of the others do not feel it, and it is named."""
     nodes, slow = trial.found(), 2
     trial.stop_clients()
     trial.start_clients([0, 1])
@@ -357,7 +356,7 @@ def slow_node(trial: Trial) -> None:
     trial.notes.append(f"99 of 100 answers took {before * 1000:.0f} ms at most, then {during * 1000:.0f} ms")
     trial.recover()
     trial.settle()
-    if during > before + OWNER_DEADLINE_S + NOISE_S:
+    if during > max(before * SLOWER_MAX, before + NOISE_S):
         raise Unheld("clients of the others wait")
     name = nodes.status(slow)["node_id"]
     if not any(name[:8] in line for line in status.splitlines() if line.startswith(("!", "✗"))):

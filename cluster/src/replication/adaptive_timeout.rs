@@ -3,10 +3,12 @@
 //!
 //! It is computed like the retransmission timeout of TCP (RFC 6298): the mean response time plus
 //! four times the mean deviation. So few answers are late, and a client hardly notices one slow
-//! node (Dean and Barroso, The Tail at Scale, CACM 56(2), 2013). If many answers are late, the
-//! cause is load, not a node. To ask more nodes would only add load, so the longest timeout applies
-//! to all.
+//! node (Dean and Barroso, The Tail at Scale, CACM 56(2), 2013). If several owners are often late,
+//! the cause is load, not a node. To ask more nodes would only add load, so the longest timeout
+//! applies to all.
 
+use crate::id::NodeId;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// About how many answers the averages cover. They are enough that a node which is slow for some
@@ -18,28 +20,34 @@ const ANSWERS_MIN: u32 = 256;
 const DEVIATIONS: u32 = 4;
 /// The shortest timeout: to replace an owner earlier would gain a client little.
 const SHORTEST: Duration = Duration::from_millis(5);
-/// The most late answers among the last ones, in thousandths. If there are more, the longest
-/// timeout applies.
-const LATE_MAX: u32 = 200;
+/// The most late answers among the last ones, in thousandths, without those of the owner that is
+/// late most often. If there are more, the longest timeout applies.
+const LATE_MAX: u32 = 125;
 /// About how many answers count as the last ones.
 const LAST: u32 = 64;
 
 /// Moving averages of the response times of owners.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct AdaptiveTimeout {
     answers: u32,
     mean: Duration,
     /// The mean deviation from the mean.
     deviation: Duration,
-    /// How many of the last answers were late, in thousandths.
-    late: u32,
+    /// How many of the last answers were late, in thousandths, by the owner that gave them. An
+    /// owner without such an answer has no entry.
+    late: BTreeMap<NodeId, u32>,
 }
 
 impl AdaptiveTimeout {
     /// Records how long an owner took to sync a write, or after what time it was given up.
-    pub fn took(&mut self, took: Duration) {
-        let is_late = self.answers >= ANSWERS_MIN && took > self.usual();
-        self.late = (self.late * (LAST - 1) + if is_late { 1_000 } else { 0 }) / LAST;
+    pub fn took(&mut self, owner: NodeId, took: Duration) {
+        self.late.retain(|_, late| {
+            *late = *late * (LAST - 1) / LAST;
+            *late > 0
+        });
+        if self.answers >= ANSWERS_MIN && took > self.usual() {
+            *self.late.entry(owner).or_default() += 1_000 / LAST;
+        }
         self.answers = (self.answers + 1).min(ANSWERS_MAX);
         let towards =
             |before: Duration, next: Duration| (before * (self.answers - 1) + next) / self.answers;
@@ -52,12 +60,17 @@ impl AdaptiveTimeout {
     /// The timeout for an owner: `longest`, or less if owners are usually quicker. At least 5 ms,
     /// if `longest` is.
     pub fn deadline(&self, longest: Duration) -> Duration {
-        let is_known = self.answers >= ANSWERS_MIN && self.late <= LATE_MAX;
-        if is_known {
-            self.usual().min(longest)
-        } else {
+        if self.answers < ANSWERS_MIN || self.is_under_load() {
             longest
+        } else {
+            self.usual().min(longest)
         }
+    }
+
+    /// One owner alone is no sign of load: of three nodes it gives a third of all answers.
+    fn is_under_load(&self) -> bool {
+        let most = self.late.values().max().unwrap_or(&0);
+        self.late.values().sum::<u32>() - most > LATE_MAX
     }
 
     fn usual(&self) -> Duration {
@@ -77,10 +90,11 @@ mod tests {
         timeout
     }
 
+    /// Three owners give the answers in turn.
     fn take(timeout: &mut AdaptiveTimeout, answers: impl IntoIterator<Item = u64>) {
-        answers
-            .into_iter()
-            .for_each(|ms| timeout.took(Duration::from_millis(ms)));
+        for (ms, owner) in answers.into_iter().zip([1, 2, 3].into_iter().cycle()) {
+            timeout.took(NodeId(owner), Duration::from_millis(ms));
+        }
     }
 
     fn deadline_ms(timeout: &AdaptiveTimeout) -> u128 {
@@ -105,16 +119,25 @@ mod tests {
         let usual = (0..8_000).map(|n| 4 + n % 5); // mean 6 ms, deviation 1.2 ms
         let mut timeout = after(usual);
         assert_eq!(deadline_ms(&timeout), 10);
-        take(&mut timeout, [5, 6, 5, 7, 6, 40].repeat(300));
+        take(&mut timeout, [5, 7, 40].repeat(300));
         assert!((12..30).contains(&deadline_ms(&timeout)), "{timeout:?}");
     }
 
     #[test]
     fn no_owner_is_replaced_early_while_all_are_slow() {
         let mut timeout = after([2; 8_000]);
-        take(&mut timeout, [50; 20]);
+        take(&mut timeout, [50; 21]);
         assert_eq!(deadline_ms(&timeout), 100);
         take(&mut timeout, [2; 100]);
         assert_eq!(deadline_ms(&timeout), 5, "the load is gone");
+        take(&mut timeout, [2; 100]);
+        assert!(timeout.late.is_empty(), "{timeout:?}");
+    }
+
+    #[test]
+    fn two_slow_nodes_are_a_sign_of_load() {
+        let mut timeout = after([2; 8_000]);
+        take(&mut timeout, [2, 50, 50].repeat(20));
+        assert_eq!(deadline_ms(&timeout), 100);
     }
 }

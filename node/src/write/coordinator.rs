@@ -52,6 +52,7 @@ type StoreAnswer = (
 /// longer waits for it.
 struct TimedStore<'a> {
     writes: &'a WriteCoordinator,
+    owner: NodeId,
     began: Duration,
 }
 
@@ -63,7 +64,7 @@ impl Drop for TimedStore<'_> {
             .clock
             .monotonic()
             .saturating_sub(self.began);
-        lock(&self.writes.owner_timeout).took(took);
+        lock(&self.writes.owner_timeout).took(self.owner, took);
     }
 }
 
@@ -351,6 +352,7 @@ impl WriteCoordinator {
         let is_timed = role == proto::WireRole::Owned && is_prompt(&batch);
         let _timed = is_timed.then(|| TimedStore {
             writes: self,
+            owner: node,
             began: self.node.clock.monotonic(),
         });
         let answer = self
