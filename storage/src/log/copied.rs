@@ -8,7 +8,7 @@ use super::batch::{BATCH_HEADER, BATCH_MAGIC, BatchHeader, BatchOwner};
 use super::bytes::{align, narrow, wide};
 use super::frame::Frame;
 use super::segment::{HeaderError, SEGMENT_HEADER, SegmentHeader};
-use super::walk::{BatchPiece, pieces};
+use super::walk::{BatchPiece, is_misplaced, pieces};
 use model::RecordId;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -76,7 +76,9 @@ impl CopiedSegment<'_> {
                 let header =
                     BatchHeader::read(rest.starts_with(&BATCH_MAGIC).then_some(rest)?, self.owner)?;
                 let room = rest.len().checked_sub(wide(BATCH_HEADER))?;
-                (wide(header.length) <= room).then_some((at, header))
+                let is_believed = wide(header.length) <= room
+                    && !is_misplaced((at, &header), rest, from, self.compacted);
+                is_believed.then_some((at, header))
             })
     }
 
@@ -289,6 +291,24 @@ mod tests {
                 (expected.collect(), 0),
                 "compacted: {compacted}"
             );
+        }
+    }
+
+    #[test]
+    fn a_misplaced_batch_header_saves_no_part_of_a_body() {
+        let whole = read(&filled(), FILE[0]);
+        let place = |text: &[u8]| whole.windows(text.len()).position(|bytes| bytes == text);
+        // The header of the first batch, with that of its first frame.
+        let copy = &whole[wide(SEGMENT_HEADER)..][..56];
+        let erased = BTreeMap::from([erasure(15)]);
+        let body_at = narrow(place(&[SECRET, &[15; 20]].concat()).unwrap());
+        // Everywhere before the frame: the batch that it claims may end within the body.
+        for at in (align(body_at - 800)..body_at - 120).step_by(8) {
+            let mut bytes = whole.clone();
+            put(&mut bytes, at, copy);
+            assert_eq!(erase_in_copy(&mut bytes, &erased), Ok(true), "{at}");
+            assert!(!holds(&bytes, &[SECRET, &[15]].concat()), "{at}");
+            assert!(!holds(&bytes, &[15; 33]), "{at}: more than its id is left");
         }
     }
 

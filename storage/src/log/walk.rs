@@ -304,7 +304,11 @@ impl<'f> SegmentWalk<'f> {
 
     fn tail(&mut self, from: u32, frames_at: u32, to: u32) -> io::Result<WalkItem> {
         let is_last = to > self.last_at;
-        let to = if is_last { to } else { self.limit };
+        let to = if is_last {
+            self.end_of_frames(frames_at, to)?
+        } else {
+            self.limit
+        };
         self.load(frames_at, to)?;
         self.end = self.limit;
         Ok(if is_last {
@@ -319,6 +323,19 @@ impl<'f> SegmentWalk<'f> {
                 to,
             }
         })
+    }
+
+    /// Where the frames end that begin between `from` and `to`, at least `to`. Only zeros follow
+    /// `to`, but the last frame may end in some.
+    fn end_of_frames(&mut self, from: u32, to: u32) -> io::Result<u32> {
+        let with_header = to.saturating_add(narrow(FRAME_HEADER));
+        self.load(from, with_header.min(self.limit))?;
+        let end_of = |at: u32| {
+            let header = FrameHeader::read(self.bytes.get(wide(at - from)..)?)?;
+            let end = at.saturating_add(narrow(header.length()));
+            (header.at == at && header.is_plausible() && end <= self.limit).then_some(end)
+        };
+        Ok((from..to).filter_map(end_of).fold(to, u32::max))
     }
 
     fn load(&mut self, from: u32, to: u32) -> io::Result<()> {
@@ -361,7 +378,8 @@ impl<'f> SegmentWalk<'f> {
                 .get(wide(at - from)..)
                 .filter(|bytes| bytes.starts_with(&BATCH_MAGIC))?;
             BatchHeader::read(bytes, self.owner)
-                .filter(|header| self.fits(at, header) && !self.is_misplaced(at, header, bytes))
+                .filter(|header| self.fits(at, header))
+                .filter(|header| !is_misplaced((at, header), bytes, self.end, self.compacted))
                 .map(|header| (at, header))
         });
         found.header = headers;
@@ -381,23 +399,28 @@ impl<'f> SegmentWalk<'f> {
         let end = u64::from(at) + u64::from(BATCH_HEADER) + u64::from(header.length);
         end <= u64::from(self.limit) && header.previous_end <= at
     }
+}
 
-    /// Whether the header at the start of `bytes` is a copy of an earlier one, which the disk put
-    /// at `at`. To believe it would be to pass over whole frames before and behind it.
-    ///
-    /// A batch begins where the one before ended, unless recovery cut something there. Then its
-    /// first frame tells where it was written. That frame may be damaged, so another offset in it
-    /// is not enough: it is that of the original, or the header leads back to what was passed.
-    fn is_misplaced(&self, at: u32, header: &BatchHeader, bytes: &[u8]) -> bool {
-        let original = align(header.previous_end);
-        if original == at {
-            return false;
-        }
-        let first = bytes.get(wide(BATCH_HEADER)..).and_then(FrameHeader::read);
-        let is_at =
-            |at: u32| first.is_some_and(|first| first.at == at.saturating_add(BATCH_HEADER));
-        self.compacted || is_at(original) || (header.previous_end < self.end && !is_at(at))
+/// Whether the header at the start of `bytes` is a copy of an earlier one, which the disk put at
+/// `at`. To believe it would be to pass over whole frames before and behind it. `passed` is where
+/// the last batch that was believed ends.
+///
+/// A batch begins where the one before ended, unless recovery cut something there. Then its first
+/// frame tells where it was written. That frame may be damaged, so another offset in it is not
+/// enough: it is that of the original, or the header leads back to what was passed.
+pub(super) fn is_misplaced(
+    (at, header): (u32, &BatchHeader),
+    bytes: &[u8],
+    passed: u32,
+    compacted: bool,
+) -> bool {
+    let original = align(header.previous_end);
+    if original == at {
+        return false;
     }
+    let first = bytes.get(wide(BATCH_HEADER)..).and_then(FrameHeader::read);
+    let is_at = |at: u32| first.is_some_and(|first| first.at == at.saturating_add(BATCH_HEADER));
+    compacted || is_at(original) || (header.previous_end < passed && !is_at(at))
 }
 
 /// What a search found.

@@ -268,3 +268,25 @@ fn a_flipped_byte_before_a_torn_batch_costs_no_record_but_its_own() {
         check_all(&open(&disk).unwrap().0, &expected);
     }
 }
+
+#[test]
+fn a_damaged_header_of_the_last_batch_costs_no_record_that_ends_in_zeros() {
+    let path = Path::new(DIR).join("0000000001-0000.log");
+    for archive in [vec![], vec![7, 0, 0, 0], vec![0; 300]] {
+        let disk = MemoryDisk::new();
+        let (mut log, _) = open(&disk).unwrap();
+        append(&mut log, 1..3).unwrap();
+        let last = record(3, &archive);
+        let at = log.append(&[last]).unwrap()[0].at;
+        drop(log);
+        disk.flip(&path, usize::try_from(at).unwrap() - 10, 4);
+        let (log, _) = open(&disk).unwrap();
+        let mut is_kept = false;
+        let scan = log.reader().scan(LogPosition::START, &mut |item| {
+            is_kept |= matches!(item, ScanItem::Frame(_, frame) if frame == last);
+            ControlFlow::Continue(())
+        });
+        scan.unwrap();
+        assert!(is_kept, "{} bytes", archive.len());
+    }
+}
