@@ -7,9 +7,9 @@ use super::signing::{refused, sole_author};
 use super::text::short;
 use super::whole_answer::whole;
 use super::write::{SigningOptions, object, send};
-use api::json::EnvelopeKind;
+use api::json::submit_path;
 use model::record::{GoldStandard, Outcome, Predicate, Subject};
-use model::{AgentId, InputRefusal, RecordBody, RecordId, Timestamp};
+use model::{AgentId, InputRefusal, RecordBody, RecordId, RecordKind, Timestamp};
 use node::text_input::composed;
 use serde_json::{Value, json};
 use std::path::Path;
@@ -114,7 +114,7 @@ impl AddGold {
         let gold: GoldStandard = body().map_err(|refusal: InputRefusal| refused(&refusal))?;
         send(
             client,
-            EnvelopeKind::GoldStandard,
+            RecordKind::GoldStandard,
             gold.into(),
             &key,
             json,
@@ -226,7 +226,12 @@ impl CheckGold {
                 let (_, line) = super::signing::signed_line(outcome, &key)
                     .map_err(|refusal| refused(&refusal))?;
                 client
-                    .post(EnvelopeKind::Outcome.path(), &[], "application/json", &line)?
+                    .post(
+                        submit_path(RecordKind::Outcome),
+                        &[],
+                        "application/json",
+                        &line,
+                    )?
                     .taken()?;
             }
         }

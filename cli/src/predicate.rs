@@ -5,10 +5,9 @@ use super::console::CommandConsole;
 use super::failure::CommandFailure;
 use super::signing::{refused, sole_author};
 use super::write::{SigningOptions, send};
-use api::json::EnvelopeKind;
 use model::lens::Cardinality;
 use model::record::{Brief, ObjectType, OpaqueKind as _, Predicate, PredicateDefinition};
-use model::{InputRefusal, RecordBody};
+use model::{InputRefusal, RecordBody, RecordKind};
 use node::text_input::composed;
 use serde_json::Value;
 use std::path::Path;
@@ -113,7 +112,7 @@ impl SetPredicate {
         };
         let definition = definition().map_err(|refusal: InputRefusal| refused(&refusal))?;
         let body = RecordBody::Opaque(Box::new(definition.into_opaque()));
-        send(client, EnvelopeKind::Predicate, body, &key, json, console)
+        send(client, RecordKind::Predicate, body, &key, json, console)
     }
 }
 

@@ -9,12 +9,11 @@ use super::own_claims::OwnQuestion;
 use super::record_name::RecordName;
 use super::signing::{refused, sole_author};
 use super::write::{SigningOptions, record_id, send, source_class, subject_of};
-use api::json::EnvelopeKind;
 use model::record::{
     Authors, Brief, Content, Epoch as EpochBody, EpochSuccession, Retraction, Source as SourceBody,
     SourceClass, Subject, SubjectPair, Supersession,
 };
-use model::{Alias as AliasBody, InputRefusal, RecordBody, RecordId, Timestamp};
+use model::{Alias as AliasBody, InputRefusal, RecordBody, RecordId, RecordKind, Timestamp};
 use node::text_input::{self, composed};
 use std::path::{Path, PathBuf};
 
@@ -135,7 +134,7 @@ impl RetractCommand {
             .into())
         };
         state(
-            EnvelopeKind::Retraction,
+            RecordKind::Retraction,
             body,
             &self.signing,
             (client, keys),
@@ -184,7 +183,7 @@ impl SourceCommand {
             .into())
         };
         state(
-            EnvelopeKind::Source,
+            RecordKind::Source,
             body,
             &self.signing,
             (client, keys),
@@ -223,7 +222,7 @@ impl EpochCommand {
             .into())
         };
         state(
-            EnvelopeKind::Epoch,
+            RecordKind::Epoch,
             body,
             &self.signing,
             (client, keys),
@@ -259,7 +258,7 @@ impl AliasCommand {
             .into())
         };
         state(
-            EnvelopeKind::Alias,
+            RecordKind::Alias,
             body,
             &self.signing,
             (client, keys),
@@ -271,7 +270,7 @@ impl AliasCommand {
 
 /// Makes the body, signs it and sends it where its kind is taken.
 fn state(
-    kind: EnvelopeKind,
+    kind: RecordKind,
     body: impl FnOnce(Authors, Timestamp) -> Result<RecordBody, InputRefusal>,
     signing: &SigningOptions,
     (client, keys): (&NodeClient, &Path),

@@ -10,12 +10,14 @@ use super::record_name::RecordName;
 use super::schemes::SchemeChoice;
 use super::signing::{not_ahead, refused, signed_line, sole_author};
 use super::text::{harmless, parse_moment};
-use api::json::EnvelopeKind;
+use api::json::submit_path;
 use model::record::{
     Confidence, Lifecycle, Meta, Object, Predicate, SourceClass, Subject, Text, Validity, Vector,
     Vote as VoteBody, Weight,
 };
-use model::{AgentId, Assertion, InputRefusal, RecordBody, RecordId, Timestamp, canonical};
+use model::{
+    AgentId, Assertion, InputRefusal, RecordBody, RecordId, RecordKind, Timestamp, canonical,
+};
 use node::cluster_key::{ClusterKeyFile, KeyChangeStep};
 use node::text_input::composed;
 use serde_json::{Value, json};
@@ -269,7 +271,7 @@ impl AssertCommand {
         let (id, line) =
             signed_line(assertion.into(), &key).map_err(|refusal| refused(&refusal))?;
         let is_signed = self.receipt.is_some();
-        let answer = post_for_effect(client, EnvelopeKind::Assertion, &line, is_signed)?;
+        let answer = post_for_effect(client, RecordKind::Assertion, &line, is_signed)?;
         tell(id, &answer, json, console)?;
         match &self.receipt {
             Some(path) => receipt::keep(&answer, path),
@@ -359,7 +361,7 @@ impl VoteCommand {
             })
         };
         let vote = vote().map_err(|refusal: InputRefusal| refused(&refusal))?;
-        send(client, EnvelopeKind::Vote, vote.into(), &key, json, console)
+        send(client, RecordKind::Vote, vote.into(), &key, json, console)
     }
 }
 
@@ -381,7 +383,7 @@ pub(super) fn subject_of(
     let record = reply.taken()?;
     let of_all = record
         .get("kind")
-        .is_some_and(|kind| kind == EnvelopeKind::GoldStandard.as_str());
+        .is_some_and(|kind| kind == RecordKind::GoldStandard.as_str());
     let subject = record.get("subject").filter(|_| !of_all);
     Ok(subject.and_then(Value::as_str).map(str::to_owned))
 }
@@ -393,7 +395,7 @@ pub(super) fn subject_of(
 /// [`CommandFailure::Refused`] if it is refused, here or by the node.
 pub(super) fn send(
     client: &NodeClient,
-    kind: EnvelopeKind,
+    kind: RecordKind,
     body: RecordBody,
     key: &NamedKey,
     json: bool,
@@ -450,12 +452,12 @@ fn tell(
 /// Sends a record and asks what came of it, which a node of an earlier release does not say.
 fn post_for_effect(
     client: &NodeClient,
-    kind: EnvelopeKind,
+    kind: RecordKind,
     line: &[u8],
     is_signed: bool,
 ) -> Result<Value, CommandFailure> {
     let post = |parameters: &[(&str, String)]| {
-        client.post(kind.path(), parameters, "application/json", line)
+        client.post(submit_path(kind), parameters, "application/json", line)
     };
     let (effect, signed) = (("effect", "true".to_owned()), ("signed", "true".to_owned()));
     let reply = if is_signed {

@@ -128,7 +128,7 @@ fn a_write_that_names_a_hidden_record_is_answered_like_one_that_names_none() {
     let cluster = ProcessCluster::start(NODES);
     let (mut records, ids) = store(&cluster);
     // A source has no subject: a claim that rests on it makes it known.
-    records.retain(|record| record.envelope().body().kind() != Some("source"));
+    records.retain(|record| record.envelope().body().kind() != Some(model::RecordKind::Source));
     let hidden = records.iter().map(Record::id);
     let hidden: Vec<_> = hidden.filter(|id| ids.contains(&id.to_string())).collect();
     let root = clients_with(&cluster, &["root"]);

@@ -3,7 +3,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post, vote};
-use api::json::{EnvelopeKind, envelope_json};
+use api::json::{envelope_json, submit_path};
 use model::lens::Lens;
 use model::{AgentId, Stamp};
 use serde_json::Value;
@@ -109,7 +109,7 @@ fn every_disk_is_lost_and_what_was_acknowledged_comes_back_up_to_any_point_in_ti
         };
         let (node, path) = (
             usize::try_from(number % 3).unwrap(),
-            EnvelopeKind::of(record.body()).unwrap().path(),
+            submit_path(record.body().kind().unwrap()),
         );
         let line = envelope_json(record.envelope());
         cluster.clients[node]

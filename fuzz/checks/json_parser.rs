@@ -3,14 +3,14 @@
 //! It never panics, it takes nothing that another library does not call JSON, and what it takes it
 //! prints so that the same envelope, the same bytes and the same id come back.
 
-use api::json::{EnvelopeKind, envelope_json, parse_envelope, parse_erasure};
+use api::json::{envelope_json, parse_envelope, parse_erasure};
 use model::canonical::{canonical_bytes, id_of};
-use model::{Envelope, RefusalCode};
+use model::{Envelope, RecordKind, RefusalCode};
 
 /// Panics if `bytes` break a rule.
 pub(crate) fn check(bytes: &[u8]) {
     drop(parse_erasure(bytes));
-    for expected in EnvelopeKind::ALL.into_iter().map(Some).chain([None]) {
+    for expected in RecordKind::ALL.into_iter().map(Some).chain([None]) {
         if let Ok(envelope) = parse_envelope(bytes, expected) {
             assert!(
                 serde_json::from_slice::<serde_json::Value>(bytes).is_ok(),
@@ -22,9 +22,8 @@ pub(crate) fn check(bytes: &[u8]) {
 }
 
 /// Checks an envelope that was taken where `expected` was expected.
-fn check_taken(envelope: &Envelope, expected: Option<EnvelopeKind>) {
-    let named = |kind: &EnvelopeKind| envelope.body().kind() == Some(kind.as_str());
-    let Some(kind) = EnvelopeKind::ALL.into_iter().find(named) else {
+fn check_taken(envelope: &Envelope, expected: Option<RecordKind>) {
+    let Some(kind) = envelope.body().kind() else {
         panic!("a kind that clients may not send was taken")
     };
     assert!(
@@ -40,7 +39,7 @@ fn check_taken(envelope: &Envelope, expected: Option<EnvelopeKind>) {
         assert_eq!(*envelope, again);
         assert_eq!(printed, envelope_json(&again));
     }
-    for other in EnvelopeKind::ALL.into_iter().filter(|other| *other != kind) {
+    for other in RecordKind::ALL.into_iter().filter(|other| *other != kind) {
         let refusal = parse_envelope(&printed, Some(other)).err();
         assert_eq!(
             refusal.map(|refusal| refusal.code),

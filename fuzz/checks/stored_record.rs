@@ -9,12 +9,12 @@ use model::record::{
     Object, Predicate, Subject, SubjectPair, Text, Validity, Vector, Vote, Weight,
 };
 use model::{Envelope, Home, InputRefusal, RecordBody, RecordId, Stamp, Timestamp};
-use storage::log::{self, RecordKind};
+use storage::log::{self, ArchiveKind};
 use storage::stored::{StoredRecord, encode};
 
 /// Panics if `archive` breaks a rule, taken as a record of each kind.
 pub(crate) fn check(archive: &[u8]) {
-    for kind in RecordKind::ALL {
+    for kind in ArchiveKind::ALL {
         let stored = stored(kind, archive);
         assert_eq!(stored.is_some(), StoredRecord::checked(kind, archive));
         if let Some(stored) = stored {
@@ -23,7 +23,7 @@ pub(crate) fn check(archive: &[u8]) {
     }
 }
 
-fn stored(kind: RecordKind, archive: &[u8]) -> Option<StoredRecord> {
+fn stored(kind: ArchiveKind, archive: &[u8]) -> Option<StoredRecord> {
     let id = RecordId([7; 32]);
     let frame = log::RecordFrame {
         home: Home::GLOBAL,
@@ -45,10 +45,13 @@ fn check_taken(stored: &StoredRecord) {
     assert_eq!(id, Some(id_of(&canonical_bytes(envelope.body()))));
     assert_eq!(
         stored.assertion().is_some(),
-        stored.kind() == RecordKind::Assertion
+        stored.kind() == ArchiveKind::Assertion
     );
-    assert_eq!(stored.vote().is_some(), stored.kind() == RecordKind::Vote);
-    assert_eq!(stored.alias().is_some(), stored.kind() == RecordKind::Alias);
+    assert_eq!(stored.vote().is_some(), stored.kind() == ArchiveKind::Vote);
+    assert_eq!(
+        stored.alias().is_some(),
+        stored.kind() == ArchiveKind::Alias
+    );
     assert_eq!(stored.signatures(), envelope.signatures());
     assert_eq!(
         stored.signatures_digest(),

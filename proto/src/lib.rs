@@ -26,7 +26,7 @@ pub use convert::{
     ProposeRequest, RaftKind, RaftReply, RaftRequest, ReportRequest, RestingSums, SalvagedRecords,
     ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, StoreReply, StoreRequest,
     StoreVerdict, SyncQuestion, SyncReply, SyncRequest, TableReply, TableRequest, UnnamedRecord,
-    ValidMoments, VoteForm, WireAnswer, WireErasure, WireFinding, WirePlace, WireRecord, WireRole,
+    ValidMoments, VoteForm, WireAnswer, WireFinding, WirePlace, WireRecord,
 };
 #[cfg(feature = "next")]
 pub use convert::{RaisedReply, RaisedRequest};

@@ -5,7 +5,7 @@ use cluster::control::VersionRange;
 use cluster::membership::ClusterKey;
 use cluster::{ClusterId, NodeId, TableEpoch};
 use model::record::{Predicate, Subject};
-use model::{Home, Question, RecordId, Stamp};
+use model::{Home, Question, QuestionSelector, RecordId, Stamp, StoreRole};
 use node::metrics::NodeMetrics;
 use node::rpc::{
     CallError, CallingNode, Credentials, PageSink, RpcPeers, RpcServer, RpcService, ScanItem,
@@ -18,7 +18,7 @@ use proto::{
     FollowPage, FollowRequest, GreetReply, GreetRequest, HeldRecord, HomeSet, NodeReport,
     ProposeReply, ProposeRequest, RaftReply, RaftRequest, ReportRequest, ScanPage, ScanPiece,
     ScanRequest, ScanSelector, StoreReply, StoreRequest, StoreVerdict, SyncReply, SyncRequest,
-    TableReply, TableRequest, WireRecord, WireRole,
+    TableReply, TableRequest, WireRecord,
 };
 use sim::chance::SimRng;
 use sim::world::{FaultRates, HostEnvironment, NetworkCuts};
@@ -293,7 +293,7 @@ async fn read_streams(peers: RpcPeers, log: CallLog) {
     let to = NodeId(2);
     loop {
         let request = ScanRequest {
-            selector: ScanSelector::Every,
+            selector: ScanSelector::Indexed(QuestionSelector::All),
             after: None,
             limit: SCAN_QUESTIONS_MAX,
             homes: HomeSet::all(),
@@ -379,7 +379,7 @@ async fn store_records(peers: RpcPeers, log: CallLog) {
             let what = match peers
                 .store(
                     to,
-                    WireRole::Owned,
+                    StoreRole::Owned,
                     TableEpoch(0),
                     vec![record(number)],
                     500 * MS,

@@ -33,7 +33,7 @@ use storage::index::entry::{
     IdEntry, IndexTable, Posting, StatementKey, claims_on, origin_key, predicate_key,
 };
 use storage::index::{Index, IndexBatch, IndexEngine};
-use storage::log::{Frame, LogPosition, LogWriter, RecordFrame, RecordKind};
+use storage::log::{ArchiveKind, Frame, LogPosition, LogWriter, RecordFrame};
 use storage::store::{Store, StoreSetup};
 
 /// Records that are inserted together, as the node does.
@@ -315,7 +315,7 @@ impl EnginePhase {
     /// Builds an index from the log, and stops in order.
     fn rebuild(&self) {
         let (took, (appender, reader, _)) = timed(|| Store::open(self.setup()).unwrap());
-        assert_eq!(reader.counts().of(RecordKind::Assertion), self.records);
+        assert_eq!(reader.counts().of(ArchiveKind::Assertion), self.records);
         figure("rebuild from the log, s", took.as_secs_f64());
         figure("resident memory after a rebuild, MiB", resident().0);
         let (took, ()) = timed(|| appender.seal().unwrap());
@@ -327,7 +327,7 @@ impl EnginePhase {
     fn restart(&self) {
         let (took, (appender, reader, opened)) = timed(|| Store::open(self.setup()).unwrap());
         assert!(opened.rebuilt.is_none(), "{:?}", opened.rebuilt);
-        assert_eq!(reader.counts().of(RecordKind::Assertion), self.records);
+        assert_eq!(reader.counts().of(ArchiveKind::Assertion), self.records);
         figure(
             "start of the store after a clean stop, s",
             took.as_secs_f64(),
@@ -432,7 +432,7 @@ fn entries_of(number: u64, batch: &mut IndexBatch) {
         length,
         home: Home::of(&question.subject),
         stamp,
-        kind: RecordKind::Assertion,
+        kind: ArchiveKind::Assertion,
         erased: false,
     };
     let statement = StatementKey::new(&agent(number), Timestamp::from_ms(number).unwrap());

@@ -10,7 +10,7 @@
 //! does what takes a claim back or follows it. So these records are filed under who signed them as
 //! well ([`ReferenceAnchor::by_agent`]): what strangers say, in any number, is in nobody's way.
 
-use crate::log::RecordKind;
+use crate::log::ArchiveKind;
 use crate::stored::StoredRecord;
 use model::record::{KnownKind, OpaqueTopic, Predicate, Retraction, Subject};
 use model::{AgentId, Home, RecordId};
@@ -136,16 +136,16 @@ impl ReferenceKind {
     ];
 
     /// The kind of the records that refer so.
-    pub fn kind(self) -> RecordKind {
+    pub fn kind(self) -> ArchiveKind {
         match self {
-            Self::Vote => RecordKind::Vote,
-            Self::Retraction | Self::Quarantine => RecordKind::Retraction,
-            Self::Supersedes => RecordKind::Epoch,
-            Self::Outcome => RecordKind::Outcome,
-            Self::Alias => RecordKind::Alias,
-            Self::GoldStandard => RecordKind::GoldStandard,
-            Self::Successor | Self::Likeness => RecordKind::Assertion,
-            Self::Opaque => RecordKind::Opaque,
+            Self::Vote => ArchiveKind::Vote,
+            Self::Retraction | Self::Quarantine => ArchiveKind::Retraction,
+            Self::Supersedes => ArchiveKind::Epoch,
+            Self::Outcome => ArchiveKind::Outcome,
+            Self::Alias => ArchiveKind::Alias,
+            Self::GoldStandard => ArchiveKind::GoldStandard,
+            Self::Successor | Self::Likeness => ArchiveKind::Assertion,
+            Self::Opaque => ArchiveKind::Opaque,
         }
     }
 

@@ -3,7 +3,8 @@
 //! The archive is checked once when it is read, its structure and the limits of the format; nothing
 //! here computes an id over it, since many archives decode to one record.
 
-use crate::log::{self, RecordKind};
+use crate::log::{self, ArchiveKind};
+use bytes::Bytes;
 use model::canonical::{self, CanonicalBody};
 use model::record::{
     Alias, ArchivedStoredBody, ArchivedStoredOpaque, Assertion, Authors, Epoch, GoldStandard,
@@ -22,15 +23,15 @@ use rkyv::{Archive, Serialize};
 macro_rules! by_kind {
     ($kind:expr, $body:ident => $known:expr, opaque => $opaque:expr) => {
         match $kind {
-            RecordKind::Assertion => by_kind!(@ Assertion as $body => $known),
-            RecordKind::Vote => by_kind!(@ Vote as $body => $known),
-            RecordKind::Alias => by_kind!(@ Alias as $body => $known),
-            RecordKind::Retraction => by_kind!(@ Retraction as $body => $known),
-            RecordKind::Source => by_kind!(@ Source as $body => $known),
-            RecordKind::Epoch => by_kind!(@ Epoch as $body => $known),
-            RecordKind::GoldStandard => by_kind!(@ GoldStandard as $body => $known),
-            RecordKind::Outcome => by_kind!(@ Outcome as $body => $known),
-            RecordKind::Opaque => $opaque,
+            ArchiveKind::Assertion => by_kind!(@ Assertion as $body => $known),
+            ArchiveKind::Vote => by_kind!(@ Vote as $body => $known),
+            ArchiveKind::Alias => by_kind!(@ Alias as $body => $known),
+            ArchiveKind::Retraction => by_kind!(@ Retraction as $body => $known),
+            ArchiveKind::Source => by_kind!(@ Source as $body => $known),
+            ArchiveKind::Epoch => by_kind!(@ Epoch as $body => $known),
+            ArchiveKind::GoldStandard => by_kind!(@ GoldStandard as $body => $known),
+            ArchiveKind::Outcome => by_kind!(@ Outcome as $body => $known),
+            ArchiveKind::Opaque => $opaque,
         }
     };
     (@ $kind:ident as $body:ident => $known:expr) => {{
@@ -39,27 +40,52 @@ macro_rules! by_kind {
     }};
 }
 
+/// The archive of an envelope. The node that takes a record from a client makes it, and all owners
+/// write these bytes to their logs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordArchive {
+    /// Its layout.
+    pub kind: ArchiveKind,
+    /// Shared by all who send or store it.
+    pub bytes: Bytes,
+}
+
+impl RecordArchive {
+    /// Makes the archive of an envelope.
+    ///
+    /// # Errors
+    ///
+    /// As [`encode`].
+    pub fn of(envelope: &Envelope) -> Result<Self, Error> {
+        let (kind, bytes) = encode(envelope)?;
+        let bytes = bytes.into();
+        Ok(Self { kind, bytes })
+    }
+}
+
 /// The kind and the archive of an envelope.
 ///
 /// # Errors
 ///
 /// Only what the allocator says: every envelope has an archive.
-pub fn encode(envelope: &Envelope) -> Result<(RecordKind, Vec<u8>), Error> {
+pub fn encode(envelope: &Envelope) -> Result<(ArchiveKind, Vec<u8>), Error> {
     let signatures = envelope.signatures();
     Ok(match envelope.body() {
-        RecordBody::Assertion(body) => (RecordKind::Assertion, archive(body.as_ref(), signatures)?),
-        RecordBody::Vote(body) => (RecordKind::Vote, archive(body.as_ref(), signatures)?),
-        RecordBody::Alias(body) => (RecordKind::Alias, archive(body.as_ref(), signatures)?),
-        RecordBody::Retraction(body) => {
-            (RecordKind::Retraction, archive(body.as_ref(), signatures)?)
+        RecordBody::Assertion(body) => {
+            (ArchiveKind::Assertion, archive(body.as_ref(), signatures)?)
         }
-        RecordBody::Source(body) => (RecordKind::Source, archive(body.as_ref(), signatures)?),
-        RecordBody::Epoch(body) => (RecordKind::Epoch, archive(body.as_ref(), signatures)?),
+        RecordBody::Vote(body) => (ArchiveKind::Vote, archive(body.as_ref(), signatures)?),
+        RecordBody::Alias(body) => (ArchiveKind::Alias, archive(body.as_ref(), signatures)?),
+        RecordBody::Retraction(body) => {
+            (ArchiveKind::Retraction, archive(body.as_ref(), signatures)?)
+        }
+        RecordBody::Source(body) => (ArchiveKind::Source, archive(body.as_ref(), signatures)?),
+        RecordBody::Epoch(body) => (ArchiveKind::Epoch, archive(body.as_ref(), signatures)?),
         RecordBody::GoldStandard(body) => (
-            RecordKind::GoldStandard,
+            ArchiveKind::GoldStandard,
             archive(body.as_ref(), signatures)?,
         ),
-        RecordBody::Outcome(body) => (RecordKind::Outcome, archive(body.as_ref(), signatures)?),
+        RecordBody::Outcome(body) => (ArchiveKind::Outcome, archive(body.as_ref(), signatures)?),
         RecordBody::Opaque(opaque) => {
             let OpaqueBody {
                 authors, canonical, ..
@@ -70,7 +96,7 @@ pub fn encode(envelope: &Envelope) -> Result<(RecordKind, Vec<u8>), Error> {
                 signatures: signatures.to_vec(),
             };
             (
-                RecordKind::Opaque,
+                ArchiveKind::Opaque,
                 rkyv::api::high::to_bytes_in(&signed, Vec::new())?,
             )
         }
@@ -104,7 +130,7 @@ pub struct StoredRecord {
     id: RecordId,
     home: Home,
     stamp: Stamp,
-    kind: RecordKind,
+    kind: ArchiveKind,
     archive: Vec<u8>,
 }
 
@@ -131,7 +157,7 @@ impl StoredRecord {
 
     /// Whether `archive` is a well-formed archive of a record of this kind: its structure, and
     /// every limit of the format.
-    pub fn checked(kind: RecordKind, archive: &[u8]) -> bool {
+    pub fn checked(kind: ArchiveKind, archive: &[u8]) -> bool {
         by_kind!(kind, Known => access::<Known>(archive).is_some_and(ArchivedStoredBody::is_well_formed), opaque => {
             rkyv::access::<ArchivedStoredOpaque, Error>(archive).is_ok_and(ArchivedStoredOpaque::is_well_formed)
         })
@@ -159,7 +185,7 @@ impl StoredRecord {
     }
 
     /// What the archive holds.
-    pub fn kind(&self) -> RecordKind {
+    pub fn kind(&self) -> ArchiveKind {
         self.kind
     }
 
@@ -213,7 +239,7 @@ impl StoredRecord {
 
     /// Its canonical bytes, if it is opaque.
     pub(crate) fn opaque_bytes(&self) -> Option<&[u8]> {
-        if self.kind != RecordKind::Opaque {
+        if self.kind != ArchiveKind::Opaque {
             return None;
         }
         Some(self.opaque()?.canonical.as_slice())
@@ -254,7 +280,7 @@ macro_rules! in_place {
             $(
                 $(#[$doc])*
                 pub fn $name(&self) -> Option<&ArchivedStoredBody<$kind>> {
-                    if self.kind == RecordKind::$kind { access::<$kind>(&self.archive) } else { None }
+                    if self.kind == ArchiveKind::$kind { access::<$kind>(&self.archive) } else { None }
                 }
             )*
         }
@@ -356,7 +382,7 @@ mod tests {
         let stored = StoredRecord::new(&frame, Stamp::ZERO).unwrap();
         assert_eq!(
             (stored.home(), stored.kind()),
-            (Home::GLOBAL, RecordKind::Alias)
+            (Home::GLOBAL, ArchiveKind::Alias)
         );
         assert_eq!(
             (stored.to_envelope(), stored.computed_id()),
@@ -376,7 +402,7 @@ mod tests {
     #[test]
     fn an_archive_that_breaks_a_limit_of_the_format_is_not_taken() {
         let archive = claim();
-        let is_taken = |archive: &[u8]| StoredRecord::checked(RecordKind::Assertion, archive);
+        let is_taken = |archive: &[u8]| StoredRecord::checked(ArchiveKind::Assertion, archive);
         assert!(is_taken(&archive));
         let (confidence, number) = (CONFIDENCE.to_le_bytes(), NUMBER.to_le_bytes());
         let broken: [(&[u8], &[u8]); 13] = [

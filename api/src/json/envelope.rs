@@ -18,99 +18,25 @@ use model::record::{
     Weight,
 };
 use model::{
-    AgentId, Alias, Assertion, Envelope, InputRefusal, RecordBody, RecordId, RefusalCode,
-    Signature, Timestamp, Vote,
+    AgentId, Alias, Assertion, Envelope, InputRefusal, RecordBody, RecordId, RecordKind,
+    RefusalCode, Signature, Timestamp, Vote,
 };
 use std::borrow::Cow;
 
-/// The kinds of records that clients may send.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum EnvelopeKind {
-    /// A claim.
-    Assertion,
-    /// A verdict on a claim.
-    Vote,
-    /// Two subjects that name one thing.
-    Alias,
-    /// A claim or a source no longer stands.
-    Retraction,
-    /// What claims rest on.
-    Source,
-    /// A state of knowledge that claims belong to.
-    Epoch,
-    /// Known truth.
-    GoldStandard,
-    /// A verdict on a claim by a gold standard.
-    Outcome,
-    /// What a predicate means, and how many values it has.
-    Predicate,
-    /// A text about a subject: what the next version brings.
-    #[cfg(feature = "next")]
-    Note,
-}
-
-impl EnvelopeKind {
-    /// All that have a form of their own in the log; a definition of a predicate is kept as it was
-    /// signed.
-    pub const ALL: [Self; 8] = [
-        Self::Assertion,
-        Self::Vote,
-        Self::Alias,
-        Self::Retraction,
-        Self::Source,
-        Self::Epoch,
-        Self::GoldStandard,
-        Self::Outcome,
-    ];
-
-    /// The word that stands in `kind`.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Assertion => "assertion",
-            Self::Vote => "vote",
-            Self::Alias => "alias",
-            Self::Retraction => "retraction",
-            Self::Source => "source",
-            Self::Epoch => "epoch",
-            Self::GoldStandard => "gold_standard",
-            Self::Outcome => "outcome",
-            Self::Predicate => PredicateDefinition::KIND,
-            #[cfg(feature = "next")]
-            Self::Note => Note::KIND,
-        }
-    }
-
-    /// Where one record of this kind is sent.
-    pub fn path(self) -> &'static str {
-        match self {
-            Self::Assertion => "/v1/assert",
-            Self::Vote => "/v1/vote",
-            Self::Alias => "/v1/aliases",
-            Self::Retraction => "/v1/retract",
-            Self::Source => "/v1/sources",
-            Self::Epoch => "/v1/epoch",
-            Self::GoldStandard => "/v1/gold",
-            Self::Outcome => "/v1/outcomes",
-            Self::Predicate => "/v1/predicates",
-            #[cfg(feature = "next")]
-            Self::Note => "/v1/records",
-        }
-    }
-
-    /// That of a body, if it is one that this release knows.
-    pub fn of(body: &RecordBody) -> Option<Self> {
-        body.kind().and_then(Self::from_word)
-    }
-
-    fn from_word(word: &str) -> Option<Self> {
+/// The route that takes one record of this kind.
+pub fn submit_path(kind: RecordKind) -> &'static str {
+    match kind {
+        RecordKind::Assertion => "/v1/assert",
+        RecordKind::Vote => "/v1/vote",
+        RecordKind::Alias => "/v1/aliases",
+        RecordKind::Retraction => "/v1/retract",
+        RecordKind::Source => "/v1/sources",
+        RecordKind::Epoch => "/v1/epoch",
+        RecordKind::GoldStandard => "/v1/gold",
+        RecordKind::Outcome => "/v1/outcomes",
+        RecordKind::Predicate => "/v1/predicates",
         #[cfg(feature = "next")]
-        if word == Note::KIND {
-            return Some(Self::Note);
-        }
-        Self::ALL
-            .into_iter()
-            .chain([Self::Predicate])
-            .find(|kind| kind.as_str() == word)
+        RecordKind::Note => "/v1/records",
     }
 }
 
@@ -123,7 +49,7 @@ impl EnvelopeKind {
 /// # Errors
 ///
 /// A [`InputRefusal`] that names the first rule broken and the field, as a path in the text.
-pub fn parse_envelope(bytes: &[u8], kind: Option<EnvelopeKind>) -> Result<Envelope, InputRefusal> {
+pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope, InputRefusal> {
     let mut reader = JsonReader::new(bytes)?;
     let mut fields = EnvelopeFields::default();
     reader.object(JsonPath::Body, |reader, key| fields.read(reader, key))?;
@@ -135,19 +61,19 @@ pub fn parse_envelope(bytes: &[u8], kind: Option<EnvelopeKind>) -> Result<Envelo
     fields.all_belong_to(kind)?;
     let (authors, signatures) = signed(fields.authors.take(), fields.signatures.take())?;
     let body = match kind {
-        EnvelopeKind::Assertion => fields.assertion(authors)?.into(),
-        EnvelopeKind::Vote => fields.vote(authors)?.into(),
-        EnvelopeKind::Alias => fields.alias(authors)?.into(),
-        EnvelopeKind::Retraction => fields.retraction(authors)?.into(),
-        EnvelopeKind::Source => fields.source(authors)?.into(),
-        EnvelopeKind::Epoch => fields.epoch(authors)?.into(),
-        EnvelopeKind::GoldStandard => fields.gold_standard(authors)?.into(),
-        EnvelopeKind::Outcome => fields.outcome(authors)?.into(),
-        EnvelopeKind::Predicate => RecordBody::Opaque(Box::new(
+        RecordKind::Assertion => fields.assertion(authors)?.into(),
+        RecordKind::Vote => fields.vote(authors)?.into(),
+        RecordKind::Alias => fields.alias(authors)?.into(),
+        RecordKind::Retraction => fields.retraction(authors)?.into(),
+        RecordKind::Source => fields.source(authors)?.into(),
+        RecordKind::Epoch => fields.epoch(authors)?.into(),
+        RecordKind::GoldStandard => fields.gold_standard(authors)?.into(),
+        RecordKind::Outcome => fields.outcome(authors)?.into(),
+        RecordKind::Predicate => RecordBody::Opaque(Box::new(
             fields.predicate_definition(authors)?.into_opaque(),
         )),
         #[cfg(feature = "next")]
-        EnvelopeKind::Note => RecordBody::Opaque(Box::new(fields.note(authors)?.into_opaque())),
+        RecordKind::Note => RecordBody::Opaque(Box::new(fields.note(authors)?.into_opaque())),
     };
     Envelope::new(body, signatures)
 }
@@ -293,12 +219,12 @@ impl EnvelopeFields {
     }
 
     /// The kind that the text names and the caller expects, whichever there is.
-    fn kind(&self, expected: Option<EnvelopeKind>) -> Result<EnvelopeKind, InputRefusal> {
+    fn kind(&self, expected: Option<RecordKind>) -> Result<RecordKind, InputRefusal> {
         let refuse = |code, phrase: String| Err(JsonPath::Field("kind").refuse(code, phrase));
         match (self.kind.as_deref(), expected) {
             (None, Some(expected)) => Ok(expected),
             (None, None) => refuse(RefusalCode::MissingField, KINDS.into()),
-            (Some(word), None) => EnvelopeKind::from_word(word)
+            (Some(word), None) => RecordKind::from_word(word)
                 .map_or_else(|| refuse(RefusalCode::UnknownKind, KINDS.into()), Ok),
             (Some(word), Some(expected)) if word == expected.as_str() => Ok(expected),
             (Some(_), Some(expected)) => refuse(
@@ -309,11 +235,11 @@ impl EnvelopeFields {
     }
 
     /// Refuses a field of another kind.
-    fn all_belong_to(&self, kind: EnvelopeKind) -> Result<(), InputRefusal> {
-        use EnvelopeKind::{
+    fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
+        use RecordKind::{
             Alias, Assertion, Epoch, GoldStandard, Outcome, Predicate, Retraction, Source, Vote,
         };
-        let fields: [(&str, bool, &[EnvelopeKind]); 33] = [
+        let fields: [(&str, bool, &[RecordKind]); 33] = [
             ("target", self.target.is_some(), &[Vote, Retraction]),
             ("weight", self.weight.is_some(), &[Vote]),
             ("from", self.from.is_some(), &[Alias]),
@@ -365,12 +291,12 @@ impl EnvelopeFields {
             .map(|(name, present, kinds)| {
                 (
                     name,
-                    present && !(kind == EnvelopeKind::Note && name == "subject"),
+                    present && !(kind == RecordKind::Note && name == "subject"),
                     kinds,
                 )
             })
             .into_iter()
-            .chain([("text", self.text.is_some(), &[EnvelopeKind::Note][..])])
+            .chain([("text", self.text.is_some(), &[RecordKind::Note][..])])
             .collect::<Vec<_>>();
         match fields
             .iter()

@@ -14,7 +14,7 @@ mod reader;
 #[cfg(test)]
 mod tests;
 
-pub use envelope::{EnvelopeKind, parse_envelope};
+pub use envelope::{parse_envelope, submit_path};
 #[cfg(feature = "http")]
 pub(crate) use orders::parse_question;
 #[cfg(feature = "http")]

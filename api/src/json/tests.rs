@@ -18,10 +18,10 @@ fn cases(file: &str) -> Vec<Value> {
     serde_json::from_str(file).unwrap()
 }
 
-fn kind_of(path: &str) -> Option<EnvelopeKind> {
-    let kind = EnvelopeKind::ALL
+fn kind_of(path: &str) -> Option<RecordKind> {
+    let kind = RecordKind::ALL
         .into_iter()
-        .find(|kind| kind.path() == path);
+        .find(|kind| submit_path(*kind) == path);
     assert!(
         kind.is_some() || path == "/v1/records",
         "no such path: {path}"
@@ -73,7 +73,7 @@ fn vote(from: &str, to: &str) -> Result<Envelope, InputRefusal> {
     assert!(text.contains(from));
     parse_envelope(
         text.replacen(from, to, 1).as_bytes(),
-        Some(EnvelopeKind::Vote),
+        Some(RecordKind::Vote),
     )
 }
 

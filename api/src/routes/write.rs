@@ -9,14 +9,14 @@ use super::describe::{
 use super::effect::effect;
 use super::{App, DescribedRoutes, predicates, trace};
 use crate::database::{AckLevel, SubmitError, SubmitOutcome, SubmitTerms};
-use crate::json::{EnvelopeKind, parse_envelope};
+use crate::json::parse_envelope;
 use crate::problem::RequestFault;
 use crate::query::QueryParameters;
 use axum::Json;
 use axum::body::Body;
 use axum::extract::RawQuery;
 use axum::http::{HeaderMap, HeaderName, StatusCode, header};
-use model::RefusalCode;
+use model::{RecordKind, RefusalCode};
 use utoipa_axum::routes;
 
 /// The answer to one record that was taken: 201 for a new one, 200 for one that was there.
@@ -61,7 +61,7 @@ pub(crate) async fn assert(
         query.as_deref(),
         &headers,
         body,
-        EnvelopeKind::Assertion,
+        RecordKind::Assertion,
     )
     .await
 }
@@ -85,7 +85,7 @@ pub(crate) async fn vote(
     headers: HeaderMap,
     body: Body,
 ) -> Result<WriteResponse, RequestFault> {
-    take(&app, query.as_deref(), &headers, body, EnvelopeKind::Vote).await
+    take(&app, query.as_deref(), &headers, body, RecordKind::Vote).await
 }
 
 /// Store one alias: two subjects that name one thing.
@@ -107,7 +107,7 @@ pub(crate) async fn alias(
     headers: HeaderMap,
     body: Body,
 ) -> Result<WriteResponse, RequestFault> {
-    take(&app, query.as_deref(), &headers, body, EnvelopeKind::Alias).await
+    take(&app, query.as_deref(), &headers, body, RecordKind::Alias).await
 }
 
 /// Retract a claim, or withdraw a source.
@@ -135,7 +135,7 @@ pub(crate) async fn retract(
         query.as_deref(),
         &headers,
         body,
-        EnvelopeKind::Retraction,
+        RecordKind::Retraction,
     )
     .await
 }
@@ -159,7 +159,7 @@ pub(crate) async fn epoch(
     headers: HeaderMap,
     body: Body,
 ) -> Result<WriteResponse, RequestFault> {
-    take(&app, query.as_deref(), &headers, body, EnvelopeKind::Epoch).await
+    take(&app, query.as_deref(), &headers, body, RecordKind::Epoch).await
 }
 
 /// Store one source: what claims rest on.
@@ -181,7 +181,7 @@ pub(crate) async fn source(
     headers: HeaderMap,
     body: Body,
 ) -> Result<WriteResponse, RequestFault> {
-    take(&app, query.as_deref(), &headers, body, EnvelopeKind::Source).await
+    take(&app, query.as_deref(), &headers, body, RecordKind::Source).await
 }
 
 /// Store one gold standard: known truth.
@@ -208,7 +208,7 @@ pub(crate) async fn gold(
         query.as_deref(),
         &headers,
         body,
-        EnvelopeKind::GoldStandard,
+        RecordKind::GoldStandard,
     )
     .await
 }
@@ -232,14 +232,7 @@ pub(crate) async fn outcome(
     headers: HeaderMap,
     body: Body,
 ) -> Result<WriteResponse, RequestFault> {
-    take(
-        &app,
-        query.as_deref(),
-        &headers,
-        body,
-        EnvelopeKind::Outcome,
-    )
-    .await
+    take(&app, query.as_deref(), &headers, body, RecordKind::Outcome).await
 }
 
 /// Define a predicate: what it means, how many values it has, their type and unit.
@@ -267,7 +260,7 @@ pub(crate) async fn define_predicate(
         query.as_deref(),
         &headers,
         body,
-        EnvelopeKind::Predicate,
+        RecordKind::Predicate,
     )
     .await
 }
@@ -277,7 +270,7 @@ async fn take(
     query: Option<&str>,
     headers: &HeaderMap,
     body: Body,
-    kind: EnvelopeKind,
+    kind: RecordKind,
 ) -> Result<WriteResponse, RequestFault> {
     let parameters = QueryParameters::parse(query, &["ack", "effect", "signed"])?;
     let ack = ack(&parameters)?;
@@ -285,7 +278,7 @@ async fn take(
     let is_signed = parameters.is_wanted("signed")?;
     body::check_media_type(headers, JSON)?;
     app.database()?.must_write()?;
-    let max = if kind == EnvelopeKind::Source {
+    let max = if kind == RecordKind::Source {
         app.settings.source_bytes_max
     } else {
         app.settings.body_bytes_max

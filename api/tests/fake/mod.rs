@@ -308,7 +308,8 @@ impl Database for FakeDatabase {
         after: Stamp,
         limit: usize,
     ) -> DatabaseFuture<'_, Result<GoldPage, ReadError>> {
-        let is_gold = |envelope: &&Envelope| envelope.body().kind() == Some("gold_standard");
+        let is_gold =
+            |envelope: &&Envelope| envelope.body().kind() == Some(model::RecordKind::GoldStandard);
         // One a millisecond.
         let stored = |(envelope, ms): (&Envelope, u64)| StoredEnvelope {
             envelope: envelope.clone(),

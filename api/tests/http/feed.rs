@@ -140,7 +140,10 @@ fn a_record_without_what_is_asked_for_is_not_wanted() {
             .iter()
             .map(|record| record.envelope.body())
             .filter(|body| plan.takes(body));
-        let mut kinds: Vec<_> = taken.filter_map(model::RecordBody::kind).collect();
+        let mut kinds: Vec<_> = taken
+            .filter_map(model::RecordBody::kind)
+            .map(model::RecordKind::as_str)
+            .collect();
         kinds.sort_unstable();
         kinds.dedup();
         kinds

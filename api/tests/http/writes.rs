@@ -2,11 +2,11 @@
 
 use crate::{TestHttp, envelope_of, envelopes};
 use api::database::SubmitError;
-use api::json::EnvelopeKind;
 use api::{AckLevel, ApiSettings};
 use axum::body::Body;
 use axum::http::Request;
 use futures_util::{StreamExt as _, stream};
+use model::RecordKind;
 use model::acceptance;
 use serde_json::{Value, json};
 use std::io::Write as _;
@@ -73,9 +73,9 @@ async fn an_alias_is_created_and_read_back_as_it_was_sent() {
 #[tokio::test]
 async fn a_record_of_each_kind_is_taken_where_its_kind_is_and_read_back_as_it_was_sent() {
     let http = TestHttp::new();
-    for kind in EnvelopeKind::ALL {
+    for kind in RecordKind::ALL {
         let sent = envelope_of(kind.as_str());
-        let created = http.post(kind.path(), sent.clone()).await;
+        let created = http.post(api::json::submit_path(kind), sent.clone()).await;
         assert_eq!(created.status, 201, "{}: {}", kind.as_str(), created.text);
         let read: Value = http.get(created.header("location")).await.json();
         assert_eq!(read, serde_json::from_str::<Value>(&sent).unwrap());

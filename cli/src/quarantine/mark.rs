@@ -4,9 +4,9 @@ use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
 use crate::keys::NamedKey;
 use crate::signing::signed_retraction;
-use api::json::EnvelopeKind;
+use api::json::submit_path;
 use model::record::{Brief, Retraction};
-use model::{InputRefusal, RecordId, Timestamp};
+use model::{InputRefusal, RecordId, RecordKind, Timestamp};
 use node::text_input::composed;
 use serde_json::Value;
 use std::time::Duration;
@@ -81,7 +81,7 @@ impl Curator<'_> {
     /// Sends it again while nodes are busy or away: it is the same record.
     fn post(&self, line: &[u8]) -> Result<NodeReply, CommandFailure> {
         let effect = [("effect", "true".to_owned())];
-        let path = EnvelopeKind::Retraction.path();
+        let path = submit_path(RecordKind::Retraction);
         let mut attempt = 1;
         loop {
             let reply = self.client.post(path, &effect, "application/json", line);

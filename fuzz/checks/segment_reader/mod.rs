@@ -17,8 +17,8 @@ use std::path::Path;
 use std::sync::Arc;
 use storage::disk::{DiskCrash, MemoryDisk};
 use storage::log::{
-    Frame, FrameReadError, LogError, LogPosition, LogReader, LogRecovery, LogWriter, RecordFrame,
-    RecordKind, ScanItem,
+    ArchiveKind, Frame, FrameReadError, LogError, LogPosition, LogReader, LogRecovery, LogWriter,
+    RecordFrame, ScanItem,
 };
 
 /// How many reads at places of the fuzzer's choice are tried.
@@ -93,7 +93,7 @@ fn record() -> Frame<'static> {
     Frame::Record(RecordFrame {
         home,
         stamp,
-        kind: RecordKind::Vote,
+        kind: ArchiveKind::Vote,
         id,
         archive: b"appended later",
     })

@@ -14,6 +14,7 @@ mod assertion;
 mod epoch;
 mod field;
 mod gold_standard;
+mod kind;
 #[cfg(feature = "next")]
 mod note;
 mod opaque_kind;
@@ -33,6 +34,7 @@ pub use field::{
     SubjectPair, Text, Validity, Vector, Weight,
 };
 pub use gold_standard::{ArchivedGoldStandard, GoldStandard};
+pub use kind::RecordKind;
 #[cfg(feature = "next")]
 pub use note::Note;
 pub use opaque_kind::{KnownKind, OpaqueKind, OpaqueTopic};
@@ -136,17 +138,17 @@ impl RecordBody {
         }
     }
 
-    /// The word that stands in `kind`, for kinds this release knows.
-    pub fn kind(&self) -> Option<&'static str> {
+    /// The kind, unless the body is opaque.
+    pub fn kind(&self) -> Option<RecordKind> {
         match self {
-            Self::Assertion(_) => Some("assertion"),
-            Self::Vote(_) => Some("vote"),
-            Self::Alias(_) => Some("alias"),
-            Self::Retraction(_) => Some("retraction"),
-            Self::Source(_) => Some("source"),
-            Self::Epoch(_) => Some("epoch"),
-            Self::GoldStandard(_) => Some("gold_standard"),
-            Self::Outcome(_) => Some("outcome"),
+            Self::Assertion(_) => Some(RecordKind::Assertion),
+            Self::Vote(_) => Some(RecordKind::Vote),
+            Self::Alias(_) => Some(RecordKind::Alias),
+            Self::Retraction(_) => Some(RecordKind::Retraction),
+            Self::Source(_) => Some(RecordKind::Source),
+            Self::Epoch(_) => Some(RecordKind::Epoch),
+            Self::GoldStandard(_) => Some(RecordKind::GoldStandard),
+            Self::Outcome(_) => Some(RecordKind::Outcome),
             Self::Opaque(_) => None,
         }
     }

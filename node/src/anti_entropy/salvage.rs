@@ -13,11 +13,11 @@ use ::cluster::anti_entropy::salvage::{Input, Output, Salvage, Settings};
 use ::cluster::placement::homes as all_homes;
 use ::cluster::{Millis, NodeId};
 use futures_util::future::join_all;
-use model::{Home, RecordId, Stamp};
+use model::{Home, RecordId, Stamp, StoreRole};
 use proto::limits::{CONFIRM_IDS_MAX, MESSAGE_BYTES_FULL, STORE_RECORDS_MAX};
 use proto::{
     BequeathReply, BequeathRequest, CallRefusal, SalvagedRecords as Named, StoreRequest,
-    StoreVerdict, WireRole,
+    StoreVerdict,
 };
 use std::collections::BTreeSet;
 use std::future::pending;
@@ -187,7 +187,7 @@ impl AntiEntropy {
                     .store_here(
                         self.node.epoch(),
                         StoreRequest {
-                            role: WireRole::Hint,
+                            role: StoreRole::Hint,
                             records,
                         },
                         None,

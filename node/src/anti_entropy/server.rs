@@ -414,7 +414,7 @@ fn records(reader: &StoreReader, items: &[SketchItem]) -> Result<SyncReply, Read
     for element in reader.find(items)? {
         let record = element.map(|element| reader.get(&element.id)).transpose()?;
         if let Some(IdLookup::Erased(erasure)) = &record {
-            erased.push(crate::rpc::encoding::erasure(erasure));
+            erased.push(*erasure);
         }
         let record = record.and_then(|found| match found {
             IdLookup::Found(record) => Some(crate::rpc::encoding::to_body(&record)),
@@ -481,7 +481,7 @@ fn run(
                         });
                     }
                     IdLookup::Erased(erasure) => {
-                        erased.push(crate::rpc::encoding::erasure(&erasure));
+                        erased.push(erasure);
                     }
                     IdLookup::Absent => {}
                 }

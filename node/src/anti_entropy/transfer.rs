@@ -18,10 +18,10 @@ use ::cluster::frontier::RecordAdmission;
 use ::cluster::{NodeId, TableEpoch};
 use model::sketch::SketchItem;
 use model::tree::TimeSpan;
-use model::{Home, RecordId, Stamp};
+use model::{ErasedRecord, Home, RecordId, Stamp};
 use proto::{
     BodiesRequest, CallRefusal, FoundState, StoreRequest, StoreVerdict, SyncQuestion, SyncReply,
-    SyncRequest, UnnamedRecord, WireErasure, WireRecord,
+    SyncRequest, UnnamedRecord, WireRecord,
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -129,7 +129,7 @@ impl AntiEntropy {
             bytes_taken += bytes;
             let began = self.node.clock.monotonic();
             let request = StoreRequest {
-                role: proto::WireRole::Owned,
+                role: model::StoreRole::Owned,
                 records,
             };
             let stored = self.node.store_here(epoch, request, Some(sources)).await?;
@@ -194,7 +194,7 @@ impl AntiEntropy {
     pub(crate) async fn take_erased(
         &self,
         epoch: TableEpoch,
-        erased: Vec<WireErasure>,
+        erased: Vec<ErasedRecord>,
     ) -> Result<u64, CallRefusal> {
         if erased.is_empty() {
             return Ok(0);
@@ -202,12 +202,8 @@ impl AntiEntropy {
         let _under_way = self.node.must_go_by(epoch)?;
         let latest = self.node.ahead_of(self.node.stamp_now());
         let is_ours =
-            |erasure: &&WireErasure| self.node.keeps(erasure.home) && erasure.stamp <= latest;
-        let ours: Vec<_> = erased
-            .iter()
-            .filter(is_ours)
-            .map(crate::rpc::encoding::from_erasure)
-            .collect();
+            |erasure: &&ErasedRecord| self.node.keeps(erasure.home) && erasure.stamp <= latest;
+        let ours: Vec<_> = erased.iter().filter(is_ours).copied().collect();
         self.node.changed(ours.iter().map(|erasure| erasure.home));
         let count = ours.len() as u64;
         let taken = self.node.store.take_erasures(ours).await;
@@ -418,7 +414,7 @@ impl AntiEntropy {
                         .or_default()
                         .add(element.id, element.stamp),
                     IdLookup::Erased(erasure) => {
-                        erased.push(crate::rpc::encoding::erasure(&erasure));
+                        erased.push(erasure);
                     }
                     IdLookup::Absent => {}
                 }

@@ -15,7 +15,7 @@ use std::path::Path;
 use std::sync::Arc;
 use storage::disk::{Disk as _, MemoryDisk, StdDisk};
 use storage::log::{
-    Frame, LogPosition, LogReader, LogSettings, LogWriter, RecordFrame, RecordKind, ScanItem,
+    ArchiveKind, Frame, LogPosition, LogReader, LogSettings, LogWriter, RecordFrame, ScanItem,
 };
 
 const NODE: &str = "00000000000000aa";
@@ -47,7 +47,7 @@ fn append(log: &mut LogWriter, numbers: std::ops::Range<u8>) {
         let record = RecordFrame {
             home: Home::GLOBAL,
             stamp: Stamp::from_bits(u64::from(n)),
-            kind: RecordKind::Assertion,
+            kind: ArchiveKind::Assertion,
             id: RecordId([n; 32]),
             archive: &archive,
         };

@@ -290,7 +290,7 @@ fn found(change: StoreChange) -> FoundRecord {
         },
         StoreChange::Erased(erasure) => FoundRecord {
             id: erasure.id,
-            state: FoundState::Erased(encoding::erasure(&erasure)),
+            state: FoundState::Erased(erasure),
         },
     }
 }

@@ -17,11 +17,10 @@ use crate::membership::erasures::{
 use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
 use api::database::EraseError;
-use model::RecordId;
+use model::{ErasedRecord, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::store::ErasedRecord;
 use tokio::sync::{mpsc, oneshot};
 
 /// What the names of their entries begin with.
@@ -127,7 +126,7 @@ impl LocalNode {
             }
         }
         let erased = orders.iter().map(|order| &order.erasure);
-        let erased = erased.map(|erasure| (erasure.id, erasure.frame()));
+        let erased = erased.map(|erasure| (erasure.id, storage::log::Frame::from(erasure)));
         let (reply, done) = oneshot::channel();
         let order = BackupOrder::Erase {
             node,

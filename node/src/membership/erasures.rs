@@ -13,13 +13,13 @@ use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
 use api::database::{ChangeError, EraseError, ErasureReceipt, ReadError, SubmitError};
 use futures_util::future::join_all;
-use model::{AgentId, Home, RecordId, Stamp, Timestamp};
+use model::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp};
 use proto::limits::FETCH_IDS_MAX;
 use proto::{FetchRequest, FoundState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::store::{ErasedRecord, IdLookup};
+use storage::store::IdLookup;
 use storage::stored::StoredRecord;
 
 /// What the names of their entries begin with.
@@ -202,7 +202,7 @@ impl LocalNode {
         match state {
             FoundState::Absent => HeldBody::None,
             FoundState::Damaged => HeldBody::Damaged,
-            FoundState::Erased(erasure) => HeldBody::Erased(encoding::from_erasure(erasure)),
+            FoundState::Erased(erasure) => HeldBody::Erased(*erasure),
             FoundState::Held(held) => match encoding::from_wire(&held.record) {
                 Err(_) => HeldBody::Damaged,
                 Ok(record) => HeldBody::Body(remains(&record, self.eraser()), held.hint),

@@ -19,7 +19,7 @@ impl LocalNode {
     /// Has a node store records that were routed by the table of `epoch`.
     pub(crate) async fn store_at(
         &self,
-        (node, role): (NodeId, proto::WireRole),
+        (node, role): (NodeId, model::StoreRole),
         epoch: TableEpoch,
         batch: &EncodedRecords,
         deadline: Duration,
@@ -33,7 +33,7 @@ impl LocalNode {
         }
         let _under_way = self.must_go_by(epoch).map_err(own_refusal)?;
         self.must_take(role).map_err(own_refusal)?;
-        if role == proto::WireRole::Owned {
+        if role == model::StoreRole::Owned {
             self.changed(batch.records().iter().map(|stamped| stamped.record.home()));
         }
         let merged = self.store.merge(batch.incoming(role)).await;
@@ -71,7 +71,7 @@ impl LocalNode {
         records: Vec<WireRecord>,
         deadline: Duration,
     ) -> Result<StoreReply, CallError> {
-        let role = proto::WireRole::Owned;
+        let role = model::StoreRole::Owned;
         if node != self.id {
             return self.peers.store(node, role, epoch, records, deadline).await;
         }
@@ -109,8 +109,8 @@ impl LocalNode {
     /// # Errors
     ///
     /// [`proto::CallRefusal::Refused`].
-    pub(crate) fn must_take(&self, role: proto::WireRole) -> Result<(), CallRefusal> {
-        if role == proto::WireRole::Owned || self.health.drain_state().takes_hints() {
+    pub(crate) fn must_take(&self, role: model::StoreRole) -> Result<(), CallRefusal> {
+        if role == model::StoreRole::Owned || self.health.drain_state().takes_hints() {
             return Ok(());
         }
         Err(CallRefusal::Refused(
@@ -161,12 +161,10 @@ impl LocalNode {
                     let source = sources
                         .as_ref()
                         .and_then(|sources| sources.get(place).copied());
-                    let (role, source) = (
-                        encoding::store_role(role),
-                        source.unwrap_or(RecordSource::Other),
-                    );
+                    let source = source.unwrap_or(RecordSource::Other);
                     incoming.push(IncomingRecord {
                         record,
+                        archive: encoding::archive(sent),
                         stamp: sent.stamp,
                         role,
                         source,
@@ -183,7 +181,7 @@ impl LocalNode {
         }
         let _under_way = self.must_go_by(epoch)?;
         self.must_take(role)?;
-        if role == proto::WireRole::Owned {
+        if role == model::StoreRole::Owned {
             let home_of = |place: &usize| records.get(*place).map(|record| record.home);
             if let Some(home) = stored
                 .iter()

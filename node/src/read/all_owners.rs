@@ -12,7 +12,7 @@ use ::cluster::{Millis, NodeId, TableEpoch};
 use api::database::ReadError;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use model::Home;
+use model::{Home, QuestionSelector};
 use proto::ScanRequest;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,7 +34,10 @@ impl QueryCoordinator {
         };
         // Who lacks a claim of an agent does not name its question either, though others may have
         // claims on it there. Who lacks a retraction does not name what takes that back.
-        let is_by_origin = matches!(request.selector, proto::ScanSelector::Origin(_));
+        let is_by_origin = matches!(
+            request.selector,
+            proto::ScanSelector::Indexed(QuestionSelector::Origin(_))
+        );
         let is_retraction = |record: &StoredRecord| record.retraction().is_some();
         let mut is_first = true;
         for _ in 0..ATTEMPTS_MAX {

@@ -13,7 +13,7 @@ use model::lens::{self, ExclusionReason, LensTerms, Resolution, StoredClaim};
 use model::near::SimilarityQuery;
 use model::record::Retraction;
 use model::search::{QuestionScope, SubjectPart};
-use model::{AgentId, RecordBody, RecordId, Stamp};
+use model::{AgentId, QuestionSelector, RecordBody, RecordId, Stamp};
 use proto::ScanSelector;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -192,21 +192,25 @@ pub(crate) fn selector(selection: &QuestionSelection, filter: &ClaimFilter) -> S
         );
     }
     if quarantined && subject.is_none() {
-        return ScanSelector::Origin(ReferenceAnchor::QUARANTINE.0);
+        return ScanSelector::Indexed(QuestionSelector::Origin(ReferenceAnchor::QUARANTINE.0));
     }
     let origin = filter
         .agent
         .map(|agent| agent.0)
         .or(filter.source.map(|source| source.0));
     match (subject, prefix, predicate, origin) {
-        (Some(subject), _, predicate, _) => ScanSelector::Subject { subject, predicate },
-        (None, Some(prefix), predicate, _) => ScanSelector::Prefix {
+        (Some(subject), _, predicate, _) => {
+            ScanSelector::Indexed(QuestionSelector::Subject { subject, predicate })
+        }
+        (None, Some(prefix), predicate, _) => ScanSelector::Indexed(QuestionSelector::Prefix {
             prefix: prefix.as_str().to_owned(),
             predicate,
-        },
-        (None, None, _, Some(origin)) => ScanSelector::Origin(origin),
-        (None, None, Some(predicate), None) => ScanSelector::Predicate(predicate),
-        (None, None, None, None) => ScanSelector::Every,
+        }),
+        (None, None, _, Some(origin)) => ScanSelector::Indexed(QuestionSelector::Origin(origin)),
+        (None, None, Some(predicate), None) => {
+            ScanSelector::Indexed(QuestionSelector::Predicate(predicate))
+        }
+        (None, None, None, None) => ScanSelector::Indexed(QuestionSelector::All),
     }
 }
 

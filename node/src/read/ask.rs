@@ -238,7 +238,7 @@ pub(crate) fn fetch(
             record: encoding::to_wire(&record),
             hint: false,
         }),
-        IdLookup::Erased(erasure) => FoundState::Erased(encoding::erasure(&erasure)),
+        IdLookup::Erased(erasure) => FoundState::Erased(erasure),
         IdLookup::Damaged(_) => FoundState::Damaged,
         IdLookup::Absent => match reader.hint(id)? {
             Some(record) => FoundState::Held(proto::HeldRecord {

@@ -5,8 +5,8 @@ use crate::read::merge::UnitedAnswers;
 use crate::read::owners::GatheredAnswers;
 use crate::read::scan::ScannedQuestion;
 use api::database::{Consistency, ReadError};
-use model::Question;
 use model::record::Subject;
+use model::{Question, QuestionSelector};
 use proto::{ScanRequest, VoteForm};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -44,21 +44,24 @@ impl QueryCoordinator {
 
 /// The same scan about another name of its subject.
 pub(super) fn by_name(request: &ScanRequest, name: &Subject) -> ScanRequest {
-    let predicate = if let proto::ScanSelector::Subject { predicate, .. } = &request.selector {
-        predicate.clone()
-    } else {
-        None
-    };
+    let predicate =
+        if let proto::ScanSelector::Indexed(QuestionSelector::Subject { predicate, .. }) =
+            &request.selector
+        {
+            predicate.clone()
+        } else {
+            None
+        };
     let after = request.after.as_ref();
     let after = after.map(|after| Question {
         subject: name.clone(),
         predicate: after.predicate.clone(),
     });
     ScanRequest {
-        selector: proto::ScanSelector::Subject {
+        selector: proto::ScanSelector::Indexed(QuestionSelector::Subject {
             subject: name.clone(),
             predicate,
-        },
+        }),
         after,
         ..request.clone()
     }

@@ -7,7 +7,7 @@
 
 use crate::read::scan::{SCAN_BYTES_MAX, ScanError, ScanResult, ScannedQuestion, ScannedRecord};
 use model::record::{Predicate, Subject};
-use model::{Home, Question};
+use model::{Home, Question, QuestionSelector};
 use proto::limits::PAGE_RECORDS_MAX;
 use proto::{ScanRequest, ScanSelector, VoteForm};
 use std::collections::BTreeMap;
@@ -189,13 +189,17 @@ fn is_asked(request: &ScanRequest, question: &Question) -> bool {
     let is_after = request.after.as_ref().is_none_or(|after| after < question);
     is_after
         && match &request.selector {
-            ScanSelector::Subject { subject, predicate } => {
+            ScanSelector::Indexed(QuestionSelector::Subject { subject, predicate }) => {
                 *subject == question.subject && is(predicate)
             }
-            ScanSelector::Prefix { prefix, predicate } => {
+            ScanSelector::Indexed(QuestionSelector::Prefix { prefix, predicate }) => {
                 question.subject.as_str().starts_with(prefix.as_str()) && is(predicate)
             }
-            ScanSelector::Predicate(predicate) => *predicate == question.predicate,
-            ScanSelector::Origin(_) | ScanSelector::Every | ScanSelector::Near(..) => true,
+            ScanSelector::Indexed(QuestionSelector::Predicate(predicate)) => {
+                *predicate == question.predicate
+            }
+            ScanSelector::Indexed(QuestionSelector::Origin(_))
+            | ScanSelector::Indexed(QuestionSelector::All)
+            | ScanSelector::Near(..) => true,
         }
 }

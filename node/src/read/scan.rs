@@ -12,16 +12,14 @@ use crate::read::standing_claims::StandingClaims;
 use crate::read::vote_counts::VoteCounts;
 use api::database::ReadError;
 use model::lens::{AuthorStanding, Cardinality, StoredBallot, VoteCount, VotePoll};
-use model::{AgentId, Home, Question, RecordId, Stamp};
+use model::{AgentId, Home, Question, QuestionSelector, RecordId, Stamp};
 use proto::{ScanRequest, VoteForm};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::atomic::{AtomicBool, Ordering};
 use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::{
-    self, IdLookup, PostedRecords, PostingsEnd, QuestionSelector, StoreReader, answers,
-};
+use storage::store::{self, IdLookup, PostedRecords, PostingsEnd, StoreReader, answers};
 use storage::stored::StoredRecord;
 
 /// Up to so many claims on one question are read whole. Of more, what an author has said before is
@@ -208,31 +206,28 @@ pub(crate) fn scan(
     if request.hints {
         return scan_hints(reader, request, abandoned);
     }
-    let listed = match &request.selector {
+    let source = match &request.selector {
         proto::ScanSelector::Near(near, scope) => {
             let wanted = usize::try_from(request.limit).unwrap_or(usize::MAX);
             let wanted = (&request.homes, wanted);
-            Some(caches.similar.questions(reader, (near, scope), wanted)?)
+            QuestionSource::Listed(caches.similar.questions(reader, (near, scope), wanted)?)
         }
-        proto::ScanSelector::Origin(origin) if *origin == ReferenceAnchor::QUARANTINE.0 => {
-            Some(quarantined(reader, standing, request.as_of)?)
+        proto::ScanSelector::Indexed(QuestionSelector::Origin(origin))
+            if *origin == ReferenceAnchor::QUARANTINE.0 =>
+        {
+            QuestionSource::Listed(quarantined(reader, standing, request.as_of)?)
         }
-        proto::ScanSelector::Subject { .. }
-        | proto::ScanSelector::Prefix { .. }
-        | proto::ScanSelector::Predicate(_)
-        | proto::ScanSelector::Origin(_)
-        | proto::ScanSelector::Every => None,
+        proto::ScanSelector::Indexed(selector) => QuestionSource::Index(selector),
     };
     let is_ranked = matches!(request.selector, proto::ScanSelector::Near(..));
-    let selector = selector(&request.selector);
     let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
     let mut after = request.after.clone();
     let bytes_max = ScanLimits::of(request).bytes;
     let (mut scanned, mut looks, mut bytes_left) = (ScanResult::default(), 0, bytes_max);
     loop {
-        let questions = match &listed {
-            Some(listed) => behind(listed, after.as_ref(), limit),
-            None => reader.questions(&selector, after.as_ref(), limit)?,
+        let questions = match &source {
+            QuestionSource::Listed(listed) => behind(listed, after.as_ref(), limit),
+            QuestionSource::Index(selector) => reader.questions(selector, after.as_ref(), limit)?,
         };
         let last = questions.len() < limit;
         for question in questions {
@@ -269,6 +264,13 @@ pub(crate) fn scan(
             return Ok(scanned);
         }
     }
+}
+
+/// Where a scan takes its questions from.
+enum QuestionSource<'a> {
+    /// They were all found beforehand.
+    Listed(BTreeSet<Question>),
+    Index(&'a QuestionSelector),
 }
 
 /// The questions with claims that curators have set aside, released since or not. Cost: a look at
@@ -539,18 +541,4 @@ pub(crate) fn take(ballots: &mut VoteCount, vote: &StoredRecord, claim: &StoredR
 
 fn length(record: &StoredRecord) -> u64 {
     record.archive().len() as u64
-}
-
-fn selector(selector: &proto::ScanSelector) -> QuestionSelector {
-    match selector.clone() {
-        proto::ScanSelector::Subject { subject, predicate } => {
-            QuestionSelector::Subject { subject, predicate }
-        }
-        proto::ScanSelector::Prefix { prefix, predicate } => {
-            QuestionSelector::Prefix { prefix, predicate }
-        }
-        proto::ScanSelector::Predicate(predicate) => QuestionSelector::Predicate(predicate),
-        proto::ScanSelector::Origin(origin) => QuestionSelector::Origin(ReferenceAnchor(origin)),
-        proto::ScanSelector::Every | proto::ScanSelector::Near(..) => QuestionSelector::All,
-    }
 }

@@ -6,9 +6,9 @@
 
 use model::{Envelope, Home, Record, RecordId, Stamp};
 use proto::{ARCHIVE_FORMAT, Bytes};
-use storage::log::RecordKind;
-use storage::store::{ErasedRecord, IncomingRecord, RecordSource, StoreRole};
-use storage::stored::{self, StoredRecord};
+use storage::log::ArchiveKind;
+use storage::store::{IncomingRecord, RecordSource};
+use storage::stored::{self, RecordArchive, StoredRecord};
 
 /// A record that this node has verified and stamped.
 #[derive(Clone, Debug)]
@@ -63,14 +63,15 @@ impl EncodedRecords {
     }
 
     /// The records for this node's own log.
-    pub(crate) fn incoming(&self, role: proto::WireRole) -> Vec<IncomingRecord> {
-        let incoming = |StampedRecord { record, stamp }: &StampedRecord| IncomingRecord {
-            record: record.clone(),
-            stamp: *stamp,
-            role: store_role(role),
+    pub(crate) fn incoming(&self, role: model::StoreRole) -> Vec<IncomingRecord> {
+        let incoming = |(stamped, wire): (&StampedRecord, _)| IncomingRecord {
+            record: stamped.record.clone(),
+            archive: archive(wire),
+            stamp: stamped.stamp,
+            role,
             source: RecordSource::Other,
         };
-        self.records.iter().map(incoming).collect()
+        self.records.iter().zip(&self.wire).map(incoming).collect()
     }
 }
 
@@ -81,46 +82,6 @@ pub(crate) fn to_wire(record: &StoredRecord) -> proto::WireRecord {
         (record.id(), record.home(), record.stamp()),
         record.archive().to_vec(),
     )
-}
-
-/// Converts what is left of an erased record for another node.
-pub(crate) fn erasure(erasure: &ErasedRecord) -> proto::WireErasure {
-    let ErasedRecord {
-        id,
-        home,
-        stamp,
-        signatures,
-        eraser,
-        at: erased_at,
-    } = *erasure;
-    proto::WireErasure {
-        id,
-        home,
-        stamp,
-        signatures,
-        eraser,
-        erased_at,
-    }
-}
-
-/// The inverse of [`erasure`].
-pub(crate) fn from_erasure(erasure: &proto::WireErasure) -> ErasedRecord {
-    let proto::WireErasure {
-        id,
-        home,
-        stamp,
-        signatures,
-        eraser,
-        erased_at: at,
-    } = *erasure;
-    ErasedRecord {
-        id,
-        home,
-        stamp,
-        signatures,
-        eraser,
-        at,
-    }
 }
 
 /// Converts a record from this node's log for another node, without its id.
@@ -179,7 +140,7 @@ pub(crate) fn from_wire(record: &proto::WireRecord) -> Result<StoredRecord, Inva
         return Err(InvalidRecord::Format(record.format));
     }
     let wrong = InvalidRecord::Wrong(record.id);
-    let kind = RecordKind::from_number(record.kind).ok_or(wrong)?;
+    let kind = ArchiveKind::from_number(record.kind).ok_or(wrong)?;
     let frame = storage::log::RecordFrame {
         home: record.home,
         stamp: record.stamp,
@@ -197,16 +158,16 @@ pub(crate) fn envelope(record: &proto::WireRecord) -> Result<Envelope, InvalidRe
         .ok_or(InvalidRecord::Wrong(record.id))
 }
 
-/// Converts a role on the wire to a role in the store.
-pub(crate) fn store_role(role: proto::WireRole) -> StoreRole {
-    match role {
-        proto::WireRole::Owned => StoreRole::Owned,
-        proto::WireRole::Hint => StoreRole::Hint,
-    }
+/// The archive of a record on the wire, shared with it. `None` if its kind is unknown.
+pub(crate) fn archive(record: &proto::WireRecord) -> Option<RecordArchive> {
+    Some(RecordArchive {
+        kind: ArchiveKind::from_number(record.kind)?,
+        bytes: record.archive.clone(),
+    })
 }
 
 fn wire_record(
-    kind: RecordKind,
+    kind: ArchiveKind,
     (id, home, stamp): (RecordId, Home, Stamp),
     archive: Vec<u8>,
 ) -> proto::WireRecord {

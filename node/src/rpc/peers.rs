@@ -15,6 +15,7 @@ use crate::rpc::scan_stream::ScanStream;
 use crate::rpc::store_batcher::StoreBatcher;
 use crate::world::World;
 use cluster::{NodeId, NodeKey, TableEpoch};
+use model::StoreRole;
 use proto::limits::MESSAGE_BYTES_MAX;
 use proto::wire::control_client::ControlClient;
 use proto::wire::data_client::DataClient;
@@ -26,7 +27,7 @@ use proto::{
     CompareRequest, ConfirmReply, ConfirmRequest, FetchReply, FetchRequest, FindReply, FindRequest,
     FollowPage, FollowRequest, GreetReply, GreetRequest, Message, NodeReport, ProposeReply,
     ProposeRequest, RaftReply, RaftRequest, ReportRequest, SalvagedRecords, ScanPage, ScanRequest,
-    StoreReply, TableReply, TableRequest, WireRecord, WireRole, wire,
+    StoreReply, TableReply, TableRequest, WireRecord, wire,
 };
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -329,15 +330,15 @@ impl RpcPeers {
     pub async fn store(
         &self,
         to: NodeId,
-        role: WireRole,
+        role: StoreRole,
         epoch: TableEpoch,
         records: Vec<WireRecord>,
         deadline: Duration,
     ) -> Result<StoreReply, CallError> {
         let peer = self.peer(to)?;
         let gather = match role {
-            WireRole::Owned => &peer.owned,
-            WireRole::Hint => &peer.hints,
+            StoreRole::Owned => &peer.owned,
+            StoreRole::Hint => &peer.hints,
         };
         gather.store(epoch, records, deadline).await
     }
@@ -619,7 +620,7 @@ impl RpcPeer {
                 }
             })
         };
-        let (owned, hints) = (gather(WireRole::Owned), gather(WireRole::Hint));
+        let (owned, hints) = (gather(StoreRole::Owned), gather(StoreRole::Hint));
         let places = |max: u32| Arc::new(Semaphore::new(max as usize));
         let (streams, followed) = (places(STREAMS_MAX), places(FOLLOWED_MAX));
         Self {

@@ -8,8 +8,9 @@ use crate::batching::let_batch_grow;
 use crate::rpc::error::CallError;
 use crate::world::NodeTasks;
 use cluster::TableEpoch;
+use model::StoreRole;
 use proto::limits::{MESSAGE_BYTES_FULL, STORE_RECORDS_MAX};
-use proto::{StoreReply, StoreRequest, WireRecord, WireRole};
+use proto::{StoreReply, StoreRequest, WireRecord};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,7 +59,7 @@ struct PendingStore {
 impl StoreBatcher {
     /// Starts the batcher. `send` sends one message, which was routed by the table of an epoch,
     /// within a given time.
-    pub(crate) fn start<S, F>(tasks: &NodeTasks, role: WireRole, send: S) -> Self
+    pub(crate) fn start<S, F>(tasks: &NodeTasks, role: StoreRole, send: S) -> Self
     where
         S: Fn(TableEpoch, StoreRequest, Duration) -> F + Clone + Send + 'static,
         F: Future<Output = Result<StoreReply, CallError>> + Send + 'static,
@@ -159,7 +160,7 @@ fn fits(records: usize, bytes: usize) -> bool {
 }
 
 /// Sends requests until the queue is closed and all of them are answered.
-async fn run<S, F>(role: WireRole, mut queue: mpsc::Receiver<PendingStore>, send: S)
+async fn run<S, F>(role: StoreRole, mut queue: mpsc::Receiver<PendingStore>, send: S)
 where
     S: Fn(TableEpoch, StoreRequest, Duration) -> F + Clone + Send + 'static,
     F: Future<Output = Result<StoreReply, CallError>> + Send + 'static,
@@ -207,7 +208,7 @@ fn fill(
 
 /// Sends one message, and gives every request its verdicts. Requests whose callers have gone are
 /// not sent.
-async fn deliver<S, F>(role: WireRole, load: Vec<PendingStore>, send: S)
+async fn deliver<S, F>(role: StoreRole, load: Vec<PendingStore>, send: S)
 where
     S: Fn(TableEpoch, StoreRequest, Duration) -> F,
     F: Future<Output = Result<StoreReply, CallError>>,
@@ -298,7 +299,7 @@ mod tests {
             let peer = self.clone();
             Arc::new(StoreBatcher::start(
                 &NodeTasks::default(),
-                WireRole::Owned,
+                StoreRole::Owned,
                 move |_, request, _| peer.clone().answer(request),
             ))
         }
@@ -410,7 +411,7 @@ mod tests {
         let log = Arc::clone(&sent);
         let gather = Arc::new(StoreBatcher::start(
             &NodeTasks::default(),
-            WireRole::Owned,
+            StoreRole::Owned,
             move |epoch: TableEpoch, request: StoreRequest, _| {
                 log.lock().unwrap().push((epoch.0, request.records.len()));
                 let verdicts = request
@@ -468,7 +469,7 @@ mod tests {
         let answer = refused.clone();
         let gather = Arc::new(StoreBatcher::start(
             &NodeTasks::default(),
-            WireRole::Hint,
+            StoreRole::Hint,
             move |_, _, _| std::future::ready(Err(answer.clone())),
         ));
         for stored in stores(&gather, 0..9).await.join_all().await {
@@ -480,7 +481,7 @@ mod tests {
                 takes_next: 1,
             }))
         };
-        let stored = StoreBatcher::start(&NodeTasks::default(), WireRole::Hint, short)
+        let stored = StoreBatcher::start(&NodeTasks::default(), StoreRole::Hint, short)
             .store(EPOCH, vec![record(1, 1)], SOON)
             .await;
         assert_eq!(

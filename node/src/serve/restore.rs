@@ -21,7 +21,7 @@ use crate::world::World;
 use ::cluster::control::TimedRuling;
 use model::acceptance::{KeyCache, accept_batch_with};
 use model::tree::TimeSpan;
-use model::{Home, Record, RecordId, Stamp};
+use model::{ErasedRecord, Home, Record, RecordId, Stamp, StoreRole};
 use std::error::Error;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -29,8 +29,7 @@ use std::sync::Arc;
 use storage::index::IndexEngine;
 use storage::log::{DamageKind, LogDamage, LogPosition};
 use storage::store::{
-    ErasedRecord, IdLookup, IncomingRecord, MergeOutcome, RecordSource, Store, StoreReader,
-    StoreRole, StoreWriter,
+    IdLookup, IncomingRecord, MergeOutcome, RecordSource, Store, StoreReader, StoreWriter,
 };
 use storage::stored::StoredRecord;
 
@@ -378,6 +377,7 @@ impl RestoredUnion {
             accepted.iter().filter(|accepted| accepted.is_err()).count() as u64;
         let incoming = |(stamp, record): (Stamp, Record)| IncomingRecord {
             record,
+            archive: None,
             stamp,
             role: StoreRole::Owned,
             source: RecordSource::Owner { settled: None },

@@ -10,7 +10,7 @@ use crate::settings::Settings;
 use crate::store::state::NodeState;
 use crate::world::World;
 use std::sync::Arc;
-use storage::log::RecordKind;
+use storage::log::ArchiveKind;
 use storage::store::Store;
 
 /// Opens the store, re-reads every frame, recomputes every id, verifies every signature and
@@ -78,9 +78,9 @@ pub fn verify(settings: Settings) -> Result<VerifyReport, CommandFailure> {
     Ok(VerifyReport {
         counts: vec![
             ("records read", found.records),
-            ("assertions", counts.of(RecordKind::Assertion)),
-            ("votes", counts.of(RecordKind::Vote)),
-            ("aliases", counts.of(RecordKind::Alias)),
+            ("assertions", counts.of(ArchiveKind::Assertion)),
+            ("votes", counts.of(ArchiveKind::Vote)),
+            ("aliases", counts.of(ArchiveKind::Alias)),
             ("erased", counts.erased),
         ],
         problems,

@@ -18,13 +18,11 @@ use ::cluster::findings::{Code, NodeFacts};
 use ::cluster::{TableEpoch, control};
 use api::database::{SubmitError, SubmitTerms};
 use model::set::SetSum;
-use model::{Envelope, Home, RecordId, Stamp};
+use model::{Envelope, ErasedRecord, Home, RecordId, Stamp};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use storage::log::LogPosition;
-use storage::store::{
-    ErasedRecord, IncomingRecord, MergeOutcome, StampError, Stamper, StoreReader, StoreState,
-};
+use storage::store::{IncomingRecord, MergeOutcome, StampError, Stamper, StoreReader, StoreState};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
 /// The most attempts to get a stamp, each with a higher ceiling; more than one attempt means a race

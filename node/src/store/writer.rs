@@ -18,14 +18,16 @@ use api::database::{
     WriteReceipt,
 };
 use model::set::SetSum;
-use model::{AgentId, Home, InputRefusal, Record, RecordId, RefusalCode, Stamp, Timestamp};
+use model::{
+    AgentId, ErasedRecord, Home, InputRefusal, Record, RecordId, RefusalCode, Stamp, Timestamp,
+};
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::log::{LogError, SpareJob};
 use storage::store::{
-    self, AppendError, AppendOutcome, ErasedRecord, IdLookup, IncomingRecord, MergeOutcome,
-    StoreError, StoreReader, StoreWriter,
+    self, AppendError, AppendOutcome, IdLookup, IncomingRecord, MergeOutcome, StoreError,
+    StoreReader, StoreWriter,
 };
 use tokio::sync::{mpsc, oneshot, watch};
 

@@ -170,7 +170,7 @@ impl WriteCoordinator {
         };
         let deadline = self.node.settings.owner_deadline;
         let stored = self.node.store_at(
-            (self.node.id, proto::WireRole::Owned),
+            (self.node.id, model::StoreRole::Owned),
             self.node.epoch(),
             &batch,
             deadline,
@@ -256,7 +256,7 @@ impl WriteCoordinator {
                     Output::Store(node) => {
                         replies.ask(node);
                         calls.push(self.send(
-                            (node, proto::WireRole::Owned),
+                            (node, model::StoreRole::Owned),
                             epoch,
                             Arc::clone(batch),
                         ));
@@ -264,7 +264,7 @@ impl WriteCoordinator {
                     Output::Hint { holder } => {
                         replies.ask(holder);
                         calls.push(self.send(
-                            (holder, proto::WireRole::Hint),
+                            (holder, model::StoreRole::Hint),
                             epoch,
                             Arc::clone(batch),
                         ));
@@ -345,11 +345,11 @@ impl WriteCoordinator {
 
     async fn send(
         self: &Arc<Self>,
-        (node, role): (NodeId, proto::WireRole),
+        (node, role): (NodeId, model::StoreRole),
         epoch: TableEpoch,
         batch: Arc<EncodedRecords>,
     ) -> StoreAnswer {
-        let is_timed = role == proto::WireRole::Owned && is_prompt(&batch);
+        let is_timed = role == model::StoreRole::Owned && is_prompt(&batch);
         let _timed = is_timed.then(|| TimedStore {
             writes: self,
             owner: node,

@@ -1,7 +1,7 @@
 //! What two nodes say to each other while they compare the homes that both keep.
 
 use super::headed;
-use crate::convert::record::WireErasure;
+use crate::convert::record::{erasure_from_wire, erasure_into_wire};
 use crate::field::{
     ascending, bits, fixed, home, optional_bits, optional_stamp, put_bits, required, within,
 };
@@ -15,7 +15,7 @@ use crate::{Bytes, Message, MessageHeader, wire};
 use model::set::SetSum;
 use model::sketch::{SYMBOLS_KEPT, SketchItem, SketchSymbol};
 use model::tree::{SpanDigest, TimeSpan};
-use model::{Home, HomeRange, RecordId, Stamp};
+use model::{ErasedRecord, Home, HomeRange, RecordId, Stamp};
 
 /// Begins a conversation; it asks nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +58,7 @@ pub enum SyncQuestion {
     Run(HomeRange, TimeSpan, Option<WirePlace>),
     /// None: these are for the receiver, 1 to [`STORE_RECORDS_MAX`], and what is left of erased
     /// ones.
-    Give(Vec<UnnamedRecord>, Vec<WireErasure>),
+    Give(Vec<UnnamedRecord>, Vec<ErasedRecord>),
 }
 
 /// A record without its name, which whoever verifies it finds anyhow.
@@ -130,7 +130,7 @@ pub enum SyncReply {
     Symbols(Vec<SketchSymbol>),
     /// Of the items in turn, as many as fit, whether the record is there; the records; and what is
     /// left of those that were erased.
-    Records(Vec<bool>, Vec<UnnamedRecord>, Vec<WireErasure>),
+    Records(Vec<bool>, Vec<UnnamedRecord>, Vec<ErasedRecord>),
     /// In the order of home, stamp and id.
     Run {
         /// The records.
@@ -140,7 +140,7 @@ pub enum SyncReply {
         /// How many lie in between that cannot be read.
         damaged: u64,
         /// Those in between that were erased.
-        erased: Vec<WireErasure>,
+        erased: Vec<ErasedRecord>,
     },
     /// Of each record that was given, whether it is synced now, and whether it was there before.
     Taken(Vec<(bool, bool)>),
@@ -422,13 +422,13 @@ impl SyncReply {
     }
 }
 
-fn put_erasures(erased: Vec<WireErasure>) -> Vec<wire::Erasure> {
-    erased.into_iter().map(WireErasure::into_wire).collect()
+fn put_erasures(erased: Vec<ErasedRecord>) -> Vec<wire::Erasure> {
+    erased.into_iter().map(erasure_into_wire).collect()
 }
 
-fn erasures(erased: &[wire::Erasure]) -> Result<Vec<WireErasure>, MalformedMessage> {
+fn erasures(erased: &[wire::Erasure]) -> Result<Vec<ErasedRecord>, MalformedMessage> {
     within(erased.len(), STORE_RECORDS_MAX, "erased")?;
-    erased.iter().map(WireErasure::from_wire).collect()
+    erased.iter().map(erasure_from_wire).collect()
 }
 
 impl UnnamedRecord {

@@ -3,10 +3,10 @@
 use crate::limits::MESSAGE_BYTES_MAX;
 use crate::{
     FoundRecord, FoundState, HeldRecord, HomeSet, MalformedMessage, Message, MessageHeader,
-    WireErasure, WireRecord,
+    WireRecord,
 };
 use model::record::{Predicate, Subject};
-use model::{AgentId, Home, RecordId, Stamp, Timestamp};
+use model::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use prost::Message as _;
@@ -108,11 +108,11 @@ pub(super) fn held() -> impl Strategy<Value = HeldRecord> {
 }
 
 /// What is left of any record.
-pub(super) fn any_erasures() -> impl Strategy<Value = WireErasure> {
+pub(super) fn any_erasures() -> impl Strategy<Value = ErasedRecord> {
     ids().prop_flat_map(erasures)
 }
 
-fn erasures(id: RecordId) -> impl Strategy<Value = WireErasure> {
+fn erasures(id: RecordId) -> impl Strategy<Value = ErasedRecord> {
     (
         homes(),
         stamps(),
@@ -121,14 +121,14 @@ fn erasures(id: RecordId) -> impl Strategy<Value = WireErasure> {
         0..Timestamp::LIMIT,
     )
         .prop_map(move |(home, stamp, signatures, eraser, at)| {
-            let erased_at = Timestamp::from_ms(at).unwrap();
-            WireErasure {
+            let at = Timestamp::from_ms(at).unwrap();
+            ErasedRecord {
                 id,
                 home,
                 stamp,
                 signatures,
                 eraser,
-                erased_at,
+                at,
             }
         })
 }

@@ -46,13 +46,13 @@ pub use propose::{ProposeReply, ProposeRequest};
 pub use raft::{RaftKind, RaftReply, RaftRequest};
 #[cfg(feature = "next")]
 pub use raised::{RaisedReply, RaisedRequest};
-pub use record::{FoundRecord, FoundState, HeldRecord, WireErasure, WireRecord};
+pub use record::{FoundRecord, FoundState, HeldRecord, WireRecord};
 pub use refusal::CallRefusal;
 pub use report::{
     HomeHints, HomeShortfall, KeyUse, NodeReport, PeerLag, ReportRequest, WireFinding,
 };
 pub use scan::{ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, ValidMoments, VoteForm};
-pub use store::{StoreReply, StoreRequest, StoreVerdict, WireRole};
+pub use store::{StoreReply, StoreRequest, StoreVerdict};
 pub use table::{TableReply, TableRequest};
 
 /// The two methods of [`crate::Message`] that are the same for every message.

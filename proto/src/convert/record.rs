@@ -4,7 +4,7 @@ use crate::field::{fixed, home, required, within};
 use crate::limits::ARCHIVE_BYTES_MAX;
 use crate::malformed::{FieldFault, MalformedMessage};
 use crate::{Bytes, wire};
-use model::{AgentId, Home, RecordId, Stamp, Timestamp};
+use model::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp};
 
 /// A record as the log keeps it. The archive is not checked to be one, and that the id is its own
 /// is the sender's word.
@@ -93,46 +93,27 @@ impl HeldRecord {
     }
 }
 
-/// What is left of a record whose body was erased.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct WireErasure {
-    /// Its name.
-    pub id: RecordId,
-    /// Where it lived.
-    pub home: Home,
-    /// Its stamp.
-    pub stamp: Stamp,
-    /// BLAKE3 of its signatures.
-    pub signatures: [u8; 32],
-    /// Who erased it.
-    pub eraser: AgentId,
-    /// When.
-    pub erased_at: Timestamp,
+pub(crate) fn erasure_into_wire(erasure: ErasedRecord) -> wire::Erasure {
+    wire::Erasure {
+        id: erasure.id.0.to_vec(),
+        home: u32::from(erasure.home.number()),
+        stamp: erasure.stamp.to_bits(),
+        signatures: erasure.signatures.to_vec(),
+        eraser: erasure.eraser.0.to_vec(),
+        erased_at_ms: erasure.at.ms(),
+    }
 }
 
-impl WireErasure {
-    pub(crate) fn into_wire(self) -> wire::Erasure {
-        wire::Erasure {
-            id: self.id.0.to_vec(),
-            home: u32::from(self.home.number()),
-            stamp: self.stamp.to_bits(),
-            signatures: self.signatures.to_vec(),
-            eraser: self.eraser.0.to_vec(),
-            erased_at_ms: self.erased_at.ms(),
-        }
-    }
-
-    pub(crate) fn from_wire(wire: &wire::Erasure) -> Result<Self, MalformedMessage> {
-        let erased_at = Timestamp::from_ms(wire.erased_at_ms);
-        Ok(Self {
-            id: RecordId(fixed(&wire.id, "erasure.id")?),
-            home: home(wire.home, "erasure.home")?,
-            stamp: Stamp::from_bits(wire.stamp),
-            signatures: fixed(&wire.signatures, "erasure.signatures")?,
-            eraser: AgentId(fixed(&wire.eraser, "erasure.eraser")?),
-            erased_at: erased_at.ok_or(FieldFault::OutOfRange.of("erasure.erased_at_ms"))?,
-        })
-    }
+pub(crate) fn erasure_from_wire(wire: &wire::Erasure) -> Result<ErasedRecord, MalformedMessage> {
+    let at = Timestamp::from_ms(wire.erased_at_ms);
+    Ok(ErasedRecord {
+        id: RecordId(fixed(&wire.id, "erasure.id")?),
+        home: home(wire.home, "erasure.home")?,
+        stamp: Stamp::from_bits(wire.stamp),
+        signatures: fixed(&wire.signatures, "erasure.signatures")?,
+        eraser: AgentId(fixed(&wire.eraser, "erasure.eraser")?),
+        at: at.ok_or(FieldFault::OutOfRange.of("erasure.erased_at_ms"))?,
+    })
 }
 
 /// What a node knows of an id.
@@ -150,7 +131,7 @@ pub enum FoundState {
     /// The record.
     Held(HeldRecord),
     /// Its body was erased.
-    Erased(WireErasure),
+    Erased(ErasedRecord),
     /// Nothing.
     Absent,
     /// It is known, and its bytes are damaged.
@@ -170,7 +151,7 @@ impl FoundRecord {
     pub(crate) fn into_wire(self) -> wire::Found {
         let state = match self.state {
             FoundState::Held(held) => wire::found::State::Record(held.into_wire()),
-            FoundState::Erased(erasure) => wire::found::State::Erased(erasure.into_wire()),
+            FoundState::Erased(erasure) => wire::found::State::Erased(erasure_into_wire(erasure)),
             FoundState::Absent => wire::found::State::Absent(wire::Absent {}),
             FoundState::Damaged => wire::found::State::Damaged(wire::Damaged {}),
         };
@@ -189,7 +170,7 @@ impl FoundRecord {
                 (FoundState::Held(held), own)
             }
             wire::found::State::Erased(erasure) => {
-                let erasure = WireErasure::from_wire(&erasure)?;
+                let erasure = erasure_from_wire(&erasure)?;
                 (FoundState::Erased(erasure), erasure.id)
             }
             wire::found::State::Absent(wire::Absent {}) => (FoundState::Absent, id),

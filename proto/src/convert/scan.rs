@@ -13,33 +13,15 @@ use model::lens::VotePoll;
 use model::near::SimilarityQuery;
 use model::record::{Predicate, Subject, Vector};
 use model::search::QuestionScope;
-use model::{AgentId, Question, RecordId, Stamp, Timestamp};
+use model::{AgentId, Question, QuestionSelector, RecordId, Stamp, Timestamp};
 
 /// Which questions are asked for.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ScanSelector {
-    /// Those about one subject.
-    Subject {
-        /// The subject.
-        subject: Subject,
-        /// Only this one.
-        predicate: Option<Predicate>,
-    },
-    /// Those about subjects that begin with some text.
-    Prefix {
-        /// The text, at most as long as a subject; empty for all subjects.
-        prefix: String,
-        /// Only those with this predicate.
-        predicate: Option<Predicate>,
-    },
-    /// Those with one predicate.
-    Predicate(Predicate),
-    /// Those with a claim by this agent, or with one that rests on this source: its key, or its id.
-    Origin([u8; 32]),
+    /// Those that an index lists.
+    Indexed(QuestionSelector),
     /// Those with the claims that look most like this. An older node looks beyond the scope, too.
     Near(SimilarityQuery, QuestionScope),
-    /// All.
-    Every,
 }
 
 /// Asks for questions.
@@ -288,17 +270,23 @@ impl ScanSelector {
             predicate.map_or_else(String::new, |p| p.as_str().to_owned())
         };
         match self {
-            Self::Subject { subject, predicate } => Wire::Subject(wire::SubjectSelector {
-                subject: subject.as_str().to_owned(),
-                predicate: optional(predicate),
-            }),
-            Self::Prefix { prefix, predicate } => Wire::Prefix(wire::PrefixSelector {
-                prefix,
-                predicate: optional(predicate),
-            }),
-            Self::Predicate(predicate) => Wire::Predicate(predicate.as_str().to_owned()),
-            Self::Origin(origin) => Wire::Origin(origin.to_vec()),
-            Self::Every => Wire::Every(wire::EverySelector {}),
+            Self::Indexed(QuestionSelector::Subject { subject, predicate }) => {
+                Wire::Subject(wire::SubjectSelector {
+                    subject: subject.as_str().to_owned(),
+                    predicate: optional(predicate),
+                })
+            }
+            Self::Indexed(QuestionSelector::Prefix { prefix, predicate }) => {
+                Wire::Prefix(wire::PrefixSelector {
+                    prefix,
+                    predicate: optional(predicate),
+                })
+            }
+            Self::Indexed(QuestionSelector::Predicate(predicate)) => {
+                Wire::Predicate(predicate.as_str().to_owned())
+            }
+            Self::Indexed(QuestionSelector::Origin(origin)) => Wire::Origin(origin.to_vec()),
+            Self::Indexed(QuestionSelector::All) => Wire::Every(wire::EverySelector {}),
             Self::Near(SimilarityQuery::Vector { vector, similarity }, scope) => {
                 Wire::Vector(wire::VectorSelector {
                     elements: vector.as_slice().to_vec(),
@@ -328,20 +316,22 @@ impl ScanSelector {
             })
         };
         Ok(match wire {
-            Wire::Subject(wire) => Self::Subject {
+            Wire::Subject(wire) => Self::Indexed(QuestionSelector::Subject {
                 subject: subject(wire.subject)?,
                 predicate: optional(wire.predicate)?,
-            },
+            }),
             Wire::Prefix(wire) => {
                 within(wire.prefix.len(), Subject::BYTES_MAX, "prefix.prefix")?;
-                Self::Prefix {
+                Self::Indexed(QuestionSelector::Prefix {
                     prefix: wire.prefix,
                     predicate: optional(wire.predicate)?,
-                }
+                })
             }
-            Wire::Predicate(text) => Self::Predicate(predicate(text)?),
-            Wire::Origin(origin) => Self::Origin(fixed(&origin, "origin")?),
-            Wire::Every(wire::EverySelector {}) => Self::Every,
+            Wire::Predicate(text) => Self::Indexed(QuestionSelector::Predicate(predicate(text)?)),
+            Wire::Origin(origin) => {
+                Self::Indexed(QuestionSelector::Origin(fixed(&origin, "origin")?))
+            }
+            Wire::Every(wire::EverySelector {}) => Self::Indexed(QuestionSelector::All),
             Wire::Vector(wire) => {
                 let elements: Vec<_> = wire.elements.into_iter().map(f64::from).collect();
                 let vector =
@@ -501,12 +491,17 @@ mod tests {
     fn selectors() -> impl Strategy<Value = ScanSelector> {
         let predicate = || of(laws::predicates());
         prop_oneof![
-            (laws::subjects(), predicate())
-                .prop_map(|(subject, predicate)| ScanSelector::Subject { subject, predicate }),
-            ("[a-zé]{0,9}", predicate())
-                .prop_map(|(prefix, predicate)| ScanSelector::Prefix { prefix, predicate }),
-            laws::predicates().prop_map(ScanSelector::Predicate),
-            any::<[u8; 32]>().prop_map(ScanSelector::Origin),
+            (laws::subjects(), predicate()).prop_map(|(subject, predicate)| ScanSelector::Indexed(
+                QuestionSelector::Subject { subject, predicate }
+            )),
+            ("[a-zé]{0,9}", predicate()).prop_map(|(prefix, predicate)| ScanSelector::Indexed(
+                QuestionSelector::Prefix { prefix, predicate }
+            )),
+            laws::predicates().prop_map(|predicate| ScanSelector::Indexed(
+                QuestionSelector::Predicate(predicate)
+            )),
+            any::<[u8; 32]>()
+                .prop_map(|origin| ScanSelector::Indexed(QuestionSelector::Origin(origin))),
             (vec(-9.0_f32..9.0, 1..5), any::<u64>(), scopes()).prop_map(
                 |(elements, similarity, scope)| {
                     let elements: Vec<_> = elements.into_iter().map(f64::from).collect();
@@ -518,7 +513,7 @@ mod tests {
                 let hash = VisualHash(hash);
                 ScanSelector::Near(SimilarityQuery::Image { hash, bits_max }, scope)
             }),
-            Just(ScanSelector::Every),
+            Just(ScanSelector::Indexed(QuestionSelector::All)),
         ]
     }
 
@@ -608,7 +603,7 @@ mod tests {
     fn a_scan_that_breaks_a_rule_is_refused_with_the_field() {
         let request = || {
             sealed(ScanRequest {
-                selector: ScanSelector::Every,
+                selector: ScanSelector::Indexed(QuestionSelector::All),
                 after: None,
                 limit: 1,
                 homes: HomeSet::all(),

@@ -7,22 +7,13 @@ use crate::limits::{STORE_RECORDS_MAX, TEXT_BYTES_MAX};
 use crate::malformed::{FieldFault, MalformedMessage};
 use crate::wire::verdict::Verdict as Wire;
 use crate::{Message, MessageHeader, wire};
-use model::Stamp;
-
-/// As what a record is stored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum WireRole {
-    /// As an owner of its home.
-    Owned,
-    /// As a hint, until every owner has it.
-    Hint,
-}
+use model::{Stamp, StoreRole};
 
 /// Has records synced.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreRequest {
     /// As what.
-    pub role: WireRole,
+    pub role: StoreRole,
     /// The records, 1 to [`STORE_RECORDS_MAX`].
     pub records: Vec<WireRecord>,
 }
@@ -70,8 +61,8 @@ impl Message for StoreRequest {
 
     fn seal(self, header: &MessageHeader) -> Self::Wire {
         let role = match self.role {
-            WireRole::Owned => wire::Role::Owned,
-            WireRole::Hint => wire::Role::Hint,
+            StoreRole::Owned => wire::Role::Owned,
+            StoreRole::Hint => wire::Role::Hint,
         };
         let records = self
             .records
@@ -91,8 +82,8 @@ impl Message for StoreRequest {
             return Err(FieldFault::Length(0).of("records"));
         }
         let role = match wire::Role::try_from(wire.role) {
-            Ok(wire::Role::Owned) => WireRole::Owned,
-            Ok(wire::Role::Hint) => WireRole::Hint,
+            Ok(wire::Role::Owned) => StoreRole::Owned,
+            Ok(wire::Role::Hint) => StoreRole::Hint,
             Ok(wire::Role::Unspecified) | Err(_) => return Err(FieldFault::Missing.of("role")),
         };
         Ok(Self {
@@ -181,7 +172,7 @@ mod tests {
 
     #[test]
     fn the_laws_hold() {
-        let roles = prop_oneof![Just(WireRole::Owned), Just(WireRole::Hint)];
+        let roles = prop_oneof![Just(StoreRole::Owned), Just(StoreRole::Hint)];
         let requests = (roles, vec(laws::records(), 1..5));
         laws::holds(requests.prop_map(|(role, records)| StoreRequest { role, records }));
         let verdict = prop_oneof![

@@ -3,9 +3,11 @@
 //! Records come and go as JSON, like over HTTP, and are read by the same strict reader as on a
 //! node.
 
-use api::json::{EnvelopeKind, envelope_json, parse_envelope};
+use api::json::{envelope_json, parse_envelope};
 use ed25519_dalek::SigningKey;
-use model::{AgentId, Envelope, InputRefusal, RecordId, Signature, StorageProof, acceptance};
+use model::{
+    AgentId, Envelope, InputRefusal, RecordId, RecordKind, Signature, StorageProof, acceptance,
+};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 
@@ -51,7 +53,7 @@ fn sign(py: Python<'_>, envelope: &str, seeds: Vec<[u8; 32]>) -> PyResult<(Strin
 #[pyfunction]
 #[pyo3(signature = (envelope, kind = None))]
 fn accept(py: Python<'_>, envelope: &str, kind: Option<&str>) -> PyResult<String> {
-    let mut kinds = EnvelopeKind::ALL.into_iter();
+    let mut kinds = RecordKind::ALL.into_iter();
     let kind = kind.and_then(|word| kinds.find(|kind| kind.as_str() == word));
     let accepted = py.detach(|| {
         let envelope = parse_envelope(envelope.as_bytes(), kind)?;

@@ -4,8 +4,8 @@
 use super::choice::NodeChoice;
 use super::http::{HttpClient, HttpRequest};
 use crate::history::{Acknowledgement, AttemptEnding, RunHistory, WriteAttempt};
-use api::json::{EnvelopeKind, envelope_json};
-use model::Record;
+use api::json::{envelope_json, submit_path};
+use model::{Record, RecordKind};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -29,9 +29,7 @@ pub async fn write(
     history: &RunHistory,
 ) {
     let (path, body) = (
-        EnvelopeKind::of(record.body())
-            .unwrap_or(EnvelopeKind::Assertion)
-            .path(),
+        submit_path(record.body().kind().unwrap_or(RecordKind::Assertion)),
         envelope_json(record.envelope()),
     );
     let (number, mut start) = (history.begin(record), start);

@@ -277,13 +277,13 @@ fn a_speaker_says_all_kinds_of_things_and_nothing_twice_but_what_everybody_knows
             .next(number, ("a://b", &number.to_string()), &mut chance)
             .unwrap();
         let is_new = said
-            .entry(record.body().kind())
+            .entry(record.body().kind().map(model::RecordKind::as_str))
             .or_default()
             .insert(record.id());
         assert!(
             is_new
-                || record.body().kind() == Some("source")
-                || record.body().kind() == Some("epoch")
+                || record.body().kind() == Some(model::RecordKind::Source)
+                || record.body().kind() == Some(model::RecordKind::Epoch)
         );
     }
     let kinds: Vec<_> = said.keys().flatten().copied().collect();

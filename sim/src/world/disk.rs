@@ -500,7 +500,7 @@ mod tests {
         let id = |byte| RecordId([byte; 32]);
         let put =
             |log: &mut LogWriter, frame: fn(log::RecordFrame<'static>) -> Frame<'static>, byte| {
-                let (home, kind) = (Home::of_bytes(b"x"), log::RecordKind::Assertion);
+                let (home, kind) = (Home::of_bytes(b"x"), log::ArchiveKind::Assertion);
                 let record = log::RecordFrame {
                     home,
                     stamp: Stamp::MAX,

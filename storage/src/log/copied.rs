@@ -159,7 +159,7 @@ fn put(bytes: &mut [u8], at: u32, new: &[u8]) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{LogPosition, LogSettings, LogWriter, RecordFrame, RecordKind, ScanItem};
+    use super::super::{ArchiveKind, LogPosition, LogSettings, LogWriter, RecordFrame, ScanItem};
     use super::*;
     use crate::disk::{Disk, MemoryDisk};
     use model::{AgentId, Home, Stamp, Timestamp};
@@ -212,7 +212,7 @@ mod tests {
                 let record = RecordFrame {
                     home: Home::GLOBAL,
                     stamp: Stamp::from_bits(u64::from(*n)),
-                    kind: RecordKind::Assertion,
+                    kind: ArchiveKind::Assertion,
                     id: RecordId([*n; 32]),
                     archive,
                 };

@@ -41,9 +41,10 @@ fn version_of(number: u8) -> Option<u8> {
     }
 }
 
-/// What kind of body a record frame's archive holds.
+/// Which layout the archive of a record frame has. The format fixes this list: a new
+/// [`model::RecordKind`] is stored as [`ArchiveKind::Opaque`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RecordKind {
+pub enum ArchiveKind {
     /// A claim.
     Assertion,
     /// A vote.
@@ -64,7 +65,7 @@ pub enum RecordKind {
     Opaque,
 }
 
-impl RecordKind {
+impl ArchiveKind {
     /// All of them.
     pub const ALL: [Self; 9] = [
         Self::Assertion,
@@ -107,7 +108,7 @@ pub struct RecordFrame<'a> {
     /// When a node accepted it.
     pub stamp: Stamp,
     /// What the archive holds.
-    pub kind: RecordKind,
+    pub kind: ArchiveKind,
     /// Its name.
     pub id: RecordId,
     /// The rkyv archive of the signed body. Not checked to be one.
@@ -126,7 +127,7 @@ pub struct LostRecord {
     /// The length that it had, header included.
     pub length: u32,
     /// What the record was; `None` if the frame was the erasure of one.
-    pub kind: Option<RecordKind>,
+    pub kind: Option<ArchiveKind>,
     /// Its name.
     pub id: RecordId,
 }
@@ -388,7 +389,7 @@ impl Frame<'_> {
                 buffer.extend_from_slice(&position.segment.to_le_bytes());
                 buffer.extend_from_slice(&position.at.to_le_bytes());
                 buffer.extend_from_slice(&length.to_le_bytes());
-                buffer.push(kind.map_or(LOST_ERASURE, RecordKind::number));
+                buffer.push(kind.map_or(LOST_ERASURE, ArchiveKind::number));
                 buffer.extend_from_slice(id.as_ref());
             }
             #[cfg(feature = "next")]
@@ -549,7 +550,7 @@ fn decode_payload(number: u8, home: Home, stamp: Stamp, payload: &[u8]) -> Optio
             let kind = if kind == LOST_ERASURE {
                 None
             } else {
-                Some(RecordKind::from_number(kind)?)
+                Some(ArchiveKind::from_number(kind)?)
             };
             Some(Frame::Lost(LostRecord {
                 home,
@@ -577,7 +578,7 @@ fn decode_record(home: Home, stamp: Stamp, payload: &[u8]) -> Option<RecordFrame
     Some(RecordFrame {
         home,
         stamp,
-        kind: RecordKind::from_number(kind)?,
+        kind: ArchiveKind::from_number(kind)?,
         id: RecordId(*id),
         archive,
     })
@@ -595,19 +596,19 @@ mod tests {
         let record = RecordFrame {
             home,
             stamp,
-            kind: RecordKind::Assertion,
+            kind: ArchiveKind::Assertion,
             id,
             archive: b"archive",
         };
         vec![
             Frame::Record(record),
             Frame::Record(RecordFrame {
-                kind: RecordKind::Opaque,
+                kind: ArchiveKind::Opaque,
                 archive: b"",
                 ..record
             }),
             Frame::Record(RecordFrame {
-                kind: RecordKind::Alias,
+                kind: ArchiveKind::Alias,
                 ..record
             }),
             Frame::Stamp { home, stamp, id },
@@ -630,7 +631,7 @@ mod tests {
                 erased_at: Timestamp::from_ms(5).unwrap(),
             },
             Frame::Hint(RecordFrame {
-                kind: RecordKind::Vote,
+                kind: ArchiveKind::Vote,
                 ..record
             }),
             Frame::HintDone {
@@ -655,7 +656,7 @@ mod tests {
                 stamp,
                 position: LogPosition { segment: 3, at: 96 },
                 length: 400,
-                kind: Some(RecordKind::Vote),
+                kind: Some(ArchiveKind::Vote),
                 id,
             }),
             Frame::Lost(LostRecord {

@@ -43,7 +43,9 @@ pub use error::{FrameReadError, LogError};
 pub use extent::SegmentExtent;
 #[cfg(feature = "next")]
 pub(crate) use frame::VERSION_SINCE;
-pub use frame::{FRAME_HEADER, Frame, FrameError, LostRecord, RecordFrame, RecordKind, SealReason};
+pub use frame::{
+    ArchiveKind, FRAME_HEADER, Frame, FrameError, LostRecord, RecordFrame, SealReason,
+};
 pub use position::LogPosition;
 pub use reader::{LogReader, OwnedFrame, ScanItem};
 pub use report::{DamageKind, LogDamage, LogRecovery};

@@ -8,13 +8,13 @@ use super::StoreReader;
 use super::change::IndexChanges;
 use super::error::{AppendError, ReadError, StoreError};
 use super::maintain::StoreMaintenance;
-use super::merge::{MergeTerms, StoreRole};
+use super::merge::MergeTerms;
 use super::plan::{MergePlan, RecordVerdict};
 use super::shared::{IndexWriter, SharedStore, StoreState};
 use super::summary::IndexSummary;
 use crate::log::{Frame, LogError, LogWriter, SpareJob};
 use model::clock::{ClockError, HybridClock};
-use model::{Record, RecordId, Stamp};
+use model::{Record, RecordId, Stamp, StoreRole};
 use std::collections::BTreeSet;
 use std::sync::{Arc, MutexGuard};
 
@@ -76,7 +76,7 @@ impl StoreWriter {
         );
         let verdicts = records
             .iter()
-            .map(|record| plan.admit(&shared, record, StoreRole::Owned, terms));
+            .map(|record| plan.admit(&shared, (record, None), StoreRole::Owned, terms));
         let verdicts = verdicts.collect::<Result<Vec<_>, _>>()?;
         if !plan.is_empty() {
             let ceiling = self.stamp(&mut plan, wall_ms)?;

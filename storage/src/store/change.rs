@@ -19,7 +19,7 @@ use super::summary::{
 use super::sums::{SetChange, SetSums};
 use crate::index::entry::{IdEntry, Posting};
 use crate::index::{Index, IndexBatch, IndexError};
-use crate::log::{self, Frame, LogPosition, LogReader, LostRecord, RecordKind};
+use crate::log::{self, ArchiveKind, Frame, LogPosition, LogReader, LostRecord};
 use crate::stored::StoredRecord;
 use model::set::SetKey;
 use model::{Home, RecordId, Stamp};
@@ -216,7 +216,7 @@ impl<'a> IndexChanges<'a> {
                 None => self.counts.erased += 1,
             }
             let erased = kind.is_none();
-            let kind = kind.unwrap_or(RecordKind::Opaque);
+            let kind = kind.unwrap_or(ArchiveKind::Opaque);
             let entry = IdEntry {
                 position,
                 length,
@@ -348,7 +348,7 @@ impl<'a> IndexChanges<'a> {
         self.erase_superseded(&id)?;
         self.erase_hint(home, &id)?;
         self.counts.erased += 1;
-        let kind = old.map_or(RecordKind::Opaque, |old| old.kind);
+        let kind = old.map_or(ArchiveKind::Opaque, |old| old.kind);
         let entry = IdEntry {
             position,
             length,

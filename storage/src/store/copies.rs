@@ -3,13 +3,12 @@
 //! An erasure is written twice, in two batches, one after the other. It never looks far: nothing
 //! but a seal and a few frames of the log's own can come to lie in between.
 
-use super::ErasedRecord;
 use super::error::ReadError;
 use super::read::IdLookup;
 use super::shared::SharedStore;
 use crate::index::entry::IdEntry;
 use crate::log::{Frame, ScanItem};
-use model::RecordId;
+use model::{ErasedRecord, RecordId};
 use std::ops::ControlFlow;
 
 /// Within how many frames and damages from the first copy the second is looked for.

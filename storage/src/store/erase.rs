@@ -2,7 +2,6 @@
 //!
 //! Nothing here removes a byte: compaction does, once the index counts the body as erased.
 
-use super::ErasedRecord;
 use super::append::StoreWriter;
 use super::elements::UNREADABLE;
 use super::error::{AppendError, EraseError, ReadError};
@@ -11,9 +10,9 @@ use super::shared::{IndexNeeds, IndexWriter, SharedStore};
 use super::summary::{RetiredHint, SegmentGarbage, superseded, superseded_position};
 use crate::index::entry::IdEntry;
 use crate::index::entry::hint::HintEntry;
-use crate::log::{self, Frame, LogPosition, LostRecord, RecordKind};
+use crate::log::{self, ArchiveKind, Frame, LogPosition, LostRecord};
 use crate::stored::StoredRecord;
-use model::{AgentId, Home, RecordId, Stamp, Timestamp};
+use model::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -56,16 +55,15 @@ impl ErasedRemains {
     }
 }
 
-impl ErasedRecord {
-    /// What the log says of it.
-    pub fn frame(&self) -> Frame<'static> {
-        Frame::Erased {
-            home: self.home,
-            stamp: self.stamp,
-            id: self.id,
-            signatures: self.signatures,
-            eraser: self.eraser,
-            erased_at: self.at,
+impl From<&ErasedRecord> for Frame<'static> {
+    fn from(erased: &ErasedRecord) -> Self {
+        Self::Erased {
+            home: erased.home,
+            stamp: erased.stamp,
+            id: erased.id,
+            signatures: erased.signatures,
+            eraser: erased.eraser,
+            erased_at: erased.at,
         }
     }
 }
@@ -167,7 +165,7 @@ impl StoreWriter {
         erasure: &ErasedRecord,
         lost: Option<LostRecord>,
     ) -> Result<(), AppendError> {
-        let frame = erasure.frame();
+        let frame = Frame::from(erasure);
         self.free_for_compaction(writer, &erasure.id)?;
         let frames: Vec<_> = lost.map(Frame::Lost).into_iter().chain([frame]).collect();
         self.write(writer, &frames, &BTreeSet::new())?;
@@ -194,7 +192,7 @@ impl StoreWriter {
                     .map_err(AppendError::Index)?,
                 IdLookup::Erased(_)
             ) {
-                frames.push(erasure.frame());
+                frames.push(Frame::from(erasure));
             }
         }
         // Twice, as in [`Appender::erase`].
@@ -362,7 +360,7 @@ impl SharedStore {
                         stamp,
                         position,
                         length,
-                        kind: Some(RecordKind::Opaque),
+                        kind: Some(ArchiveKind::Opaque),
                         id: *id,
                     };
                     ErasedRemains {

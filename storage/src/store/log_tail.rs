@@ -8,13 +8,12 @@
 //! whatever way, is handed out once it is behind [`StoreTail::end`], at least once, or
 //! [`TailError::Lost`] says that this cannot be told.
 
-use super::ErasedRecord;
 use super::error::ReadError;
 use super::read::{IdLookup, StoreReader, id_entry_in};
 use super::shared::{IndexNeeds, SharedStore, StoreState};
 use crate::log::{self, Frame, LogPosition, LogTail, ScanItem};
 use crate::stored::StoredRecord;
-use model::{Home, RecordId};
+use model::{ErasedRecord, Home, RecordId};
 use std::sync::Arc;
 
 /// Reads what is new. See the module.

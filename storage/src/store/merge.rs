@@ -8,21 +8,11 @@ use super::append::StoreWriter;
 use super::error::AppendError;
 use super::plan::{MergePlan, RecordVerdict};
 use crate::log::Frame;
+use crate::stored::RecordArchive;
 use model::clock::ClockError;
-use model::{Home, Record, RecordId, Stamp};
+use model::{Home, Record, RecordId, Stamp, StoreRole};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// As what a store takes a record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum StoreRole {
-    /// As one of its own: found by every read, and an element of its home's set.
-    Owned,
-    /// As one that it keeps for owners of the record's home, until [`StoreWriter::discharge`]. It
-    /// is durable and found by [`super::StoreReader::hints`] and its kin only. A store may hold a
-    /// record in both roles.
-    Hint,
-}
 
 /// From whom a store takes a record; it matters at or below the time that the store closed
 /// ([`super::StoreReader::close`]).
@@ -50,6 +40,8 @@ pub enum RecordSource {
 pub struct IncomingRecord {
     /// The record, which passed the acceptance rule here.
     pub record: Record,
+    /// The archive that it was made into or read from. Without one the store makes it.
+    pub archive: Option<RecordArchive>,
     /// The stamp that a node gave it.
     pub stamp: Stamp,
     /// As what to take it.
@@ -121,6 +113,7 @@ impl StoreWriter {
         let mut verdicts = Vec::with_capacity(entries.len());
         for IncomingRecord {
             record,
+            archive,
             stamp,
             role,
             source,
@@ -137,7 +130,7 @@ impl StoreWriter {
             verdicts.push(if is_ahead {
                 None
             } else {
-                Some(plan.admit(&shared, record, *role, terms)?)
+                Some(plan.admit(&shared, (record, archive.as_ref()), *role, terms)?)
             });
         }
         if !plan.is_empty() {

@@ -62,9 +62,8 @@ pub use hints::{HINT_PAGE_BYTES_MAX, Hint, HintPage};
 pub use last_words::{Coverage, LastWords};
 pub use log_tail::{StoreChange, StoreTail, TailError};
 pub use maintain::{ScrubResult, StoreMaintenance};
-pub use merge::{IncomingRecord, MergeOutcome, RecordSource, StoreRole};
+pub use merge::{IncomingRecord, MergeOutcome, RecordSource};
 pub use postings::{PostedRecords, PostingsEnd, VisitSummary, answers};
-pub use questions::QuestionSelector;
 pub use read::{ExportSummary, IdLookup, StoreReader};
 pub use set::HomeElement;
 pub use shared::StoreState;
@@ -77,7 +76,6 @@ use crate::disk::Disk;
 use crate::index::{IndexEngine, IndexError};
 use crate::log::{self, LogRecovery};
 use model::set::SetKey;
-use model::{AgentId, Home, RecordId, Stamp, Timestamp};
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -205,21 +203,4 @@ impl fmt::Display for RebuildReason {
             }
         }
     }
-}
-
-/// What is left of an erased record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ErasedRecord {
-    /// Its id.
-    pub id: RecordId,
-    /// Its home.
-    pub home: Home,
-    /// Its stamp.
-    pub stamp: Stamp,
-    /// BLAKE3 of its signatures.
-    pub signatures: [u8; 32],
-    /// The key that ordered the erasure.
-    pub eraser: AgentId,
-    /// When.
-    pub at: Timestamp,
 }

@@ -7,13 +7,16 @@
 //! order they come, as far as the [`MergeTerms`] allow. Only an erased id takes nothing.
 
 use super::error::{AppendError, ReadError};
-use super::merge::{MergeTerms, StoreRole};
+use super::merge::MergeTerms;
 use super::read::IdLookup;
 use super::shared::SharedStore;
-use crate::log::{self, Frame, RecordKind};
-use crate::stored;
-use model::{Home, Record, RecordId, Signature, Stamp};
+use crate::log::{self, Frame};
+use crate::stored::RecordArchive;
+use model::{Home, Record, RecordId, Signature, Stamp, StoreRole};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// A record, and its archive if that is at hand.
+type OfferedRecord<'a> = (&'a Record, Option<&'a RecordArchive>);
 
 /// What is decided on one record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,15 +48,21 @@ struct HeldId {
     /// `None` while the clock has to give it one.
     stamp: Option<Stamp>,
     signatures: Vec<Signature>,
-    /// The kind and the archive of the body with these signatures, if they are at hand; those of a
-    /// hint are.
-    body: Option<(RecordKind, Vec<u8>)>,
+    /// The archive of the body with these signatures, if it is at hand; that of a hint is.
+    body: Option<RecordArchive>,
     write: IdWrite,
 }
 
 impl HeldId {
-    fn new(record: &Record, role: StoreRole, stamp: Option<Stamp>) -> Result<Self, AppendError> {
-        let body = stored::encode(record.envelope()).map_err(AppendError::Archive)?;
+    fn new(
+        (record, archive): OfferedRecord<'_>,
+        role: StoreRole,
+        stamp: Option<Stamp>,
+    ) -> Result<Self, AppendError> {
+        let body = match archive {
+            Some(archive) => archive.clone(),
+            None => RecordArchive::of(record.envelope()).map_err(AppendError::Archive)?,
+        };
         let signatures = record.envelope().signatures().to_vec();
         Ok(Self {
             role,
@@ -68,13 +77,13 @@ impl HeldId {
 
     /// The frame with the body, if that is at hand.
     fn body_frame(&self, stamp: Stamp) -> Option<Frame<'_>> {
-        let (kind, archive) = self.body.as_ref()?;
+        let RecordArchive { kind, bytes } = self.body.as_ref()?;
         let record = log::RecordFrame {
             home: self.home,
             stamp,
             kind: *kind,
             id: self.id,
-            archive,
+            archive: bytes,
         };
         Some(match self.role {
             StoreRole::Owned => Frame::Record(record),
@@ -131,13 +140,14 @@ impl MergePlan {
     pub(super) fn admit(
         &mut self,
         shared: &SharedStore,
-        record: &Record,
+        offered: OfferedRecord<'_>,
         role: StoreRole,
         terms: MergeTerms,
     ) -> Result<RecordVerdict, AppendError> {
+        let (record, _) = offered;
         let stamp = terms.stamp;
         if let Some(place) = self.places.get(&(role, record.id())).copied() {
-            return self.again(place, record, terms);
+            return self.again(place, offered, terms);
         }
         let known = match role {
             StoreRole::Owned => shared.known(&record.id()),
@@ -148,9 +158,9 @@ impl MergePlan {
                 if role == StoreRole::Owned {
                     self.unknown.insert(record.id());
                 }
-                self.add(record, role, stamp, RecordVerdict::Created)
+                self.add(offered, role, stamp, RecordVerdict::Created)
             }
-            KnownId::Gone => self.add(record, role, stamp, RecordVerdict::Created),
+            KnownId::Gone => self.add(offered, role, stamp, RecordVerdict::Created),
             KnownId::Erased => Ok(RecordVerdict::Erased),
             KnownId::Sound {
                 stamp: first,
@@ -167,15 +177,15 @@ impl MergePlan {
                     body,
                     write,
                 });
-                self.again(place, record, terms)
+                self.again(place, offered, terms)
             }
             KnownId::Damaged { stamp: first } if terms.is_exact(Some(first)) => {
-                self.add(record, role, stamp, RecordVerdict::Exists)
+                self.add(offered, role, stamp, RecordVerdict::Exists)
             }
             // What the disk lost comes back with the envelope.
             KnownId::Damaged { stamp: first } => {
                 let least = stamp.map_or(first, |stamp| stamp.min(first));
-                self.add(record, role, Some(least), RecordVerdict::Exists)
+                self.add(offered, role, Some(least), RecordVerdict::Exists)
             }
         }
     }
@@ -215,9 +225,10 @@ impl MergePlan {
     fn again(
         &mut self,
         place: usize,
-        record: &Record,
+        offered: OfferedRecord<'_>,
         terms: MergeTerms,
     ) -> Result<RecordVerdict, AppendError> {
+        let (record, _) = offered;
         let Some(held) = self.held.get_mut(place) else {
             return Ok(RecordVerdict::Exists(place));
         };
@@ -225,7 +236,7 @@ impl MergePlan {
             && (held.stamp != terms.stamp
                 || record.envelope().signatures() != held.signatures.as_slice())
         {
-            let exactly = HeldId::new(record, held.role, terms.stamp)?;
+            let exactly = HeldId::new(offered, held.role, terms.stamp)?;
             if exactly.fits(self.frame_bytes_max) {
                 *held = exactly;
             }
@@ -251,7 +262,7 @@ impl MergePlan {
             return Ok(RecordVerdict::Exists(place));
         }
         if record.envelope().signatures() < held.signatures.as_slice() {
-            let again = HeldId::new(record, held.role, held.stamp)?;
+            let again = HeldId::new(offered, held.role, held.stamp)?;
             if again.fits(self.frame_bytes_max) {
                 *held = again;
             }
@@ -262,12 +273,12 @@ impl MergePlan {
     /// A record that is written, if it fits in a segment.
     fn add(
         &mut self,
-        record: &Record,
+        offered: OfferedRecord<'_>,
         role: StoreRole,
         stamp: Option<Stamp>,
         verdict: impl Fn(usize) -> RecordVerdict,
     ) -> Result<RecordVerdict, AppendError> {
-        let held = HeldId::new(record, role, stamp)?;
+        let held = HeldId::new(offered, role, stamp)?;
         Ok(if held.fits(self.frame_bytes_max) {
             verdict(self.keep(held))
         } else {
@@ -294,7 +305,7 @@ pub(super) enum KnownId {
         stamp: Stamp,
         signatures: Vec<Signature>,
         /// Of a hint.
-        body: Option<(RecordKind, Vec<u8>)>,
+        body: Option<RecordArchive>,
     },
     Damaged {
         stamp: Stamp,
@@ -335,7 +346,10 @@ impl SharedStore {
         Ok(match self.read_hint(id, &entry)? {
             None => KnownId::Damaged { stamp },
             Some(kept) => {
-                let body = (kept.kind(), kept.archive().to_vec());
+                let body = RecordArchive {
+                    kind: kept.kind(),
+                    bytes: kept.archive().to_vec().into(),
+                };
                 KnownId::Sound {
                     stamp,
                     signatures: kept.signatures(),

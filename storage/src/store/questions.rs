@@ -11,38 +11,13 @@ use crate::index::entry::{
     origin_question, predicate_key, predicate_question, questions_of, subjects_with,
 };
 use crate::reference::ReferenceAnchor;
-use model::Question;
-use model::record::{Predicate, Subject};
+use model::record::Predicate;
+use model::{Question, QuestionSelector};
 use std::ops::ControlFlow;
 
 /// After so many claims on one question it is quicker to look for the next one than to go over the
 /// rest.
 const CLAIMS_PASSED_MAX: usize = 16;
-
-/// Which questions are asked for.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum QuestionSelector {
-    /// Those about one subject.
-    Subject {
-        /// The subject.
-        subject: Subject,
-        /// Only this one.
-        predicate: Option<Predicate>,
-    },
-    /// Those about subjects that start with some text.
-    Prefix {
-        /// The text; empty for all subjects.
-        prefix: String,
-        /// Only those with this predicate.
-        predicate: Option<Predicate>,
-    },
-    /// Those with one predicate.
-    Predicate(Predicate),
-    /// Those with a claim by this agent, or with one that rests on this source.
-    Origin(ReferenceAnchor),
-    /// All.
-    All,
-}
 
 impl StoreReader {
     /// The questions that `selector` asks for and that come after `after`, at most `max`, ordered
@@ -84,6 +59,7 @@ impl StoreReader {
             } => self.by_predicate(predicate, prefix, after, max),
             QuestionSelector::Predicate(predicate) => self.by_predicate(predicate, "", after, max),
             QuestionSelector::Origin(origin) => {
+                let origin = &ReferenceAnchor(*origin);
                 let from = after
                     .map(|question| behind(origin_key(origin, question)))
                     .unwrap_or_default();

@@ -3,7 +3,6 @@
 //! A reader never changes anything and never waits for a sync. A record is served only from a frame
 //! whose checksum holds and which is what the index said it is.
 
-use super::ErasedRecord;
 use super::change::{disagrees, unreadable};
 use super::error::ReadError;
 use super::shared::{IndexNeeds, SharedStore, StoreState};
@@ -13,7 +12,7 @@ use crate::index::Index;
 use crate::index::entry::IdEntry;
 use crate::log::{self, Frame, LogDamage, LogPosition, ScanItem};
 use crate::stored::StoredRecord;
-use model::{RecordId, Stamp};
+use model::{ErasedRecord, RecordId, Stamp};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 

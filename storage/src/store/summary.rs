@@ -6,15 +6,15 @@
 
 use crate::index::IndexEngine;
 use crate::index::entry::{FORMAT, IndexTable, position_bytes};
-use crate::log::{LogPosition, RecordKind};
+use crate::log::{ArchiveKind, LogPosition};
 use model::set::SetKey;
 use model::{Home, RecordId, Stamp};
 
 /// How many records the store holds, erased ones left out unless named.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RecordCounts {
-    /// By kind, in the order of [`RecordKind::ALL`].
-    by_kind: [u64; RecordKind::ALL.len()],
+    /// By kind, in the order of [`ArchiveKind::ALL`].
+    by_kind: [u64; ArchiveKind::ALL.len()],
     /// Ids whose body was erased.
     pub erased: u64,
     /// Records kept for owners of their home that have not confirmed them; they are no part of this
@@ -29,8 +29,8 @@ impl RecordCounts {
     }
 
     /// How many records of one kind there are.
-    pub fn of(&self, kind: RecordKind) -> u64 {
-        let counted = RecordKind::ALL.into_iter().zip(self.by_kind);
+    pub fn of(&self, kind: ArchiveKind) -> u64 {
+        let counted = ArchiveKind::ALL.into_iter().zip(self.by_kind);
         counted
             .filter(|(counted, _)| *counted == kind)
             .map(|(_, count)| count)
@@ -38,7 +38,7 @@ impl RecordCounts {
     }
 
     /// The count of one kind.
-    pub(super) fn count(&mut self, kind: RecordKind) -> &mut u64 {
+    pub(super) fn count(&mut self, kind: ArchiveKind) -> &mut u64 {
         let [
             assertion,
             vote,
@@ -51,15 +51,15 @@ impl RecordCounts {
             opaque,
         ] = &mut self.by_kind;
         match kind {
-            RecordKind::Assertion => assertion,
-            RecordKind::Vote => vote,
-            RecordKind::Alias => alias,
-            RecordKind::Retraction => retraction,
-            RecordKind::Source => source,
-            RecordKind::Epoch => epoch,
-            RecordKind::GoldStandard => gold_standard,
-            RecordKind::Outcome => outcome,
-            RecordKind::Opaque => opaque,
+            ArchiveKind::Assertion => assertion,
+            ArchiveKind::Vote => vote,
+            ArchiveKind::Alias => alias,
+            ArchiveKind::Retraction => retraction,
+            ArchiveKind::Source => source,
+            ArchiveKind::Epoch => epoch,
+            ArchiveKind::GoldStandard => gold_standard,
+            ArchiveKind::Outcome => outcome,
+            ArchiveKind::Opaque => opaque,
         }
     }
 }
@@ -82,7 +82,7 @@ impl IndexSummary {
         ids: LogPosition::START,
         postings: LogPosition::START,
         counts: RecordCounts {
-            by_kind: [0; RecordKind::ALL.len()],
+            by_kind: [0; ArchiveKind::ALL.len()],
             erased: 0,
             hints: 0,
         },

@@ -8,11 +8,11 @@ use crate::world::World;
 use cluster::control::{FormatVersion, VersionRange};
 use cluster::membership::ClusterKey;
 use cluster::{ClusterId, NodeId, TableEpoch};
-use model::{HomeRange, RecordId, Stamp};
+use model::{HomeRange, QuestionSelector, RecordId, Stamp, StoreRole};
 use proto::{
     BodiesRequest, Bytes, ConfirmRequest, FetchRequest, FoundState, GreetRequest, HomeSet,
     ProposeReply, ProposeRequest, RaftKind, RaftRequest, ScanEnd, ScanRequest, ScanSelector,
-    StoreVerdict, SyncQuestion, SyncReply, SyncRequest, TableRequest, VoteForm, WireRole,
+    StoreVerdict, SyncQuestion, SyncReply, SyncRequest, TableRequest, VoteForm,
 };
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -47,7 +47,7 @@ async fn every_call_arrives_and_is_answered() {
         let report = peers.report(to, SOON).await.unwrap();
         assert_eq!((report.node, report.leader), (to.0, Some(nodes[from].id.0)));
         let stored = peers
-            .store(to, WireRole::Hint, EPOCH, vec![record(1), record(2)], SOON)
+            .store(to, StoreRole::Hint, EPOCH, vec![record(1), record(2)], SOON)
             .await
             .unwrap();
         let stamps = [1, 2].map(|bits| StoreVerdict::Created(Stamp::from_bits(bits)));
@@ -123,7 +123,7 @@ async fn every_stream_arrives_whole_and_ends() {
     let (homes, as_of) = (HomeSet::all(), Stamp::MAX);
     let votes = VoteForm::None;
     let scan = ScanRequest {
-        selector: ScanSelector::Every,
+        selector: ScanSelector::Indexed(QuestionSelector::All),
         after: None,
         limit: 200,
         homes,
@@ -373,7 +373,7 @@ async fn concurrent_stores_are_sent_in_few_messages() {
             let (peers, to) = (nodes[0].peers.clone(), nodes[1].id);
             stores.spawn(async move {
                 let stored = peers
-                    .store(to, WireRole::Owned, EPOCH, vec![record(number)], SOON)
+                    .store(to, StoreRole::Owned, EPOCH, vec![record(number)], SOON)
                     .await
                     .unwrap();
                 assert_eq!(

@@ -4,7 +4,8 @@ use super::node::{AWHILE, EPOCH, HERE, KEY, RpcNode, SOON, record};
 use crate::rpc::{CallError, Credentials};
 use crate::world::{CallCourier, CallFate, World};
 use cluster::NodeId;
-use proto::{ProposeRequest, WireRole};
+use model::StoreRole;
+use proto::ProposeRequest;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::TcpListener;
@@ -83,7 +84,7 @@ async fn stopping_node_answers_calls_in_progress() {
     let (peers, to) = (nodes[0].peers.clone(), nodes[1].id);
     let store = tokio::spawn(async move {
         peers
-            .store(to, WireRole::Owned, EPOCH, vec![record(1)], SOON)
+            .store(to, StoreRole::Owned, EPOCH, vec![record(1)], SOON)
             .await
     });
     nodes[1].fake.until(|fake| fake.messages() == 1).await;
@@ -167,7 +168,7 @@ async fn messages_are_lost_and_duplicated_as_the_fault_hook_says() {
             .peers
             .store(
                 receiver.id,
-                WireRole::Owned,
+                StoreRole::Owned,
                 EPOCH,
                 vec![record(1)],
                 deadline,

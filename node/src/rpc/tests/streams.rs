@@ -4,7 +4,7 @@ use super::node::{AWHILE, FakeService, RpcNode, SOON};
 use crate::rpc::channels::STREAMS_MAX;
 use crate::rpc::sink::PAGES_WAITING_MAX;
 use crate::rpc::{CallError, ScanItem, ScanStream};
-use model::Stamp;
+use model::{QuestionSelector, Stamp};
 use proto::limits::SCAN_QUESTIONS_MAX;
 use proto::{FetchRequest, FollowRequest, HomeMark, HomeSet, ScanRequest, ScanSelector, VoteForm};
 use std::sync::atomic::Ordering;
@@ -15,7 +15,7 @@ const ALL: usize = 1 << 20;
 
 /// More questions than the buffers on the way can hold, with one record of 1 KB each.
 const MANY: ScanRequest = ScanRequest {
-    selector: ScanSelector::Every,
+    selector: ScanSelector::Indexed(QuestionSelector::All),
     after: None,
     limit: SCAN_QUESTIONS_MAX,
     homes: HomeSet::NONE,

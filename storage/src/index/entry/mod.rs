@@ -8,7 +8,7 @@
 pub mod hint;
 pub mod set;
 
-use crate::log::{LogPosition, RecordKind};
+use crate::log::{ArchiveKind, LogPosition};
 use crate::reference::{ReferenceAnchor, ReferenceKind};
 use model::record::{KnownKind, Predicate, Subject};
 use model::{AgentId, Home, Question, RecordId, Stamp, Timestamp};
@@ -116,7 +116,7 @@ pub struct IdEntry {
     /// Its stamp.
     pub stamp: Stamp,
     /// What the record is; of an erased one that this index never saw the body of, opaque.
-    pub kind: RecordKind,
+    pub kind: ArchiveKind,
     /// Whether the record was erased; then it stays so for ever.
     pub erased: bool,
 }
@@ -125,8 +125,8 @@ pub struct IdEntry {
 const ERASED: u8 = 1;
 
 /// The other bits, by kind.
-fn kind_bits(kind: RecordKind) -> u8 {
-    if kind == RecordKind::Opaque {
+fn kind_bits(kind: ArchiveKind) -> u8 {
+    if kind == ArchiveKind::Opaque {
         0
     } else {
         kind.number() << 1
@@ -161,7 +161,7 @@ impl IdEntry {
         let home = Home::from_number(u16::from_le_bytes(take(&mut value)?))?;
         let stamp = Stamp::from_bits(u64::from_le_bytes(take(&mut value)?));
         let [flags] = take(&mut value)?;
-        let kind = RecordKind::ALL
+        let kind = ArchiveKind::ALL
             .into_iter()
             .find(|kind| kind_bits(*kind) == flags & !ERASED)?;
         value.is_empty().then_some(Self {
@@ -518,7 +518,7 @@ mod tests {
             prop_assert_eq!(predicate_question(&predicate_key(&question)), Some(question.clone()));
             prop_assert_eq!(origin_question(&origin_key(&origin, &question)), Some((origin, question)));
             prop_assert_eq!(entry_id(&IdEntry::key(&target)), Some(target));
-            for (kind, erased) in RecordKind::ALL.into_iter().flat_map(|kind| [(kind, false), (kind, true)]) {
+            for (kind, erased) in ArchiveKind::ALL.into_iter().flat_map(|kind| [(kind, false), (kind, true)]) {
                 let (length, home, stamp) = (9, Home::GLOBAL, posting.stamp);
                 let entry = IdEntry { position: at, length, home, stamp, kind, erased };
                 prop_assert_eq!(IdEntry::decode(&entry.encode()), Some(entry));
@@ -533,7 +533,7 @@ mod tests {
             length: 9,
             home: Home::GLOBAL,
             stamp: Stamp::ZERO,
-            kind: RecordKind::Vote,
+            kind: ArchiveKind::Vote,
             erased: false,
         };
         let mut value = entry.encode();

@@ -22,7 +22,7 @@ fn write_example(disk: Arc<dyn Disk>, dir: &Path) {
     let stored = RecordFrame {
         home,
         stamp: now,
-        kind: RecordKind::Vote,
+        kind: ArchiveKind::Vote,
         id: id(300),
         archive: b"an archive",
     };
@@ -57,7 +57,7 @@ fn write_example(disk: Arc<dyn Disk>, dir: &Path) {
             id: id(300),
         },
         Frame::Record(RecordFrame {
-            kind: RecordKind::Opaque,
+            kind: ArchiveKind::Opaque,
             ..stored
         }),
     ])
@@ -71,7 +71,7 @@ fn write_example(disk: Arc<dyn Disk>, dir: &Path) {
         stamp: now,
         position,
         length: 128,
-        kind: Some(RecordKind::Vote),
+        kind: Some(ArchiveKind::Vote),
         id: id(302),
     };
     log.append(&[

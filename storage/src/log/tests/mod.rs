@@ -51,7 +51,7 @@ fn record(n: u64, archive: &[u8]) -> Frame<'_> {
     Frame::Record(RecordFrame {
         home: Home::of_bytes(b"x"),
         stamp,
-        kind: RecordKind::Assertion,
+        kind: ArchiveKind::Assertion,
         id: id(n),
         archive,
     })

@@ -2,15 +2,15 @@
 //! comes, crashes and fails.
 
 use super::super::{
-    IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreError, StoreReader, StoreRole,
-    StoreState, StoreWriter,
+    IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreError, StoreReader, StoreState,
+    StoreWriter,
 };
 use super::records::{RECORDS, VARIANTS, variant};
 use super::world::{START_MS, TestStore, agent, copy_of_index, record};
 use crate::disk::{DiskCrash, DiskFault};
 use crate::index::{EntryVisitor, Index, IndexBatch, IndexError};
 use model::set::SetLeaf;
-use model::{Home, Record, RecordId, Stamp, Timestamp};
+use model::{Home, Record, RecordId, Stamp, StoreRole, Timestamp};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, mpsc};
@@ -45,6 +45,7 @@ fn below(reader: &StoreReader, until: Stamp) -> ClosedElements {
 fn incoming(n: usize, v: usize, stamp: Stamp, source: RecordSource) -> IncomingRecord {
     IncomingRecord {
         record: variant(n, v),
+        archive: None,
         stamp,
         role: StoreRole::Owned,
         source,
@@ -209,6 +210,7 @@ impl StorePair {
             drop(body);
             IncomingRecord {
                 record: record.into_iter().find(is_it).unwrap(),
+                archive: None,
                 stamp,
                 role: StoreRole::Owned,
                 source,
@@ -568,6 +570,7 @@ fn closing_waits_for_a_merge_under_way_so_the_sum_that_is_told_has_it() {
         let source = RecordSource::Owner { settled: None };
         let entry = IncomingRecord {
             record: late.clone(),
+            archive: None,
             stamp: at(100),
             role: StoreRole::Owned,
             source,

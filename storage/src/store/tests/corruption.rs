@@ -2,13 +2,13 @@
 //! index.
 
 use super::super::note::{IndexCondition, IndexNote};
-use super::super::{IncomingRecord, RebuildReason, RecordSource, StoreRole};
+use super::super::{IncomingRecord, RebuildReason, RecordSource};
 use super::world::{ExpectedStore, TestStore, record, settle};
 use crate::disk::DiskCrash;
 use crate::index::conformance::copy_folder;
 use crate::index::entry::IndexTable;
 use crate::index::{IndexBatch, IndexEngine, IndexSettings, folder};
-use model::Stamp;
+use model::{Stamp, StoreRole};
 use std::fs;
 use std::ops::ControlFlow;
 use std::os::unix::fs::FileExt;
@@ -294,6 +294,7 @@ fn killed(engine: IndexEngine, copy: &Path) -> TestStore {
     }
     let hint = |n: usize| IncomingRecord {
         record: record(n),
+        archive: None,
         stamp: Stamp::from_bits(1 + n as u64),
         role: StoreRole::Hint,
         source: RecordSource::Other,

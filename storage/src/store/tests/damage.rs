@@ -2,8 +2,7 @@
 //! outlives a damaged frame.
 
 use super::super::{
-    AppendOutcome, IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreReader, StoreRole,
-    StoreState,
+    AppendOutcome, IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreReader, StoreState,
 };
 use super::erasure::log_holds;
 use super::records::signed_otherwise;
@@ -12,7 +11,7 @@ use crate::disk::{Disk, DiskCrash, MemoryDisk};
 use crate::index::IndexEngine;
 use crate::log::{Frame, LogPosition, LogWriter, RecordFrame, SEGMENT_BYTES_LEAST};
 use model::record::Authors;
-use model::{Record, RecordBody, Stamp, Timestamp, acceptance};
+use model::{Record, RecordBody, Stamp, StoreRole, Timestamp, acceptance};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -411,6 +410,7 @@ fn a_damaged_hint_is_told_of_and_can_be_healed_delivered_and_erased() {
         let (mut appender, reader, _) = world.open();
         let hint = |n: usize| IncomingRecord {
             record: record(n),
+            archive: None,
             stamp: Stamp::from_bits(1 + n as u64),
             role: StoreRole::Hint,
             source: RecordSource::Other,

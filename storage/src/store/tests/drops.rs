@@ -4,7 +4,7 @@
 use super::super::dropped::STEP;
 use super::super::{
     AppendOutcome, IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreError, StoreReader,
-    StoreRole, StoreWriter,
+    StoreWriter,
 };
 use super::crashes::{every_call_fails, go_on};
 use super::erasure::log_holds;
@@ -16,7 +16,7 @@ use crate::disk::{DiskCrash, DiskFault};
 use crate::index::IndexEngine;
 use crate::index::entry::{IdEntry, IndexTable};
 use model::set::SetSum;
-use model::{Home, Stamp, Timestamp};
+use model::{Home, Stamp, StoreRole, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
@@ -71,6 +71,7 @@ fn a_dropped_home_leaves_the_index_and_the_log_and_a_rebuild_agrees() {
         let home = record(0).home();
         let hint = IncomingRecord {
             record: record(4),
+            archive: None,
             stamp: Stamp::ZERO,
             role: StoreRole::Hint,
             source: RecordSource::Other,
@@ -167,6 +168,7 @@ fn what_comes_back_while_its_home_is_being_dropped_is_new_and_stays() {
         let later = Stamp::new(START_MS + 5, 0).unwrap();
         let incoming = |n: &usize| IncomingRecord {
             record: record(*n),
+            archive: None,
             stamp: later,
             role: StoreRole::Owned,
             source: RecordSource::Owner { settled: None },

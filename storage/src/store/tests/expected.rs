@@ -4,17 +4,14 @@ use super::records::{
     CLAIMS, RECORDS, SOURCE, VARIANTS, VOTES_END, agent, question, record, smaller, variant,
 };
 use super::world::{SET_KEY, START_MS};
-use crate::log::{LogPosition, RecordKind};
+use crate::log::{ArchiveKind, LogPosition};
 use crate::reference::{RecordReference, ReferenceAnchor, ReferenceKind};
-use crate::store::{
-    AppendOutcome, HomeElement, IdLookup, MergeOutcome, PostingsEnd, QuestionSelector, StoreReader,
-    StoreRole,
-};
+use crate::store::{AppendOutcome, HomeElement, IdLookup, MergeOutcome, PostingsEnd, StoreReader};
 use crate::stored::StoredRecord;
 use model::set::{SetLeaf, SetSum};
 use model::sketch::{SetSketch, SketchItem};
 use model::tree::TimeSpan;
-use model::{Home, Question, RecordBody, RecordId, Stamp, canonical};
+use model::{Home, Question, QuestionSelector, RecordBody, RecordId, Stamp, StoreRole, canonical};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
@@ -229,9 +226,12 @@ impl ExpectedStore {
         self.check_queries(reader);
         let counts = reader.counts();
         let kept = |range: std::ops::Range<usize>| self.kept.range(range).count() as u64;
-        assert_eq!(counts.of(RecordKind::Assertion), kept(0..CLAIMS));
-        assert_eq!(counts.of(RecordKind::Vote), kept(CLAIMS..VOTES_END));
-        assert_eq!(counts.of(RecordKind::Alias), kept(VOTES_END..VOTES_END + 2));
+        assert_eq!(counts.of(ArchiveKind::Assertion), kept(0..CLAIMS));
+        assert_eq!(counts.of(ArchiveKind::Vote), kept(CLAIMS..VOTES_END));
+        assert_eq!(
+            counts.of(ArchiveKind::Alias),
+            kept(VOTES_END..VOTES_END + 2)
+        );
         assert_eq!(counts.records(), self.kept.len() as u64);
         assert_eq!(counts.erased, self.erased.len() as u64);
     }
@@ -371,18 +371,12 @@ impl ExpectedStore {
                 asked(&|n| question(n) == question(1)),
             ),
             (
-                QuestionSelector::Origin((&agent(9)).into()),
+                QuestionSelector::Origin(agent(9).0),
                 asked(&|n| n.is_multiple_of(5)),
             ),
-            (
-                QuestionSelector::Origin((&agent(1)).into()),
-                asked(&|n| n % 3 == 1),
-            ),
-            (
-                QuestionSelector::Origin((&SOURCE).into()),
-                asked(&|n| n % 7 == 3),
-            ),
-            (QuestionSelector::Origin((&agent(7)).into()), Vec::new()),
+            (QuestionSelector::Origin(agent(1).0), asked(&|n| n % 3 == 1)),
+            (QuestionSelector::Origin(SOURCE.0), asked(&|n| n % 7 == 3)),
+            (QuestionSelector::Origin(agent(7).0), Vec::new()),
         ];
         for (selector, wanted) in selections {
             assert_eq!(

@@ -1,13 +1,13 @@
 //! An index that fails at one of the entries that a question goes over, whichever: an error, or all
 //! of the answer.
 
-use super::super::{PostingsEnd, QuestionSelector, ReadError, StoreReader};
+use super::super::{PostingsEnd, ReadError, StoreReader};
 use super::merges::incoming;
 use super::world::{RECORDS, TestStore, agent, copy_of_index, question, record, records};
 use crate::index::{EntryVisitor, Index, IndexBatch, IndexEngine, IndexError};
 use crate::log::LogPosition;
 use crate::reference::{ReferenceAnchor, ReferenceKind};
-use model::Stamp;
+use model::{QuestionSelector, Stamp};
 use std::fmt::Debug;
 use std::io;
 use std::ops::ControlFlow;
@@ -187,7 +187,7 @@ fn questions() -> Vec<(&'static str, StoreQuestion)> {
         ),
         (
             "questions of an agent",
-            select(QuestionSelector::Origin(ReferenceAnchor::from(&agent(0)))),
+            select(QuestionSelector::Origin(agent(0).0)),
         ),
         (
             "export",
@@ -213,7 +213,7 @@ fn an_index_that_fails_at_any_entry_never_makes_an_answer_shorter() {
             n,
             1,
             Stamp::new(world.wall_ms, 5).unwrap(),
-            super::super::StoreRole::Hint,
+            model::StoreRole::Hint,
         )
     });
     appender.merge(incoming(&hints), world.wall_ms).unwrap();

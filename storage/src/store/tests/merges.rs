@@ -2,7 +2,7 @@
 //! the same sets, and nothing acknowledged is lost.
 
 use super::super::{
-    EraseError, IncomingRecord, MergeOutcome, RecordSource, StoreError, StoreReader, StoreRole,
+    EraseError, IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreError, StoreReader,
     StoreWriter,
 };
 use super::crashes::{every_call_fails, go_on};
@@ -11,7 +11,8 @@ use super::records::{RECORDS, VARIANTS, variant};
 use super::world::{ExpectedStore, START_MS, TestStore, agent, record, settle};
 use crate::disk::{DiskCrash, DiskFault};
 use crate::index::IndexEngine;
-use model::{Home, Stamp, Timestamp};
+use crate::stored::RecordArchive;
+use model::{Home, Stamp, StoreRole, Timestamp};
 use proptest::prelude::*;
 
 /// Number, variant, stamp and role of a record that comes in.
@@ -24,6 +25,7 @@ fn at(ms: u64) -> Stamp {
 pub(super) fn incoming(entries: &[MergeEntry]) -> Vec<IncomingRecord> {
     let one = |(n, v, stamp, role): &MergeEntry| IncomingRecord {
         record: variant(*n, *v),
+        archive: None,
         stamp: *stamp,
         role: *role,
         source: RecordSource::Owner { settled: None },
@@ -484,4 +486,25 @@ fn the_time_of_queries_covers_what_was_merged_and_stays_behind_the_wall_clock() 
     assert!(
         matches!(appended[..], [super::super::AppendOutcome::Created { stamp }] if stamp > before)
     );
+}
+
+#[test]
+fn an_archive_that_comes_with_a_record_is_stored_as_it_is() {
+    let mut offered = incoming(&[(0, 0, at(1), StoreRole::Owned)]);
+    let record = offered[0].record.clone();
+    // An archive is read from its end, so this one holds the same record in other bytes.
+    let made = RecordArchive::of(record.envelope()).unwrap();
+    let bytes = [&[0; 16], &made.bytes[..]].concat();
+    offered[0].archive = Some(RecordArchive {
+        bytes: bytes.clone().into(),
+        ..made
+    });
+    let store = TestStore::new();
+    let (mut writer, reader, _) = store.open();
+    writer.merge(offered, START_MS).unwrap();
+    let IdLookup::Found(stored) = reader.get(&record.id()).unwrap() else {
+        panic!("the record is missing")
+    };
+    assert_eq!(stored.archive(), bytes);
+    assert_eq!(stored.to_envelope().as_ref(), Some(record.envelope()));
 }

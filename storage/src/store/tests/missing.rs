@@ -1,12 +1,12 @@
 //! Parts of the log are gone, whichever: a start notices, the sets tell it to others, and what they
 //! bring makes the store whole.
 
-use super::super::{IdLookup, IncomingRecord, RecordSource, StoreReader, StoreRole};
+use super::super::{IdLookup, IncomingRecord, RecordSource, StoreReader};
 use super::world::{CLAIMS, TestStore, record, settle};
 use crate::disk::Disk;
 use crate::index::IndexEngine;
 use model::set::SetSum;
-use model::{Home, Stamp};
+use model::{Home, Stamp, StoreRole};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -151,6 +151,7 @@ fn check(engine: IndexEngine, gone: MissingPart) {
     let held: Vec<_> = (0..CLAIMS)
         .map(|n| IncomingRecord {
             record: record(n),
+            archive: None,
             stamp: held(n),
             role: StoreRole::Owned,
             source,
@@ -251,6 +252,7 @@ fn what_was_closed_before_the_end_of_the_log_was_lost_stays_closed() {
     let (mut appender, reader, _) = world.open();
     let late = IncomingRecord {
         record: record(CLAIMS),
+        archive: None,
         stamp: until,
         role: StoreRole::Owned,
         source: RecordSource::Other,

@@ -1,8 +1,8 @@
 //! Writing and reading, with nothing going wrong.
 
 use super::super::{
-    AppendError, AppendOutcome, IdLookup, PostedRecords, PostingsEnd, QuestionSelector, ReadError,
-    RebuildReason, StoreReader, StoreState,
+    AppendError, AppendOutcome, IdLookup, PostedRecords, PostingsEnd, ReadError, RebuildReason,
+    StoreReader, StoreState,
 };
 use super::world::{
     CLAIMS, ExpectedStore, RECORDS, START_MS, TestStore, agent, question, record, records, settle,
@@ -12,7 +12,7 @@ use crate::index::conformance::copy_folder;
 use crate::index::{IndexEngine, IndexError};
 use crate::log::LogPosition;
 use crate::reference::{ReferenceAnchor, ReferenceKind};
-use model::{RecordId, Stamp, Timestamp};
+use model::{QuestionSelector, RecordId, Stamp, Timestamp};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -2,10 +2,7 @@
 //! release.
 
 use super::super::summary::about;
-use super::super::{
-    ErasedRecord, IdLookup, IncomingRecord, ReadError, RebuildReason, RecordSource, StoreReader,
-    StoreRole,
-};
+use super::super::{IdLookup, IncomingRecord, ReadError, RebuildReason, RecordSource, StoreReader};
 use super::erasure::log_holds;
 use super::world::{ExpectedStore, RECORDS, TestStore, agent, check_sets, record, records};
 use crate::disk::DiskCrash;
@@ -14,7 +11,7 @@ use crate::index::{IndexBatch, IndexEngine, IndexError};
 use model::set::{SetKey, SetLeaf, SetSum};
 use model::sketch::SketchItem;
 use model::tree::TimeSpan;
-use model::{Home, Stamp, Timestamp};
+use model::{ErasedRecord, Home, Stamp, StoreRole, Timestamp};
 use std::ops::ControlFlow;
 
 fn homes(reader: &StoreReader) -> Vec<(Home, SetSum)> {
@@ -195,6 +192,7 @@ fn a_check_finds_every_wrong_entry_of_a_set_or_a_hint() {
     let (mut appender, reader, _) = world.open();
     let incoming = |n: usize, role| IncomingRecord {
         record: record(n),
+        archive: None,
         stamp: Stamp::new(n as u64 * 1_000_000, 0).unwrap(),
         role,
         source: RecordSource::Owner { settled: None },

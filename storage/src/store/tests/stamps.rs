@@ -1,12 +1,12 @@
 //! Stamps: none is given twice, none at or below one given before, whoever gives it and whenever
 //! the node was killed.
 
-use super::super::{AppendOutcome, IncomingRecord, RecordSource, StampError, Stamper, StoreRole};
+use super::super::{AppendOutcome, IncomingRecord, RecordSource, StampError, Stamper};
 use super::records::variant;
 use super::world::{RECORDS, START_MS, TestStore, record};
 use crate::disk::{DiskCrash, DiskFault};
-use model::Stamp;
 use model::clock::CEILING_RESERVE_MS;
+use model::{Stamp, StoreRole};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::thread;
@@ -76,7 +76,7 @@ proptest! {
                 },
                 StampingEvent::Merge(n, ahead_ms) => {
                     let stamp = Stamp::new(world.wall_ms.saturating_add_signed(ahead_ms), 7).unwrap();
-                    let incoming = IncomingRecord { record: variant(n, 1), stamp, role: StoreRole::Owned, source: RecordSource::Owner { settled: None } };
+                    let incoming = IncomingRecord { record: variant(n, 1), archive: None, stamp, role: StoreRole::Owned, source: RecordSource::Owner { settled: None } };
                     drop(appender.merge(vec![incoming], world.wall_ms));
                 }
                 StampingEvent::Reserve => if appender.reserve(world.wall_ms).is_ok() {
@@ -170,6 +170,7 @@ fn a_merge_brings_the_ceiling_that_the_next_stamp_needs() {
     let ahead = Stamp::new(START_MS + world.settings.clock_offset_ms_max, 9).unwrap();
     let incoming = IncomingRecord {
         record: record(0),
+        archive: None,
         stamp: ahead,
         role: StoreRole::Hint,
         source: RecordSource::Other,

@@ -1,0 +1,75 @@
+//! The one list of the kinds of records.
+
+#[cfg(feature = "next")]
+use super::Note;
+use super::{OpaqueKind as _, PredicateDefinition};
+
+/// The kinds of records that this release knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RecordKind {
+    /// A claim.
+    Assertion,
+    /// A verdict on a claim.
+    Vote,
+    /// Two subjects that name one thing.
+    Alias,
+    /// A claim or a source no longer stands.
+    Retraction,
+    /// What claims rest on.
+    Source,
+    /// A state of knowledge that claims belong to.
+    Epoch,
+    /// Known truth.
+    GoldStandard,
+    /// A verdict on a claim by a gold standard.
+    Outcome,
+    /// What a predicate means, and how many values it has.
+    Predicate,
+    /// A text about a subject: what the next version brings.
+    #[cfg(feature = "next")]
+    Note,
+}
+
+impl RecordKind {
+    /// All that have a form of their own in the log; a definition of a predicate is kept as it was
+    /// signed.
+    pub const ALL: [Self; 8] = [
+        Self::Assertion,
+        Self::Vote,
+        Self::Alias,
+        Self::Retraction,
+        Self::Source,
+        Self::Epoch,
+        Self::GoldStandard,
+        Self::Outcome,
+    ];
+
+    /// The word that stands in `kind`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Assertion => "assertion",
+            Self::Vote => "vote",
+            Self::Alias => "alias",
+            Self::Retraction => "retraction",
+            Self::Source => "source",
+            Self::Epoch => "epoch",
+            Self::GoldStandard => "gold_standard",
+            Self::Outcome => "outcome",
+            Self::Predicate => PredicateDefinition::KIND,
+            #[cfg(feature = "next")]
+            Self::Note => Note::KIND,
+        }
+    }
+
+    /// The kind that this word stands for.
+    pub fn from_word(word: &str) -> Option<Self> {
+        #[cfg(feature = "next")]
+        if word == Note::KIND {
+            return Some(Self::Note);
+        }
+        Self::ALL
+            .into_iter()
+            .chain([Self::Predicate])
+            .find(|kind| kind.as_str() == word)
+    }
+}
