@@ -8,9 +8,9 @@
 use super::StoreSettings;
 use super::check::CheckProgress;
 use super::error::{ReadError, RebuildProgress};
-use super::moment::ReadTimestamp;
 use super::named::NamedRecords;
 use super::note::{IndexCondition, IndexNote};
+use super::read_timestamp::ReadTimestamp;
 use super::summary::{IndexSummary, RecordCounts};
 use super::sums::SetSums;
 use super::watch::WatchList;
