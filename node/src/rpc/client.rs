@@ -1,11 +1,11 @@
 //! One call: it is sealed, sent and answered in time, and the answer is checked. Faults of the
-//! simulated network ([`CallCourier`]) happen here.
+//! simulated network ([`RpcFaults`]) happen here.
 
 use crate::rpc::certificate::ShownKey;
 use crate::rpc::credentials::{CallDemand, Credentials};
 use crate::rpc::error::CallError;
 use crate::rpc::refusal;
-use crate::world::{CallCourier, carry};
+use crate::world::{RpcFaults, carry};
 use cluster::{NodeId, TableEpoch};
 use proto::{MalformedMessage, Message};
 use std::future::Future;
@@ -21,7 +21,7 @@ use tonic::{Response, Status};
 #[derive(Clone, Debug)]
 pub(crate) struct RpcClient {
     pub(crate) credentials: Arc<Credentials>,
-    pub(crate) courier: Arc<dyn CallCourier>,
+    pub(crate) rpc_faults: Arc<dyn RpcFaults>,
     pub(crate) address: SocketAddr,
     /// The node at that address; none for an address that was only heard of.
     pub(crate) to: Option<NodeId>,
@@ -75,7 +75,7 @@ impl RpcClient {
         let mut header = self.credentials.header(self.to);
         header.epoch = self.routed_by.map_or(header.epoch, |epoch| epoch.0);
         let attempt = || send(request.clone().seal(&header));
-        let carried = carry(self.courier.as_ref(), self.address, name, attempt);
+        let carried = carry(self.rpc_faults.as_ref(), self.address, name, attempt);
         match timeout(deadline, carried).await {
             Err(_) => Err(CallError::Deadline),
             Ok(answer) => answer.map_err(|status| self.failed(&status)),

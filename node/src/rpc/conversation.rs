@@ -95,8 +95,8 @@ impl SyncStream {
         let (name, cutoff, given) = (name(&ask.question), ask.cutoff, archives(&ask.question));
         let wire = ask.into_wire();
         let asked = length(&wire);
-        let (courier, address) = (self.client.courier.clone(), self.client.address);
-        let arrives = carry(courier.as_ref(), address, name, || ready(()));
+        let (rpc_faults, address) = (self.client.rpc_faults.clone(), self.client.address);
+        let arrives = carry(rpc_faults.as_ref(), address, name, || ready(()));
         timeout(deadline, arrives)
             .await
             .or(Err(CallError::Deadline))?;

@@ -563,7 +563,7 @@ impl RpcPeers {
     fn client(&self, address: SocketAddr, to: Option<NodeId>) -> RpcClient {
         RpcClient {
             credentials: Arc::clone(&self.0.credentials),
-            courier: Arc::clone(&self.0.world.courier),
+            rpc_faults: Arc::clone(&self.0.world.rpc_faults),
             address,
             to,
             routed_by: None,

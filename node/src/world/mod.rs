@@ -4,16 +4,16 @@
 //! Nothing else in this crate opens a socket, reads a clock, draws a random number or starts a
 //! thread; so the same node runs on a machine and in a simulation.
 
-mod courier;
 mod entropy;
 mod network;
+mod rpc_faults;
 mod sockets;
 mod tasks;
 mod workers;
 
-pub use courier::{CallCourier, CallFate, ReliableCourier, carry};
 pub use entropy::{Entropy, SystemEntropy};
 pub use network::{ByteStream, DatagramSocket, Network, NetworkFuture, StreamListener};
+pub use rpc_faults::{CallFate, NoRpcFaults, RpcFaults, carry};
 pub use sockets::MachineNetwork;
 pub use tasks::{NodeTasks, TaskEnd};
 pub use workers::{BlockingLoop, BlockingWorkers, BrokenWork, DiskPace};
@@ -34,7 +34,7 @@ pub struct World {
     /// The sockets.
     pub network: Arc<dyn Network>,
     /// Decides on faults of calls to other nodes.
-    pub courier: Arc<dyn CallCourier>,
+    pub rpc_faults: Arc<dyn RpcFaults>,
     /// The randomness.
     pub entropy: Arc<dyn Entropy>,
     /// Runs blocking work.
@@ -55,7 +55,7 @@ impl World {
             disk: Arc::new(StdDisk),
             clock: Arc::new(SystemClock::start()),
             network: Arc::new(MachineNetwork),
-            courier: Arc::new(ReliableCourier),
+            rpc_faults: Arc::new(NoRpcFaults),
             entropy: Arc::new(SystemEntropy),
             workers: BlockingWorkers::Threads,
             tasks: NodeTasks::default(),

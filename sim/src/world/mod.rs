@@ -71,7 +71,7 @@ impl HostEnvironment {
                 self.weather.clone(),
                 self.traffic.clone(),
             )),
-            courier: Arc::new(self.weather.clone()),
+            rpc_faults: Arc::new(self.weather.clone()),
             entropy: Arc::new(entropy),
             workers: BlockingWorkers::Inline(Arc::new(self.disk.clone())),
             tasks: NodeTasks::default(),

@@ -5,7 +5,7 @@
 //! touches what clients send.
 
 use crate::chance::SimRng;
-use node::world::{CallCourier, CallFate};
+use node::world::{CallFate, RpcFaults};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -148,7 +148,7 @@ impl NetworkFaults {
     }
 }
 
-impl CallCourier for NetworkFaults {
+impl RpcFaults for NetworkFaults {
     fn fate(&self, to: SocketAddr, method: &'static str) -> CallFate {
         let is_lost = {
             let mut state = self.state();

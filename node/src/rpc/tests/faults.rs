@@ -2,7 +2,7 @@
 
 use super::node::{AWHILE, EPOCH, HERE, KEY, RpcNode, SOON, record};
 use crate::rpc::{CallError, Credentials};
-use crate::world::{CallCourier, CallFate, World};
+use crate::world::{CallFate, RpcFaults, World};
 use cluster::NodeId;
 use model::StoreRole;
 use proto::ProposeRequest;
@@ -140,7 +140,7 @@ async fn cancelled_calls_do_not_end_other_calls() {
 #[derive(Debug)]
 struct AlwaysFails(CallFate);
 
-impl CallCourier for AlwaysFails {
+impl RpcFaults for AlwaysFails {
     fn fate(&self, _: SocketAddr, _: &'static str) -> CallFate {
         self.0
     }
@@ -156,7 +156,7 @@ async fn messages_are_lost_and_duplicated_as_the_fault_hook_says() {
         (CallFate::Duplicate, 2, true),
     ] {
         let world = World {
-            courier: Arc::new(AlwaysFails(fate)),
+            rpc_faults: Arc::new(AlwaysFails(fate)),
             ..World::machine()
         };
         let credentials = Credentials::new(NodeId(1), &KEY, Some(HERE));

@@ -25,25 +25,25 @@ pub enum CallFate {
 }
 
 /// Decides what happens to calls.
-pub trait CallCourier: Debug + Send + Sync + 'static {
+pub trait RpcFaults: Debug + Send + Sync + 'static {
     /// The fate of the next call of `method` at `to`. Called once for each call.
     fn fate(&self, to: SocketAddr, method: &'static str) -> CallFate;
 }
 
 /// Delivers everything.
 #[derive(Clone, Copy, Debug)]
-pub struct ReliableCourier;
+pub struct NoRpcFaults;
 
-impl CallCourier for ReliableCourier {
+impl RpcFaults for NoRpcFaults {
     fn fate(&self, _: SocketAddr, _: &'static str) -> CallFate {
         CallFate::Deliver
     }
 }
 
-/// Makes a call, with the fate that `courier` decides. `call` begins one attempt; a call that is
+/// Makes a call, with the fate that `rpc_faults` decides. `call` begins one attempt; a call that is
 /// lost waits for ever, so the caller sets a deadline.
 pub async fn carry<T, F>(
-    courier: &dyn CallCourier,
+    rpc_faults: &dyn RpcFaults,
     to: SocketAddr,
     method: &'static str,
     call: impl Fn() -> F,
@@ -51,7 +51,7 @@ pub async fn carry<T, F>(
 where
     F: Future<Output = T>,
 {
-    match courier.fate(to, method) {
+    match rpc_faults.fate(to, method) {
         CallFate::Deliver => call().await,
         CallFate::LoseRequest => pending().await,
         CallFate::LoseAnswer => {
@@ -73,7 +73,7 @@ mod tests {
     use std::sync::atomic::{AtomicU32, Ordering};
     use std::task::{Context, Poll, Waker};
 
-    impl CallCourier for CallFate {
+    impl RpcFaults for CallFate {
         fn fate(&self, _: SocketAddr, _: &'static str) -> CallFate {
             *self
         }
