@@ -170,7 +170,8 @@ impl Work {
             })
         };
         let stored = || {
-            let ((mut appender, _reader), records) = (open(), self.records.clone());
+            let (mut appender, _reader) = open();
+            let records = self.records.clone();
             timed(|| drop(black_box(appender.append(records, NOW_MS))))
         };
         [

@@ -20,13 +20,15 @@ pub fn loopback() -> f64 {
     let begun = now();
     let received = std::thread::scope(|scope| {
         scope.spawn(move || {
-            let (mut stream, block) = (TcpStream::connect(at).unwrap(), vec![1; BLOCK]);
+            let mut stream = TcpStream::connect(at).unwrap();
+            let block = vec![1; BLOCK];
             while begun.elapsed() < TIME {
                 stream.write_all(&block).unwrap();
             }
         });
-        let (mut stream, mut block, mut received) =
-            (listener.accept().unwrap().0, vec![0; BLOCK], 0);
+        let mut stream = listener.accept().unwrap().0;
+        let mut block = vec![0; BLOCK];
+        let mut received = 0;
         loop {
             match stream.read(&mut block).unwrap() {
                 0 => return received,

@@ -65,7 +65,8 @@ impl Postgres {
     /// Founds a database in `folder`, with a synchronous standby or without, and makes the table.
     pub fn start(folder: &Path, ports: [u16; 2], with_standby: bool) -> Self {
         let [port, standby_port] = ports;
-        let (user, primary) = (User::find(), folder.join("primary"));
+        let user = User::find();
+        let primary = folder.join("primary");
         std::fs::create_dir_all(folder).unwrap();
         user.own(folder);
         user.run(
@@ -260,7 +261,9 @@ impl Client<Row> for Session {
             signature: row.signature,
         };
         assert_eq!(verify_batch(&[item]), [true]);
-        let (id, agent, signature) = (&row.message[16..], &row.agent.0[..], &row.signature.0[..]);
+        let id = &row.message[16..];
+        let agent = &row.agent.0[..];
+        let signature = &row.signature.0[..];
         let Row {
             subject,
             predicate,

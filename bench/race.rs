@@ -189,7 +189,8 @@ impl Race<'_> {
                 .collect::<Vec<_>>()
                 .chunks(2)
             {
-                let (one, other) = (part[0], part[1]);
+                let one = part[0];
+                let other = part[1];
                 let mut stemedb = Http::connect(&urls, WRITERS).await;
                 measure(&mut results, STEMEDB, &mut stemedb, &requests(one)).await;
                 measure(
@@ -236,8 +237,10 @@ impl Race<'_> {
         let idle = Idle::start();
         let mut sessions = postgres.connect(WRITERS, Commit::Local, INSERT).await;
         let (verifier, _) = limit::fastest(&claims);
-        let (mut results, mut syncs, mut verified, mut bytes) =
-            (Results::new(), Vec::new(), Vec::new(), Vec::new());
+        let mut results = Results::new();
+        let mut syncs = Vec::new();
+        let mut verified = Vec::new();
+        let mut bytes = Vec::new();
         for part in claims.chunks(claims.len() / self.rounds).take(self.rounds) {
             let mut stemedb = Http::connect(std::slice::from_ref(&node.url), WRITERS).await;
             measure(&mut results, STEMEDB, &mut stemedb, &requests(part)).await;
@@ -309,7 +312,8 @@ impl Race<'_> {
                 };
                 asked.iter().map(ask).collect()
             };
-            let (brief, full) = (requests("brief"), requests("full"));
+            let brief = requests("brief");
+            let full = requests("full");
             let mut sessions = postgres.connect(READERS, Commit::Local, sql).await;
             let mut results = Results::new();
             for _ in 0..self.rounds {
@@ -341,10 +345,8 @@ impl Race<'_> {
         }
         let section = "memory after an import";
         let mib = |bytes: u64| bytes as f64 / f64::from(1 << 20);
-        let (own, theirs) = (
-            mib(process::memory(Some(node.pid())).now),
-            mib(postgres.memory()),
-        );
+        let own = mib(process::memory(Some(node.pid())).now);
+        let theirs = mib(postgres.memory());
         self.report.add(
             section,
             format!("StemeDB, {records} records"),

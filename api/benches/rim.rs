@@ -6,7 +6,8 @@ use std::hint::black_box;
 
 /// A claim as `stemedb import` makes them, 600 bytes.
 fn claim() -> String {
-    let (agent, signature) = ("8a".repeat(32), "74".repeat(64));
+    let agent = "8a".repeat(32);
+    let signature = "74".repeat(64);
     format!(
         r#"{{"authors":["{agent}"],"confidence":0.8,"kind":"assertion","lifecycle":"proposed","meta":{{"package":"countryinfo","version":"1.0.1"}},"object":{{"type":"Text","value":"La Paz"}},"predicate":"capital","source_class":"community","subject":"geo://country/BO","timestamp":1785000000000,"v":1,"signatures":[{{"agent_id":"{agent}","signature":"{signature}"}}]}}"#
     )

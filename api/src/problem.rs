@@ -262,7 +262,8 @@ impl Problem {
     }
 
     fn over_quota(QuotaExceeded { limit, standing }: QuotaExceeded) -> Self {
-        let (most, wait) = (standing.limit, standing.reset_s);
+        let most = standing.limit;
+        let wait = standing.reset_s;
         let what = match limit {
             QuotaLimit::Requests => format!("at most {most} requests a second"),
             QuotaLimit::Bytes => format!("at most {most} bytes a second"),
@@ -527,8 +528,10 @@ impl From<ReadError> for Problem {
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let (retry_after_s, accept_encoding) = (self.retry_after_s, self.accept_encoding);
-        let (wants_key, quota) = (self.wants_key, self.quota);
+        let retry_after_s = self.retry_after_s;
+        let accept_encoding = self.accept_encoding;
+        let wants_key = self.wants_key;
+        let quota = self.quota;
         let mut response = (status, Json(self)).into_response();
         response
             .headers_mut()

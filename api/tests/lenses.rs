@@ -250,10 +250,8 @@ async fn a_claim_shows_what_it_says_and_what_it_counts_for() {
             .unwrap()
             .as_str()
             .unwrap();
-        let (reason, value) = (
-            excluded["reason"].as_str().unwrap(),
-            &excluded["claim"]["object"]["value"],
-        );
+        let reason = excluded["reason"].as_str().unwrap();
+        let value = &excluded["claim"]["object"]["value"];
         told += &format!("{value}: {reason} by {}\n", &by[..2]);
     }
     expect![[r#"

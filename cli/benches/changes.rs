@@ -516,7 +516,8 @@ fn command(cluster: &ProcessCluster, arguments: &[&str]) -> String {
 
 /// Half a second at a time, from a second before the change to two after it.
 fn print_times(made: &Made) {
-    let (mut from, to) = (made.during.start - 2 * SLICE, made.during.end + 4 * SLICE);
+    let mut from = made.during.start - 2 * SLICE;
+    let to = made.during.end + 4 * SLICE;
     while from < to {
         let all = latencies(&made.sent, &(from..from + SLICE), None);
         let [p50, p99] = [0.5, 0.99].map(|share| all.value_at_quantile(share) as f64 / 1e3);

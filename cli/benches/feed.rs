@@ -109,7 +109,8 @@ fn latencies(report: &mut BenchReport) {
     }
     let mut taken: Vec<Vec<f64>> = vec![Vec::new(); feeds.len()];
     for claim in &claims {
-        let (begun, wanted) = (now(), id_of(claim));
+        let begun = now();
+        let wanted = id_of(claim);
         cluster.clients[0]
             .post("/v1/assert", &[], "application/json", &claim.line)
             .unwrap()
@@ -164,11 +165,14 @@ fn fail_over(report: &mut BenchReport, claims: &[SignedClaim], subscribers: usiz
     let mut cluster = ProcessCluster::start_with(3, &[("STEMEDB_INDEX_ENGINE", "fjall")]); // sled is for a million records at most
     let mut ids: Vec<_> = claims.iter().map(id_of).collect();
     ids.sort_unstable();
-    let (nodes, received, ids) = (cluster.clients.clone(), ReceivedCounts::default(), &ids);
+    let nodes = cluster.clients.clone();
+    let received = ReceivedCounts::default();
+    let ids = &ids;
     let begun = now();
     let (written, complete) = std::thread::scope(|scope| {
         for number in 0..subscribers {
-            let (nodes, received) = (&nodes, &received);
+            let nodes = &nodes;
+            let received = &received;
             scope.spawn(move || subscribe(nodes, number, ids, received));
         }
         let urls = cluster.urls();
@@ -183,7 +187,8 @@ fn fail_over(report: &mut BenchReport, claims: &[SignedClaim], subscribers: usiz
         (written, begun.elapsed())
     });
     let counted = |count: &AtomicU64| count.load(Ordering::Relaxed);
-    let (first, again) = (counted(&received.first), counted(&received.again));
+    let first = counted(&received.first);
+    let again = counted(&received.again);
     assert_eq!(
         first,
         claims.len() as u64 * subscribers as u64,
@@ -221,8 +226,10 @@ fn fail_over(report: &mut BenchReport, claims: &[SignedClaim], subscribers: usiz
 
 /// Follows the feed until it has every id.
 fn subscribe(nodes: &[NodeClient], number: usize, ids: &[Vec<u8>], received: &ReceivedCounts) {
-    let (mut has, mut left) = (vec![false; ids.len()], ids.len());
-    let (mut cursor, mut line) = ("start".to_owned(), Vec::new());
+    let mut has = vec![false; ids.len()];
+    let mut left = ids.len();
+    let mut cursor = "start".to_owned();
+    let mut line = Vec::new();
     for node in (0..nodes.len()).cycle().skip(number % nodes.len()) {
         let Some(mut feed) = lines(&nodes[node], &cursor) else {
             continue;

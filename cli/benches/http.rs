@@ -132,8 +132,10 @@ fn writing(report: &mut BenchReport, rounds: usize, imported: u64) {
         written,
         verifier,
     };
-    let (mut limits, mut limit_us) = (Vec::new(), Vec::new());
-    let (mut dry, mut dry_share) = (Vec::new(), Vec::new());
+    let mut limits = Vec::new();
+    let mut limit_us = Vec::new();
+    let mut dry = Vec::new();
+    let mut dry_share = Vec::new();
     let mut measure = || {
         let before = process::core_time(None);
         let per_second = limit::measure(input.verifier, &input.imported, LIMIT_TIME);
@@ -242,7 +244,8 @@ fn write_round(engine: &str, input: &Input, own: &mut Rounds) {
     });
     let after = spent();
     let [commits_after, syncs_after] = counts();
-    let (commits, syncs) = (commits_after.since(&commits), syncs_after.since(&syncs));
+    let commits = commits_after.since(&commits);
+    let syncs = syncs_after.since(&syncs);
     own.writes.push(writes.per_second);
     own.write_node_us
         .push(per_record(before.0, after.0, input.written.len()));

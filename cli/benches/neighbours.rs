@@ -123,7 +123,8 @@ fn judge_key(report: &mut BenchReport) {
     let limits = json!({"limits": {"requests": 1_000_000, "bytes": 1_u64 << 40}});
     let token = make_key(&admin, "counted", &limits);
     let questions: Vec<_> = (0..STORED).map(claims::made_question).collect();
-    let (mut costs, mut first) = (Vec::new(), STORED);
+    let mut costs = Vec::new();
+    let mut first = STORED;
     for _ in 0..KEY_ROUNDS {
         let last = first + u64::from(KEY_RATE) * (KEY_SPAN.as_secs() + 1);
         let claims = claims::made(first..last);
@@ -141,7 +142,8 @@ fn judge_key(report: &mut BenchReport) {
         });
         costs.push((with / without - 1.0) * 100.0);
     }
-    let (section, name) = ("access keys", "processor time of a request, more by");
+    let section = "access keys";
+    let name = "processor time of a request, more by";
     let target = FigureTarget::AtMost(KEY_COST_MAX);
     report.judge(section, name, &costs, "%", target);
 }
@@ -197,7 +199,8 @@ fn main() {
     ));
     ordinary.measure(); // the first answers are slower
     for noise in chosen {
-        let (mut quiet, mut loud) = (Vec::new(), Vec::new());
+        let mut quiet = Vec::new();
+        let mut loud = Vec::new();
         for _ in 0..rounds {
             quiet.push(ordinary.measure());
             let is_over = AtomicBool::new(false);

@@ -269,7 +269,9 @@ fn compare(me: &mut HeldRecords, peer: &mut HeldRecords) -> Cost {
 
 /// How many bytes a record takes beside its body: what two of them take more than one.
 fn envelope() -> usize {
-    let (home, stamp, archive) = (Home::GLOBAL, Stamp::MAX, vec![0; BODY].into());
+    let home = Home::GLOBAL;
+    let stamp = Stamp::MAX;
+    let archive = vec![0; BODY].into();
     let record = UnnamedRecord {
         format: 1,
         kind: 1,
@@ -402,12 +404,13 @@ fn negentropy(me: &HeldRecords, peer: &HeldRecords) -> usize {
         storage.seal().unwrap();
         storage
     };
-    let (mine, theirs) = (storage(me), storage(peer));
-    let (mut asks, mut answers) = (
-        Negentropy::borrowed(&mine, 0).unwrap(),
-        Negentropy::borrowed(&theirs, 0).unwrap(),
-    );
-    let (mut have, mut need, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mine = storage(me);
+    let theirs = storage(peer);
+    let mut asks = Negentropy::borrowed(&mine, 0).unwrap();
+    let mut answers = Negentropy::borrowed(&theirs, 0).unwrap();
+    let mut have = Vec::new();
+    let mut need = Vec::new();
+    let mut bytes = 0;
     let mut next = Some(asks.initiate().unwrap());
     while let Some(question) = next {
         let answer = answers.reconcile(&question).unwrap();

@@ -76,17 +76,18 @@ fn grow(report: &mut BenchReport, engine: IndexEngine, most: u64) {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
     let mut node = start(&data, engine).0;
-    let (mut records, mut canonical) = (0, 0);
+    let mut records = 0;
+    let mut canonical = 0;
     let sizes = SIZES.into_iter().filter(|size| *size < most).chain([most]);
     for size in sizes {
-        let (mut sent, mut sending, mut spent) = (0, Duration::ZERO, Duration::ZERO);
+        let mut sent = 0;
+        let mut sending = Duration::ZERO;
+        let mut spent = Duration::ZERO;
         while records < size {
             let claims = claims::made(records..(records + PART).min(size));
             canonical += u64::try_from(claims::canonical_length(&claims)).unwrap();
-            let (import, before) = (
-                ImportRequests::of(&claims, &node.url),
-                process::core_time(Some(node.pid())),
-            );
+            let import = ImportRequests::of(&claims, &node.url);
+            let before = process::core_time(Some(node.pid()));
             sending += import.send(&node.url);
             spent += process::core_time(Some(node.pid())).saturating_sub(before);
             sent += claims.len();
@@ -139,12 +140,14 @@ impl Look {
         add("resident memory", mib(memory.now), "MiB");
         add("resident memory, most", mib(memory.most), "MiB");
         let part = |part: &str| disk::folder_bytes(&data.join(part));
-        let (log, index) = (part("wal"), part("db"));
+        let log = part("wal");
+        let index = part("db");
         add("canonical bytes", mib(self.canonical), "MiB");
         add("log", mib(log), "MiB");
         add("index while running", mib(index), "MiB");
         assert!(node.terminate().success());
-        let (log, index) = (part("wal"), part("db"));
+        let log = part("wal");
+        let index = part("db");
         let ratio = (log + index) as f64 / self.canonical as f64;
         add("index after a clean stop", mib(index), "MiB");
         match self.largest {

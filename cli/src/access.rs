@@ -344,7 +344,8 @@ impl KeyCommand {
             Self::Rotate(RotateKey { key, grace, output }) => {
                 // The others of that name end soon: they were made anew already.
                 let id = key.ids(admin)?.swap_remove(0);
-                let (path, file) = (format!("{PATH}/rotate"), output.open()?);
+                let path = format!("{PATH}/rotate");
+                let file = output.open()?;
                 let issued = post(&path, json!({"id": id, "grace_ms": grace}))?;
                 output.write(file, issued, json, console)
             }
@@ -571,7 +572,8 @@ fn print(keys: &[KeyAnswer], console: &mut CommandConsole<'_>) -> std::io::Resul
 fn at_most(key: &KeyAnswer) -> String {
     let limits = &key.limits;
     let stored = limits.storage_bytes.map(|max| {
-        let (stored, max) = (HumanBytes(key.stored_bytes), HumanBytes(max));
+        let stored = HumanBytes(key.stored_bytes);
+        let max = HumanBytes(max);
         format!("{max} stored (now {stored})")
     });
     let limits = [

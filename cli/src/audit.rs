@@ -133,7 +133,8 @@ impl AuditCommand {
             ("since", &self.since),
             ("until", &self.until),
         ];
-        let (mut entries, mut cursor) = (Vec::new(), None);
+        let mut entries = Vec::new();
+        let mut cursor = None;
         for _ in 0..PAGES_MAX {
             let mut parameters: Vec<_> = named
                 .iter()

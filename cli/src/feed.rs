@@ -272,7 +272,9 @@ mod tests {
         let mut feed = FeedStream::new((&nobody, &nobody), Vec::new(), "start".to_owned(), false);
         {
             let now = Timestamp::from_ms(0).unwrap();
-            let (for_person, color, progress) = (false, false, false);
+            let for_person = false;
+            let color = false;
+            let progress = false;
             let mut console = CommandConsole {
                 out: &mut out,
                 for_person,

@@ -81,7 +81,8 @@ impl<'a> FeedStream<'a> {
         mut take: impl FnMut(FeedEvent<'_>) -> Result<(), CommandFailure>,
     ) -> Result<(), CommandFailure> {
         let mut nodes = vec![self.client.clone()];
-        let (mut at, mut fruitless) = (0, 0);
+        let mut at = 0;
+        let mut fruitless = 0;
         loop {
             let before = self.lines;
             let ending = match nodes.get(at) {

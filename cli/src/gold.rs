@@ -125,7 +125,8 @@ impl AddGold {
 
 /// What curators know, page by page.
 fn all(client: &NodeClient) -> Result<Vec<Value>, CommandFailure> {
-    let (mut all, mut cursor) = (Vec::new(), None);
+    let mut all = Vec::new();
+    let mut cursor = None;
     loop {
         let terms = [("limit", PAGE.to_owned())]
             .into_iter()
@@ -209,11 +210,12 @@ impl CheckGold {
                 ..
             } in &measured
             {
-                let (authors, timestamp) = (
-                    authors.clone(),
-                    self.signing.timestamp.unwrap_or(*timestamp),
-                );
-                let (agent, claim, gold, correct) = (*agent, *claim, *gold, *correct);
+                let authors = authors.clone();
+                let timestamp = self.signing.timestamp.unwrap_or(*timestamp);
+                let agent = *agent;
+                let claim = *claim;
+                let gold = *gold;
+                let correct = *correct;
                 let outcome: RecordBody = Outcome {
                     authors,
                     timestamp,
@@ -252,7 +254,8 @@ fn compare(client: &NodeClient, gold: &Value) -> Result<Vec<MeasuredClaim>, Comm
             .map(str::to_owned)
             .ok_or_else(strange)
     };
-    let (subject, predicate) = (field("/envelope/subject")?, field("/envelope/predicate")?);
+    let subject = field("/envelope/subject")?;
+    let predicate = field("/envelope/predicate")?;
     let truth = gold.pointer("/envelope/object").ok_or_else(strange)?;
     let gold_time = gold
         .pointer("/envelope/timestamp")
@@ -315,11 +318,9 @@ fn show(
 ) -> Result<(), CommandFailure> {
     if json {
         let one = |one: &MeasuredClaim| {
-            let (agent, claim, gold) = (
-                one.agent.to_string(),
-                one.claim.to_string(),
-                one.gold.to_string(),
-            );
+            let agent = one.agent.to_string();
+            let claim = one.claim.to_string();
+            let gold = one.gold.to_string();
             json!({ "agent": agent, "claim": claim, "gold": gold, "correct": one.correct })
         };
         return Ok(console.json(

@@ -109,7 +109,9 @@ fn known_claim(claim: &Value, state: ClaimState) -> Option<KnownClaim> {
 
 #[test]
 fn claims_are_read_with_what_became_of_them() {
-    let (a, b, c) = ("0a".repeat(32), "0b".repeat(32), "0c".repeat(32));
+    let a = "0a".repeat(32);
+    let b = "0b".repeat(32);
+    let c = "0c".repeat(32);
     let claim = |id: &str, more: &str| {
         format!(
             r#"{{"id":"{id}","authors":["{a}"],"timestamp":5,"object":{{"type":"Number","value":7}}{more}}}"#

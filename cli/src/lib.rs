@@ -119,7 +119,8 @@ fn act(
         let key = AccessKey::find(at.access_key_file.as_deref(), url, &keys)?;
         Ok::<_, CommandFailure>(NodeClient::trusting(url, at.ca.as_deref())?.with_key(key))
     };
-    let (client, admin) = (|| reach(&at.url), || reach(&at.admin_url));
+    let client = || reach(&at.url);
+    let admin = || reach(&at.admin_url);
     match command {
         CliCommand::Serve(flags) => (node.serve)(settings::load(&flags)?.settings),
         CliCommand::Init(init) => init.run(node.init, node.undo_init, json, console),
@@ -167,7 +168,8 @@ fn act(
         CliCommand::Settings(settings) => settings.run(&admin()?, json, console),
         CliCommand::Key(key) => key.run(&admin()?, json, console),
         CliCommand::Login(login) => {
-            let (client, admin) = (&client()?, &admin()?);
+            let client = &client()?;
+            let admin = &admin()?;
             let keys = keys.as_path();
             let place = LoginPlace {
                 client,
@@ -177,7 +179,8 @@ fn act(
             login.run(place, at.ca.as_deref(), json, console)
         }
         CliCommand::Logout => {
-            let (client, admin) = (&client()?, &admin()?);
+            let client = &client()?;
+            let admin = &admin()?;
             let keys = keys.as_path();
             LoginPlace {
                 client,

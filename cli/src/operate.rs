@@ -119,7 +119,8 @@ impl EraseCommand {
                 .taken()
         };
         let bar = console.progress.then(indicatif::ProgressBar::new_spinner);
-        let (mut answer, mut told) = (ask()?, Vec::new());
+        let mut answer = ask()?;
+        let mut told = Vec::new();
         loop {
             let left = left_at(&answer);
             if left.is_empty() || self.no_wait {

@@ -38,7 +38,8 @@ impl OwnQuestion<'_> {
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let (mut taken, subject) = (Vec::<KnownClaim>::new(), composed(self.subject));
+        let mut taken = Vec::<KnownClaim>::new();
+        let subject = composed(self.subject);
         for _ in 0..ROUNDS_MAX {
             let mut claims = self.standing(client, key)?;
             // What is said meanwhile stays, and what another node does not know yet is taken back.
@@ -51,7 +52,8 @@ impl OwnQuestion<'_> {
             }
             let mut lines = Vec::new();
             for claim in &claims {
-                let (target, reason) = ((claim.id, &*subject), Brief::new(composed(reason)));
+                let target = (claim.id, &*subject);
+                let reason = Brief::new(composed(reason));
                 let (_, line) = signed_retraction(key, timestamp, target, reason)?;
                 lines.extend(line);
                 lines.push(b'\n');

@@ -38,7 +38,8 @@ pub(super) fn verify(receipt: &Value) -> (VerifyReport, Vec<String>) {
         };
         return (report, Vec::new());
     };
-    let (mut report, mut signers) = (VerifyReport::default(), Vec::new());
+    let mut report = VerifyReport::default();
+    let mut signers = Vec::new();
     let mut signatures = 0;
     for (place, signed) in list(receipt).iter().enumerate() {
         let proof = proof(signed).filter(|proof| proof.holds(id));
@@ -91,7 +92,8 @@ mod tests {
 
     #[test]
     fn a_receipt_holds_until_one_digit_of_it_changes() {
-        let (id, key) = (RecordId([7; 32]), SigningKey::from_bytes(&[1; 32]));
+        let id = RecordId([7; 32]);
+        let key = SigningKey::from_bytes(&[1; 32]);
         let proof = StorageProof::sign(id, Stamp::new(5, 1).unwrap(), 3, &key);
         let signed = |epoch| {
             json!({"node": proof.node.to_string(), "received_at": "5.1", "epoch": epoch,

@@ -142,12 +142,11 @@ impl SizingCommand {
 
     /// The figures, and how many records each node has.
     fn needs(&self, costs: &WorkCosts) -> (Vec<SizingFigure>, f64) {
-        let (copies, nodes) = (f64::from(self.replication), f64::from(self.nodes));
-        let (writes, queries, bytes) = (
-            f64::from(self.ingest_rate),
-            f64::from(self.query_rate),
-            f64::from(self.record_bytes),
-        );
+        let copies = f64::from(self.replication);
+        let nodes = f64::from(self.nodes);
+        let writes = f64::from(self.ingest_rate);
+        let queries = f64::from(self.query_rate);
+        let bytes = f64::from(self.record_bytes);
         #[expect(clippy::cast_precision_loss, reason = "an estimate")]
         let records = self.assertions as f64 * copies / nodes;
         let write_us = costs.write_us + copies * costs.copy_us;
@@ -270,7 +269,8 @@ mod tests {
 
     #[test]
     fn twice_the_nodes_have_half_of_what_grows() {
-        let (three, six) = (sizing(10_000_000, 3), sizing(10_000_000, 6));
+        let three = sizing(10_000_000, 3);
+        let six = sizing(10_000_000, 6);
         for what in ["cores", "network", "growth"] {
             assert!(
                 (value(&three, what) / value(&six, what) - 2.0).abs() < 1e-9,

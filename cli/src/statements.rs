@@ -170,8 +170,10 @@ impl SourceCommand {
             .transpose()?
             .unwrap_or_default();
         let body = |authors, timestamp| {
-            let (title, url) = (Brief::new(composed(&self.title))?, Brief::new(&*self.url)?);
-            let (content, source_class) = (Content::new(content)?, self.source_class);
+            let title = Brief::new(composed(&self.title))?;
+            let url = Brief::new(&*self.url)?;
+            let content = Content::new(content)?;
+            let source_class = self.source_class;
             Ok(SourceBody {
                 authors,
                 timestamp,

@@ -194,7 +194,8 @@ mod tests {
             let session =
                 ServerConnection::new(Arc::clone(&self.config)).map_err(io::Error::other)?;
             let mut stream = StreamOwned::new(session, socket);
-            let (mut request, mut byte) = (Vec::new(), [0]);
+            let mut request = Vec::new();
+            let mut byte = [0];
             while !request.ends_with(b"\r\n\r\n") {
                 stream.read_exact(&mut byte)?;
                 request.extend(byte);
@@ -222,10 +223,8 @@ mod tests {
     #[test]
     fn a_node_behind_tls_is_reached_if_its_authority_is_trusted() {
         let folder = tempfile::tempdir().unwrap();
-        let (front, other) = (
-            TlsFront::of("localhost", folder.path()),
-            TlsFront::of("example.com", folder.path()),
-        );
+        let front = TlsFront::of("localhost", folder.path());
+        let other = TlsFront::of("example.com", folder.path());
         assert_eq!(front.ask(Some(&front.authority)), Ok(200));
         let refused = front.ask(Some(&other.authority)).unwrap_err();
         assert!(

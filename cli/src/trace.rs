@@ -242,7 +242,8 @@ impl TraceReply {
         let Some(record) = bundle.record("record", trace.get("record")) else {
             return bundle;
         };
-        let (mut parent, claim) = (parent_of(&record), record.body().assertion());
+        let mut parent = parent_of(&record);
+        let claim = record.body().assertion();
         for (number, told) in list(trace.get("ancestry")).enumerate() {
             let name = format!("ancestry[{number}]");
             let Some(ancestor) = bundle.record(&name, Some(told)) else {

@@ -459,7 +459,8 @@ fn post_for_effect(
     let post = |parameters: &[(&str, String)]| {
         client.post(submit_path(kind), parameters, "application/json", line)
     };
-    let (effect, signed) = (("effect", "true".to_owned()), ("signed", "true".to_owned()));
+    let effect = ("effect", "true".to_owned());
+    let signed = ("signed", "true".to_owned());
     let reply = if is_signed {
         post(&[effect, signed])?
     } else {

@@ -95,7 +95,8 @@ pub(crate) fn store(cluster: &ProcessCluster) -> (Vec<Record>, BTreeSet<String>)
         acceptance::sign(likeness.0, std::slice::from_ref(&key(1))).unwrap()
     };
     let gold = |at: &str| {
-        let (subject, value) = (subject(at), Text::new(SECRET).unwrap());
+        let subject = subject(at);
+        let value = Text::new(SECRET).unwrap();
         signed(
             |authors, timestamp| {
                 RecordBody::GoldStandard(Box::new(GoldStandard {
@@ -291,16 +292,15 @@ fn nothing_outside_of_a_keys_prefixes_is_ever_seen() {
             )
         })
         .collect();
-    let (mut runner, mut answered) = (
-        TestRunner::new(Config {
-            cases: 800,
-            ..Config::default()
-        }),
-        RefCell::new(BTreeSet::new()),
-    );
+    let mut runner = TestRunner::new(Config {
+        cases: 800,
+        ..Config::default()
+    });
+    let mut answered = RefCell::new(BTreeSet::new());
     let checked = runner.run(&requests(), |(route, choices, node)| {
         let (path, parameters) = &routes[route % routes.len()];
-        let (mut path, mut query) = (path.clone(), Vec::new());
+        let mut path = path.clone();
+        let mut query = Vec::new();
         for (parameter, choice) in parameters.iter().zip(choices) {
             let name = parameter["name"].as_str().unwrap();
             let is_needed = parameter["required"] == true;

@@ -136,11 +136,13 @@ fn a_write_that_names_a_hidden_record_is_answered_like_one_that_names_none() {
     let mut routes = paths(&own[0], "post");
     // These take no records: a query is asked in `access::`, and the others below.
     routes.retain(|path| !["/v1/query", "/v1/login", "/v1/logout"].contains(&path.as_str()));
-    let (number, differs) = (Cell::new(0), RefCell::new(BTreeSet::new()));
+    let number = Cell::new(0);
+    let differs = RefCell::new(BTreeSet::new());
     let choices = (any::<[Index; 6]>(), 0..3_usize);
     let checked = TestRunner::new(Config::with_cases(200)).run(&choices, |(choices, variant)| {
         let [route, kind, subject, signer, target, node] = choices;
-        let (path, target) = (route.get(&routes), target.get(&hidden));
+        let path = route.get(&routes);
+        let target = target.get(&hidden);
         let (kind, media, parameters) = match KINDS.iter().find(|(known, _)| known == path) {
             Some((_, kind)) => (
                 *kind,
@@ -208,10 +210,8 @@ fn a_key_without_operate_gets_nothing_from_the_routes_of_operators_and_logins() 
     let send = |client: &NodeClient, path: &str| client.post(path, &[], "application/json", b"{}");
     let open = ["/v1/health", "/v1/ready", "/v1/openapi.json", "/v1/login"];
     let logins = ["/v1/login", "/v1/logout"];
-    let (gets, posts) = (
-        paths(&operator(&cluster), "get"),
-        paths(&operator(&cluster), "post"),
-    );
+    let gets = paths(&operator(&cluster), "get");
+    let posts = paths(&operator(&cluster), "post");
     assert!(gets.len() >= 10 && posts.len() >= 10);
     for path in gets.iter().filter(|path| !open.contains(&path.as_str())) {
         assert_eq!(admin.get(path, &[]).unwrap().status, 403, "{path}");

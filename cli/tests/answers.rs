@@ -148,7 +148,8 @@ fn a_corrected_table_counts_though_it_has_the_same_date() {
     let person = Person::new();
     let sources = person.file("sources.toml", DATED);
     let with = ["--sources", sources.as_str()];
-    let (misprint, corrected) = (["drug://d|dose|1005|Office"], ["drug://d|dose|5|Office"]);
+    let misprint = ["drug://d|dose|1005|Office"];
+    let corrected = ["drug://d|dose|5|Office"];
     for (table, replaced, answer) in [
         (&misprint, 0, "1005"),
         (&corrected, 1, "5"),
@@ -497,10 +498,8 @@ fn search_by_likeness_answers_the_nearest_first_with_a_score() {
         let cursor = page["meta"]["cursor"].as_str().map(str::to_owned);
         (answers.iter().map(score).collect::<Vec<_>>(), cursor)
     };
-    let (nearest, near) = (
-        ("t://nearest".to_owned(), 1.0),
-        ("t://near".to_owned(), 0.970_143),
-    );
+    let nearest = ("t://nearest".to_owned(), 1.0);
+    let near = ("t://near".to_owned(), 0.970_143);
     assert_eq!(found(&[]).0, [nearest.clone(), near.clone()]);
     let (first, cursor) = found(&["--limit", "1"]);
     assert_eq!(first, [nearest]);

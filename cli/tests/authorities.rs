@@ -72,7 +72,8 @@ fn all_nodes_know_who_is_a_curator_and_since_when_also_after_a_restart() {
         .map(|node| stable_at(&cluster, node, written))
         .collect();
 
-    let (curator, agency) = (agent(7), agent(8));
+    let curator = agent(7);
+    let agency = agent(8);
     assert!(
         cluster
             .done(0, &["curator", "add", &curator])
@@ -166,7 +167,8 @@ fn winner(cluster: &ProcessCluster, node: usize, parameters: &[(&str, &str)]) ->
 #[test]
 fn what_a_leaked_key_said_later_does_not_count_on_any_node() {
     let cluster = ProcessCluster::start(NODES);
-    let (leaked, other) = (key(1), key(2));
+    let leaked = key(1);
+    let other = key(2);
     let store = |record: &model::Record, path: &str| -> Stamp {
         let body = envelope_json(record.envelope());
         let reply = cluster.clients[0].post(path, &[], "application/json", &body);
@@ -184,7 +186,8 @@ fn what_a_leaked_key_said_later_does_not_count_on_any_node() {
     let after = store(&vote(&leaked, "test://leaked", rival.id()), "/v1/vote");
     assert_eq!(winner(&cluster, 0, &[("lens", "recency")]).0, "forged");
 
-    let (id, since) = (agent(1), last.to_string());
+    let id = agent(1);
+    let since = last.to_string();
     let blocked = cluster.done(1, &["agent", "block", &id, "--since", &since]);
     assert!(blocked.contains("is blocked since"), "{blocked}");
     until("the forged claim counts nowhere", || {

@@ -107,10 +107,8 @@ fn every_disk_is_lost_and_what_was_acknowledged_comes_back_up_to_any_point_in_ti
         } else {
             vote(&key(2), "test://0", claim(0).id())
         };
-        let (node, path) = (
-            usize::try_from(number % 3).unwrap(),
-            submit_path(record.body().kind().unwrap()),
-        );
+        let node = usize::try_from(number % 3).unwrap();
+        let path = submit_path(record.body().kind().unwrap());
         let line = envelope_json(record.envelope());
         cluster.clients[node]
             .post(path, &[], "application/json", &line)
@@ -234,7 +232,8 @@ fn what_was_erased_does_not_come_back_from_a_time_when_it_was_there() {
         let (_, taken) = post(&client(), &format!("{}/v1/assert", server.url), &line).unwrap();
         serde_json::from_str::<Value>(&taken).unwrap()
     };
-    let (erased, left) = (write("erased"), write("left"));
+    let erased = write("erased");
+    let left = write("left");
     let order = |path: &str, body: &str| {
         post(
             &client(),

@@ -87,7 +87,8 @@ fn find(client: &NodeClient, record: &Record) -> Result<(), String> {
 /// Until `work` is done, a client writes to one node after the other, asks it for something of
 /// `known`, and tries nothing twice. Returns what was acknowledged.
 fn use_during(clients: &[NodeClient], known: &[Record], work: impl FnOnce()) -> Vec<Record> {
-    let (is_done, written) = (AtomicBool::new(false), Mutex::new(Vec::new()));
+    let is_done = AtomicBool::new(false);
+    let written = Mutex::new(Vec::new());
     thread::scope(|scope| {
         let writer = scope.spawn(|| {
             for ((number, client), old) in

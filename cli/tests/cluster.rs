@@ -420,7 +420,8 @@ fn command(cluster: &ProcessCluster, node: usize, arguments: &[&str]) -> (bool, 
 #[test]
 fn what_a_node_lacks_does_not_come_while_repair_is_paused_and_comes_when_it_goes_on() {
     let mut cluster = ProcessCluster::start(3);
-    let (backup, data) = (cluster.folder().join("backup"), cluster.data_dir(2));
+    let backup = cluster.folder().join("backup");
+    let data = cluster.data_dir(2);
     let copy = |from: &Path, to: &Path| {
         std::fs::create_dir_all(to).unwrap();
         for part in ["wal", "db"] {

@@ -29,10 +29,8 @@ fn done(command: &mut Command) -> Output {
 fn what_is_exported_is_imported_whole() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
-    let (from, to) = (
-        NodeServer::start(path("from").as_ref(), &[]),
-        NodeServer::start(path("to").as_ref(), &[]),
-    );
+    let from = NodeServer::start(path("from").as_ref(), &[]);
+    let to = NodeServer::start(path("to").as_ref(), &[]);
     // The longest that a source can be: each quotation mark takes two bytes where it is signed, and
     // where it is exported.
     fs::write(path("content"), "\"".repeat(500_000) + &"x".repeat(250_000)).unwrap();
@@ -81,7 +79,8 @@ fn a_subject_is_asked_for_in_the_form_that_was_typed_and_composed() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(&folder.path().join("node"), &[]);
     let node = NodeClient::new(&server.url).unwrap();
-    let (decomposed, composed) = ("city://Tome\u{301}", "city://Tom\u{e9}");
+    let decomposed = "city://Tome\u{301}";
+    let composed = "city://Tom\u{e9}";
     for (signer, subject) in [(1, decomposed), (2, composed)] {
         let line = envelope_json(claim(&key(signer), subject, "is", "there", 1).envelope());
         node.post("/v1/assert", &[], "application/json", &line)

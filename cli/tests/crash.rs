@@ -103,7 +103,8 @@ fn write_until(
     acknowledged: &Mutex<AcknowledgedWrites>,
     enough: usize,
 ) {
-    let (progress, over) = (Condvar::new(), AtomicBool::new(false));
+    let progress = Condvar::new();
+    let over = AtomicBool::new(false);
     let round = WriterRound {
         number,
         server,
@@ -134,7 +135,8 @@ fn write_until(
 
 /// Posts single assertions and batches in turn, and notes what was acknowledged.
 fn write(round: &WriterRound<'_>, writer: u8) {
-    let (client, signer) = (client(), key(writer + 1));
+    let client = client();
+    let signer = key(writer + 1);
     for count in 0.. {
         let batch = if count % 8 == 7 { 40 } else { 1 };
         let records: Vec<_> = (0..batch)

@@ -80,7 +80,8 @@ fn alone(folder: &Path) -> (DemoNodes, NodeClient, NodeClient) {
     let ground = DemoGround::prepare(Some(folder), None, 1).unwrap();
     let mut nodes = DemoNodes::start(env!("CARGO_BIN_EXE_stemedb").as_ref(), ground).unwrap();
     let (mut clients, mut admins) = nodes.clients().unwrap();
-    let (client, admin) = (clients.remove(0), admins.remove(0));
+    let client = clients.remove(0);
+    let admin = admins.remove(0);
     until("the node is ready", || {
         nodes.check_running().unwrap();
         so(is_ready(&client))
@@ -238,7 +239,8 @@ fn writers_go_on_while_a_node_is_killed_and_comes_back_and_nothing_acknowledged_
 fn a_claim_that_is_gone_is_found_out_and_a_node_that_is_silent_is_not_taken_for_a_loss() {
     let folder = tempfile::tempdir().unwrap();
     let (nodes, client, _) = alone(folder.path());
-    let (subject, at) = ("demo://nobody".to_owned(), Duration::ZERO);
+    let subject = "demo://nobody".to_owned();
+    let at = Duration::ZERO;
     let never_written = [AcknowledgedClaim {
         id: RecordId([7; 32]),
         subject,

@@ -53,10 +53,11 @@ fn a_record_is_erased_on_every_node_also_on_one_that_was_down() {
         );
         stored.unwrap().taken().unwrap();
     }
-    let (id, holders) = (record.id().to_string(), |cluster: &ProcessCluster| {
+    let id = record.id().to_string();
+    let holders = |cluster: &ProcessCluster| {
         let has = |node: &usize| !files_with_it(&cluster.data_dir(*node).join("wal")).is_empty();
         (0..3).filter(has).collect::<Vec<_>>()
-    });
+    };
     let before = holders(&cluster);
     assert_eq!(before.len(), 2, "two copies: {before:?}");
     let away = before[0];
@@ -113,7 +114,8 @@ fn a_record_is_erased_on_every_node_also_on_one_that_was_down() {
 
 /// Writes a record to all its owners.
 fn write(cluster: &ProcessCluster, record: &Record) {
-    let (body, all) = (envelope_json(record.envelope()), ("ack", "all".to_owned()));
+    let body = envelope_json(record.envelope());
+    let all = ("ack", "all".to_owned());
     let stored = cluster.clients[0].post("/v1/assert", &[all], "application/json", &body);
     stored.unwrap().taken().unwrap();
 }
@@ -136,7 +138,8 @@ fn snapshots(backups: &Path) -> BTreeSet<(String, String)> {
 /// With which status a node restored from backups answers for each record.
 fn restored(cluster: &ProcessCluster, backups: &Path, records: [&Record; 3]) -> [u16; 3] {
     let folder = tempfile::tempdir_in(cluster.folder()).unwrap();
-    let (from, to) = (backups.to_str().unwrap(), folder.path().to_str().unwrap());
+    let from = backups.to_str().unwrap();
+    let to = folder.path().to_str().unwrap();
     cluster.done(0, &["restore", "--from", from, "--data-dir", to]);
     assert_eq!(files_with_it(folder.path()), [""; 0]);
     let server = NodeServer::start(folder.path(), &[]);

@@ -82,7 +82,8 @@ struct PlayedNode {
 
 impl PlayedNode {
     fn start(folder: &Path) -> Self {
-        let (disk, clock) = (MemoryDisk::new(), PlayedClock::new());
+        let disk = MemoryDisk::new();
+        let clock = PlayedClock::new();
         let node = Daemon::start_in(&settings(folder), world(&disk, clock.clone())).unwrap();
         let url = format!("http://{}", node.client_addr());
         Self {
@@ -154,11 +155,13 @@ fn a_full_disk_refuses_writes_with_507_while_reads_go_on_and_recovers_by_itself(
 #[test]
 fn a_node_is_not_ready_once_a_task_has_ended_that_runs_as_long_as_it_does() {
     let folder = tempfile::tempdir().unwrap();
-    let (disk, clock) = (MemoryDisk::new(), PlayedClock::new());
+    let disk = MemoryDisk::new();
+    let clock = PlayedClock::new();
     let world = world(&disk, clock);
     let tasks = world.tasks.clone();
     let node = Daemon::start_in(&settings(folder.path()), world).unwrap();
-    let (http, url) = (client(), format!("http://{}", node.client_addr()));
+    let http = client();
+    let url = format!("http://{}", node.client_addr());
     assert_eq!(get(&http, &format!("{url}/v1/ready")).0, 200);
 
     let runtime = tokio::runtime::Runtime::new().unwrap();

@@ -231,7 +231,8 @@ fn the_feed_is_served_as_ndjson_and_as_events() {
     for number in 0..2 {
         let record = claim(&key(1), "test://a", "is", "here", number);
         store(&node, std::slice::from_ref(&record));
-        let (id, mut events) = (record.id().to_string(), Vec::new());
+        let id = record.id().to_string();
+        let mut events = Vec::new();
         for lines in &mut said {
             events.extend(lines.map(Result::unwrap).find(|line| line.contains(&id)));
         }

@@ -84,7 +84,8 @@ fn a_client_that_hangs_up_leaves_nothing_behind() {
         .unwrap()
         .to_owned();
     let open_files = cluster.metric(0, "process_open_fds");
-    let (wait, mut claims) = (StopRequest::default(), Vec::new());
+    let wait = StopRequest::default();
+    let mut claims = Vec::new();
     for round in 0..CUTS + PATIENCES_MS.len() {
         for SentRequest {
             bytes,

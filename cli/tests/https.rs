@@ -37,7 +37,8 @@ impl CertificateFiles {
     }
 
     fn flags(&self) -> [&str; 4] {
-        let (chain, key) = (self.chain.to_str().unwrap(), self.key.to_str().unwrap());
+        let chain = self.chain.to_str().unwrap();
+        let key = self.key.to_str().unwrap();
         ["--http-tls-cert-file", chain, "--http-tls-key-file", key]
     }
 }

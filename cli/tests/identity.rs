@@ -224,10 +224,12 @@ fn store(cluster: &ProcessCluster, node: usize, name: &str) -> Result<u64, Strin
 
 /// Writes at all nodes until `work` is done; no write may fail. Returns how many there were.
 fn write_during(cluster: &ProcessCluster, work: impl FnOnce()) -> usize {
-    let (done, written) = (AtomicBool::new(false), AtomicUsize::new(0));
+    let done = AtomicBool::new(false);
+    let written = AtomicUsize::new(0);
     thread::scope(|scope| {
         for node in 0..3 {
-            let (done, written) = (&done, &written);
+            let done = &done;
+            let written = &written;
             scope.spawn(move || {
                 for number in 0.. {
                     if done.load(Ordering::SeqCst) {

@@ -307,7 +307,8 @@ fn a_regulator_by_its_own_word_beats_nobody_once_tiers_are_granted() {
 #[test]
 fn a_curator_says_which_names_are_one_and_what_is_known_to_be_true() {
     let world = start();
-    let (author, curator) = (world.author.clone(), world.curator.clone());
+    let author = world.author.clone();
+    let curator = world.curator.clone();
     let other = "geo://country/Bolivia";
     let sucre = ["assert", other, "capital", "Sucre", "--confidence", "0.9"];
     let sucre = world.signs(0, &author, &[&sucre[..], &["--timestamp", SAID]].concat());
@@ -426,10 +427,8 @@ fn what_looks_alike_is_found_at_every_node_also_after_one_was_killed() {
     };
     let file = world.cluster.folder().join("images.ndjson");
     fs::write(&file, claims.map(line).join("\n")).unwrap();
-    let (keys, url) = (
-        world.cluster.folder().join("keys"),
-        world.cluster.urls()[0].clone(),
-    );
+    let keys = world.cluster.folder().join("keys");
+    let url = world.cluster.urls()[0].clone();
     let [file, keys] = [&file, &keys].map(|path| path.to_str().unwrap());
     let time = "2026-01-01T00:00:00Z";
     world.cluster.done(

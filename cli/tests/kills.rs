@@ -32,8 +32,10 @@ fn nothing_acknowledged_is_lost_while_nodes_are_killed_again_and_again() {
     let kills = number("CLUSTER_KILLS").unwrap_or(KILLS);
     let mut chance = TestRng(number("CLUSTER_SEED").unwrap_or(1));
     let mut cluster = ProcessCluster::start(NODES);
-    let (clock, rest) = (SystemClock::start(), StopRequest::default());
-    let (mut killed, mut back) = (Vec::new(), Vec::new());
+    let clock = SystemClock::start();
+    let rest = StopRequest::default();
+    let mut killed = Vec::new();
+    let mut back = Vec::new();
     let (history, ()) = write_while(&cluster.urls(), &clock, || {
         for _ in 0..kills {
             rest.wait(chance.millis(WELL_MS_MAX));

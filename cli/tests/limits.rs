@@ -134,8 +134,10 @@ fn a_runaway_agent_leaves_the_others_of_its_key_their_records() {
     const MOST: u32 = 20;
     let cluster = ProcessCluster::start(NODES);
     let clients = limited(&cluster, ["--agent-rate", &MOST.to_string()]);
-    let (clock, pause) = (SystemClock::start(), StopRequest::default());
-    let (mut number, mut taken) = (0, 0);
+    let clock = SystemClock::start();
+    let pause = StopRequest::default();
+    let mut number = 0;
+    let mut taken = 0;
     while clock.monotonic() < Duration::from_secs(8) {
         for client in &clients {
             number += 1;
@@ -170,7 +172,9 @@ fn store_long_question(client: &NodeClient) {
 
 /// How many claims each part of the answer on that question lists. No part is over `bytes_max`.
 fn parts_of_long_question(client: &NodeClient, bytes_max: usize) -> Vec<usize> {
-    let (mut parts, mut ids, mut from) = (Vec::new(), BTreeSet::new(), None);
+    let mut parts = Vec::new();
+    let mut ids = BTreeSet::new();
+    let mut from = None;
     loop {
         let asked = [
             ("subject", "test://long"),
@@ -237,6 +241,7 @@ fn without_keys_a_metered_address_gets_a_quarter_of_the_places() {
     store_long_question(&client);
     assert_eq!(parts_of_long_question(&client, usize::MAX), [100]);
     let follow = || ureq::get(format!("{}/v1/feed?from=now", node.url)).call();
-    let (_first, _second) = (follow().unwrap(), follow().unwrap());
+    let _first = follow().unwrap();
+    let _second = follow().unwrap();
     assert!(matches!(follow(), Err(ureq::Error::StatusCode(429))));
 }

@@ -16,7 +16,8 @@ const NOTES: u64 = 600;
 fn a_question_of_any_size_is_answered_by_the_last_word_and_a_list_goes_on_behind_it() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), &[]);
-    let (client, signer) = (client(), key(1));
+    let client = client();
+    let signer = key(1);
     let note = |subject, number: u64| {
         let text = format!("{number} {}", "word ".repeat(12_000));
         [
@@ -72,7 +73,8 @@ fn a_question_of_any_size_is_answered_by_the_last_word_and_a_list_goes_on_behind
     let (status, trace) = get(&client, &format!("{}/v1/trace/{id}", server.url));
     assert!(status == 200 && trace.contains(id), "{trace}");
 
-    let (mut seen, mut cursor) = (Vec::new(), String::new());
+    let mut seen = Vec::new();
+    let mut cursor = String::new();
     loop {
         let page = ask(&format!("prefix=notes/&limit=1&detail=brief{cursor}"));
         let answers = page["result"]["answers"].as_array().unwrap();

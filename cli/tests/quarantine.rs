@@ -56,7 +56,8 @@ impl ReviewedCluster {
         let values = candidates.map(|claim| claim["object"]["value"].as_str().unwrap().to_owned());
         let excluded = answer["excluded"].as_array().unwrap().iter();
         let reasons = excluded.map(|one| {
-            let (reason, why) = (&one["reason"], &one["retraction_reason"]);
+            let reason = &one["reason"];
+            let why = &one["retraction_reason"];
             format!(
                 "{}: {}",
                 reason.as_str().unwrap(),

@@ -9,7 +9,8 @@ fn nodes_sign_for_a_claim_on_their_disks_also_while_one_is_down() {
     let mut cluster = ProcessCluster::start_with(3, &PATIENCE);
     let keys = cluster.folder().join("keys").to_str().unwrap().to_owned();
     let receipt = cluster.folder().join("receipt.json");
-    let (path, flag) = (receipt.to_str().unwrap().to_owned(), "--key-dir");
+    let path = receipt.to_str().unwrap().to_owned();
+    let flag = "--key-dir";
     cluster.done(0, &["keygen", flag, &keys]);
     let say = |node: usize, subject: &str| {
         let said = [
@@ -80,7 +81,8 @@ fn nodes_sign_for_a_claim_on_their_disks_also_while_one_is_down() {
 fn others_see_what_an_agent_calls_itself() {
     let cluster = ProcessCluster::start_with(3, &PATIENCE);
     let folder = |name: &str| cluster.folder().join(name).to_str().unwrap().to_owned();
-    let (ann, bob) = (folder("ann"), folder("bob"));
+    let ann = folder("ann");
+    let bob = folder("bob");
     let agent = cluster.done(0, &["keygen", "--name", "Ann", "--key-dir", &ann]);
     let say = ["assert", "test://x", "is", "here", "--key-dir", &ann];
     cluster.done(0, &say);

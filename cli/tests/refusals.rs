@@ -87,10 +87,8 @@ fn a_key_that_cannot_be_read_or_is_none_is_refused_before_a_socket_opens() {
 #[test]
 fn a_node_with_another_key_is_not_ready_and_names_the_file() {
     let mut cluster = ProcessCluster::prepare(3);
-    let (right, other) = (
-        cluster.setting(2, KEY_FILE).to_owned(),
-        cluster.folder().join("other.key"),
-    );
+    let right = cluster.setting(2, KEY_FILE).to_owned();
+    let other = cluster.folder().join("other.key");
     write_key(&other, OTHER_KEY);
     cluster.set(2, KEY_FILE, other.display().to_string());
     (0..3).for_each(|node| cluster.run(node));

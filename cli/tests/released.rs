@@ -41,7 +41,9 @@ fn an_upgraded_node_answers_right_or_tells_how_long_its_rebuild_takes() {
 
 /// An author changes her mind in the last record of the log: half an index has her first word.
 fn rebuild_after(released: &Path) {
-    let (folder, client, ann) = (tempfile::tempdir().unwrap(), client(), key(1));
+    let folder = tempfile::tempdir().unwrap();
+    let client = client();
+    let ann = key(1);
     let old = NodeServer::try_start_program(released, folder.path(), &[], &[]).unwrap();
     let said = |number| match number {
         0 => claim(&ann, "project://x", "deadline", "January", 1_000),
@@ -61,7 +63,9 @@ fn rebuild_after(released: &Path) {
         "{}/v1/query?subject=project://x&predicate=deadline",
         new.url
     );
-    let (clock, mut refusals, mut answer) = (SystemClock::start(), Vec::new(), Value::Null);
+    let clock = SystemClock::start();
+    let mut refusals = Vec::new();
+    let mut answer = Value::Null;
     until("the index is whole", || match get(&client, &question) {
         (200, page) => {
             answer = serde_json::from_str::<Value>(&page).unwrap()["result"]["answers"][0].take();

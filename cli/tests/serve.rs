@@ -66,10 +66,8 @@ fn sigterm_lets_requests_in_flight_finish_and_the_node_exits_with_0() {
 fn what_was_erased_is_gone_from_log_index_and_export_and_does_not_come_back() {
     let folder = tempfile::tempdir().unwrap();
     let secret = "the words that a court wants gone";
-    let (victim, witness) = (
-        claim(&key(1), "erase://x", "says", secret, 1),
-        claim(&key(1), "erase://x", "says", "ok", 2),
-    );
+    let victim = claim(&key(1), "erase://x", "says", secret, 1);
+    let witness = claim(&key(1), "erase://x", "says", "ok", 2);
     let at = |server: &NodeServer, id: &dyn std::fmt::Display| {
         get(&client(), &format!("{}/v1/records/{id}", server.url))
     };
@@ -208,7 +206,8 @@ fn another_engine_is_a_rebuild_and_nothing_else() {
 
 #[test]
 fn an_export_is_taken_elsewhere_byte_for_byte() {
-    let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
     let records: Vec<_> = (1..=100)
         .map(|n| {
             claim(
@@ -330,10 +329,8 @@ fn a_question_with_a_damaged_claim_is_not_answered_without_it_and_the_claim_can_
 #[test]
 fn with_less_room_than_the_reserve_writes_are_refused_and_reads_go_on() {
     let folder = tempfile::tempdir().unwrap();
-    let (first, second) = (
-        claim(&key(1), "full://x", "n", "1", 1),
-        claim(&key(1), "full://x", "n", "2", 2),
-    );
+    let first = claim(&key(1), "full://x", "n", "1", 1);
+    let second = claim(&key(1), "full://x", "n", "2", 2);
     let server = NodeServer::start(folder.path(), SMALL);
     let send = |server: &NodeServer, record: &model::Record| {
         post(
@@ -402,7 +399,8 @@ fn a_vote_says_whether_its_target_is_known() {
 
 #[test]
 fn an_alias_outlives_a_restart_and_travels_by_export_and_import() {
-    let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
     let alias = alias(&key(1), "geo://country/BO", "Bolivia");
     let sent = envelope_json(alias.envelope());
     let server = NodeServer::start(here.path(), SMALL);

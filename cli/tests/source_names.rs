@@ -54,7 +54,8 @@ fn a_source_that_never_came_holds_up_no_answer() {
     cluster.freeze(2);
     let clock = SystemClock::start();
     let page = client.get("/v1/query", &[("subject", "test://a".to_owned())]);
-    let (page, took) = (page.unwrap().taken().unwrap(), clock.monotonic());
+    let page = page.unwrap().taken().unwrap();
+    let took = clock.monotonic();
     assert!(took < Duration::from_secs(5), "it waited {took:?}");
     let sources = page["meta"]["sources"].as_object().unwrap().values();
     let titles: Vec<_> = sources.map(|source| &source["title"]).collect();

@@ -55,7 +55,8 @@ fn systemd_hears_that_a_node_is_ready_lives_and_stops() {
 fn a_load_balancer_hears_that_a_node_stops_while_it_still_serves() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(&folder.path().join("data"), &["--shutdown-notice-ms=3s"]);
-    let (client, url) = (support::client(), server.url.clone());
+    let client = support::client();
+    let url = server.url.clone();
     assert_eq!(support::get(&client, &format!("{url}/v1/ready")).0, 200);
     server.signal("TERM");
     until("it is not ready", || {

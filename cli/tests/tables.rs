@@ -159,7 +159,8 @@ fn all_answers_come_as_csv_with_a_row_a_claim() {
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).unwrap()
     };
-    let (page, all) = (rows(&[]), rows(&["--all"]));
+    let page = rows(&[]);
+    let all = rows(&["--all"]);
     assert!(page.lines().count() < all.lines().count(), "{page}");
     let columns = "subject,predicate,value,type,standing,share,weight,confidence,tier,who,";
     assert!(all.starts_with(columns), "{all}");
@@ -327,13 +328,15 @@ fn what_sources_disagree_on_is_listed_reported_and_taken_elsewhere() {
         "max_dose",
     ]);
     let kinds = |kind: &str| part.lines().filter(|line| line.contains(kind)).count();
-    let (claims, sources) = (kinds(r#""kind":"assertion""#), kinds(r#""kind":"source""#));
+    let claims = kinds(r#""kind":"assertion""#);
+    let sources = kinds(r#""kind":"source""#);
     assert_eq!((claims, sources), (2, 2), "{part}");
 }
 
 #[test]
 fn a_part_of_an_export_brings_no_retracted_claim_back() {
-    let (import, other) = (TableImport::start(), TableImport::start());
+    let import = TableImport::start();
+    let other = TableImport::start();
     // A correction of the same day retracts what it replaces.
     for table in ["Name,Größe,Mass\nx,1,2\n", "Name,Größe\nx,3\n"] {
         let file = import.file("t.csv", table.as_bytes());
@@ -348,7 +351,8 @@ fn a_part_of_an_export_brings_no_retracted_claim_back() {
     });
     assert_eq!(source["source_class"], "community");
     // A short id, and letters as macOS types them.
-    let (source, size) = (&source["name"].as_str().unwrap()[..10], "gro\u{308}ße");
+    let source = &source["name"].as_str().unwrap()[..10];
+    let size = "gro\u{308}ße";
     let part = import.run(&["export", "--source", source, "--predicate", size]);
     other.import(&other.file("part.ndjson", &part.stdout), &[]);
     let answer = other.run(&["query", "t://x", size, "--json"]).stdout;
@@ -459,7 +463,8 @@ fn the_most_contested_questions_come_page_by_page_as_of_the_first() {
     };
     say("one.csv", "a,10\nb,10\nc,10\nd,10\ne,10\nf,10\n");
     say("other.csv", "a,11\nb,50\nc,20\nd,20\ne,10\nf,90\n");
-    let (mut subjects, mut cursor) = (Vec::new(), None::<String>);
+    let mut subjects = Vec::new();
+    let mut cursor = None::<String>;
     for page in 0..3 {
         let mut arguments = vec!["contested", "--json", "--limit", "2"];
         arguments.extend(cursor.iter().flat_map(|cursor| ["--cursor", cursor]));
@@ -604,7 +609,8 @@ fn contested_goes_on_over_more_questions_than_a_node_answers_at_once() {
     let rows = (1..=QUESTIONS).map(|at| format!("{at:04},10000,a\n{at:04},{},b\n", 10_000 + at));
     let table = format!("name,size,source\n{}", rows.collect::<String>());
     import.import(&import.file("t.csv", table.as_bytes()), &["--yes"]);
-    let (mut subjects, mut cursor) = (Vec::new(), None::<String>);
+    let mut subjects = Vec::new();
+    let mut cursor = None::<String>;
     for _ in 0..3 {
         let mut command = import.command(&["contested", "--json", "--limit", "400"]);
         command.args(cursor.iter().flat_map(|cursor| ["--cursor", cursor]));

@@ -107,11 +107,9 @@ pub(crate) fn write_during(
     work: impl FnOnce(&mut ProcessCluster, &Mutex<usize>),
 ) -> Vec<Record> {
     // Whoever is away is changed between two writes only.
-    let (is_done, away, written) = (
-        AtomicBool::new(false),
-        Mutex::new(NOBODY),
-        Mutex::new(Vec::new()),
-    );
+    let is_done = AtomicBool::new(false);
+    let away = Mutex::new(NOBODY);
+    let written = Mutex::new(Vec::new());
     let clients = cluster.clients.clone();
     thread::scope(|scope| {
         let writer = scope.spawn(|| {

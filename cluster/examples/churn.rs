@@ -44,7 +44,9 @@ fn main() {
     cost("nobody comes or goes", &churn);
     churn.judge();
     churn.simulation.measures = GossipMeasures::default();
-    let (mut replaced, mut added, mut drained) = (Vec::new(), Vec::new(), Vec::new());
+    let mut replaced = Vec::new();
+    let mut added = Vec::new();
+    let mut drained = Vec::new();
     for _ in 0..rounds {
         let returns = churn.anyone();
         churn.kill(returns);
@@ -122,10 +124,8 @@ fn sizes() {
         let loads: Vec<_> = (0..machines)
             .map(|machine| table.homes_of(node(machine)).count())
             .collect();
-        let (least, most) = (
-            loads.iter().min().unwrap_or(&0),
-            loads.iter().max().unwrap_or(&0),
-        );
+        let least = loads.iter().min().unwrap_or(&0);
+        let most = loads.iter().max().unwrap_or(&0);
         println!(
             "{machines} members: state {} bytes, command with a table {} bytes, {least} to {most} homes a node",
             state.encode().len(),

@@ -100,7 +100,8 @@ fn undisturbed(simulation: &mut GossipSimulation, plan: &Plan) {
 /// One after the other is killed and started again. A kill is found once every survivor has told
 /// it.
 fn kills(simulation: &mut GossipSimulation, plan: &Plan) {
-    let (mut found, mut wrong) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut wrong = 0;
     for round in 0..plan.kills {
         let pause = simulation.chance().between(SECOND, 5 * SECOND);
         simulation.run_for(pause);
@@ -129,7 +130,9 @@ fn kills(simulation: &mut GossipSimulation, plan: &Plan) {
 
 /// One after the other stands still for 1 to 5 s, and must not accuse the others.
 fn stalls(simulation: &mut GossipSimulation, plan: &Plan) {
-    let (mut back, mut accused, mut given_up) = (Vec::new(), 0, 0);
+    let mut back = Vec::new();
+    let mut accused = 0;
+    let mut given_up = 0;
     for round in 0..plan.stalls {
         let stalled = round % plan.machines;
         let still = simulation.chance().between(SECOND, 5 * SECOND);

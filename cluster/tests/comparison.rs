@@ -52,7 +52,8 @@ fn all_arrive(_: &RecordId) -> bool {
 
 /// Repairs up to `cutoff`, both ways; what travelled in number of records.
 fn check_repair(me: &mut HeldRecords, peer: &mut HeldRecords, cutoff: Stamp) -> (u64, u64) {
-    let (mine, theirs) = (me.until(cutoff), peer.until(cutoff));
+    let mine = me.until(cutoff);
+    let theirs = peer.until(cutoff);
     let differ = mine
         .iter()
         .filter(|(id, form)| theirs.get(id) != Some(form))
@@ -76,7 +77,8 @@ fn check_repair(me: &mut HeldRecords, peer: &mut HeldRecords, cutoff: Stamp) -> 
 
 #[test]
 fn equal_nodes_exchange_one_sum_and_nothing_else() {
-    let (mut a, mut b) = (held(0..1_000), held((0..1_000).rev()));
+    let mut a = held(0..1_000);
+    let mut b = held((0..1_000).rev());
     let mut asked = Vec::new();
     run(
         &mut a,
@@ -91,7 +93,9 @@ fn equal_nodes_exchange_one_sum_and_nothing_else() {
 #[test]
 fn a_few_differences_anywhere_are_found_by_sketches_and_many_in_one_piece_by_the_tree() {
     let count = |me: &mut HeldRecords, peer: &mut HeldRecords| {
-        let (mut symbols, mut spans, mut items) = (0, 0, 0);
+        let mut symbols = 0;
+        let mut spans = 0;
+        let mut items = 0;
         run(
             me,
             peer,
@@ -135,10 +139,8 @@ fn a_few_differences_anywhere_are_found_by_sketches_and_many_in_one_piece_by_the
 #[test]
 fn sketches_that_are_not_at_hand_cost_more_and_nothing_else() {
     for (mine, theirs) in [(true, false), (false, true), (false, false)] {
-        let (mut a, mut b) = (
-            held(0..3_000),
-            held((0..3_000).filter(|number| number % 50 != 7)),
-        );
+        let mut a = held(0..3_000);
+        let mut b = held((0..3_000).filter(|number| number % 50 != 7));
         (a.has_sketches, b.has_sketches) = (mine, theirs);
         check_repair(&mut a, &mut b, at(9_000));
     }
@@ -163,7 +165,8 @@ fn more_than_sketches_hold_is_found_by_the_trees_of_single_homes() {
 
 #[test]
 fn an_empty_replica_gets_everything_and_names_nothing() {
-    let (mut a, mut b) = (HeldRecords::default(), held(0..5_000));
+    let mut a = HeldRecords::default();
+    let mut b = held(0..5_000);
     let mut wants = Vec::new();
     let mut asked = 0;
     run(
@@ -184,7 +187,8 @@ fn an_empty_replica_gets_everything_and_names_nothing() {
 
 #[test]
 fn what_was_lost_comes_back() {
-    let (mut a, mut b) = (held(0..2_000), held(0..2_000));
+    let mut a = held(0..2_000);
+    let mut b = held(0..2_000);
     for number in [7, 700, 1_999] {
         let (home, id) = record(number);
         a.lose(home, id);
@@ -194,10 +198,8 @@ fn what_was_lost_comes_back() {
 
 #[test]
 fn what_is_stamped_after_the_cutoff_is_left_alone() {
-    let (mut a, mut b) = (
-        held((0..100).chain(200..300)),
-        held((0..100).chain(300..350)),
-    );
+    let mut a = held((0..100).chain(200..300));
+    let mut b = held((0..100).chain(300..350));
     let ended = run(
         &mut a,
         &mut b,
@@ -210,8 +212,10 @@ fn what_is_stamped_after_the_cutoff_is_left_alone() {
 
 #[test]
 fn what_does_not_arrive_is_missing_and_its_home_is_not_met() {
-    let (mut a, mut b) = (held(0..100), held((0..90).chain(200..210)));
-    let (not_here, not_there) = (record(203), record(95));
+    let mut a = held(0..100);
+    let mut b = held((0..90).chain(200..210));
+    let not_here = record(203);
+    let not_there = record(95);
     let lost = |id: &RecordId| *id == not_here.1 || *id == not_there.1;
     let ended = run(&mut a, &mut b, &repair(at(900)), lost, &mut |_, _| {});
     assert!(ended.summary.complete);
@@ -247,7 +251,8 @@ fn homes_apart_are_taken_or_handed_over_and_never_both() {
     };
     let sets = || (held(0..3_000), held((0..2_000).chain(4_000..5_000)));
     let (mut a, mut b) = sets();
-    let (mine, theirs) = (in_home(&a), in_home(&b));
+    let mine = in_home(&a);
+    let theirs = in_home(&b);
     let ended = run(
         &mut a,
         &mut b,
@@ -296,7 +301,8 @@ fn homes_apart_are_taken_or_handed_over_and_never_both() {
 
 #[test]
 fn a_comparison_alone_tells_how_much_each_home_differs_and_sends_nothing() {
-    let (mut a, mut b) = (held(0..1_000), held(3..1_001));
+    let mut a = held(0..1_000);
+    let mut b = held(3..1_001);
     let terms = SessionTerms {
         shared: repair(at(0)).shared.one_by_one(),
         purpose: SessionPurpose::Compare,
@@ -340,7 +346,8 @@ fn failure_ends_a_session_and_so_does_what_no_node_says() {
         (children(1), true),
     ];
     for (input, is_contradicted) in wrong {
-        let (mut out, me) = (Vec::new(), held(0..10));
+        let mut out = Vec::new();
+        let me = held(0..10);
         let mut session = SyncSession::start(sketch_key(), repair(at(900)), NodeId(9), &mut out);
         let roots = me.roots(&repair(at(900)).shared.all(), at(900));
         session.handle(Input::OwnRoots(roots), &mut out);
@@ -366,7 +373,10 @@ fn ask_a_liar(me: &mut HeldRecords, seed: u64, kind: u8) -> (usize, u64) {
     let terms = repair(at(90_000));
     let mut out = Vec::new();
     let mut session = SyncSession::start(sketch_key(), terms.clone(), NodeId(9), &mut out);
-    let (mut at_output, mut asked, mut sent, mut draws) = (0, 0, 0, 0_u64);
+    let mut at_output = 0;
+    let mut asked = 0;
+    let mut sent = 0;
+    let mut draws = 0_u64;
     let mut draw = || {
         draws += 1;
         u64::from_le_bytes(
@@ -480,7 +490,8 @@ fn chosen_ids_make_no_tree_deep_and_cancel_out_nowhere() {
         }
         held
     };
-    let (mut a, mut b) = (set(|number| number % 2 == 0), set(|number| number % 3 == 0));
+    let mut a = set(|number| number % 2 == 0);
+    let mut b = set(|number| number % 3 == 0);
     let mut asked = 0;
     run(&mut a, &mut b, &repair(at(900)), all_arrive, &mut |_, _| {
         asked += 1
@@ -539,7 +550,8 @@ proptest! {
     fn two_forms_of_a_record_become_one(
         common in numbers(), forms in prop::collection::btree_map(0..500_u64, ((0..900_u64, 0..3_u8), (0..900_u64, 0..3_u8)), 0..40),
     ) {
-        let (mut me, mut peer) = (held(common.clone()), held(common));
+        let mut me = held(common.clone());
+        let mut peer = held(common);
         for (number, (mine, theirs)) in forms {
             let (home, id) = record(number);
             me.merge(home, id, (at(mine.0), mine.1));
@@ -553,10 +565,12 @@ proptest! {
 
     #[test]
     fn a_synced_replica_has_all_that_the_peer_has(a in numbers(), b in numbers(), lost in any::<u32>()) {
-        let (mut me, mut peer) = (held(a), held(b));
+        let mut me = held(a);
+        let mut peer = held(b);
         let is_lost = |id: &RecordId| lost >> (id.0[7] % 32) & 1 == 1;
         let ended = run(&mut me, &mut peer, &repair(at(30_000)), is_lost, &mut |_, _| {});
-        let (mine, theirs) = (me.until(at(30_000)), peer.until(at(30_000)));
+        let mine = me.until(at(30_000));
+        let theirs = peer.until(at(30_000));
         for ((home, id), _) in theirs {
             prop_assert!(!ended.in_sync.contains(&home) || mine.contains_key(&(home, id)));
         }

@@ -60,7 +60,8 @@ fn a_crash_is_known_to_all_survivors_within_three_seconds_and_a_restart_at_once(
             .iter()
             .all(|verdict| !verdict.running)
     );
-    let (p99, max) = (percentile(&mut found, 990), percentile(&mut found, 1000));
+    let p99 = percentile(&mut found, 990);
+    let max = percentile(&mut found, 1000);
     assert!(p99 <= 3 * SECOND, "p99 {p99} us");
     assert!(max <= 4 * SECOND, "max {max} us");
 }

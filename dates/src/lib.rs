@@ -52,10 +52,12 @@ pub fn day(text: &str, order: Option<DateOrder>) -> Option<ReadDay> {
         return None;
     };
     let date = |day: i16, month: i16| {
-        let (day, month) = (i8::try_from(day).ok()?, i8::try_from(month).ok()?);
+        let day = i8::try_from(day).ok()?;
+        let month = i8::try_from(month).ok()?;
         Date::new(year, month, day).ok().filter(|_| year > 999)
     };
-    let (by_day, by_month) = (date(first, second), date(second, first));
+    let by_day = date(first, second);
+    let by_month = date(second, first);
     let order = match separator {
         '.' => Some(DateOrder::Dmy),
         '/' | '-' => order,

@@ -17,7 +17,8 @@ pub(crate) fn replay(
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../fuzz/corpus")
         .join(target);
-    let (mut broken, mut inputs) = (Vec::new(), 0);
+    let mut broken = Vec::new();
+    let mut inputs = 0;
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
         let bytes = fs::read(&path)?;

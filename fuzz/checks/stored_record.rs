@@ -182,10 +182,8 @@ fn broken_in_vote(vote: &Vote) -> Option<InputRefusal> {
 
 fn broken_in_alias(alias: &Alias) -> Option<InputRefusal> {
     assert!(is_in_range(alias.timestamp));
-    let (from, to) = (
-        Subject::new(alias.pair.from().as_str()),
-        Subject::new(alias.pair.to().as_str()),
-    );
+    let from = Subject::new(alias.pair.from().as_str());
+    let to = Subject::new(alias.pair.to().as_str());
     from.and_then(|from| SubjectPair::new(from, to?)).err()
 }
 

@@ -163,7 +163,8 @@ fn remembered(line: &Value) -> Option<Vec<Value>> {
     let said = |subject: &str, predicate: &str, value: &Value| json!({"subject": subject, "predicate": predicate, "value": value});
     match text("type")? {
         "entity" => {
-            let (name, observations) = (text("name")?, line.get("observations")?.as_array()?);
+            let name = text("name")?;
+            let observations = line.get("observations")?.as_array()?;
             let kind = text("entityType").map(|kind| said(name, "type", &kind.into()));
             let observed = observations
                 .iter()

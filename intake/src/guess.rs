@@ -42,7 +42,8 @@ impl Mapping {
                 .find_map(|name| is(name))
                 .map(|column| column.to_string())
         };
-        let (predicate, value) = (find(&PREDICATES), find(&VALUES));
+        let predicate = find(&PREDICATES);
+        let value = find(&VALUES);
         let is_long = predicate.is_some() && value.is_some();
         let subject = find(&SUBJECTS)
             .or_else(|| distinct(table))

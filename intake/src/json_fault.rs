@@ -2,7 +2,8 @@
 
 /// The cause of an error in `text`, and its place.
 pub fn json_fault(text: &[u8], error: &serde_json::Error) -> String {
-    let (line, column) = (error.line(), error.column());
+    let line = error.line();
+    let column = error.column();
     let mut lines = text.split(|byte| *byte == b'\n');
     let rest = lines.nth(line.saturating_sub(1)).unwrap_or_default();
     let (before, rest) = rest

@@ -132,7 +132,8 @@ impl Mapping {
                 found: None,
             })
         };
-        let (subject, source) = (filled(&self.subject)?, filled(&self.source)?);
+        let subject = filled(&self.subject)?;
+        let source = filled(&self.source)?;
         let date = self.published(row)?;
         Ok(said
             .into_iter()

@@ -57,7 +57,8 @@ fn cells(line: &str) -> Vec<Value> {
     let line = line.strip_prefix('|').unwrap_or(line);
     let line = line.strip_suffix('|').unwrap_or(line);
     // A bar in a cell has a backslash before it.
-    let (mut cells, mut cell) = (Vec::new(), String::new());
+    let mut cells = Vec::new();
+    let mut cell = String::new();
     let mut letters = line.chars().peekable();
     while let Some(letter) = letters.next() {
         match letter {

@@ -199,7 +199,8 @@ impl Nanopublications {
             .iter()
             .filter(|quad| quad.predicate.as_str() == np("hasAssertion"))
         {
-            let (publication, assertion) = (text(&quad.subject), iri(&quad.object));
+            let publication = text(&quad.subject);
+            let assertion = iri(&quad.object);
             let about = |subject: &str, names: &[&str]| {
                 let said = by_subject.get(subject)?;
                 names.iter().find_map(|name| {
@@ -354,7 +355,8 @@ impl StatementNames {
 
 /// Numbers and truths as such, everything else as its text.
 fn value(literal: &Literal) -> Value {
-    let (text, kind) = (literal.value(), literal.datatype());
+    let text = literal.value();
+    let kind = literal.datatype();
     let numbers = [
         xsd::INTEGER,
         xsd::DECIMAL,

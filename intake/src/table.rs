@@ -167,7 +167,8 @@ impl Table {
         if first.is_empty() {
             return Err(TableError::Empty);
         }
-        let (mut columns, mut known) = (Vec::new(), BTreeSet::new());
+        let mut columns = Vec::new();
+        let mut known = BTreeSet::new();
         for (name, _) in first.iter().flat_map(|row| &row.cells) {
             if known.insert(Arc::clone(name)) {
                 columns.push(Arc::clone(name));

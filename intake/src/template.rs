@@ -20,7 +20,8 @@ enum TemplatePart {
 impl Template {
     /// Reads a template. A brace that is not closed is refused.
     pub fn parse(text: &str) -> Option<Self> {
-        let (mut parts, mut rest) = (Vec::new(), text);
+        let mut parts = Vec::new();
+        let mut rest = text;
         while let Some((before, after)) = rest.split_once('{') {
             let (column, after) = after.split_once('}')?;
             parts.push(TemplatePart::Text(before.to_owned()));

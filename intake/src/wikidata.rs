@@ -54,13 +54,16 @@ pub(crate) fn quick(text: impl Read + 'static) -> Result<Table, TableError> {
 fn statement(line: &str) -> Option<Value> {
     let separator = if line.contains('\t') { '\t' } else { '|' };
     let mut parts = line.split(separator).map(str::trim);
-    let (item, property, said) = (parts.next()?, parts.next()?, parts.next()?);
+    let item = parts.next()?;
+    let property = parts.next()?;
+    let said = parts.next()?;
     if !is_id(item) {
         return None;
     }
     let (predicate, language) = property_of(property)?;
     let (object, unit) = quick_value(said)?;
-    let (mut meta, mut source) = (Map::new(), None);
+    let mut meta = Map::new();
+    let mut source = None;
     let notes = [("language", language), ("unit", unit)];
     for (name, note) in notes {
         meta.extend(note.map(|note| (name.to_owned(), Value::from(note))));
@@ -249,7 +252,8 @@ fn snak(snak: &Value) -> Option<(Value, Option<String>)> {
             Some((json!({"type": "Number", "value": amount}), unit))
         }
         "time" => {
-            let (time, precision) = (value.get("time")?.as_str()?, value.get("precision")?);
+            let time = value.get("time")?.as_str()?;
+            let precision = value.get("precision")?;
             Some((text(&day(time, precision.as_u64()?).into()), None))
         }
         "monolingualtext" => Some((text(value.get("text")?), None)),

@@ -78,7 +78,8 @@ fn insert(key: &SketchKey) {
 
 fn decode(key: &SketchKey, differences: usize) {
     let rounds = (DECODED / differences).min(10_000);
-    let (mut needed, mut spent_us) = (Vec::new(), 0.0);
+    let mut needed = Vec::new();
+    let mut spent_us = 0.0;
     for round in 0..rounds {
         let [mut own, mut other] = [SetSketch::new(), SetSketch::new()];
         for number in 0..differences {

@@ -359,7 +359,8 @@ mod tests {
         fn stamps_rise_and_never_pass_the_durable_ceiling(events in prop::collection::vec(event(), 1..200)) {
             let mut wall = START;
             let mut clock = HybridClock::restore(Stamp::ZERO, Stamp::ZERO, OFFSET_MS_MAX);
-            let (mut durable, mut given) = (Stamp::ZERO, Stamp::ZERO);
+            let mut durable = Stamp::ZERO;
+            let mut given = Stamp::ZERO;
             for event in events {
                 match event {
                     ClockEvent::Stamp { wall_step_ms } => {
@@ -437,12 +438,11 @@ mod tests {
 
     #[test]
     fn on_a_slow_disk_stamps_last_until_the_next_ceiling_is_durable() {
-        let (mut clock, sync_ms) = (
-            HybridClock::restore(Stamp::ZERO, Stamp::ZERO, OFFSET_MS_MAX),
-            1_500,
-        );
+        let mut clock = HybridClock::restore(Stamp::ZERO, Stamp::ZERO, OFFSET_MS_MAX);
+        let sync_ms = 1_500;
         clock.synced_in(sync_ms);
-        let (mut under_way, mut without) = (None, Vec::new());
+        let mut under_way = None;
+        let mut without = Vec::new();
         for ms in START..START + 60_000 {
             if let Some((ceiling, _)) = under_way.take_if(|(_, durable_at)| *durable_at == ms) {
                 clock.reserved(ceiling);
@@ -512,7 +512,8 @@ mod tests {
     #[test]
     fn a_wall_clock_that_is_set_right_once_an_hour_by_a_small_step_is_no_jump() {
         let mut clock = HybridClock::restore(Stamp::ZERO, Stamp::ZERO, OFFSET_MS_MAX);
-        let (hour_ms, step_ms) = (3_600_000, 720); // a quartz that is off by 200 in a million
+        let hour_ms = 3_600_000;
+        let step_ms = 720; // a quartz that is off by 200 in a million
         for ms in (0..7 * 24 * hour_ms).step_by(60_000) {
             assert_eq!(
                 clock.health(START + ms + ms / hour_ms * step_ms, ms),

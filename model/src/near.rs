@@ -94,7 +94,9 @@ fn cosine(one: &Vector, other: impl ExactSizeIterator<Item = f32>) -> Option<f64
     if one.elements().len() != other.len() {
         return None;
     }
-    let (mut product, mut square, mut other_square) = (0.0, 0.0, 0.0);
+    let mut product = 0.0;
+    let mut square = 0.0;
+    let mut other_square = 0.0;
     for (one, other) in one.elements().map(f64::from).zip(other.map(f64::from)) {
         product += one * other;
         square += one * one;

@@ -49,7 +49,8 @@ fn message(id: RecordId, received_at: Stamp, epoch: u64) -> Vec<u8> {
 
 #[test]
 fn a_proof_holds_for_what_was_signed_and_nothing_else() {
-    let (id, stamp) = (RecordId([7; 32]), Stamp::from_bits(5));
+    let id = RecordId([7; 32]);
+    let stamp = Stamp::from_bits(5);
     let proof = StorageProof::sign(id, stamp, 3, &SigningKey::from_bytes(&[1; 32]));
     assert!(proof.holds(id));
     assert_eq!(message(id, stamp, 3).len(), 67);

@@ -239,7 +239,8 @@ mod tests {
 
     #[test]
     fn every_part_of_an_element_changes_its_leaf_and_the_key_changes_its_sum() {
-        let (id, stamp) = (RecordId([1; 32]), Stamp::from_bits(2));
+        let id = RecordId([1; 32]);
+        let stamp = Stamp::from_bits(2);
         let leaf = SetLeaf::of(&id, stamp, &[3; 32]);
         assert_ne!(leaf, SetLeaf::of(&RecordId([9; 32]), stamp, &[3; 32]));
         assert_ne!(leaf, SetLeaf::of(&id, Stamp::from_bits(9), &[3; 32]));

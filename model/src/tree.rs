@@ -105,7 +105,8 @@ impl TimeSpan {
         let depth = u8::try_from(bits & 0xf)
             .ok()
             .filter(|depth| *depth <= Self::DEPTH_MAX)?;
-        let (number, last) = (bits >> 4, (Stamp::MS_LIMIT - 1) >> Self::bits(depth));
+        let number = bits >> 4;
+        let last = (Stamp::MS_LIMIT - 1) >> Self::bits(depth);
         (number <= last).then_some(Self { depth, number })
     }
 
@@ -221,7 +222,8 @@ mod tests {
 
     #[test]
     fn leaf_inner_node_place_and_key_each_change_the_digest() {
-        let (key, sum) = (SetKey::new([7; 32]), SetSum { sum: 5, count: 1 });
+        let key = SetKey::new([7; 32]);
+        let sum = SetSum { sum: 5, count: 1 };
         let leaf = TimeSpan::of(Stamp::ZERO, TimeSpan::DEPTH_MAX);
         let inner = TimeSpan::of(Stamp::ZERO, TimeSpan::DEPTH_MAX - 1);
         let next = inner.children().nth(1).unwrap();

@@ -153,8 +153,8 @@ fn the_example_comes_out_as_the_page_says() {
         .into_iter()
         .map(ClaimRow::new)
         .collect();
-    let (claims, context): (Vec<_>, _) =
-        (rows.iter().map(ClaimRow::claim).collect(), context(&rows));
+    let claims: Vec<_> = rows.iter().map(ClaimRow::claim).collect();
+    let context = context(&rows);
     let terms = LensTerms::at(Stamp::end_of_ms(NOW_MS));
     let fading = LensTerms {
         half_life: HalfLife::Class,
@@ -208,13 +208,12 @@ fn the_example_comes_out_as_the_page_says() {
             Rule::Consensus => format!("{} ", decision.winner.weight),
             _ => decimal(decision.winner.weight) + " ",
         };
-        let (winner, confidence, reason) = (
-            decision.winner.claim,
-            decimal(decision.confidence),
-            decision.reason.as_str(),
-        );
+        let winner = decision.winner.claim;
+        let confidence = decimal(decision.confidence);
+        let reason = decision.reason.as_str();
         let rule = rule.as_str();
-        let (winner, beside) = (shown(winner), beside(&decision));
+        let winner = shown(winner);
+        let beside = beside(&decision);
         decided.push(format!(
             "| `{rule}`{more} | {winner} | {beside}| {weight}| {confidence} | `{reason}` |"
         ));
@@ -225,7 +224,8 @@ fn the_example_comes_out_as_the_page_says() {
         panic!("a conflict")
     };
     let position = |row: &HeldValue| {
-        let (weight, share) = (decimal(row.weight), decimal(row.share.unwrap()));
+        let weight = decimal(row.weight);
+        let share = decimal(row.share.unwrap());
         format!(
             "| {} | {} | {weight} | {share} |",
             value(row.claims[0]),
@@ -270,10 +270,8 @@ fn the_example_comes_out_as_the_page_says() {
         panic!("constraints")
     };
     let constraint = |row: &RuleValue| {
-        let (first, claims) = (
-            row.claims[0].claim,
-            names(&mut row.claims.iter().map(|ranked| ranked.claim)),
-        );
+        let first = row.claims[0].claim;
+        let claims = names(&mut row.claims.iter().map(|ranked| ranked.claim));
         format!(
             "| {} | {} | {claims} |",
             value(first),

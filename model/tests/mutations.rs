@@ -143,12 +143,10 @@ fn bent(draws: &mut MutationDraws, keys: &[SigningKey]) -> SignatureCase {
         4 => bit(draws, &mut case.message),
         5 => case.s = plus_order(case.s),
         6 | 7 => {
-            let (a, r, at, rt) = (
-                draws.scalar(),
-                draws.scalar(),
-                draws.torsion(),
-                draws.torsion(),
-            );
+            let a = draws.scalar();
+            let r = draws.scalar();
+            let at = draws.torsion();
+            let rt = draws.torsion();
             case = SignatureCase::by_hand(a, r, at, rt, case.message);
         }
         8 => {
@@ -237,7 +235,8 @@ fn on_100_000_bent_signatures_single_batch_and_oracle_agree() {
             .collect::<Vec<_>>()
     });
     let sum = |of: fn(&VerdictCounts) -> usize| all.iter().map(of).sum::<usize>();
-    let (accepted, refused) = (sum(|counts| counts.accepted), sum(|counts| counts.refused));
+    let accepted = sum(|counts| counts.accepted);
+    let refused = sum(|counts| counts.refused);
     assert!(
         accepted > wanted / 5 && refused > wanted / 5,
         "{accepted} accepted, {refused} refused"

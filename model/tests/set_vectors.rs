@@ -55,7 +55,8 @@ fn sketched(case: &Json) -> Json {
         let mut alone = SetSketch::new();
         alone.add(&key, item);
         sketch.add(&key, item);
-        let (mut element, symbols) = (element.clone(), alone.symbols());
+        let mut element = element.clone();
+        let symbols = alone.symbols();
         element["item"] = json!(hexadecimal(&item.to_bytes()));
         element["check"] = json!(hexadecimal(
             &symbols[0].to_bytes()[SketchItem::LENGTH..SketchSymbol::LENGTH - 1]

@@ -87,11 +87,9 @@ pub(crate) async fn run(
                 }
             },
         };
-        let (http, reception, here) = (
-            http.clone(),
-            reception.clone(),
-            Arc::new(connections.enter(from.ip())),
-        );
+        let http = http.clone();
+        let reception = reception.clone();
+        let here = Arc::new(connections.enter(from.ip()));
         let mut stop = stop.clone();
         while tasks.try_join_next().is_some() {} // those that have ended
         tasks.spawn(async move {

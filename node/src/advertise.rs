@@ -56,7 +56,8 @@ impl Advertiser {
         network: &Arc<dyn Network>,
         bound: AdvertisedAddresses,
     ) -> Self {
-        let (host, seeds) = (settings.advertise_host.clone(), settings.seeds.clone());
+        let host = settings.advertise_host.clone();
+        let seeds = settings.seeds.clone();
         Self {
             host,
             seeds,
@@ -331,7 +332,8 @@ mod tests {
 
     #[tokio::test]
     async fn an_advertised_address_stays_while_the_host_resolves_to_it() {
-        let (one, other) = ([10, 0, 0, 7], [10, 0, 0, 8]);
+        let one = [10, 0, 0, 7];
+        let other = [10, 0, 0, 8];
         assert_eq!(
             found(&[one, other], EVERYWHERE, Some(other), &[]).await,
             IpAddr::from(other)

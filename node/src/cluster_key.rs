@@ -117,7 +117,8 @@ impl ClusterKeyFile {
     /// [`ClusterKeyError`].
     pub fn read(disk: &dyn Disk, path: &Path) -> Result<Self, ClusterKeyError> {
         let bytes = disk.read_secret(path, FILE_BYTES_MAX).map_err(|source| {
-            let (missing, path) = (source.kind() == io::ErrorKind::NotFound, path.to_owned());
+            let missing = source.kind() == io::ErrorKind::NotFound;
+            let path = path.to_owned();
             if missing {
                 ClusterKeyError::Missing(path)
             } else {
@@ -176,7 +177,8 @@ impl ClusterKeyFile {
         fresh: ClusterKey,
         fresh_sets: Option<ClusterKey>,
     ) -> (Self, KeyChangeStep) {
-        let (key, sets) = (self.key.clone(), self.set_secret());
+        let key = self.key.clone();
+        let sets = self.set_secret();
         match &self.change {
             KeyChange::None => {
                 let next = OtherKeys {
@@ -256,7 +258,10 @@ pub fn name(key: &ClusterKey) -> String {
 
 fn parse(bytes: &[u8]) -> Option<ClusterKeyFile> {
     let text = std::str::from_utf8(bytes).ok()?;
-    let (mut key, mut change, mut sets, mut other_sets) = (None, KeyChange::None, None, None);
+    let mut key = None;
+    let mut change = KeyChange::None;
+    let mut sets = None;
+    let mut other_sets = None;
     for line in text
         .lines()
         .map(str::trim)
@@ -399,8 +404,10 @@ mod tests {
     #[test]
     fn malformed_files_are_refused_with_the_name_of_the_setting() {
         let long = "#".repeat(5000);
-        let (one, two) = ("ab".repeat(32), format!("{0}\n{0}\n", "ab".repeat(32)));
-        let (only_next, odd) = (format!("next {one}"), format!("{one}\nlast {one}"));
+        let one = "ab".repeat(32);
+        let two = format!("{0}\n{0}\n", "ab".repeat(32));
+        let only_next = format!("next {one}");
+        let odd = format!("{one}\nlast {one}");
         let both = format!("{one}\nnext {one}\nold {one}\nsets {one}");
         for wrong in [
             "",

@@ -72,7 +72,8 @@ impl Connections {
             open.values()
                 .filter(|conduct| !conduct.dismissed.load(Relaxed))
         };
-        let (mut by_client, mut all) = (BTreeMap::<_, usize>::new(), 0);
+        let mut by_client = BTreeMap::<_, usize>::new();
+        let mut all = 0;
         for conduct in staying() {
             *by_client.entry(conduct.client).or_default() += 1;
             all += 1;

@@ -51,7 +51,8 @@ pub(crate) fn note(
 
 #[test]
 fn each_crash_is_recorded_and_a_clean_stop_is_not() {
-    let (disk, folder) = (storage::disk::MemoryDisk::new(), Path::new("/data"));
+    let disk = storage::disk::MemoryDisk::new();
+    let folder = Path::new("/data");
     assert_eq!(note(&disk, folder, false, 1_000), []);
     assert_eq!(note(&disk, folder, true, 2_000), [Millis(0)]);
     assert_eq!(note(&disk, folder, true, 5_000), [Millis(3_000), Millis(0)]);

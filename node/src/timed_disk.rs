@@ -29,7 +29,8 @@ impl TimedDisk {
     }
 
     fn timed(&self, file: Box<dyn DiskFile>) -> Box<dyn DiskFile> {
-        let (clock, sync_seconds) = (Arc::clone(&self.clock), self.sync_seconds.clone());
+        let clock = Arc::clone(&self.clock);
+        let sync_seconds = self.sync_seconds.clone();
         Box::new(TimedFile {
             file,
             clock,

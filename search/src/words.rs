@@ -24,7 +24,8 @@ pub(crate) fn analyzer() -> TextAnalyzer {
 /// The words of a text, each once, in their order.
 pub(crate) fn words(text: &str) -> Vec<String> {
     let mut analyzer = analyzer();
-    let (mut stream, mut words) = (analyzer.token_stream(text), Vec::new());
+    let mut stream = analyzer.token_stream(text);
+    let mut words = Vec::new();
     while let Some(token) = stream.next() {
         if !words.contains(&token.text) {
             words.push(token.text.clone());
@@ -80,7 +81,8 @@ fn split(text: &str) -> Vec<String> {
             .map(str::to_ascii_lowercase)
             .collect();
     }
-    let (mut words, mut word) = (Vec::new(), String::new());
+    let mut words = Vec::new();
+    let mut word = String::new();
     // The characters since the last space of a script that has none between words.
     let mut run: Vec<&str> = Vec::new();
     let text = folded(text);

@@ -75,7 +75,8 @@ mod tests {
 
     #[test]
     fn a_stream_follows_from_its_seed_and_branches_do_not_disturb_it() {
-        let (mut one, mut two) = (SimRng::of(7), SimRng::of(7));
+        let mut one = SimRng::of(7);
+        let mut two = SimRng::of(7);
         let mut branch = two.branch("disk", 1);
         branch.draw();
         assert_eq!([one.draw(), one.draw()], [two.draw(), two.draw()]);
@@ -89,7 +90,8 @@ mod tests {
     #[test]
     fn draws_stay_within_their_limits() {
         let mut chance = SimRng::of(1);
-        let (least, most) = (Duration::from_millis(2), Duration::from_millis(3));
+        let least = Duration::from_millis(2);
+        let most = Duration::from_millis(3);
         for _ in 0..1000 {
             assert!(chance.below(3) < 3);
             assert!((least..=most).contains(&chance.between(least, most)));

@@ -17,7 +17,8 @@ pub(crate) fn lags(cluster: &SimCluster) -> Vec<Duration> {
         return Vec::new();
     };
     let lag = |write: crate::history::WrittenRecord| {
-        let (id, owners) = (write.record.id(), placed.table.owners(write.record.home()));
+        let id = write.record.id();
+        let owners = placed.table.owners(write.record.home());
         let disks = owners.iter().filter_map(|owner| placed.nodes.get(owner));
         let had: Vec<_> = disks
             .map(|node| cluster.disk(*node).durable(&id).owned)

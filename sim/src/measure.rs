@@ -41,8 +41,10 @@ impl SimRun {
         led: bool,
         limit: Duration,
     ) -> Result<(), RunFailure> {
-        let (begun, name) = (self.cluster.elapsed(), self.name(node));
-        let (mut unaware, mut leaderless) = (self.cluster.running(), led);
+        let begun = self.cluster.elapsed();
+        let name = self.name(node);
+        let mut unaware = self.cluster.running();
+        let mut leaderless = led;
         while !unaware.is_empty() || leaderless {
             let survivors = self.cluster.running();
             let metrics = self.ask_operators(&survivors, &HttpRequest::get(METRICS))?;

@@ -189,7 +189,8 @@ impl SimRun {
     /// Has an operator appoint the curator whom clients write for as well: only then do retractions
     /// of others and outcomes count.
     fn appoint_curator(&mut self, limit: Duration) -> Result<(), RunFailure> {
-        let (begun, agent) = (self.cluster.elapsed(), SigningAuthor::curator().agent());
+        let begun = self.cluster.elapsed();
+        let agent = SigningAuthor::curator().agent();
         let ruling = format!("{{\"ruling\":\"appoint\",\"agent_id\":\"{agent}\"}}").into_bytes();
         let node = self.staying().first().copied().unwrap_or_default();
         loop {
@@ -290,7 +291,8 @@ impl SimRun {
 
     /// Two different nodes by chance; the same one twice if there are no two.
     pub fn two_nodes(&mut self) -> (usize, usize) {
-        let (one, others) = (self.any_node(), self.cluster.nodes().saturating_sub(1));
+        let one = self.any_node();
+        let others = self.cluster.nodes().saturating_sub(1);
         (
             one,
             (one + 1 + self.chance.index(others)) % self.cluster.nodes().max(1),
@@ -516,7 +518,8 @@ impl SimRun {
         let begun = self.cluster.elapsed();
         loop {
             let history = self.cluster.history();
-            let (acknowledged, given_up) = (history.acknowledgements(), history.given_up());
+            let acknowledged = history.acknowledgements();
+            let given_up = history.given_up();
             self.pass(MENDED_WRITING)?;
             let history = self.cluster.history();
             if history.acknowledgements() > acknowledged && history.given_up() == given_up {

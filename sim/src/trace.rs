@@ -157,7 +157,8 @@ impl<S: Subscriber + for<'s> LookupSpan<'s>> Layer<S> for TraceLayer {
                 let extensions = span.extensions();
                 extensions.get::<HostName>().map(|host| host.0.clone())
             });
-        let (level, target) = (event.metadata().level(), event.metadata().target());
+        let level = event.metadata().level();
+        let target = event.metadata().target();
         let host = host.as_deref().unwrap_or("-");
         self.book.write(&format!(
             "{:>7} {host:<9} {level:<5} {target}: {text}\n",
@@ -247,7 +248,8 @@ mod tests {
 
     #[test]
     fn a_line_says_when_where_and_what() {
-        let (sink, now) = (SharedSink::default(), SimTime::default());
+        let sink = SharedSink::default();
+        let now = SimTime::default();
         now.set(Duration::from_millis(42));
         let (seven, digest) = TraceLog::of(Box::new(sink.clone()), now, || {
             let _host = tracing::info_span!(target: "turmoil::sim", "node", name = "n1").entered();

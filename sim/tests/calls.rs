@@ -208,13 +208,16 @@ where
         .tcp_capacity(4096)
         .build();
     let addresses: Vec<IpAddr> = (1..=NODES).map(|number| sim.lookup(name(number))).collect();
-    let (cuts, log) = (NetworkCuts::default(), CallLog::default());
+    let cuts = NetworkCuts::default();
+    let log = CallLog::default();
     for number in 1..=NODES {
         let environment = HostEnvironment::new(&chance.branch("host", number));
         environment.weather.set(forecast);
         let index = usize::try_from(number - 1).unwrap();
         let world = environment.world(addresses[index], &cuts, 0, VersionRange::SHIPPED);
-        let (addresses, log, task) = (addresses.clone(), Arc::clone(&log), task.clone());
+        let addresses = addresses.clone();
+        let log = Arc::clone(&log);
+        let task = task.clone();
         sim.host(name(number), move || {
             let life = live(
                 number,
@@ -270,7 +273,8 @@ async fn live<F>(
 }
 
 fn record(number: u64) -> WireRecord {
-    let (id, archive) = (RecordId([1; 32]), vec![1; 500].into());
+    let id = RecordId([1; 32]);
+    let archive = vec![1; 500].into();
     WireRecord {
         format: 1,
         kind: 1,
@@ -373,7 +377,8 @@ fn a_cut_inside_a_stream_is_noticed_and_after_it_the_peer_is_found_again() {
 /// Stores records one by one, several at a time, and says what becomes of each.
 async fn store_records(peers: RpcPeers, log: CallLog) {
     for number in 0..200 {
-        let (peers, log) = (peers.clone(), Arc::clone(&log));
+        let peers = peers.clone();
+        let log = Arc::clone(&log);
         tokio::task::spawn_local(async move {
             let to = NodeId(2 + number % 2);
             let what = match peers

@@ -173,7 +173,8 @@ fn a_node_that_stalls_is_silent_and_then_goes_on() {
         .iter()
         .filter_map(answered)
         .collect();
-    let (least, most) = (begun + 20 * MS, begun + 1995 * MS);
+    let least = begun + 20 * MS;
+    let most = begun + 1995 * MS;
     assert!(
         !answers.iter().any(|at| (least..most).contains(at)),
         "{answers:?}"
@@ -228,7 +229,8 @@ fn a_clock_that_jumps_makes_the_node_refuse_writes_until_it_is_right_again() {
 #[test]
 fn a_partition_cuts_what_it_names_one_way_or_both_until_it_is_healed() {
     let mut run = ready(9);
-    let (node, client) = ([ClusterSite::Node(0)], [ClusterSite::Client(0)]);
+    let node = [ClusterSite::Node(0)];
+    let client = [ClusterSite::Client(0)];
     run.cluster.partition(&node, &client);
     assert_eq!(writes_during(&mut run, 300 * MS).1, 0);
     run.cluster.heal();

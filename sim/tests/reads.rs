@@ -270,7 +270,8 @@ fn a_slow_owner_costs_a_read_no_more_than_the_hedge() {
 fn a_cursor_goes_on_at_another_node_when_the_one_that_gave_it_is_dead() {
     let mut run = ready(6);
     write_all(&mut run, "first");
-    let (mut pages, mut cursor) = (Vec::new(), String::new());
+    let mut pages = Vec::new();
+    let mut cursor = String::new();
     for node in [0, 1, 2, 1, 2] {
         let page = query(&mut run, node, &format!("prefix=test://&limit=5{cursor}"));
         pages.extend(claims(&page));
@@ -455,7 +456,8 @@ fn signer() -> (Authors, impl Fn(RecordBody) -> Record) {
 
 /// A source, a claim that rests on it, and its retraction.
 fn withdrawn() -> (Record, Record, Record) {
-    let ((authors, sign), timestamp) = (signer(), Timestamp::from_ms(1).unwrap());
+    let (authors, sign) = signer();
+    let timestamp = Timestamp::from_ms(1).unwrap();
     let text = |text: &str| Brief::new(text).unwrap();
     let source = sign(RecordBody::Source(Box::new(Source {
         authors: authors.clone(),
@@ -473,7 +475,8 @@ fn withdrawn() -> (Record, Record, Record) {
         source_hash: Some(source.id()),
         ..*claim
     }));
-    let (target, reason): (RecordId, _) = (source.id(), text("misprints"));
+    let target: RecordId = source.id();
+    let reason = text("misprints");
     let retraction = Retraction {
         authors,
         timestamp,
@@ -509,10 +512,8 @@ fn a_node_that_was_away_for_long_answers_nothing_by_what_it_missed() {
         run.pass(30_000 * MS).unwrap();
         send(&mut run, (away + 1) % 3, "/v1/retract", &retraction);
         start_and_listen(&mut run, away);
-        let (begun, asked) = (
-            run.cluster.elapsed(),
-            format!("/v1/query?lens=authority&subject={}", subject(1)),
-        );
+        let begun = run.cluster.elapsed();
+        let asked = format!("/v1/query?lens=authority&subject={}", subject(1));
         let mut refused = 0;
         let answer = loop {
             let answer = ask(&mut run, away, HttpRequest::get(&asked));

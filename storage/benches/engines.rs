@@ -213,7 +213,9 @@ impl EnginePhase {
     /// Inserts every entry, reads and scans; only the engine's own time counts.
     fn fill(&self) {
         let index = self.index();
-        let (mut entries, mut applying, mut worst) = (0, Duration::ZERO, Duration::ZERO);
+        let mut entries = 0;
+        let mut applying = Duration::ZERO;
+        let mut worst = Duration::ZERO;
         let mut second_half = Duration::ZERO;
         for first in (0..self.records).step_by(usize::try_from(BATCH).unwrap()) {
             let mut batch = IndexBatch::default();
@@ -426,7 +428,8 @@ fn entries_of(number: u64, batch: &mut IndexBatch) {
         segment: 1,
         at: u32::try_from(number * 640 % (1 << 32)).unwrap(),
     };
-    let (length, stamp) = (640, stamp(number));
+    let length = 640;
+    let stamp = stamp(number);
     let entry = IdEntry {
         position,
         length,

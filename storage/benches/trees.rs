@@ -121,7 +121,9 @@ fn after(records: u64) -> u64 {
 
 /// Makes the sketches as the node does, without its rests.
 fn made_after_a_start(appender: &StoreWriter) -> Figures {
-    let (mut maintenance, before, mut steps) = (appender.maintenance(), resident_mib(), Vec::new());
+    let mut maintenance = appender.maintenance();
+    let before = resident_mib();
+    let mut steps = Vec::new();
     let (making, ()) = on_processor(|| {
         let mut is_more = true;
         while is_more {
@@ -179,9 +181,11 @@ fn inserted(
 /// batch took. The store takes about twice as long, since the rest of an insert takes the sketches
 /// out of the processor's cache.
 fn keep_current(reader: &StoreReader, elements: &[(Home, HomeElement)]) -> Vec<f64> {
-    let (sums_key, key) = (reader.set_key(), reader.sketch_key());
-    let (mut hours, mut recent, mut latest) =
-        (Sums::new(), BTreeMap::<_, SetSum>::new(), BTreeSet::new());
+    let sums_key = reader.set_key();
+    let key = reader.sketch_key();
+    let mut hours = Sums::new();
+    let mut recent = BTreeMap::<_, SetSum>::new();
+    let mut latest = BTreeSet::new();
     let (_, mut sketches) = made_of(reader, &all_elements(reader));
     let batches = elements.chunks(BATCH).map(|batch| {
         let keep = || {
@@ -286,8 +290,10 @@ fn made_of(
     reader: &StoreReader,
     elements: &[(Home, HomeElement)],
 ) -> (Sums, BTreeMap<Home, SetSketch>) {
-    let (sums_key, key) = (reader.set_key(), reader.sketch_key());
-    let (mut sums, mut sketches) = (Sums::new(), BTreeMap::<Home, SetSketch>::new());
+    let sums_key = reader.set_key();
+    let key = reader.sketch_key();
+    let mut sums = Sums::new();
+    let mut sketches = BTreeMap::<Home, SetSketch>::new();
     for (home, HomeElement { stamp, leaf, .. }) in elements {
         sums.entry((*home, TimeSpan::of(*stamp, TimeSpan::HOUR_DEPTH)))
             .or_default()
@@ -333,10 +339,8 @@ fn write_log(folder: &Path, records: u64) {
         let made: Vec<_> = numbers
             .map(|number| {
                 let body = claim(number);
-                let (home, id) = (
-                    body.home(),
-                    canonical::id_of(&canonical::canonical_bytes(&body)),
-                );
+                let home = body.home();
+                let id = canonical::id_of(&canonical::canonical_bytes(&body));
                 let (kind, archive) = storage::stored::encode(
                     &Envelope::new(body, vec![Signature([1; 64])]).unwrap(),
                 )

@@ -286,7 +286,8 @@ impl StoredRecord {
         if !by_signer.is_empty() {
             let agents = self.agents();
             let told = |RecordReference { to, relation }: &RecordReference| {
-                let (to, relation) = (*to, *relation);
+                let to = *to;
+                let relation = *relation;
                 agents
                     .iter()
                     .map(move |agent| RecordReference {

@@ -404,7 +404,8 @@ mod tests {
         let archive = claim();
         let is_taken = |archive: &[u8]| StoredRecord::checked(ArchiveKind::Assertion, archive);
         assert!(is_taken(&archive));
-        let (confidence, number) = (CONFIDENCE.to_le_bytes(), NUMBER.to_le_bytes());
+        let confidence = CONFIDENCE.to_le_bytes();
+        let number = NUMBER.to_le_bytes();
         let broken: [(&[u8], &[u8]); 13] = [
             (&confidence, &f64::NAN.to_le_bytes()),
             (&confidence, &1.5_f64.to_le_bytes()),

@@ -158,7 +158,8 @@ fn odd() -> Vec<Envelope> {
 /// The claim with its first signature changed.
 fn resigned(envelope: &Envelope, change: impl FnOnce(&mut [u8; 32], &mut [u8; 32])) -> Envelope {
     let mut signatures = envelope.signatures().to_vec();
-    let (mut r, mut s) = ([0; 32], [0; 32]);
+    let mut r = [0; 32];
+    let mut s = [0; 32];
     r.copy_from_slice(&signatures[0].0[..32]);
     s.copy_from_slice(&signatures[0].0[32..]);
     change(&mut r, &mut s);

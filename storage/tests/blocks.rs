@@ -303,8 +303,10 @@ fn a_whole_frame_in_the_place_of_another_of_its_segment_is_not_served() {
     for world in BlockWorld::on_each_disk() {
         world.fill();
         let path = &world.segments()[1];
-        let (bytes, frames) = (world.read(path), frames(&world.read(path)));
-        let ((_, from, length), (hit, to, _)) = (frames[3], frames[9]);
+        let bytes = world.read(path);
+        let frames = frames(&world.read(path));
+        let (_, from, length) = frames[3];
+        let (hit, to, _) = frames[9];
         world.write(path, to, &bytes[from..from + length]);
         let (open, said) = ask(&world);
         assert_eq!(said.damaged, [hit].into());
@@ -317,11 +319,9 @@ fn a_whole_frame_from_the_same_place_of_another_segment_is_not_served() {
     for world in BlockWorld::on_each_disk() {
         world.fill();
         let [from, path] = [&world.segments()[1], &world.segments()[2]];
-        let (source, theirs, own) = (
-            world.read(from),
-            frames(&world.read(from)),
-            frames(&world.read(path)),
-        );
+        let source = world.read(from);
+        let theirs = frames(&world.read(from));
+        let own = frames(&world.read(path));
         let is_alike = |frame: &&(usize, usize, usize)| {
             theirs
                 .iter()

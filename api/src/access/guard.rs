@@ -174,8 +174,10 @@ impl<'a> GuardedDatabase<'a> {
         let Some(KeySigners { named, enrols }) = &grant.signers else {
             return BTreeSet::new();
         };
-        let (ring, now) = (self.database.key_ring(), self.database.wall_ms());
-        let (mut ours, mut strangers) = (named.clone(), BTreeSet::new());
+        let ring = self.database.key_ring();
+        let now = self.database.wall_ms();
+        let mut ours = named.clone();
+        let mut strangers = BTreeSet::new();
         for envelope in batch {
             for agent in envelope.body().authors().as_slice() {
                 if ours.contains(agent) || strangers.contains(agent) {
@@ -272,7 +274,8 @@ impl<'a> GuardedDatabase<'a> {
         plan: QueryPlan,
         parts: Vec<SubjectPart>,
     ) -> Result<AnswerPage, RequestFault> {
-        let (mut page, mut left) = (None::<AnswerPage>, plan.limit.get());
+        let mut page = None::<AnswerPage>;
+        let mut left = plan.limit.get();
         let after = plan.after.as_ref().map(|after| &after.subject);
         let mut parts = parts.into_iter().filter(|part| ends_behind(part, after));
         while let Some(limit) = NonZeroUsize::new(left) {

@@ -226,7 +226,8 @@ fn a_token_reads_back_and_its_secret_is_kept_nowhere() {
         person: None,
         expires_at: Some(9),
     };
-    let (id, secret) = (KeyId([0xab; 8]), [0xcd; 32]);
+    let id = KeyId([0xab; 8]);
+    let secret = [0xcd; 32];
     let (kept, issued) = ClientKey::issue(new, (id, secret), 7);
     assert_eq!(
         AccessToken::parse(&issued.token),

@@ -308,7 +308,8 @@ impl QuotaMeter {
     pub fn last_second(&self, now: Duration) -> Vec<(KeyId, QuotaUse)> {
         let state = self.state();
         let used = |(holder, account): (&QuotaHolder, &QuotaAccount)| {
-            let (id, used) = (holder.id()?, QuotaUse::of(account.last_second(now)));
+            let id = holder.id()?;
+            let used = QuotaUse::of(account.last_second(now));
             (used != QuotaUse::default()).then_some((id, used))
         };
         state.accounts.iter().filter_map(used).collect()
@@ -371,7 +372,8 @@ impl MeterState {
         let is_cut_off = heard * 2 <= self.nodes;
         let mut elsewhere = elsewhere.amounts().into_iter();
         limits.rates().map(|(_, limit)| {
-            let (limit, used) = (limit? as f64, elsewhere.next().unwrap_or_default());
+            let limit = limit? as f64;
+            let used = elsewhere.next().unwrap_or_default();
             let share = limit / self.nodes.max(1) as f64;
             Some(if is_cut_off {
                 share
@@ -647,7 +649,8 @@ mod tests {
     #[test]
     fn each_agent_under_a_key_has_records_of_its_own_over_all_nodes() {
         let meters = meters(3);
-        let (mut runaway, mut quiet) = (0, 0);
+        let mut runaway = 0;
+        let mut quiet = 0;
         let limits = KeyLimits {
             agent_records: Some(10),
             ..KeyLimits::default()
@@ -701,10 +704,8 @@ mod tests {
             time_ms: Some(200),
             ..KeyLimits::default()
         };
-        let (first, second) = (
-            ask(meter, &limits, 0).unwrap(),
-            ask(meter, &limits, 0).unwrap(),
-        );
+        let first = ask(meter, &limits, 0).unwrap();
+        let second = ask(meter, &limits, 0).unwrap();
         let turn = first.turn().await.unwrap();
         let waits = second.turn();
         let mut waits = std::pin::pin!(waits);

@@ -294,7 +294,8 @@ mod tests {
             asked in prop::collection::btree_set("[ab/!]{1,5}", 1..40),
         ) {
             let prefixes: Vec<_> = prefixes.iter().map(String::as_str).collect();
-            let (scope, wanted) = (scope(&prefixes), wanted.map(|text| subject(&text)));
+            let scope = scope(&prefixes);
+            let wanted = wanted.map(|text| subject(&text));
             let subjects: Vec<_> = asked.iter().map(|text| subject(text)).collect();
             let begins = |one: &Subject| wanted.as_ref().is_none_or(|wanted| one.as_str().starts_with(wanted.as_str()));
             let expected: Vec<_> = subjects.iter().filter(|one| scope.contains(one) && begins(one)).collect();

@@ -65,7 +65,8 @@ pub fn add(sums: &mut StoredBytes, family: KeyId, bytes: u64) {
 
 #[test]
 fn what_is_told_counts_once() {
-    let (meter, key) = (StorageMeter::default(), KeyId([1; 8]));
+    let meter = StorageMeter::default();
+    let key = KeyId([1; 8]);
     meter.add(key, 10);
     let telling = meter.untold();
     meter.add(key, 5);

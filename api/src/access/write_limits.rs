@@ -23,7 +23,8 @@ impl GuardedDatabase<'_> {
         if limits.agent_records.is_none() && limits.agent_bytes.is_none() {
             return self.submit_if_room(grant, batch, terms).await;
         }
-        let (meter, now) = (self.database.meter(), self.database.monotonic());
+        let meter = self.database.meter();
+        let now = self.database.monotonic();
         let refusal = |envelope: &Envelope| {
             let author = envelope.body().authors().as_slice().first();
             let bytes = limits.agent_bytes.map_or(0, |_| size(envelope));
@@ -82,7 +83,8 @@ impl GuardedDatabase<'_> {
         if grant.limits.storage_bytes.is_none() {
             return self.database.submit(batch, terms).await;
         }
-        let (database, family) = (Arc::clone(self.database), grant.family);
+        let database = Arc::clone(self.database);
+        let family = grant.family;
         let sizes: Vec<_> = batch.iter().map(size).collect();
         let count = batch.len();
         // The client may hang up, and its records stay all the same.

@@ -93,7 +93,8 @@ fn rules(answer: &ResolvedQuestion) -> Vec<ComparedRule<'_>> {
 
 fn unbinding(answer: &ResolvedQuestion) -> Vec<Unbinding> {
     let claims = NumberedClaims::of(answer, CONSTRAINTS_LENS.rule, AnswerDetail::Full);
-    let (subject, predicate) = (&answer.question.subject, &answer.question.predicate);
+    let subject = &answer.question.subject;
+    let predicate = &answer.question.predicate;
     let excluded = answer
         .resolution
         .excluded

@@ -20,7 +20,8 @@ pub(super) fn decision(decision: Option<&WinningClaim>, claims: NumberedClaims<'
     let Some(decision) = decision else {
         return "Nothing won, because there was no candidate.".into();
     };
-    let (winner, second) = (&decision.winner, decision.runners_up.first());
+    let winner = &decision.winner;
+    let second = decision.runners_up.first();
     let weight = |ranked: &RankedClaim| claims.weight(ranked).map_or(0.0, |weight| weight.0);
     let against = |what: &str, rival: Option<&RankedClaim>| match rival {
         Some(rival) => format!("{what} {} against {}", weight(winner), weight(rival)),
@@ -102,7 +103,8 @@ fn tier(ranked: &RankedClaim, claims: NumberedClaims<'_>) -> String {
     let Some((view, appraisal)) = claims.get(ranked.claim) else {
         return "unknown".into();
     };
-    let (claimed, counts) = (view.assertion.source_class, appraisal.tier);
+    let claimed = view.assertion.source_class;
+    let counts = appraisal.tier;
     if claimed == counts {
         counts.as_str().into()
     } else {

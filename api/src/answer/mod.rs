@@ -64,7 +64,8 @@ fn fitted(
     plan: &QueryPlan,
     bytes_max: usize,
 ) -> (Arc<RawValue>, ClaimWindow) {
-    let (rule, detail) = (plan.lens.rule, plan.detail);
+    let rule = plan.lens.rule;
+    let detail = plan.detail;
     let mut window = question.shown(plan.claims);
     let mut text = match plan.claims {
         ClaimWindow::ALL => question.text(rule, detail),

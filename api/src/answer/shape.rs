@@ -91,11 +91,10 @@ impl QueryResult {
             .filter(|answer| is_copied(answer))
             .map(|answer| answer.get().len() + 1)
             .sum();
-        let (begin, end) = (b"{\"answers\":[", b"]}");
-        let (mut pieces, mut open) = (
-            Vec::new(),
-            Vec::with_capacity(begin.len() + copied + end.len()),
-        );
+        let begin = b"{\"answers\":[";
+        let end = b"]}";
+        let mut pieces = Vec::new();
+        let mut open = Vec::with_capacity(begin.len() + copied + end.len());
         open.extend_from_slice(begin);
         for (place, answer) in self.answers.into_iter().enumerate() {
             if place > 0 {

@@ -244,16 +244,14 @@ mod tests {
 
     #[test]
     fn a_count_is_exact_only_if_every_node_lives_and_is_sure() {
-        let (sure, unsure) = (
-            Shortfall {
-                records: 2,
-                is_exact: true,
-            },
-            Shortfall {
-                records: 3,
-                is_exact: false,
-            },
-        );
+        let sure = Shortfall {
+            records: 2,
+            is_exact: true,
+        };
+        let unsure = Shortfall {
+            records: 3,
+            is_exact: false,
+        };
         let of = |nodes: &[NodeView]| Shortfall::of(nodes);
         let alive = |shortfall| node(NodeState::Alive, Some(shortfall));
         assert_eq!(of(&[]), Shortfall::NONE);

@@ -561,7 +561,8 @@ fn signature(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
 ) -> Result<(AgentId, Signature), InputRefusal> {
-    let (mut agent, mut signature) = (None, None);
+    let mut agent = None;
+    let mut signature = None;
     reader.object(path, |reader, key| {
         let path = JsonPath::Member(&path, key);
         match key {
@@ -590,7 +591,8 @@ enum ScalarText<'a> {
 }
 
 fn object(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Object, InputRefusal> {
-    let (mut kind, mut value) = (None, None);
+    let mut kind = None;
+    let mut value = None;
     reader.object(path, |reader, key| {
         let path = JsonPath::Member(&path, key);
         match key {

@@ -83,7 +83,8 @@ fn a_refusal_names_the_rule_and_the_path() {
         let refusal = vote(from, to).unwrap_err();
         (refusal.code, refusal.field.into_owned())
     };
-    let (b, c) = ("0b".repeat(32), "0c".repeat(64));
+    let b = "0b".repeat(32);
+    let c = "0c".repeat(64);
     for (from, to, code, field) in [
         (
             "\"timestamp\":1",
@@ -157,7 +158,8 @@ fn a_refusal_names_the_rule_and_the_path() {
             "signatures[0].agent",
         ),
     ] {
-        let (wanted, has) = ((code, field.to_owned()), refused(from, to));
+        let wanted = (code, field.to_owned());
+        let has = refused(from, to);
         // What is no JSON at all is named as such first.
         let wanted = if to == "NaN" {
             (RefusalCode::MalformedJson, "body".to_owned())
@@ -170,7 +172,8 @@ fn a_refusal_names_the_rule_and_the_path() {
 
 #[test]
 fn authors_may_be_left_out_and_must_agree_where_given() {
-    let (b, d) = ("0b".repeat(32), "0d".repeat(32));
+    let b = "0b".repeat(32);
+    let d = "0d".repeat(32);
     let with = |authors: &str| {
         vote(
             "\"timestamp\":1",

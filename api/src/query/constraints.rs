@@ -76,10 +76,8 @@ pub(crate) fn constraints(query: Option<&str>) -> Result<ConstraintsRequest, Req
             "a subject with at most 31 others above it",
         ));
     }
-    let (terms, follow_aliases) = (
-        plan(&parameters, CONSTRAINTS_LENS, NonZeroUsize::MIN)?,
-        follows_aliases(&parameters)?,
-    );
+    let terms = plan(&parameters, CONSTRAINTS_LENS, NonZeroUsize::MIN)?;
+    let follow_aliases = follows_aliases(&parameters)?;
     let about = |subject: &Subject, binding: Binding| -> Result<QueryPlan, RequestFault> {
         let predicate = Some(Predicate::new(binding.as_str()).map_err(RequestFault::Parameter)?);
         let selection = QuestionSelection {

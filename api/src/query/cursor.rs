@@ -93,10 +93,8 @@ fn a_cursor_reads_back_for_its_own_query_alone() {
         as_of: Stamp::from_bits(77),
         after: question,
     };
-    let (ours, other) = (
-        QueryDigest::of("/v1/query", &[("lens", "none")]),
-        QueryDigest::of("/v1/query", &[("lens", "recency")]),
-    );
+    let ours = QueryDigest::of("/v1/query", &[("lens", "none")]);
+    let other = QueryDigest::of("/v1/query", &[("lens", "recency")]);
     let text = cursor.print(&ours);
     assert_eq!(QueryCursor::parse(&text, &ours), Some(cursor));
     assert_eq!(QueryCursor::parse(&text, &other), None);

@@ -44,7 +44,8 @@ impl KnownAgents {
             .flat_map(|answer| authors(answer.get()))
             .collect();
         let look_up = |agent| async move {
-            let (now, found) = (database.monotonic(), look_up(database, agent));
+            let now = database.monotonic();
+            let found = look_up(database, agent);
             let name = self.0.get(agent, now, found).await?;
             Some((agent.to_string(), name.as_ref().clone()))
         };

@@ -32,9 +32,11 @@ pub(super) async fn arrived(
         return Ok(request);
     };
     let (parts, body) = request.into_parts();
-    let (mut rest, mut pace) = (body.into_data_stream(), BodyPace::default());
+    let mut rest = body.into_data_stream();
+    let mut pace = BodyPace::default();
     let pause = Duration::from_millis(app.settings.body_pause_ms_max);
-    let (mut here, mut bytes) = (Vec::new(), 0);
+    let mut here = Vec::new();
+    let mut bytes = 0;
     while bytes < BYTES_MAX {
         let before = app.monotonic();
         let piece = match timeout(pause, rest.next()).await {

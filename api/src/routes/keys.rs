@@ -101,7 +101,8 @@ pub(super) fn routes() -> DescribedRoutes {
     responses((status = 200, description = "All keys.", body = KeyList), AdminProblems),
 )]
 pub(crate) async fn keys(app: App) -> Result<Json<KeyList>, RequestFault> {
-    let (keys, now) = (app.database()?.keys()?.keys(), app.wall_ms());
+    let keys = app.database()?.keys()?.keys();
+    let now = app.wall_ms();
     let meter = app.meter();
     let shape = |key| KeyShape::of(key, &meter.storage, now);
     let keys = keys.into_iter().map(shape).collect();
@@ -148,7 +149,8 @@ pub(crate) async fn rotate_key(
 ) -> Result<Json<IssuedKey>, RequestFault> {
     let database = app.database()?.keys()?;
     let (id, grace_ms) = body::order(&app, &headers, body, parse_ending_key).await?;
-    let (name, now) = (id.to_string(), app.wall_ms());
+    let name = id.to_string();
+    let now = app.wall_ms();
     let known = database.keys().into_iter().find(|key| key.id == name);
     let old = known.ok_or(NO_SUCH_KEY)?;
     if old.person.is_some() {

@@ -23,7 +23,8 @@ pub(super) fn routes() -> DescribedRoutes {
     responses((status = 200, description = "The node is alive.", body = Health)),
 )]
 pub(crate) async fn health(app: App) -> Json<Health> {
-    let (identity, versions) = (app.identity(), app.versions());
+    let identity = app.identity();
+    let versions = app.versions();
     Json(Health {
         status: "healthy",
         version: identity.version,

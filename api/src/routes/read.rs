@@ -300,7 +300,8 @@ async fn ask_for(
 
 /// Has the database answer, and counts it.
 pub(super) async fn ask(app: &App, plan: QueryPlan) -> Result<AnswerPage, RequestFault> {
-    let (lens, before) = (plan.lens, app.monotonic());
+    let lens = plan.lens;
+    let before = app.monotonic();
     let page = app.database()?.query(plan).await?;
     let seconds = app.monotonic().saturating_sub(before).as_secs_f64();
     app.observe(HttpObservation::Query { lens, seconds });

@@ -175,11 +175,13 @@ async fn found_page(
         let question = about(terms, &found.question);
         async move {
             let page = ask(app, question.clone().unrelayed()).await?;
-            let (as_of, facts) = (page.as_of, AnswerFacts::of(&page));
+            let as_of = page.as_of;
+            let facts = AnswerFacts::of(&page);
             let candidates = page.answers.iter().flat_map(|answer| answer.candidates());
             let candidates: Vec<_> = candidates.map(|claim| claim.id).collect();
             let printed = answer::render(&question, digest, page, app.settings.answer_bytes_max);
-            let (printed, more) = (printed.result.answers, printed.meta.more_claims.first());
+            let more = printed.meta.more_claims.first();
+            let printed = printed.result.answers;
             let claims_from = more.map(|more| more.claims_from);
             let question = found.question.clone();
             let standing = match printed.into_iter().next() {
@@ -196,7 +198,9 @@ async fn found_page(
     let spares = asked.split_off(limit.get().min(found));
     let [first, spares] = [asked, spares].map(|asked| stream::iter(asked).buffered(IN_FLIGHT_MAX));
     let mut answered = first.chain(spares);
-    let (mut hits, mut looked_at, mut last) = (Vec::new(), 0, None);
+    let mut hits = Vec::new();
+    let mut looked_at = 0;
+    let mut last = None;
     let mut facts: Option<AnswerFacts> = None;
     while hits.len() < limit.get() {
         let Some((as_of, question, of_this, standing)) = answered.try_next().await? else {
@@ -313,7 +317,8 @@ pub(crate) async fn terms(
     RawQuery(query): RawQuery,
 ) -> Result<Json<Terms>, RequestFault> {
     let plan = query::count(query.as_deref(), &app.settings)?;
-    let (by, limit) = (plan.field, plan.limit.get());
+    let by = plan.field;
+    let limit = plan.limit.get();
     let counted = app.database()?.count_claims(plan).await?;
     let is_full = counted.len() == limit;
     let cursor = counted.last().filter(|_| is_full);

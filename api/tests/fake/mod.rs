@@ -502,7 +502,8 @@ impl Database for FakeDatabase {
     }
 
     fn issuer(&self) -> Option<TokenIssuer> {
-        let (issuer, client_id) = ("https://login.example.com".to_owned(), "db".to_owned());
+        let issuer = "https://login.example.com".to_owned();
+        let client_id = "db".to_owned();
         self.has_issuer.lock().unwrap().then_some(TokenIssuer {
             issuer,
             client_id,

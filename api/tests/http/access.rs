@@ -259,10 +259,8 @@ async fn a_key_sends_what_its_own_agents_sign() {
             .await
             .status
     };
-    let (own, other) = (
-        format!("sign {author}"),
-        format!("sign {}", "ab".repeat(32)),
-    );
+    let own = format!("sign {author}");
+    let other = format!("sign {}", "ab".repeat(32));
     assert_eq!(status(&["write *", &other]).await, 403);
     assert_eq!(status(&["write *", "enrol 0"]).await, 403);
     assert_eq!(status(&["write *", "enrol 1"]).await, 201);

@@ -181,7 +181,8 @@ async fn a_brief_answer_says_all_of_the_winner_and_little_of_the_others() {
     });
     assert_eq!(brief.0, full.0);
     for (brief, full) in [(brief.1, full.1), (brief.2, full.2)] {
-        let (brief, full) = (brief.as_object().unwrap(), full.as_object().unwrap());
+        let brief = brief.as_object().unwrap();
+        let full = full.as_object().unwrap();
         let kept = [
             "id",
             "object",

@@ -104,7 +104,8 @@ async fn a_key_at_its_storage_limit_still_reads_and_gets_its_receipts() {
         let keys = client.http.send(&client.http.admin, request).await.json();
         keys["keys"][0]["stored_bytes"].as_u64().unwrap()
     };
-    let (path, dry) = ("/v1/records", "/v1/records?dry_run=true");
+    let path = "/v1/records";
+    let dry = "/v1/records?dry_run=true";
     assert_eq!(
         client.store(dry, &["assertion"].map(envelope_of)).await,
         "would_create"
@@ -185,7 +186,8 @@ async fn without_keys_addresses_are_counted_if_the_operator_wants_it() {
             request.extensions_mut().insert(from);
             http.send(&http.client, request).await.status
         };
-        let (one, other) = ([10, 0, 0, 1], [10, 0, 0, 2]);
+        let one = [10, 0, 0, 1];
+        let other = [10, 0, 0, 2];
         [ask(one).await, ask(one).await, ask(other).await]
     };
     assert_eq!(ask_twice(None).await, [200, 200, 200]);

@@ -274,7 +274,8 @@ async fn one_client_leaves_a_quarter_of_the_places_to_others() {
             .insert(axum::extract::ConnectInfo(from));
         http.send(&http.client, request)
     };
-    let (one, other) = ([10, 0, 0, 1], [10, 0, 0, 2]);
+    let one = [10, 0, 0, 1];
+    let other = [10, 0, 0, 2];
     let waiting = futures_util::future::join_all([one, one, one, other].map(write));
     let meanwhile = async {
         let refused = [write(one).await.problem(), write(other).await.problem()];

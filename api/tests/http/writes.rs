@@ -310,7 +310,9 @@ async fn as_many_copies_are_asked_for_as_the_client_wants() {
         http.post(&format!("/v1/records{query}"), envelope_of("assertion"))
             .await;
     }
-    let (default, one, all) = (AckLevel::Default, AckLevel::One, AckLevel::All);
+    let default = AckLevel::Default;
+    let one = AckLevel::One;
+    let all = AckLevel::All;
     let wanted = [default, default, default, default, one, one, all, all];
     assert_eq!(*http.fake.acks.lock().unwrap(), wanted);
 }

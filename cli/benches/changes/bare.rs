@@ -68,17 +68,16 @@ struct BareInput {
 }
 
 pub fn compare(report: &mut BenchReport, rounds: usize) {
-    let (imported, written) = (
-        claims::made(0..IMPORTED),
-        claims::made(IMPORTED..IMPORTED + WRITTEN),
-    );
+    let imported = claims::made(0..IMPORTED);
+    let written = claims::made(IMPORTED..IMPORTED + WRITTEN);
     let by_one = claims::made(IMPORTED + WRITTEN..IMPORTED + WRITTEN + WRITTEN_BY_ONE);
     let input = BareInput {
         imported,
         written,
         by_one,
     };
-    let (mut sealed, mut bare) = (NetworkRounds::default(), NetworkRounds::default());
+    let mut sealed = NetworkRounds::default();
+    let mut bare = NetworkRounds::default();
     for _ in 0..rounds {
         sealed.measure(&input, Arc::new(MachineNetwork));
         bare.measure(&input, Arc::new(ClosedNetwork));

@@ -106,7 +106,8 @@ pub fn contested(questions: u64, rivals: u64) -> (Vec<SignedClaim>, Vec<LoadQues
     };
     let numbers: Vec<_> = (0..questions * rivals).collect();
     let claims = in_parallel(&numbers, |number| {
-        let (asked, rival) = (number / rivals, number % rivals);
+        let asked = number / rivals;
+        let rival = number % rivals;
         let mut claim = assertion(
             &question(asked),
             value(asked * 10 + rival % 10, VALUE_BYTES),
@@ -148,7 +149,8 @@ pub fn retractions(
     of: &SignedClaim,
     numbers: Range<u64>,
 ) -> Vec<SignedClaim> {
-    let (key, numbers) = (key("stranger"), Vec::from_iter(numbers));
+    let key = key("stranger");
+    let numbers = Vec::from_iter(numbers);
     let target = RecordId(*of.message.last_chunk().unwrap());
     in_parallel(&numbers, |number| {
         let retraction = Retraction {

@@ -118,7 +118,9 @@ fn send_one(request: &[u8], url: &str) -> Vec<u8> {
     std::thread::scope(|scope| {
         let mut writing = stream.try_clone().unwrap();
         scope.spawn(move || writing.write_all(request).unwrap());
-        let (mut answer, mut part, mut reading) = (Vec::new(), [0; READ_BYTES], &stream);
+        let mut answer = Vec::new();
+        let mut part = [0; READ_BYTES];
+        let mut reading = &stream;
         loop {
             let length = reading.read(&mut part).unwrap();
             assert!(

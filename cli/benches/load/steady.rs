@@ -96,10 +96,8 @@ impl SteadyRequests {
         per_second: u32,
         work: impl FnOnce() -> T,
     ) -> (Vec<SentRequest>, T) {
-        let (start, interval) = (
-            now() + Duration::from_millis(50),
-            Duration::from_secs(1) / per_second,
-        );
+        let start = now() + Duration::from_millis(50);
+        let interval = Duration::from_secs(1) / per_second;
         let is_done = &AtomicBool::new(false);
         std::thread::scope(|scope| {
             let spread = |client: u32| {
@@ -107,12 +105,11 @@ impl SteadyRequests {
                     .unwrap()
             };
             let clients = (0..CONNECTIONS).map(|client| {
-                let (url, own) = (
-                    spread(client),
-                    (client..).step_by(usize::try_from(CONNECTIONS).unwrap()),
-                );
+                let url = spread(client);
+                let own = (client..).step_by(usize::try_from(CONNECTIONS).unwrap());
                 scope.spawn(move || {
-                    let (mut connection, mut sent) = (None, Vec::new());
+                    let mut connection = None;
+                    let mut sent = Vec::new();
                     for number in own {
                         let due = start + interval * number;
                         sleep_until(due);

@@ -35,7 +35,8 @@ pub fn write(claims: &[SignedClaim], clients: usize, url: &str) -> WriterMeasure
         let mut tasks = tokio::task::JoinSet::new();
         let shares = requests.len().div_ceil(clients).max(1);
         for share in requests.chunks(shares) {
-            let (share, host) = (share.to_vec(), host(url).to_owned());
+            let share = share.to_vec();
+            let host = host(url).to_owned();
             tasks.spawn(async move { client(&share, &host).await });
         }
         let mut all = Histogram::new(3).unwrap();
@@ -54,7 +55,8 @@ async fn client(requests: &[Vec<u8>], host: &str) -> Histogram<u64> {
     let mut stream = TcpStream::connect(host).await.unwrap();
     stream.set_nodelay(true).unwrap();
     let mut latency_us = Histogram::new(3).unwrap();
-    let (mut answer, mut part) = (Vec::new(), vec![0; READ_BYTES]);
+    let mut answer = Vec::new();
+    let mut part = vec![0; READ_BYTES];
     for request in requests {
         let sent = now();
         stream.write_all(request).await.unwrap();

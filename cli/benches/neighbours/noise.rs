@@ -218,7 +218,8 @@ impl NoisyClient {
     }
 
     fn asks(&self, question: &LoadQuestion, more: &str) -> Vec<u8> {
-        let (subject, predicate) = (percent(&question.subject), percent(&question.predicate));
+        let subject = percent(&question.subject);
+        let predicate = percent(&question.predicate);
         self.get(&format!(
             "/v1/query?subject={subject}&predicate={predicate}{more}"
         ))

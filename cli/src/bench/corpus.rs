@@ -64,7 +64,8 @@ impl ClaimShape {
         let part = usize::try_from((numbers.end - numbers.start).div_ceil(cores).max(1))
             .unwrap_or(usize::MAX);
         let parts = std::thread::scope(|scope| {
-            let (keys, shape) = (&keys, self);
+            let keys = &keys;
+            let shape = self;
             let parts = numbers.clone().step_by(part).map(|begin| {
                 let end = begin
                     .saturating_add(u64::try_from(part).unwrap_or(u64::MAX))

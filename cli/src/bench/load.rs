@@ -107,11 +107,9 @@ impl BenchClient<'_> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
-        let (due, next, counts) = (
-            Semaphore::new(0),
-            AtomicUsize::new(0),
-            Mutex::new(RequestCounts::of(kinds)),
-        );
+        let due = Semaphore::new(0);
+        let next = AtomicUsize::new(0);
+        let counts = Mutex::new(RequestCounts::of(kinds));
         let run = &LoadRun {
             client: *self,
             requests,
@@ -154,7 +152,8 @@ impl LoadRun<'_> {
         watch: &mut impl FnMut(Duration, &mut RequestCounts) -> bool,
     ) {
         let Ok(begin) = begun.recv() else { return };
-        let (mut given, mut looked) = (0, Duration::ZERO);
+        let mut given = 0;
+        let mut looked = Duration::ZERO;
         while given < self.requests.len() {
             let elapsed = self.client.clock.monotonic().saturating_sub(begin);
             let before = given;
@@ -192,7 +191,8 @@ impl LoadRun<'_> {
             .await
             .into_iter()
             .collect::<Result<Vec<_>, _>>()?;
-        let (clock, core) = (self.client.clock, core_time());
+        let clock = self.client.clock;
+        let core = core_time();
         let begun = clock.monotonic();
         begin.send(begun).or(Err(CommandFailure::Failed(
             "nobody says what is due".to_owned(),

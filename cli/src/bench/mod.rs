@@ -142,7 +142,8 @@ impl BenchCommand {
             rivals: self.rivals,
             value_bytes: self.value_bytes,
         };
-        let (clock, stop) = (SystemClock::start(), StopRequest::default());
+        let clock = SystemClock::start();
+        let stop = StopRequest::default();
         let connections = usize::from(self.connections);
         let authorization = client.authorization();
         let sender = load::BenchClient {
@@ -232,7 +233,8 @@ impl BenchRuns<'_> {
         p99_ms_max: u32,
         console: &CommandConsole<'_>,
     ) -> Result<(Option<u32>, Vec<RateReport>), CommandFailure> {
-        let (mut ramp, mut all) = (RateRamp::from(self.bench.rate), Vec::new());
+        let mut ramp = RateRamp::from(self.bench.rate);
+        let mut all = Vec::new();
         let p99_us_max = u64::from(p99_ms_max) * 1_000;
         while let Some(rate) = ramp.next().filter(|_| !self.client.stop.is_asked()) {
             let run = self.at(rate, Some(p99_us_max), console)?;
@@ -311,7 +313,8 @@ impl BenchRuns<'_> {
         let signed = self.shape.sign(self.next..self.next + needed)?;
         self.next += needed;
         let mut left = signed.as_slice();
-        let (mut requests, mut written) = (Vec::new(), Vec::new());
+        let mut requests = Vec::new();
+        let mut written = Vec::new();
         let turns = self
             .turns
             .iter()

@@ -47,10 +47,8 @@ fn drawn(run: &RateReport, path: &Path) -> Result<(), Box<dyn Error>> {
             .flat_map(|(_, points)| points)
             .map(|(_, ms)| *ms)
     };
-    let (least, most) = (
-        all().fold(f64::INFINITY, f64::min).min(1.0),
-        all().fold(1.0, f64::max),
-    );
+    let least = all().fold(f64::INFINITY, f64::min).min(1.0);
+    let most = all().fold(1.0, f64::max);
     let mut chart = ChartBuilder::on(&root)
         .caption(
             format!("Latency at {} requests a second", run.rate),

@@ -111,7 +111,8 @@ impl RateReport {
         ran: LoadResult,
         subscribers: &BenchSubscribers,
     ) -> Self {
-        let (seconds, answered) = (ran.took.as_secs_f64(), ran.counts.answered());
+        let seconds = ran.took.as_secs_f64();
+        let answered = ran.counts.answered();
         let requests = mix
             .kinds()
             .zip(ran.counts.kinds)

@@ -65,7 +65,8 @@ impl BenchSubscribers {
         begun: Duration,
         due_after: impl Fn(usize) -> Duration,
     ) {
-        let (mut had, mut rest) = (vec![false; self.written.len()], Vec::new());
+        let mut had = vec![false; self.written.len()];
+        let mut rest = Vec::new();
         while let Some(Ok(frame)) = feed.frame().await {
             let Ok(bytes) = frame.into_data() else {
                 continue;
@@ -107,7 +108,8 @@ impl BenchSubscribers {
 
     /// Waits until all was heard, or nothing more comes.
     pub(super) async fn settled(&self) {
-        let (mut before, mut silent) = (0, 0);
+        let mut before = 0;
+        let mut silent = 0;
         while before < self.expected() && silent < SILENT_LOOKS_MAX {
             tokio::time::sleep(LOOK).await;
             let now = self.lock().as_ref().map_or(0, Histogram::len);

@@ -189,7 +189,8 @@ impl TierCommand {
         let keys = KeyFolder::new(keys, true);
         match self {
             Self::Grant(TierGrant { agent, tier }) => {
-                let (agent, tier) = (agent.id(&keys)?, tier.as_str());
+                let agent = agent.id(&keys)?;
+                let tier = tier.as_str();
                 let body = json!({"ruling": "grant", "agent_id": agent.to_string(), "tier": tier});
                 rule(
                     admin,

@@ -254,7 +254,9 @@ fn watch(
         .unwrap_or_else(|_| ProgressStyle::default_bar())
         .progress_chars("━╸─");
     let bar = ProgressBar::with_draw_target(Some(homes), target).with_style(style);
-    let (stop, mut looks, mut down) = (StopRequest::default(), 0_u32, None);
+    let stop = StopRequest::default();
+    let mut looks = 0_u32;
+    let mut down = None;
     let watched = stop.on_interrupt(|| {
         loop {
             let cluster: ClusterProgress = read(admin.get("/v1/admin/cluster", &[])?.taken()?)?;

@@ -59,7 +59,8 @@ impl SeenCluster {
             };
             let line = console.paint(tone, &format!("{mark} {}", finding.sentence()));
             console.line(line)?;
-            let (meanwhile, remedy) = (harmless(&finding.meanwhile), harmless(&finding.remedy));
+            let meanwhile = harmless(&finding.meanwhile);
+            let remedy = harmless(&finding.remedy);
             let line = console.paint(
                 TextTone::Dim,
                 &format!("    works meanwhile: {meanwhile}\n    what helps: {remedy}"),

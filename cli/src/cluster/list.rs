@@ -53,10 +53,8 @@ pub(super) fn print_candidates(
     {
         let is_down = |node: &&NodeRow| node.state == "down";
         let down = nodes.iter().find(is_down).map(|node| &node.node_id);
-        let (node, at) = (
-            harmless(node_id),
-            addresses.client.as_deref().unwrap_or(UNTOLD),
-        );
+        let node = harmless(node_id);
+        let at = addresses.client.as_deref().unwrap_or(UNTOLD);
         let line = format!(
             "{node} at {} waits to join: `stemedb node join {node}`",
             harmless(at)

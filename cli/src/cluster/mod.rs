@@ -101,7 +101,8 @@ fn status(
         nodes,
     } = NodeAnswers::of(client, admin)?;
     if json {
-        let (status, nodes) = (figures.unwrap_or_default(), nodes.ok());
+        let status = figures.unwrap_or_default();
+        let nodes = nodes.ok();
         let nodes = nodes.and_then(|mut answer| Some(answer.get_mut("nodes")?.take()));
         console
             .json(&json!({"health": health, "is_ready": is_ready, "ready": parts, "status": status, "nodes": nodes}))?;

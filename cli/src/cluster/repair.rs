@@ -171,8 +171,11 @@ fn wait(admin: &NodeClient, console: &CommandConsole<'_>) -> Result<(), CommandF
         .unwrap_or_else(|_| ProgressStyle::default_bar())
         .progress_chars("━╸─");
     let bar = ProgressBar::with_draw_target(Some(0), target).with_style(style);
-    let (clock, stop) = (SystemClock::start(), StopRequest::default());
-    let (mut moved_before, mut silent_since, mut looks) = (0, clock.monotonic(), 0_u32);
+    let clock = SystemClock::start();
+    let stop = StopRequest::default();
+    let mut moved_before = 0;
+    let mut silent_since = clock.monotonic();
+    let mut looks = 0_u32;
     let waited = stop.on_interrupt(|| {
         loop {
             let told: RepairAnswer = read(admin.get(PATH, &[])?.taken()?)?;

@@ -17,11 +17,9 @@ impl CommandHints {
     /// With `program` as it would be typed, the node at `place`, and the keys by which sources have
     /// names.
     pub(super) fn new(program: &str, place: &DemoNodePlace, keys: &Path) -> Self {
-        let (url, admin_url, keys) = (
-            place.url(),
-            place.admin_url(),
-            quoted(&keys.display().to_string()),
-        );
+        let url = place.url();
+        let admin_url = place.admin_url();
+        let keys = quoted(&keys.display().to_string());
         let command = |arguments: &str, shows| (format!("{program} {arguments}"), shows);
         Self {
             environment: format!(

@@ -105,7 +105,8 @@ impl DemoNodes {
     pub fn check_running(&mut self) -> Result<(), CommandFailure> {
         for (process, place) in self.running.iter_mut().zip(self.ground.places()) {
             if let Some(status) = process.as_mut().and_then(NodeProcess::ended) {
-                let (number, said) = (place.number, tail(&place.log));
+                let number = place.number;
+                let said = tail(&place.log);
                 return Err(CommandFailure::Failed(format!(
                     "node {number} ended by itself with {status}:\n{said}"
                 )));

@@ -56,7 +56,8 @@ mod tests {
 
     /// Which nodes are tried and how long is waited, where only the nodes in `alive` answer.
     fn tried(client: &mut FailoverClient, alive: &[usize]) -> (Vec<usize>, Vec<u128>, bool) {
-        let (mut nodes, mut waits) = (Vec::new(), Vec::new());
+        let mut nodes = Vec::new();
+        let mut waits = Vec::new();
         let attempt = |node| {
             nodes.push(node);
             alive.contains(&node).then_some(())

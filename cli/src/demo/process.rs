@@ -99,7 +99,8 @@ impl NodeProcess {
     /// [`CommandFailure::Failed`] if it had to be killed after all, or ended in disorder.
     pub fn stop(mut self) -> Result<(), CommandFailure> {
         self.ask_to_stop();
-        let (clock, mut waited) = (StopRequest::default(), Duration::ZERO);
+        let clock = StopRequest::default();
+        let mut waited = Duration::ZERO;
         loop {
             match self.ended() {
                 // A node that has only just begun to listen does not heed the signal yet, which

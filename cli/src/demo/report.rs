@@ -120,11 +120,13 @@ impl DemoReport {
         } else {
             &format!("{} disks", self.copies_min)
         };
-        let (all, after) = (grouped(self.acknowledged), grouped(self.acknowledged_after));
+        let all = grouped(self.acknowledged);
+        let after = grouped(self.acknowledged_after);
         let acknowledged =
             format!("{all} claims, {after} of them after the kill; each on {copies} at least");
         self.row(console, "acknowledged", &acknowledged)?;
-        let (found, imported) = (grouped(self.found), grouped(self.imported_found));
+        let found = grouped(self.found);
+        let imported = grouped(self.imported_found);
         let read_back = format!(
             "{found} of {all} written and {imported} of {} imported,",
             grouped(self.imported_claims)
@@ -151,7 +153,8 @@ impl DemoReport {
     }
 
     fn imported(&self) -> String {
-        let (lines, claims) = (grouped(self.imported), grouped(self.imported_claims));
+        let lines = grouped(self.imported);
+        let claims = grouped(self.imported_claims);
         format!(
             "{lines} lines, which are {claims} different claims, in {}",
             time(self.imported_in)

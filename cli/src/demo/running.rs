@@ -183,7 +183,8 @@ impl DemoStage<'_, '_> {
     }
 
     fn print_ended(&mut self, ended: &EndedNode) -> Result<(), CommandFailure> {
-        let (number, status) = (ended.node + 1, ended.status);
+        let number = ended.node + 1;
+        let status = ended.status;
         if self.json {
             let event = json!({"event": "ended", "number": number, "status": status.to_string(), "pid": ended.pid});
             self.console.json(&event)?;
@@ -208,10 +209,8 @@ impl DemoStage<'_, '_> {
     }
 
     fn print_return(&mut self, one: &ReturningNode) -> Result<(), CommandFailure> {
-        let (number, took) = (
-            one.node + 1,
-            self.clock.monotonic().saturating_sub(one.begun),
-        );
+        let number = one.node + 1;
+        let took = self.clock.monotonic().saturating_sub(one.begun);
         if self.json {
             self.console
                 .json(&json!({"event": "ready", "number": number}))?;

@@ -142,14 +142,12 @@ impl<'a, 'c> DemoStage<'a, 'c> {
     /// Waits until every node is ready and sees all others.
     fn wait_for_all(&mut self, limit: Duration, text: &str) -> Result<Duration, CommandFailure> {
         let (clients, admins) = self.nodes.clients()?;
-        let (wait, nodes) = (
-            DemoWait {
-                clock: &self.clock,
-                stop: self.stop,
-                limit,
-            },
-            &mut self.nodes,
-        );
+        let wait = DemoWait {
+            clock: &self.clock,
+            stop: self.stop,
+            limit,
+        };
+        let nodes = &mut self.nodes;
         wait.until(&self.console.spinner(text), || {
             nodes.check_running()?;
             let missing = |(client, admin): (&NodeClient, &NodeClient)| {
@@ -163,10 +161,8 @@ impl<'a, 'c> DemoStage<'a, 'c> {
     fn import(&mut self) -> Result<ImportedClaims, CommandFailure> {
         self.say("Four packages state what they hold true of 250 countries")?;
         let folder = self.nodes.folder().to_owned();
-        let (file, sources) = (
-            folder.join("countries.ndjson.gz"),
-            folder.join("sources.toml"),
-        );
+        let file = folder.join("countries.ndjson.gz");
+        let sources = folder.join("sources.toml");
         let failed =
             |error| CommandFailure::of(format!("cannot write below {}", folder.display()), &error);
         std::fs::write(&file, CLAIMS)
@@ -183,7 +179,8 @@ impl<'a, 'c> DemoStage<'a, 'c> {
             dry_run: false,
             table: TableOptions::default(),
         };
-        let (client, keys) = (self.first_client()?, folder.join("keys"));
+        let client = self.first_client()?;
+        let keys = folder.join("keys");
         let mut unheard = Vec::new();
         let quiet = &mut self.console.onto(&mut unheard);
         let summary = import.run(&client, &keys, true, quiet)?;
@@ -209,7 +206,8 @@ impl<'a, 'c> DemoStage<'a, 'c> {
             lens: "authority".to_owned(),
             pages: PageOptions::default(),
         };
-        let (client, keys) = (self.first_client()?, self.nodes.folder().join("keys"));
+        let client = self.first_client()?;
+        let keys = self.nodes.folder().join("keys");
         if !self.json {
             query.run(&client, &keys, false, self.console)?;
             return Ok(Value::Null);
@@ -233,7 +231,9 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         ))?;
         let urls: Vec<_> = self.nodes.places().iter().map(DemoNodePlace::url).collect();
         let spinner = self.console.spinner("writing");
-        let (stop, clock, nodes) = (self.stop, &self.clock, &mut self.nodes);
+        let stop = self.stop;
+        let clock = &self.clock;
+        let nodes = &mut self.nodes;
         let rest = |time: Duration| {
             let until = clock.monotonic() + time;
             while clock.monotonic() < until {
@@ -254,10 +254,8 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         })?;
         spinner.finish_and_clear();
         let count = |number: usize| grouped(u64::try_from(number).unwrap_or(u64::MAX));
-        let (all, after) = (
-            count(history.acknowledged.len()),
-            count(history.acknowledged_after(kill)),
-        );
+        let all = count(history.acknowledged.len());
+        let after = count(history.acknowledged_after(kill));
         let failed = count(history.failed_attempts.len());
         self.done(&format!(
             "{all} claims acknowledged, {after} of them after the kill; {failed} attempts failed"
@@ -339,14 +337,12 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         self.nodes.start_one(victim.number - 1)?;
         self.wait_for_all(CATCHING_UP_MAX, "waiting for it to be ready")?;
         let (_, admins) = self.nodes.clients()?;
-        let (wait, nodes) = (
-            DemoWait {
-                clock: &self.clock,
-                stop: self.stop,
-                limit: CATCHING_UP_MAX,
-            },
-            &mut self.nodes,
-        );
+        let wait = DemoWait {
+            clock: &self.clock,
+            stop: self.stop,
+            limit: CATCHING_UP_MAX,
+        };
+        let nodes = &mut self.nodes;
         let spinner = self.console.spinner("catching up");
         wait.until(&spinner, || {
             nodes.check_running()?;
@@ -399,7 +395,8 @@ fn name_of(client: &NodeClient) -> Result<String, CommandFailure> {
 
 /// How many different claims there are in a file: some of its lines are there twice.
 fn different(file: &Path) -> Result<usize, CommandFailure> {
-    let (mut input, mut lines) = (ImportInput::open(file)?, BTreeSet::new());
+    let mut input = ImportInput::open(file)?;
+    let mut lines = BTreeSet::new();
     while let Some((_, line)) = input
         .next_line()
         .map_err(|error| CommandFailure::of("cannot read the claims", &error))?

@@ -73,10 +73,8 @@ pub(super) fn missing_to_be_whole(
         Err(failure) => return Some(format!("{at} cannot tell of its cluster: {failure}")),
     };
     let count = |name| cluster.get(name).and_then(Value::as_u64);
-    let (up, all) = (
-        count("nodes_up").unwrap_or(0),
-        u64::try_from(nodes).unwrap_or(u64::MAX),
-    );
+    let up = count("nodes_up").unwrap_or(0);
+    let all = u64::try_from(nodes).unwrap_or(u64::MAX);
     if up < all {
         return Some(format!("{at} sees {up} of {nodes} nodes"));
     }
@@ -104,7 +102,8 @@ pub(super) fn missing_copies(admin: &NodeClient, nodes: usize) -> Option<String>
     let is_exact = shortfall
         .and_then(|shortfall| shortfall.get("is_exact")?.as_bool())
         .unwrap_or(false);
-    let (up, hints) = (count("nodes_up"), count("hints_pending"));
+    let up = count("nodes_up");
+    let hints = count("hints_pending");
     let is_whole =
         up == u64::try_from(nodes).unwrap_or(u64::MAX) && records == 0 && is_exact && hints == 0;
     let about = if is_exact { "" } else { "at least " };

@@ -99,7 +99,8 @@ const BROKEN_OFF: &str = "the export broke off; what was written is not whole. I
 /// records there were.
 fn copy(mut envelopes: impl Read, out: &mut dyn Write) -> Result<u64, CommandFailure> {
     let mut buffer = vec![0; 64 * 1024];
-    let (mut last, mut records) = (b'\n', 0);
+    let mut last = b'\n';
+    let mut records = 0;
     loop {
         let count = envelopes
             .read(&mut buffer)

@@ -120,7 +120,8 @@ impl ImportInput {
     pub fn is_table(&mut self, is_mapped: bool) -> io::Result<bool> {
         let mut head = Vec::new();
         let mut begin = self.lines.by_ref().take(LINE_BYTES_MAX as u64);
-        let (mut last, mut is_table) = (0, None);
+        let mut last = 0;
+        let mut is_table = None;
         while begin.read_until(b'\n', &mut head)? > 0 {
             let line = content(&head, last);
             last = head.len();

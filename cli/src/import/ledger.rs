@@ -107,7 +107,8 @@ impl ImportLedger {
     }
 
     fn unreadable(&self, error: &io::Error) -> CommandFailure {
-        let (ledger, index) = (self.path.display(), INDEX_FILE);
+        let ledger = self.path.display();
+        let index = INDEX_FILE;
         let what = format!("cannot look up times in {ledger} ({index} beside it may be deleted)");
         CommandFailure::of(what, error)
     }

@@ -178,7 +178,8 @@ impl BatchSender<'_> {
             SendPayload::Source(bytes) => as_it_stands(bytes, false, None),
             SendPayload::Claim(claim) => {
                 let ImportedClaim { claim, key, stated } = *claim;
-                let (agent, subject) = (key.agent_id(), claim.subject.clone());
+                let agent = key.agent_id();
+                let subject = claim.subject.clone();
                 match signed_line(RecordBody::Assertion(claim), &key) {
                     Ok((id, bytes)) => Some(SignedLine {
                         line: item.line,

@@ -70,7 +70,8 @@ impl FileSettler<'_> {
             for _ in 0..ROUNDS_MAX {
                 ask_all(self.sender.client, &mut open)?;
                 for question in open.iter().filter(|_| !self.add) {
-                    let (stated, known) = (&question.stated, &question.known);
+                    let stated = &question.stated;
+                    let known = &question.known;
                     if self.sender.dry_run {
                         self.report_replaced(question, stated.would_replace(known));
                     } else if stated.claims.iter().any(|claim| claim.is_new) {
@@ -124,7 +125,8 @@ impl FileSettler<'_> {
         let mut again = Vec::new();
         for mut question in std::mem::take(open) {
             let retracted = self.taken_back_by_source(&question)?;
-            let (stated, known) = (&question.stated, &question.known);
+            let stated = &question.stated;
+            let known = &question.known;
             let settlement = if self.add {
                 stated.settle_beside(known, &retracted, self.now)
             } else {
@@ -213,7 +215,8 @@ impl FileSettler<'_> {
         target: RecordId,
         key: &NamedKey,
     ) -> Result<SendPayload, CommandFailure> {
-        let (agent, reason) = (key.agent_id(), Brief::new(REASON));
+        let agent = key.agent_id();
+        let reason = Brief::new(REASON);
         let (id, line) = signed_retraction(key, self.now, (target, &question.subject), reason)?;
         let subject = Subject::new(&*question.subject).map_err(|refusal| refused(&refusal))?;
         Ok(SendPayload::Own(OwnRecord { agent, id, subject }, line))
@@ -233,7 +236,8 @@ impl FileSettler<'_> {
             timestamp: at,
             ..*claim
         };
-        let (agent, subject) = (key.agent_id(), anew.subject.clone());
+        let agent = key.agent_id();
+        let subject = anew.subject.clone();
         let signed = signed_line(RecordBody::Assertion(Box::new(anew)), key);
         let (new, line) = signed.map_err(|refusal| refused(&refusal))?;
         if let Some(saying) = question.stated.replace(id, new, at) {

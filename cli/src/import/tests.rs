@@ -140,10 +140,8 @@ fn counts(created: u64, existing: u64, refused: u64) -> ImportSummary {
 
 #[test]
 fn a_repeated_import_creates_nothing_whatever_the_time() {
-    let (node, folder) = (
-        FakeNode::start(PlayedNode::default()),
-        tempfile::tempdir().unwrap(),
-    );
+    let node = FakeNode::start(PlayedNode::default());
+    let folder = tempfile::tempdir().unwrap();
     let lines: String = (0..3000)
         .map(|number| claim(&format!("s{number}"), ""))
         .collect();
@@ -160,10 +158,8 @@ fn a_repeated_import_creates_nothing_whatever_the_time() {
 
 #[test]
 fn a_time_is_the_lines_else_the_sources_else_the_flags_else_the_ledgers() {
-    let (node, folder) = (
-        FakeNode::start(PlayedNode::default()),
-        tempfile::tempdir().unwrap(),
-    );
+    let node = FakeNode::start(PlayedNode::default());
+    let folder = tempfile::tempdir().unwrap();
     let table = folder.path().join("sources.toml");
     fs::write(&table, "[dated]\ntimestamp = 1970-01-01T00:00:02Z\n").unwrap();
     let sources = ["--sources", table.to_str().unwrap()];
@@ -194,10 +190,8 @@ fn a_time_is_the_lines_else_the_sources_else_the_flags_else_the_ledgers() {
 
 #[test]
 fn every_refused_line_is_reported_with_its_number_and_reason() {
-    let (node, folder) = (
-        FakeNode::start(PlayedNode::default()),
-        tempfile::tempdir().unwrap(),
-    );
+    let node = FakeNode::start(PlayedNode::default());
+    let folder = tempfile::tempdir().unwrap();
     let lines = claim("good", "")
         + "\nnot json\n"
         + &claim("refuse me", "")
@@ -230,10 +224,8 @@ fn what_a_node_cannot_take_now_is_sent_again() {
 
 #[test]
 fn envelopes_are_sent_as_they_stand() {
-    let (node, folder) = (
-        FakeNode::start(PlayedNode::default()),
-        tempfile::tempdir().unwrap(),
-    );
+    let node = FakeNode::start(PlayedNode::default());
+    let folder = tempfile::tempdir().unwrap();
     let envelope = r#"{ "signatures": [], "odd  spacing":1 }"#;
     assert_eq!(
         node.import(folder.path(), envelope, 1000, &[]).0.unwrap(),
@@ -249,10 +241,8 @@ fn envelopes_are_sent_as_they_stand() {
 
 #[test]
 fn a_dry_run_makes_no_key_and_no_ledger() {
-    let (node, folder) = (
-        FakeNode::start(PlayedNode::default()),
-        tempfile::tempdir().unwrap(),
-    );
+    let node = FakeNode::start(PlayedNode::default());
+    let folder = tempfile::tempdir().unwrap();
     assert_eq!(
         node.import(folder.path(), &claim("a", ""), 1000, &["--dry-run"])
             .0
@@ -264,10 +254,8 @@ fn a_dry_run_makes_no_key_and_no_ledger() {
 
 #[test]
 fn what_is_signed_verifies() {
-    let (node, folder) = (
-        FakeNode::start(PlayedNode::default()),
-        tempfile::tempdir().unwrap(),
-    );
+    let node = FakeNode::start(PlayedNode::default());
+    let folder = tempfile::tempdir().unwrap();
     node.import(folder.path(), &claim("a", ",\"note\":\"é\""), 1000, &[])
         .0
         .unwrap();

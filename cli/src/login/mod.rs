@@ -100,7 +100,8 @@ impl LoginCommand {
             })?;
         }
         if json {
-            let (name, expires_at) = (text("name"), kept.expires_at);
+            let name = text("name");
+            let expires_at = kept.expires_at;
             return Ok(console.json(&json!({"name": name, "expires_at": expires_at}))?);
         }
         let hours = kept.expires_at.saturating_sub(console.now.ms()) / 3_600_000;
@@ -114,7 +115,8 @@ impl LoginPlace<'_> {
     /// For the host of clients, and for that of operators unless it is only this machine, where
     /// nodes of other clusters may be.
     fn files(&self) -> BTreeSet<PathBuf> {
-        let (client, admin) = (self.client.url(), self.admin.url());
+        let client = self.client.url();
+        let admin = self.admin.url();
         let is_meant = is_here(client) || !is_here(admin);
         let urls = [Some(client), Some(admin).filter(|_| is_meant)];
         let files = urls.into_iter().flatten();

@@ -132,7 +132,8 @@ impl ServerHandler for AgentMemory {
             let what = format!("there is no tool {}", request.name);
             return Err(ErrorData::invalid_params(what, None));
         };
-        let (this, given) = (self.clone(), request.arguments.unwrap_or_default());
+        let this = self.clone();
+        let given = request.arguments.unwrap_or_default();
         let said = BlockingWorkers::Threads.run(move || this.run(tool, &given));
         let said = said.await.unwrap_or_else(|broken| Err(broken.to_string()));
         let result = match said {

@@ -149,11 +149,13 @@ impl ReviewedClaims {
 
 /// Takes back every retraction that only sets the claim aside.
 fn release(claim: &ReviewedClaim<'_>) -> Result<(), CommandFailure> {
-    let (client, id) = (claim.curator.client, claim.id);
+    let client = claim.curator.client;
+    let id = claim.id;
     let subject = [("subject", claim.subject.clone())];
     let trace = client.get(&format!("/v1/trace/{id}"), &subject)?.taken()?;
     let retractions = trace.get("retractions").and_then(Value::as_array);
-    let (mut marks, mut others) = (Vec::new(), Vec::new());
+    let mut marks = Vec::new();
+    let mut others = Vec::new();
     for judgement in retractions.into_iter().flatten() {
         let text = |field| judgement.pointer(field).and_then(Value::as_str);
         let is_mark = text("/envelope/reason")
@@ -220,7 +222,8 @@ impl ListArguments {
 
     /// All claims that are set aside, page by page.
     fn all(&self, client: &NodeClient) -> Result<Vec<Value>, CommandFailure> {
-        let (mut all, mut cursor) = (Vec::new(), None);
+        let mut all = Vec::new();
+        let mut cursor = None;
         loop {
             let terms = [
                 ("quarantined", "true".to_owned()),
@@ -254,7 +257,8 @@ fn quarantined(answer: &Value) -> Vec<Value> {
             .get("reason")
             .is_some_and(|why| why == "quarantined")
     };
-    let (subject, predicate) = (answer.get("subject"), answer.get("predicate"));
+    let subject = answer.get("subject");
+    let predicate = answer.get("predicate");
     let one = |excluded: &Value| {
         json!({
             "subject": subject,

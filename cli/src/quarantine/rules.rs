@@ -139,7 +139,8 @@ impl FedClaim {
             return false;
         }
         let runners_up = list("runners_up").into_iter().flatten();
-        let (mut others, mut is_new) = (BTreeSet::new(), false);
+        let mut others = BTreeSet::new();
+        let mut is_new = false;
         for claim in winner.into_iter().chain(beside).chain(runners_up) {
             let authors = agents(claim);
             if authors.is_disjoint(&self.authors) {
@@ -246,7 +247,8 @@ fn is_empty(text: &str) -> bool {
 /// Whether a text is one letter or a few words, again and again.
 fn is_noise(text: &str) -> bool {
     let lower = text.to_lowercase();
-    let (mut letters, mut by_letter) = (0_usize, BTreeMap::<char, usize>::new());
+    let mut letters = 0_usize;
+    let mut by_letter = BTreeMap::<char, usize>::new();
     for letter in lower.chars().filter(|one| one.is_alphabetic()) {
         letters += 1;
         *by_letter.entry(letter).or_default() += 1;
@@ -363,7 +365,8 @@ mod tests {
         let own = |trust: f64| json!({"id": bold.id.to_string(), "authors": ["eve"], "object": bold.object, "trust": trust});
         let other = |author: &str, value: &str| json!({"id": "", "authors": [author], "object": {"type": "Text", "value": value}, "trust": 0.5});
         let answer = |candidates: Vec<Value>| json!({"result": {"answers": [{"winner": candidates.first(), "runners_up": candidates.get(1..)}]}});
-        let (ann, bob) = (other("ann", "Sucre"), other("bob", "La Paz"));
+        let ann = other("ann", "Sucre");
+        let bob = other("bob", "La Paz");
         assert!(bold.stands_alone(&answer(vec![own(0.5), ann.clone(), bob.clone()])));
         for passes in [
             vec![own(0.55), ann.clone(), bob.clone()],
@@ -374,7 +377,8 @@ mod tests {
         ] {
             assert!(!bold.stands_alone(&answer(passes.clone())), "{passes:?}");
         }
-        let (ann, bob) = (other("ann", "Sucre"), other("bob", "La Paz"));
+        let ann = other("ann", "Sucre");
+        let bob = other("bob", "La Paz");
         let many = json!({"winner": own(0.5), "beside": [ann, bob]});
         assert!(!bold.stands_alone(&json!({"result": {"answers": [many]}})));
     }

@@ -77,7 +77,9 @@ impl WatchCommand {
                 Ok(())
             })?;
         }
-        let (mut rules, mut looked_at, mut set_aside) = (ContentRules::default(), 0_u64, 0_u64);
+        let mut rules = ContentRules::default();
+        let mut looked_at = 0_u64;
+        let mut set_aside = 0_u64;
         let claims = [("kind", "assertion".to_owned())];
         let mut feed = FeedStream::new((client, admin), claims.into(), from(), !self.once);
         feed.read(|event| {
@@ -115,7 +117,8 @@ impl WatchCommand {
         if json {
             return Ok(());
         }
-        let (looked_at, set_aside) = (grouped(looked_at), grouped(set_aside));
+        let looked_at = grouped(looked_at);
+        let set_aside = grouped(set_aside);
         let would = if self.dry_run { "would be " } else { "" };
         Ok(console.line(format_args!(
             "{looked_at} claims looked at, {set_aside} {would}set aside"
@@ -147,16 +150,20 @@ fn show(
     json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let (id, why) = (claim.id.to_string(), odd.as_str());
+    let id = claim.id.to_string();
+    let why = odd.as_str();
     if json {
-        let (subject, predicate) = (&claim.subject, &claim.predicate);
+        let subject = &claim.subject;
+        let predicate = &claim.predicate;
         console.line(json!({"id": id, "subject": subject, "predicate": predicate, "why": why}))?;
     } else {
         let value = claim.object.get("value").map(super::plain);
         let value: String = value.iter().flat_map(|value| value.chars()).collect();
         let short: String = value.chars().take(VALUE_CHARS_MAX).collect();
-        let (subject, predicate) = (harmless(&claim.subject), harmless(&claim.predicate));
-        let (id, short) = (console.id(&id), harmless(&short));
+        let subject = harmless(&claim.subject);
+        let predicate = harmless(&claim.predicate);
+        let id = console.id(&id);
+        let short = harmless(&short);
         console.line(format_args!("{id}  {subject}  {predicate}  {short}: {why}"))?;
     }
     Ok(console.out.flush()?)

@@ -85,7 +85,8 @@ impl ContestedQuestion {
     #[expect(clippy::cast_possible_truncation, reason = "a weight is 0 to 1")]
     fn of((answer, json): (AnswerReply, Value)) -> Option<Self> {
         let conflict = conflict(&answer)?;
-        let (score, spread) = (conflict.score.unwrap_or(0.0), spread(conflict));
+        let score = conflict.score.unwrap_or(0.0);
+        let spread = spread(conflict);
         // What disagrees a little is less contested than what disagrees by a lot.
         let weight = Reverse((score * spread * 1e9) as u64);
         Some(Self {
@@ -222,7 +223,8 @@ impl ContestedCommand {
         terms.extend(predicate.map(|predicate| ("predicate", predicate)));
         let after = self.cursor.as_ref();
         terms.extend(after.map(|after| ("as_of", after.as_of.clone())));
-        let (mut kept, mut has_more) = (ContestedPage::default(), false);
+        let mut kept = ContestedPage::default();
+        let mut has_more = false;
         loop {
             let reply = client.get_with_names("/v1/skeptic", &terms)?;
             let page = whole(client, ("/v1/skeptic", &terms), reply)?;

@@ -300,7 +300,8 @@ impl ListCommand {
         parameters.push(("by", by.to_owned()));
         let limit = self.limit.clone().or(self.all.then(|| "1000".to_owned()));
         parameters.extend(limit.map(|limit| ("limit", limit)));
-        let (mut after, mut terms) = (self.after.clone(), Vec::new());
+        let mut after = self.after.clone();
+        let mut terms = Vec::new();
         let cursor = loop {
             parameters.retain(|(name, _)| *name != "after");
             parameters.extend(after.take().map(|after| ("after", after)));

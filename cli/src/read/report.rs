@@ -71,7 +71,8 @@ impl ReportCommand {
         let others = [("predicate", &self.predicate), ("as_of", &self.as_of)];
         let given = others.into_iter();
         parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
-        let (mut sections, mut as_of) = (Vec::new(), String::new());
+        let mut sections = Vec::new();
+        let mut as_of = String::new();
         let names = KeyFolder::new(keys, true).names();
         let mut titles = SourceTitles::default();
         loop {
@@ -166,7 +167,8 @@ fn markdown(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
     let cell = |text: &str| text.replace(['\n', '\r'], " ").replace('|', "\\|");
     let mut text = format!("# {}\n", cell(subject));
     for section in sections {
-        let (predicate, verdict) = (cell(&section.predicate), &section.verdict);
+        let predicate = cell(&section.predicate);
+        let verdict = &section.verdict;
         text += &format!(
             "\n## {predicate}: {verdict}\n\n| value | share | who | when |\n|---|---|---|---|\n"
         );
@@ -192,7 +194,8 @@ fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
         "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>{subject}</title><style>{STYLE}</style>\n<h1>{subject}</h1>\n"
     );
     for section in sections {
-        let (predicate, verdict) = (escaped(&section.predicate), escaped(&section.verdict));
+        let predicate = escaped(&section.predicate);
+        let verdict = escaped(&section.verdict);
         text += &format!(
             "<h2>{predicate}: <span class=\"{verdict}\">{verdict}</span></h2>\n<table><tr><th>value<th>share<th>who<th>when</tr>\n"
         );
@@ -203,7 +206,9 @@ fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
                 }
                 None => escaped(&row.who),
             };
-            let (value, share, when) = (escaped(&row.value), &row.share, &row.when);
+            let value = escaped(&row.value);
+            let share = &row.share;
+            let when = &row.when;
             text +=
                 &format!("<tr><td>{value}<td class=\"share\">{share}<td>{who}<td>{when}</tr>\n");
         }

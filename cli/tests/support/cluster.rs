@@ -179,7 +179,8 @@ impl ProcessCluster {
 
     /// Starts the process of a node that does not run.
     pub fn run(&mut self, node: usize) {
-        let (place, variables) = (self.places[node].clone(), self.variables[node].clone());
+        let place = self.places[node].clone();
+        let variables = self.variables[node].clone();
         let program = self.programs[node].clone();
         let start = move || NodeProcess::start(&program, &place, &variables).unwrap();
         let process = match &self.fabric {
@@ -293,10 +294,8 @@ impl ProcessCluster {
         ["STEMEDB_SEEDS", "STEMEDB_BOOTSTRAP_EXPECT"]
             .iter()
             .for_each(|name| self.unset(node, name));
-        let (data_dir, key) = (
-            self.data_dir(node),
-            self.setting(node, "STEMEDB_CLUSTER_KEY_FILE").to_owned(),
-        );
+        let data_dir = self.data_dir(node);
+        let key = self.setting(node, "STEMEDB_CLUSTER_KEY_FILE").to_owned();
         let data_dir = data_dir.to_str().unwrap();
         self.done(
             node,
@@ -430,7 +429,8 @@ pub const PATIENCE: [(&str, &str); 2] = [
 
 /// Looks again and again until nothing is missing.
 pub fn until<E: std::fmt::Display>(what: &str, mut look: impl FnMut() -> Result<(), E>) {
-    let (clock, stop) = (SystemClock::start(), StopRequest::default());
+    let clock = SystemClock::start();
+    let stop = StopRequest::default();
     while let Err(missing) = look() {
         assert!(
             clock.monotonic() < TIMEOUT,

@@ -178,7 +178,8 @@ mod tests {
 
     #[test]
     fn a_home_is_received_once_it_matches_each_reader_after_the_last_old_write() {
-        let (mut catch_up, table) = (CatchUp::default(), table(2));
+        let mut catch_up = CatchUp::default();
+        let table = table(2);
         assert!(catch_up.retable(&table));
         let all = [home()];
         catch_up.same(A, all, at(98), at(98));
@@ -210,7 +211,8 @@ mod tests {
 
     #[test]
     fn a_joining_owner_must_match_and_close_all_that_may_have_been_stable() {
-        let (mut catch_up, table) = (CatchUp::default(), table(2));
+        let mut catch_up = CatchUp::default();
+        let table = table(2);
         catch_up.retable(&table);
         for peer in [A, B] {
             catch_up.reported(peer, at(100), [(home(), at(1))].into());

@@ -96,7 +96,8 @@ impl StorePace {
 
     /// Sets another rate, at least 1. Bytes that were stored before drain at the new rate, too.
     pub fn limit(&mut self, bytes_per_second: u64, now: Millis) {
-        let (before, after) = (self.bytes_per_second, bytes_per_second.max(1));
+        let before = self.bytes_per_second;
+        let after = bytes_per_second.max(1);
         let left =
             u128::from((self.free_at.max(now) - now).0) * u128::from(before) / u128::from(after);
         self.free_at = now + Millis(u64::try_from(left).unwrap_or(u64::MAX));
@@ -198,7 +199,8 @@ mod tests {
     proptest! {
         #[test]
         fn stores_never_exceed_the_rate(takes in prop::collection::vec(0_u64..100_000, 1..50), rate in 1_000_u64..1_000_000) {
-            let (mut pace, mut now) = (StorePace::new(rate), Millis(0));
+            let mut pace = StorePace::new(rate);
+            let mut now = Millis(0);
             for taken in &takes {
                 now = pace.take(bytes(*taken), now);
             }

@@ -156,7 +156,8 @@ impl PeerSync {
     /// The transfer rate per second, and the time that `records` more records need.
     fn rate(&self, records: u64, now: Millis) -> (TransferLoad, Option<Millis>) {
         let [(since, before), _] = self.marks;
-        let (ms, moved) = ((now - since).0.max(1), self.moved.records - before.records);
+        let ms = (now - since).0.max(1);
+        let moved = self.moved.records - before.records;
         let a_second = |count: u64| count.saturating_mul(1_000) / ms;
         let rate = TransferLoad {
             records: a_second(moved),

@@ -132,7 +132,8 @@ impl ReadEligibility {
         reachable: &BTreeSet<NodeId>,
         (now, stamp): (Millis, Stamp),
     ) -> bool {
-        let (started, running) = (self.started, now - self.started);
+        let started = self.started;
+        let running = now - self.started;
         let started_ms = stamp.ms().saturating_sub(running.0);
         let is_in_sync = self
             .in_sync_global

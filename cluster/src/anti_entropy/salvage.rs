@@ -325,7 +325,9 @@ mod tests {
             numbers in vec(0..257u16, 0..6),
             answers in vec(prop_oneof![Just(None), (0..3u64).prop_map(Some)], 0..40),
         ) {
-            let (mut salvage, mut now, mut answers) = (Salvage::start(SETTINGS, Millis(0)), 0, answers.into_iter());
+            let mut salvage = Salvage::start(SETTINGS, Millis(0));
+            let mut now = 0;
+            let mut answers = answers.into_iter();
             let found = homes(numbers);
             let mut last = std::collections::BTreeMap::new();
             let mut out = step(&mut salvage, Input::Salvagers([A, B].into()), now);

@@ -327,9 +327,12 @@ mod tests {
         #[test]
         fn no_peer_starves_and_limits_hold(events in prop::collection::vec((0..5_u64, any::<bool>(), 0..400_u64), 1..200)) {
             let all: BTreeSet<_> = (0..5).map(NodeId).collect();
-            let (mut schedule, mut out, mut now) = (SyncSchedule::new(SETTINGS), Vec::new(), Millis(0));
+            let mut schedule = SyncSchedule::new(SETTINGS);
+            let mut out = Vec::new();
+            let mut now = Millis(0);
             schedule.handle(Input::Peers(all.clone()), now, Millis(0), &mut out);
-            let (mut running, mut last) = (BTreeSet::new(), BTreeMap::new());
+            let mut running = BTreeSet::new();
+            let mut last = BTreeMap::new();
             for (node, complete, pass) in events {
                 for node in out.drain(..) {
                     prop_assert!(running.insert(node), "twice at once");

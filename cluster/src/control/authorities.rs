@@ -313,7 +313,8 @@ mod tests {
     proptest! {
         #[test]
         fn the_standing_as_of_a_marked_time_never_changes(commands in prop::collection::vec(command(), 1..80)) {
-            let (mut authorities, mut promised) = (AuthorityLog::default(), Vec::new());
+            let mut authorities = AuthorityLog::default();
+            let mut promised = Vec::new();
             for command in commands {
                 match command {
                     AuthorityCommand::Rule(ruling, asked) => authorities.rule(ruling, at(asked)).unwrap(),

@@ -576,7 +576,8 @@ impl FoundedCluster {
     }
 
     fn set_goal(&mut self, goal: &PlacementTable) -> Result<(), CommandRefusal> {
-        let (next, basis) = (TableEpoch(self.goal.epoch().0 + 1), self.basis());
+        let next = TableEpoch(self.goal.epoch().0 + 1);
+        let basis = self.basis();
         if *goal == self.goal && basis == self.planned_for {
             return Ok(());
         }

@@ -47,7 +47,8 @@ pub fn next(
     let waiting =
         homes().filter(|home| table.transit(*home).is_none() && is_away(table, goal, *home));
     for home in waiting.filter(may_set_out).take(room) {
-        let (now, then) = (set(table.owners(home)), set(goal.owners(home)));
+        let now = set(table.owners(home));
+        let then = set(goal.owners(home));
         moves.insert(
             home,
             HomeMove {
@@ -75,7 +76,8 @@ pub fn left(table: &PlacementTable, goal: &PlacementTable) -> usize {
 /// it holds all of that home. `None` if no other node holds all of one of its homes: without the
 /// node, records of that home would be lost.
 pub fn without(table: &PlacementTable, gone: NodeId) -> Option<PlacementTable> {
-    let (mut owners, mut moves) = (Vec::new(), BTreeMap::new());
+    let mut owners = Vec::new();
+    let mut moves = BTreeMap::new();
     for home in homes() {
         let mut list = table.owners(home).to_vec();
         let mut transit = table.transit(home).cloned().unwrap_or_default();
@@ -100,7 +102,8 @@ pub fn without(table: &PlacementTable, gone: NodeId) -> Option<PlacementTable> {
 }
 
 fn is_away(table: &PlacementTable, goal: &PlacementTable, home: Home) -> bool {
-    let (now, then) = (table.owners(home), goal.owners(home));
+    let now = table.owners(home);
+    let then = goal.owners(home);
     now != then && set(now) != set(then)
 }
 

@@ -321,7 +321,8 @@ fn a_node_with_the_only_complete_copy_of_a_home_is_not_removed() {
 fn a_pause_lets_homes_in_transit_arrive_and_starts_no_other_move() {
     let mut state = three();
     state.apply(&admit(4));
-    let (nobody, newcomer) = (BTreeSet::new(), [NodeId(4)].into());
+    let nobody = BTreeSet::new();
+    let newcomer = [NodeId(4)].into();
     let goal = state
         .next(&BTreeSet::new(), &nobody, &nobody)
         .unwrap()
@@ -468,7 +469,8 @@ fn a_curator_counts_only_after_the_last_time_mark() {
         TimedRuling::decode_all(&TimedRuling::encode_all(state.rulings(Stamp::MAX))).unwrap();
     let restored = |rulings| {
         let mut restored = ControlState::default();
-        let (members, table) = (members.clone(), table.clone());
+        let members = members.clone();
+        let table = table.clone();
         let outcome = restored.apply(&ControlCommand::Found {
             members,
             settings,
@@ -827,7 +829,8 @@ proptest! {
         }
         world.state.apply(&ControlCommand::Pause(false));
         settle(&mut world.state);
-        let (table, goal) = (world.state.table().unwrap(), world.state.goal().unwrap());
+        let table = world.state.table().unwrap();
+        let goal = world.state.goal().unwrap();
         prop_assert_eq!(steps::left(table, goal), 0);
         let copies = usize::from(world.state.settings().unwrap().replication_factor.get());
         let owners = copies.min(world.state.members().unwrap().len());
@@ -840,7 +843,8 @@ proptest! {
 
     #[test]
     fn the_same_log_gives_the_same_bytes_also_from_a_snapshot(log in prop::collection::vec(command(), 1..12), cut in 0..12_usize) {
-        let (mut one, mut other) = (ControlState::default(), ControlState::default());
+        let mut one = ControlState::default();
+        let mut other = ControlState::default();
         for (at, command) in log.iter().enumerate() {
             let before = one.clone();
             let epoch = |state: &ControlState| state.table().map_or(TableEpoch(0), PlacementTable::epoch);

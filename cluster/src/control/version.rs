@@ -128,7 +128,8 @@ mod tests {
         {
             let both =
                 to(own).speak(FormatVersion(active)) && to(theirs).speak(FormatVersion(active));
-            let (one, other) = (to(own), to(theirs));
+            let one = to(own);
+            let other = to(theirs);
             let hear = one.takes(other.max, FormatVersion(active))
                 && other.takes(one.max, FormatVersion(active));
             assert!(!both || hear, "{own} and {theirs} both speak {active}");

@@ -64,8 +64,9 @@ struct FollowedOwner {
 impl OwnerFollower {
     /// Follows owners of `homes`, starting from these marks.
     pub fn new(homes: BTreeSet<Home>, from: &FeedMarks) -> Self {
-        let (followed, avoided, mut reached) =
-            (BTreeMap::new(), BTreeMap::new(), FeedMarks::at(Stamp::ZERO));
+        let followed = BTreeMap::new();
+        let avoided = BTreeMap::new();
+        let mut reached = FeedMarks::at(Stamp::ZERO);
         // Other homes stay at zero, so that `reached` never raises their marks elsewhere.
         homes
             .iter()

@@ -43,7 +43,9 @@ enum FeedEvent {
 }
 
 fn event() -> impl Strategy<Value = FeedEvent> {
-    let (home, node, reader) = (0..HOMES, 1..=NODES, 0..3_usize);
+    let home = 0..HOMES;
+    let node = 1..=NODES;
+    let reader = 0..3_usize;
     prop_oneof![
         8 => (home.clone(), 0..2_usize).prop_map(|(home, owner)| FeedEvent::Write { home, owner }),
         3 => home.clone().prop_map(|home| FeedEvent::Sync { home }),
@@ -184,7 +186,8 @@ impl FeedWorld {
     }
 
     fn plan(&mut self) {
-        let (down, logs) = (&self.down, &self.logs);
+        let down = &self.down;
+        let logs = &self.logs;
         for relay in &mut self.relays {
             let mut out = Vec::new();
             let eligibility = |node, _| (!down.contains(&node)).then_some(true);
@@ -281,10 +284,8 @@ impl FeedWorld {
             window.reads(number as u64, reader.reading.next());
             if is_behind {
                 window.leaves(number as u64);
-                let (cursor, has) = (
-                    reader.reading.cursor().clone(),
-                    std::mem::take(&mut reader.has),
-                );
+                let cursor = reader.reading.cursor().clone();
+                let has = std::mem::take(&mut reader.has);
                 self.readers[number] = self.reader(number as u64, &cursor, has);
             }
         }
@@ -294,7 +295,8 @@ impl FeedWorld {
         self.now = self.now + Millis(300);
         match event {
             FeedEvent::Write { home: at, owner } => {
-                let (home, number) = (home(*at), self.written.len() as u64 + 1);
+                let home = home(*at);
+                let number = self.written.len() as u64 + 1;
                 let mut id = RecordId([0; 32]);
                 id.0[..8].copy_from_slice(&number.to_be_bytes());
                 let record = (id, (home, Stamp::new(number * 1_000, 0).unwrap()));
@@ -425,10 +427,8 @@ fn a_node_whose_stream_broke_off_is_followed_again_after_a_while_if_there_is_no_
     let all: BTreeSet<_> = homes().collect();
     let table =
         PlacementTable::new(TableEpoch(1), homes().map(|_| vec![NodeId(1)]).collect()).unwrap();
-    let (mut following, mut out) = (
-        OwnerFollower::new(all.clone(), &FeedMarks::at(Stamp::ZERO)),
-        Vec::new(),
-    );
+    let mut following = OwnerFollower::new(all.clone(), &FeedMarks::at(Stamp::ZERO));
+    let mut out = Vec::new();
     let plan = |following: &mut OwnerFollower, now, out: &mut Vec<_>| {
         following.plan(&table, |_, _| Some(true), |_| 0, Millis(now), out);
     };
@@ -461,7 +461,8 @@ fn a_node_whose_stream_broke_off_is_followed_again_after_a_while_if_there_is_no_
 
 #[test]
 fn an_erased_record_is_removed_and_a_repeated_one_is_sent_once() {
-    let (id, other) = (RecordId([1; 32]), RecordId([2; 32]));
+    let id = RecordId([1; 32]);
+    let other = RecordId([2; 32]);
     let mut window = FeedWindow::new(FeedMarks::at(Stamp::ZERO), 100_000);
     let place = |id| (id, home(0), Stamp::MAX);
     window.record(place(id), "one", 10);

@@ -55,7 +55,9 @@ pub struct FeedWindow<T> {
 impl<T> FeedWindow<T> {
     /// An empty window, to which everything above `floor` will be added.
     pub fn new(floor: FeedMarks, bytes_max: usize) -> Self {
-        let (said, ids, readers) = (VecDeque::new(), BTreeSet::new(), BTreeMap::new());
+        let said = VecDeque::new();
+        let ids = BTreeSet::new();
+        let readers = BTreeMap::new();
         Self {
             said,
             first: 0,

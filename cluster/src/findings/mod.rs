@@ -113,7 +113,8 @@ pub fn of_node(node: NodeId, facts: &NodeFacts) -> Vec<Finding> {
         .min()
         .filter(|_| crashes.clone().count() >= CRASHES_MIN)
     {
-        let (times, minutes) = (crashes.count(), last.0 / 60_000);
+        let times = crashes.count();
+        let minutes = last.0 / 60_000;
         let what = format!(
             "it ended {times} times within an hour without being stopped, last {minutes} min ago"
         );
@@ -188,7 +189,8 @@ pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
         findings.push(Finding::new(Code::NoLeader, None, what));
     }
     if facts.members.len() < usize::from(facts.copies) {
-        let (nodes, copies) = (facts.members.len(), facts.copies);
+        let nodes = facts.members.len();
+        let copies = facts.copies;
         let what =
             format!("records have {nodes} of {copies} copies: there are fewer nodes than copies");
         findings.push(Finding::new(Code::TooFewNodes, None, what));

@@ -64,7 +64,9 @@ impl HomeAvailability {
         } = self;
         let mut findings = Vec::new();
         if writes < homes {
-            let (able, all, needed) = (writable(facts).len(), facts.members.len(), synced(facts));
+            let able = writable(facts).len();
+            let all = facts.members.len();
+            let needed = synced(facts);
             let what = format!(
                 "writes fail: {able} of {all} nodes can take them, and {needed} must; reads go on for {reads} of {homes} homes"
             );

@@ -267,8 +267,9 @@ fn the_most_severe_finding_comes_first() {
 fn the_document_has_a_row_for_every_code_and_every_runbook_exists() {
     let docs = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let rows = Code::ALL.iter().map(|code| {
-        let (severity, meanwhile, remedy) =
-            (code.severity().as_str(), code.meanwhile(), code.remedy());
+        let severity = code.severity().as_str();
+        let meanwhile = code.meanwhile();
+        let remedy = code.remedy();
         format!(
             "| `{}` | {severity} | {meanwhile} | {remedy} |",
             code.as_str()

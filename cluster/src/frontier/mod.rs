@@ -129,7 +129,8 @@ impl FrontierTracker {
                     .readers(home)
                     .filter(|owner| *owner != self.me)
                     .collect();
-                let (is_reader, cutoffs) = (table.reads(self.me, home), BTreeMap::new());
+                let is_reader = table.reads(self.me, home);
+                let cutoffs = BTreeMap::new();
                 self.homes.insert(
                     home,
                     HomeFrontier {

@@ -260,7 +260,8 @@ impl FrontierWorld {
             TableEpoch(1) => in_transit(2, &before, &after),
             TableEpoch(2) => {
                 let has_all = |owner: &usize| {
-                    let (node, me) = (&self.nodes[*owner], NODES[*owner]);
+                    let node = &self.nodes[*owner];
+                    let me = NODES[*owner];
                     match self.rule {
                         JoinRule::Follows => node.catch_up.taken(&self.table, me).contains(&home()),
                         JoinRule::IsAnOwner => ids(&self.readers())
@@ -362,8 +363,10 @@ impl FrontierWorld {
             frontier,
             ..
         } = &self.nodes[from];
-        let (set, closed) = (set.clone(), *closed);
-        let (stable, settled) = (frontier.stable(home()), frontier.settled(home()));
+        let set = set.clone();
+        let closed = *closed;
+        let stable = frontier.stable(home());
+        let settled = frontier.settled(home());
         let word = SetSummary {
             from,
             to,
@@ -389,7 +392,8 @@ impl FrontierWorld {
             stable,
             settled,
         } = self.word.take()?;
-        let (rule, node) = (self.rule, &mut self.nodes[to]);
+        let rule = self.rule;
+        let node = &mut self.nodes[to];
         if sum(&node.set, CUTOFF) == sum(&set, CUTOFF) {
             let same = EqualHome {
                 sum: sum(&set, CUTOFF),
@@ -437,7 +441,8 @@ impl FrontierWorld {
     /// Notes the times that are reported as stable, and checks that their records stay the same: on
     /// every node that may be read, and on every node that reports the time as stable, too.
     fn check(&mut self) -> Result<(), String> {
-        let (holders, readers) = (self.holders(), self.readers());
+        let holders = self.holders();
+        let readers = self.readers();
         for node in holders.iter().map(|node| &self.nodes[*node]) {
             for time in [1, 2]
                 .into_iter()
@@ -529,7 +534,8 @@ fn explore(
 
 #[test]
 fn the_stable_set_never_changes_whatever_two_owners_do() {
-    let (mut known, mut promising) = (BTreeMap::new(), 0);
+    let mut known = BTreeMap::new();
+    let mut promising = 0;
     explore(
         FrontierWorld::new(JoinRule::Follows, &[0, 1], None),
         6,
@@ -557,7 +563,8 @@ fn records_lost_to_a_damaged_log_come_back_as_they_were() {
     world.check().unwrap();
     assert_eq!(world.promised[&CUTOFF].len(), 1, "the record is stable");
     (world.may_lose, world.signs_alike) = (true, true);
-    let (mut known, mut promising) = (BTreeMap::new(), 0);
+    let mut known = BTreeMap::new();
+    let mut promising = 0;
     explore(world, 6, &mut known, &mut promising).unwrap();
     assert!(promising > 50, "{}, {promising}", known.len());
 }
@@ -599,7 +606,8 @@ fn setting_out(rule: JoinRule, before: &[usize], after: &[usize], stable: u8) ->
 fn a_new_owner_never_changes_what_was_stable_before_it_joined() {
     for ((before, after), steps) in MOVES.into_iter().zip([6, 4, 4, 3]) {
         for stable in [1, 2] {
-            let (mut known, mut promising) = (BTreeMap::new(), 0);
+            let mut known = BTreeMap::new();
+            let mut promising = 0;
             explore(
                 setting_out(JoinRule::Follows, before, after, stable),
                 steps,

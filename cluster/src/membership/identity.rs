@@ -86,7 +86,8 @@ mod tests {
 
     #[test]
     fn of_one_generation_at_two_addresses_exactly_one_wins() {
-        let (one, other) = (identity(1, 1), identity(1, 2));
+        let one = identity(1, 1);
+        let other = identity(1, 2);
         assert_ne!(one.win_addr_conflict(&other), other.win_addr_conflict(&one));
     }
 

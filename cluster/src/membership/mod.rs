@@ -308,7 +308,8 @@ impl Membership {
     /// Whether more than half of `members` are up. This node counts if it is a member. An empty set
     /// has no quorum.
     pub fn sees_quorum(&self, members: impl IntoIterator<Item = NodeId>) -> bool {
-        let (mut all, mut alive) = (0_usize, 0_usize);
+        let mut all = 0_usize;
+        let mut alive = 0_usize;
         for node in members {
             all += 1;
             alive += usize::from(self.is_alive(node));

@@ -125,7 +125,8 @@ impl PacketSeal {
             return Err(DropReason::OtherVersion);
         }
         let unseal = |cipher: &XChaCha20Poly1305| {
-            let (mut plain, nonce) = (body.to_vec(), XNonce::from(*nonce));
+            let mut plain = body.to_vec();
+            let nonce = XNonce::from(*nonce);
             let opened = cipher.decrypt_inout_detached(
                 &nonce,
                 open,
@@ -188,7 +189,8 @@ mod tests {
 
     #[test]
     fn during_a_key_rotation_packets_under_either_key_are_accepted() {
-        let (old, new) = (KEY, ClusterKey([4; 32]));
+        let old = KEY;
+        let new = ClusterKey([4; 32]);
         let holding = |key: &ClusterKey, also: Option<&ClusterKey>| {
             let keys = ClusterKeys {
                 key: key.clone(),

@@ -55,7 +55,8 @@ impl Membership {
     ) -> Result<(), DropReason> {
         let packet = GossipPacket::read(self.seal.open(bytes)?, self.foca.identity())
             .ok_or(DropReason::Malformed)?;
-        let (sender, own) = (packet.header.src, self.own());
+        let sender = packet.header.src;
+        let own = self.own();
         if sender.id == own.id && sender.gossip != own.gossip {
             self.duplicate = Some(sender);
         }

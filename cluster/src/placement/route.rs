@@ -25,10 +25,8 @@ pub struct HomeRoute {
 impl HomeRoute {
     /// The route of `home` under `table` among `members`. Cost: a hash per member.
     pub fn of(home: Home, table: &PlacementTable, members: &BTreeSet<NodeId>) -> Self {
-        let (owners, holders) = (
-            table.owners(home).to_vec(),
-            table.holders(home).collect::<Vec<_>>(),
-        );
+        let owners = table.owners(home).to_vec();
+        let holders = table.holders(home).collect::<Vec<_>>();
         let leaving = holders.get(owners.len()..).unwrap_or_default().to_vec();
         Self {
             stand_ins: stand_ins(home, &holders, members),

@@ -64,7 +64,8 @@ impl ChurningCluster {
         let mut state = ControlState::default();
         state.apply(&ControlCommand::found(members, settings).expect("a plan"));
         simulation.measures.verdicts.clear();
-        let (found, found_by_all) = (Vec::new(), Vec::new());
+        let found = Vec::new();
+        let found_by_all = Vec::new();
         Self {
             simulation,
             state,
@@ -135,7 +136,8 @@ impl ChurningCluster {
     pub(crate) fn replace(&mut self, dead: usize) -> ChurnOutcome {
         let machine = self.new_machine();
         let least = self.homes_of(dead);
-        let (old, new) = (node(dead), node(machine));
+        let old = node(dead);
+        let new = node(machine);
         self.change(
             &ControlCommand::Replace {
                 old,
@@ -186,7 +188,8 @@ impl ChurningCluster {
     /// Makes a change and waits until it is over; `least` is the number of copies that have to
     /// move.
     fn change(&mut self, command: &ControlCommand, least: usize) -> ChurnOutcome {
-        let (began, before) = (self.simulation.now(), self.table());
+        let began = self.simulation.now();
+        let before = self.table();
         assert_eq!(self.state.apply(command), CommandOutcome::Changed);
         let mut in_transit_max = 0;
         self.pass_until("the cluster comes to rest", |churn| {

@@ -73,10 +73,8 @@ impl HeldRecords {
     fn change(&mut self, home: Home, id: RecordId, (stamp, signatures): HeldForm, comes: bool) {
         let leaf = SetLeaf::of(&id, stamp, &[signatures; 32]);
         let item = SketchItem::of(&sketch_key(), home, stamp, leaf);
-        let (sum, sketch) = (
-            self.sums.entry(home).or_default(),
-            self.sketches.entry(home).or_default(),
-        );
+        let sum = self.sums.entry(home).or_default();
+        let sketch = self.sketches.entry(home).or_default();
         if comes {
             self.elements.insert((home, stamp, id), leaf);
             sum.add(&KEY, leaf);
@@ -227,7 +225,8 @@ impl HeldRecords {
             |home: Home, id: RecordId| self.forms.get(&(home, id)).map(|form| (home, id, *form));
         let one = |want: &WantedRecords| match want {
             WantedRecords::One(item) => {
-                let (home, ms) = (item.home(), item.ms());
+                let home = item.home();
+                let ms = item.ms();
                 let found = self.within(
                     home,
                     Stamp::new(ms, 0).unwrap_or_default(),
@@ -305,12 +304,17 @@ pub(crate) fn run(
     lost: impl Fn(&RecordId) -> bool,
     heard: &mut dyn FnMut(&Output, &Input),
 ) -> SessionResult {
-    let (shared, cutoff) = (terms.shared.clone(), terms.cutoff);
+    let shared = terms.shared.clone();
+    let cutoff = terms.cutoff;
     let mut out = Vec::new();
     let mut session = SyncSession::start(sketch_key(), terms.clone(), NodeId(9), &mut out);
-    let (mut at, mut steps) = (0, 0);
-    let (mut in_sync, mut same) = (BTreeSet::new(), BTreeSet::new());
-    let (mut fetched, mut given, mut needless) = (0, 0, 0);
+    let mut at = 0;
+    let mut steps = 0;
+    let mut in_sync = BTreeSet::new();
+    let mut same = BTreeSet::new();
+    let mut fetched = 0;
+    let mut given = 0;
+    let mut needless = 0;
     let mut move_over =
         |from: &HeldRecords, to: &mut HeldRecords, wants: &[WantedRecords], moved: &mut u64| {
             let mut came = TransferResult::default();

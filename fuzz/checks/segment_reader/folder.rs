@@ -169,7 +169,8 @@ impl<'a> Plan<'a> {
             else {
                 return files;
             };
-            let (at, value) = (usize::from(u16::from_le_bytes([a, b])), [c, d]);
+            let at = usize::from(u16::from_le_bytes([a, b]));
+            let value = [c, d];
             match operation % 8 {
                 7 => drop(files.remove(&name)),
                 operation => edit_file(bytes, operation, at % (bytes.len() + 1), value),

@@ -44,7 +44,8 @@ pub(super) fn right_crcs(segment: &mut [u8]) {
             continue;
         };
         right_frames(frames);
-        let (length, crc) = (frames.len(), crc32c::crc32c(frames));
+        let length = frames.len();
+        let crc = crc32c::crc32c(frames);
         put(rest, 8, &crc.to_le_bytes());
         let covered = [rest.get(..28).unwrap_or_default(), &store, &number].concat();
         put(rest, 28, &crc32c::crc32c(&covered).to_le_bytes());

@@ -85,11 +85,9 @@ fn open(disk: &MemoryDisk) -> Result<(LogWriter, LogRecovery), LogError> {
 
 /// What is appended to every log.
 fn record() -> Frame<'static> {
-    let (home, stamp, id) = (
-        Home::of_bytes(b"appended"),
-        Stamp::from_bits(9),
-        RecordId([9; 32]),
-    );
+    let home = Home::of_bytes(b"appended");
+    let stamp = Stamp::from_bits(9);
+    let id = RecordId([9; 32]);
     Frame::Record(RecordFrame {
         home,
         stamp,
@@ -129,7 +127,8 @@ fn check_compaction(error: LogError) {
 /// What a scan serves, up to where a newer release's frame ends it, each frame checked against the
 /// files.
 fn served(log: &LogWriter, disk: &MemoryDisk) -> Served {
-    let (files, mut served) = (folder::read(disk), Served::new());
+    let files = folder::read(disk);
+    let mut served = Served::new();
     let scanned = log.reader().scan(LogPosition::START, &mut |item| {
         keep(&files, &item, &mut served);
         ControlFlow::Continue(())
@@ -171,7 +170,8 @@ fn check_ways(reader: &LogReader, disk: &MemoryDisk, served: &Served) {
 /// Whether positions ascend. In a compacted segment that is forged they may not, and compacting it
 /// again hides frames.
 fn is_in_order(reader: &LogReader) -> bool {
-    let (mut last, mut ascend) = (LogPosition::START, true);
+    let mut last = LogPosition::START;
+    let mut ascend = true;
     let scanned = reader.scan(LogPosition::START, &mut |item| {
         if let ScanItem::Frame(at, frame) = item
             && !matches!(frame, Frame::Seal { .. } | Frame::Offsets { .. })
@@ -187,9 +187,11 @@ fn is_in_order(reader: &LogReader) -> bool {
 /// Scans to the third frame, from there to the third after it, and so on; `None` if a newer release
 /// wrote a frame.
 fn stop_by_stop(reader: &LogReader, files: &Files) -> Option<Served> {
-    let (mut served, mut from) = (Served::new(), LogPosition::START);
+    let mut served = Served::new();
+    let mut from = LogPosition::START;
     for _ in 0..STEPS_MAX {
-        let (mut frames, mut stopped) = (0, false);
+        let mut frames = 0;
+        let mut stopped = false;
         let scanned = reader.scan(from, &mut |item| {
             keep(files, &item, &mut served);
             frames += usize::from(matches!(item, ScanItem::Frame(..)));
@@ -214,7 +216,8 @@ fn stop_by_stop(reader: &LogReader, files: &Files) -> Option<Served> {
 
 /// Verifies the log in steps of `bytes_max`.
 fn scrubbed(reader: &LogReader, files: &Files, bytes_max: u64) -> Served {
-    let (mut served, mut scrubber) = (Served::new(), reader.scrubber());
+    let mut served = Served::new();
+    let mut scrubber = reader.scrubber();
     for _ in 0..STEPS_MAX {
         match scrubber.step(bytes_max, &mut |item| keep(files, &item, &mut served)) {
             Ok(progress) if progress.complete => return served,

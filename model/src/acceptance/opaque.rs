@@ -41,7 +41,9 @@ fn top_level_members(object: &[u8]) -> impl Iterator<Item = &[u8]> {
         .strip_prefix(b"{")
         .and_then(|rest| rest.strip_suffix(b"}"))
         .unwrap_or_default();
-    let (mut depth, mut in_string, mut escaped) = (0_usize, false, false);
+    let mut depth = 0_usize;
+    let mut in_string = false;
+    let mut escaped = false;
     inside.split(move |byte| {
         match (in_string, byte) {
             (true, _) if escaped => escaped = false,
@@ -65,7 +67,8 @@ mod tests {
 
     fn check(canonical: &str) -> bool {
         let authors = Authors::new(vec![AgentId([0xaa; 32]), AgentId([0xbb; 32])]).unwrap();
-        let (a, b) = ("aa".repeat(32), "bb".repeat(32));
+        let a = "aa".repeat(32);
+        let b = "bb".repeat(32);
         let canonical = canonical
             .replace("AB", &format!("[\"{a}\",\"{b}\"]"))
             .replace("BA", &format!("[\"{b}\",\"{a}\"]"));

@@ -27,7 +27,8 @@ macro_rules! spelt {
     (@ $form:ident, $body:ident, $object:ident, $write:block) => {
         impl CanonicalBody for $form {
             fn write_canonical(&self, out: &mut Vec<u8>) {
-                let ($body, mut written) = (self, JsonObject::open(out));
+                let $body = self;
+                let mut written = JsonObject::open(out);
                 let $object = &mut written;
                 $write
                 written.close();

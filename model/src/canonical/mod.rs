@@ -121,10 +121,8 @@ fn the_signed_message_is_the_tag_and_the_id() {
 
 #[test]
 fn the_smaller_list_of_signatures_is_kept_whatever_the_order() {
-    let (small, large) = (
-        [Signature([1; 64]), Signature([9; 64])],
-        [Signature([2; 64]), Signature([0; 64])],
-    );
+    let small = [Signature([1; 64]), Signature([9; 64])];
+    let large = [Signature([2; 64]), Signature([0; 64])];
     assert_eq!(kept_signatures(&small, &large), small);
     assert_eq!(kept_signatures(&large, &small), small);
     assert_ne!(signatures_digest(&small), signatures_digest(&large));

@@ -185,8 +185,8 @@ impl<'c, 'a> OverrulingRecords<'c, 'a> {
         let following = question
             .seen()
             .filter_map(|candidate| Some((candidate.claim.parent?, candidate)));
-        let (mut retractions, mut successors): (Vec<_>, Vec<_>) =
-            (retractions.collect(), following.collect());
+        let mut retractions: Vec<_> = retractions.collect();
+        let mut successors: Vec<_> = following.collect();
         retractions.sort_unstable_by_key(|(target, retracted)| (*target, retracted.by));
         successors.sort_unstable_by(|(a, first), (b, second)| {
             a.cmp(b).then_with(|| newest_first(first, second))

@@ -56,8 +56,8 @@ impl<'a> ClaimValue<'a> {
 /// Cost: one pass over both texts; some 10 ns a letter more where one is not ASCII.
 impl Ord for ClaimValue<'_> {
     fn cmp(&self, other: &Self) -> Ordering {
-        let ((kind, number, text), (other_kind, other_number, other_text)) =
-            (self.key(), other.key());
+        let (kind, number, text) = self.key();
+        let (other_kind, other_number, other_text) = other.key();
         (kind, number)
             .cmp(&(other_kind, other_number))
             .then_with(|| cmp_texts(text, other_text))
@@ -83,7 +83,8 @@ fn cmp_texts(one: &str, other: &str) -> Ordering {
     if is_plain(one) && is_plain(other) {
         return one.cmp(other);
     }
-    let (one, other) = (one.trim(), other.trim());
+    let one = one.trim();
+    let other = other.trim();
     if one == other || (one.is_ascii() && other.is_ascii()) {
         return one.cmp(other);
     }

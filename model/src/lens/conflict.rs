@@ -159,7 +159,9 @@ fn score(
     if most == 0 {
         return Some(0); // one statement
     }
-    let (mut on_values, mut all, mut inside) = (vec![0_u64; values], 0, 0);
+    let mut on_values = vec![0_u64; values];
+    let mut all = 0;
+    let mut inside = 0;
     for voice in voices {
         if let [only] = voice {
             let weight = only.weight * SPREAD;

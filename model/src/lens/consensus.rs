@@ -73,12 +73,11 @@ pub(super) fn decide(
     let ranked = |member: &SupportedCandidate<'_, '_, '_>, support: Millionths| -> RankedClaim {
         member.candidate.ranked(support)
     };
-    let (mut beside, mut runners_up): (Vec<_>, Vec<_>) = (
-        Vec::with_capacity(friends.len()),
-        rest.iter()
-            .map(|member| ranked(member, first.support))
-            .collect(),
-    );
+    let mut beside: Vec<_> = Vec::with_capacity(friends.len());
+    let mut runners_up: Vec<_> = rest
+        .iter()
+        .map(|member| ranked(member, first.support))
+        .collect();
     for camp in &friends {
         let mut members = camp
             .members

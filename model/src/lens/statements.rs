@@ -103,7 +103,8 @@ impl<'s, 'c, 'a> LastWordsByAuthor<'s, 'c, 'a> {
         });
         let mut named: Vec<_> = named.collect();
         named.sort_unstable_by(|(a, first, ..), (b, second, ..)| a.cmp(b).then(first.cmp(second)));
-        let (mut of_anything, mut of_the_same) = (Vec::new(), Vec::new());
+        let mut of_anything = Vec::new();
+        let mut of_the_same = Vec::new();
         for words in named.chunk_by_mut(|(a, ..), (b, ..)| a == b) {
             if words.len() == 1 {
                 continue; // who spoke once has replaced nothing

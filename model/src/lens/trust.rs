@@ -160,7 +160,8 @@ pub fn trust<'a>(
 
 /// The trust in one agent after its outcomes, first to last.
 fn after(history: &[&GoldFinding], as_of: Stamp) -> Millionths {
-    let (mut distance, mut since) = (0, Stamp::ZERO);
+    let mut distance = 0;
+    let mut since = Stamp::ZERO;
     for outcome in history {
         let step = if outcome.correct { GAIN } else { -LOSS };
         distance = (nearer(distance, since, outcome.received_at) + step)

@@ -56,7 +56,8 @@ pub(super) fn held<'s, 'c, 'a>(
     });
     let mut named: Vec<_> = named.collect();
     named.sort_unstable_by(|a, b| a.author.cmp(b.author).then(a.rank.cmp(&b.rank)));
-    let (mut held, mut repeated) = (Vec::with_capacity(named.len()), Vec::new());
+    let mut held = Vec::with_capacity(named.len());
+    let mut repeated = Vec::new();
     for (voice, said) in named.chunk_by(|a, b| a.author == b.author).enumerate() {
         let from = held.len();
         if let [word] = said {

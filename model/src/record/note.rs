@@ -77,10 +77,8 @@ impl Note {
 #[test]
 fn a_note_lives_where_its_subject_does_under_the_name_of_its_canonical_bytes() {
     let authors = Authors::new(vec![AgentId([0xaa; 32])]).unwrap();
-    let (subject, text) = (
-        Subject::new("a \"b\"").unwrap(),
-        Text::new("one\ntwo").unwrap(),
-    );
+    let subject = Subject::new("a \"b\"").unwrap();
+    let text = Text::new("one\ntwo").unwrap();
     let note = Note {
         authors,
         timestamp: Timestamp::from_ms(7).unwrap(),

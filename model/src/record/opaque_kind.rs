@@ -51,7 +51,8 @@ pub struct KnownKind {
 impl KnownKind {
     /// How many kinds the index files. An index that was written with fewer has to be rebuilt.
     pub const LISTED: u16 = {
-        let (mut count, mut kinds) = (0, OPAQUE_KINDS);
+        let mut count = 0;
+        let mut kinds = OPAQUE_KINDS;
         while let [kind, rest @ ..] = kinds {
             count += kind.list.is_some() as u16;
             kinds = rest;

@@ -97,7 +97,8 @@ impl SketchSymbol {
 
 impl fmt::Debug for SketchSymbol {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (sum, count) = (self.sum, self.count);
+        let sum = self.sum;
+        let count = self.count;
         write!(f, "Symbol({sum:032x}, {count})")
     }
 }

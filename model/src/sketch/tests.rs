@@ -86,7 +86,8 @@ proptest! {
     #[test]
     fn a_sketch_is_a_function_of_the_set(numbers in numbers(), more in numbers()) {
         let items = |numbers: &[u64]| numbers.iter().map(|number| element(&key(), *number, 0)).collect::<Vec<_>>();
-        let (set, more) = (items(&numbers), items(&more));
+        let set = items(&numbers);
+        let more = items(&more);
         let mut reached = sketch(&more);
         set.iter().rev().for_each(|item| reached.add(&key(), *item));
         more.iter().for_each(|item| reached.remove(&key(), *item));
@@ -97,10 +98,8 @@ proptest! {
 
     #[test]
     fn sketches_of_homes_add_up(one in numbers(), other in numbers()) {
-        let (one, other) = (
-            one.iter().map(|number| element(&key(), *number, 0)).collect::<Vec<_>>(),
-            other.iter().map(|number| element(&key(), *number, 128)).collect::<Vec<_>>(),
-        );
+        let one = one.iter().map(|number| element(&key(), *number, 0)).collect::<Vec<_>>();
+        let other = other.iter().map(|number| element(&key(), *number, 128)).collect::<Vec<_>>();
         let mut sum = sketch(&one);
         sum += &sketch(&other);
         prop_assert_eq!(&sum, &sketch(&[&one[..], &other[..]].concat()));
@@ -125,7 +124,8 @@ proptest! {
     fn numbers_modulo_256_are_all_that_sums_and_questions_need(
         (a, b) in (any::<[u8; 17]>(), any::<[u8; 17]>()), times in 0..2_000_usize,
     ) {
-        let (a, b) = (SketchSymbol::from_bytes(&a), SketchSymbol::from_bytes(&b));
+        let a = SketchSymbol::from_bytes(&a);
+        let b = SketchSymbol::from_bytes(&b);
         let sum = (0..times).fold(a, |sum, _| sum.plus(b));
         let sent = (0..times).fold(a, |sum, _| SketchSymbol::from_bytes(&sum.plus(b).to_bytes()));
         prop_assert_eq!(sum.to_bytes(), sent.to_bytes());
@@ -186,7 +186,8 @@ proptest! {
 #[test]
 fn more_than_127_on_one_side_are_told_from_one() {
     for count in [1, 2, 127, 128, 129, 255, 256, 257, 258, 511, 512, 513, 600] {
-        let (items, common) = (elements(0..count), elements(1_000..1_100));
+        let items = elements(0..count);
+        let common = elements(1_000..1_100);
         check_difference(items.clone(), Vec::new(), &common, 1);
         check_difference(Vec::new(), items, &common, 1);
     }
@@ -203,11 +204,10 @@ fn symbols_a_difference_are_as_few_as_the_paper_says() {
         (600, 4, 1.45),
     ] {
         let symbols = (0..rounds).map(|round| {
-            let (from, half) = (round * 1_000, differences / 2);
-            let (mine, theirs) = (
-                elements(from..from + half),
-                elements(from + half..from + differences),
-            );
+            let from = round * 1_000;
+            let half = differences / 2;
+            let mine = elements(from..from + half);
+            let theirs = elements(from + half..from + differences);
             let decoder = decode(sketch(&mine), &received(&sketch(&theirs)), 1);
             assert_eq!(decoder.state(), DecoderState::Decoded);
             decoder.received()
@@ -278,7 +278,8 @@ fn an_item_that_two_symbols_hand_to_each_other_contradicts() {
 
 #[test]
 fn symbols_under_another_key_are_of_no_set() {
-    let (items, other) = (elements(0..30), SketchKey::of(&SETS, 2));
+    let items = elements(0..30);
+    let other = SketchKey::of(&SETS, 2);
     let mut theirs = SetSketch::new();
     (0..31).for_each(|number| theirs.add(&other, element(&other, number, 0)));
     let decoder = decode(sketch(&items), &received(&theirs), 64);

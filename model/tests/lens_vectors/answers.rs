@@ -85,7 +85,8 @@ pub(super) fn resolution(resolution: &Resolution) -> Json {
         LensOutcome::Conflict(found) => conflict(found),
         LensOutcome::Layers(layers) => {
             let layer = |layer: &TierAnswer| {
-                let (decision, conflict) = (decision(&layer.decision), conflict(&layer.conflict));
+                let decision = decision(&layer.decision);
+                let conflict = conflict(&layer.conflict);
                 json!({ "tier": layer.tier.as_str(), "decision": decision, "conflict": conflict })
             };
             let tiers: Vec<_> = layers.tiers.iter().map(layer).collect();

@@ -43,7 +43,8 @@ fn answered(mut case: Json) -> Json {
         .zip(&archives)
         .map(claims::view)
         .collect();
-    let (terms, known) = (claims::terms(&case["terms"]), &case["context"]);
+    let terms = claims::terms(&case["terms"]);
+    let known = &case["context"];
     let context = context::context(known, &claims, terms.as_of);
     let lenses =
         Lens::all().filter(|lens| !lens.epoch_aware || known["superseded_epochs"].is_object());
@@ -74,12 +75,10 @@ fn written(file: &Json) -> String {
                     .collect(),
             )
         };
-        let (name, terms, claims, expected) = (
-            &case["name"],
-            &case["terms"],
-            each("claims"),
-            pairs("expected"),
-        );
+        let name = &case["name"];
+        let terms = &case["terms"];
+        let claims = each("claims");
+        let expected = pairs("expected");
         let known = || {
             format!(
                 "\"context\":{{\n{}}},\n\"appraised\":[\n{}],\n",
@@ -96,7 +95,8 @@ fn written(file: &Json) -> String {
             "{{\"name\":{name},\"terms\":{terms},\"claims\":[\n{claims}],\n{context}\"expected\":{{\n{expected}}}}}"
         )
     };
-    let (about, version) = (&file["about"], &file["lens_version"]);
+    let about = &file["about"];
+    let version = &file["lens_version"];
     let cases = lines(file["cases"].as_array().unwrap().iter().map(case).collect());
     format!("{{\"about\":{about},\n\"lens_version\":{version},\n\"cases\":[\n{cases}]}}\n")
 }

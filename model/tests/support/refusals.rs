@@ -74,11 +74,10 @@ fn others() -> Vec<Value> {
     let keys = [key(1)];
     let retraction = good(bodies::retraction(&keys, None));
     let source = good(bodies::source(&keys, "what it says"));
-    let (epoch, first) = (good(bodies::epoch(&keys, 2)), good(bodies::epoch(&keys, 0)));
-    let (gold, outcome) = (
-        good(bodies::gold_standard(&keys)),
-        good(bodies::outcome(&keys, true)),
-    );
+    let epoch = good(bodies::epoch(&keys, 2));
+    let first = good(bodies::epoch(&keys, 0));
+    let gold = good(bodies::gold_standard(&keys));
+    let outcome = good(bodies::outcome(&keys, true));
     let [zero, one] = ["00", "01"].map(|byte| byte.repeat(32));
     let swapped = replaced(
         &epoch,
@@ -709,7 +708,8 @@ fn votes() -> Vec<Value> {
 
 fn aliases() -> Vec<Value> {
     let good = good_alias();
-    let (from, to) = (r#""from":"Tesla_Inc""#, r#""to":"wikidata://Q478214""#);
+    let from = r#""from":"Tesla_Inc""#;
+    let to = r#""to":"wikidata://Q478214""#;
     let long = format!(r#""to":"{}""#, "x".repeat(1025));
     [
         (
@@ -783,7 +783,8 @@ fn signatures() -> Vec<Value> {
     };
     let agent = |entry: &str| entry.split('"').nth(3).unwrap().to_owned();
     let signature = |entry: &str| entry.split('"').nth(7).unwrap().to_owned();
-    let (agent_1, signature_1) = (agent(&first), signature(&first));
+    let agent_1 = agent(&first);
+    let signature_1 = signature(&first);
     let another = |to: &str| without_authors(&format!("{},{second}", first.replace(&agent_1, to)));
     let resigned = |to: &str| with(&format!("{},{second}", first.replace(&signature_1, to)));
     let identity = format!("01{}", "00".repeat(31));

@@ -33,7 +33,8 @@ const SETTINGS: Settings = Settings {
 /// Hands over homes until the node stops.
 pub(crate) async fn run(this: Arc<AntiEntropy>) {
     let table = this.node.first_table().await;
-    let (mut out, mut alive) = (Vec::new(), BTreeSet::new());
+    let mut out = Vec::new();
+    let mut alive = BTreeSet::new();
     let mut work: FuturesUnordered<BoxFuture<'static, Input>> = FuturesUnordered::new();
     let mut machine = Handover::start(SETTINGS, this.node.id, table, this.node.now(), &mut out);
     loop {

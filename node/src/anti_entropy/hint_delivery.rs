@@ -50,12 +50,10 @@ type DeliveryCalls = FuturesUnordered<BoxFuture<'static, Input>>;
 /// Delivers hints until the node stops.
 pub(crate) async fn run(this: Arc<AntiEntropy>) {
     let table = this.node.first_table().await;
-    let (mut out, mut work, mut alive, mut same) = (
-        Vec::new(),
-        DeliveryCalls::new(),
-        BTreeSet::new(),
-        BTreeSet::new(),
-    );
+    let mut out = Vec::new();
+    let mut work = DeliveryCalls::new();
+    let mut alive = BTreeSet::new();
+    let mut same = BTreeSet::new();
     let mut machine = HintDelivery::start(SETTINGS, table, this.node.now(), &mut out);
     loop {
         for output in std::mem::take(&mut out) {

@@ -110,7 +110,8 @@ impl AntiEntropy {
     /// Names all records of a home to a member, and sends it those that are not safe. Returns how
     /// many are not safe yet.
     async fn salvage(&self, home: Home, to: NodeId) -> Result<u64, CallError> {
-        let (mut left, mut at) = (0, Some(HeldFrom::First));
+        let mut left = 0;
+        let mut at = Some(HeldFrom::First);
         while let Some(place) = at {
             let read = self
                 .node
@@ -273,7 +274,8 @@ fn pack(
     reader: &StoreReader,
     ids: Vec<RecordId>,
 ) -> Result<(Vec<proto::WireRecord>, Vec<RecordId>), ReadError> {
-    let (mut records, mut bytes) = (Vec::new(), 0);
+    let mut records = Vec::new();
+    let mut bytes = 0;
     let mut ids = ids.into_iter();
     while bytes < MESSAGE_BYTES_FULL && records.len() < STORE_RECORDS_MAX {
         let Some(id) = ids.next() else { break };

@@ -87,7 +87,8 @@ impl AntiEntropy {
             }
             SyncQuestion::Symbols(range, from, count) => {
                 let homes = homes(range);
-                let (from, to) = (usize::from(from), usize::from(from) + usize::from(count));
+                let from = usize::from(from);
+                let to = from + usize::from(count);
                 self.node
                     .read(move |reader| {
                         let sketch = reader.sketch(&homes, cutoff)?;
@@ -236,9 +237,11 @@ impl AntiEntropy {
         cutoff: Stamp,
     ) -> Result<Vec<[SpanDigest; TimeSpan::CHILDREN]>, CallError> {
         let mut sums = vec![[SetSum::ZERO; TimeSpan::CHILDREN]; spans.len()];
-        let (homes, in_time) = (Vec::from_iter(homes), self.node.now() + RESTS_FOR);
+        let homes = Vec::from_iter(homes);
+        let in_time = self.node.now() + RESTS_FOR;
         for some in homes.chunks(HOMES_AT_ONCE) {
-            let (some, asked) = (some.iter().copied().collect(), spans.clone());
+            let some = some.iter().copied().collect();
+            let asked = spans.clone();
             let _turn = if self.node.now() < in_time {
                 Some(self.sessions.summing.lock().await)
             } else {
@@ -383,11 +386,9 @@ pub(crate) fn items(
     spans: &[TimeSpan],
     cutoff: Stamp,
 ) -> Result<Option<Vec<Vec<SketchItem>>>, ReadError> {
-    let (key, mut left, mut all) = (
-        reader.sketch_key(),
-        COMPARED_ITEMS_MAX,
-        Vec::with_capacity(spans.len()),
-    );
+    let key = reader.sketch_key();
+    let mut left = COMPARED_ITEMS_MAX;
+    let mut all = Vec::with_capacity(spans.len());
     for span in spans {
         let mut items = Vec::new();
         for home in homes {
@@ -410,7 +411,10 @@ fn item(key: &SketchKey, home: Home, element: &HomeElement) -> SketchItem {
 
 /// The records that these items stand for, as many as fit.
 fn records(reader: &StoreReader, items: &[SketchItem]) -> Result<SyncReply, ReadError> {
-    let (mut found, mut records, mut erased, mut bytes) = (Vec::new(), Vec::new(), Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut records = Vec::new();
+    let mut erased = Vec::new();
+    let mut bytes = 0;
     for element in reader.find(items)? {
         let record = element.map(|element| reader.get(&element.id)).transpose()?;
         if let Some(IdLookup::Erased(erasure)) = &record {
@@ -437,8 +441,11 @@ fn run(
     (span, cutoff): (TimeSpan, Stamp),
     after: Option<WirePlace>,
 ) -> Result<SyncReply, ReadError> {
-    let (mut records, mut erased) = (Vec::new(), Vec::new());
-    let (mut bytes, mut damaged, mut last) = (0, 0, after);
+    let mut records = Vec::new();
+    let mut erased = Vec::new();
+    let mut bytes = 0;
+    let mut damaged = 0;
+    let mut last = after;
     for home in homes
         .iter()
         .filter(|home| after.is_none_or(|(first, _, _)| **home >= first))

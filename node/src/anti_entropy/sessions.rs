@@ -122,8 +122,11 @@ impl Drop for SessionHome<'_> {
 
 /// Compares with peers until the node stops.
 pub(crate) async fn run(this: Arc<AntiEntropy>, mut jitter: impl FnMut(u64) -> u64) {
-    let (mut machine, mut sessions) = (SyncSchedule::new(SCHEDULE), FuturesUnordered::new());
-    let (mut known, mut alive, mut wanted_at) = (BTreeSet::new(), BTreeSet::new(), Stamp::ZERO);
+    let mut machine = SyncSchedule::new(SCHEDULE);
+    let mut sessions = FuturesUnordered::new();
+    let mut known = BTreeSet::new();
+    let mut alive = BTreeSet::new();
+    let mut wanted_at = Stamp::ZERO;
     let mut next_look = this.node.now();
     loop {
         let mut inputs = Vec::new();
@@ -191,7 +194,8 @@ pub(crate) async fn run(this: Arc<AntiEntropy>, mut jitter: impl FnMut(u64) -> u
 
 /// One session with one peer.
 async fn session(this: Arc<AntiEntropy>, peer: NodeId) -> SessionSummary {
-    let (began, epoch) = (this.node.now(), this.node.epoch());
+    let began = this.node.now();
+    let epoch = this.node.epoch();
     let (shared, purpose) =
         this.sessions
             .purpose(peer, this.shared_with(peer), &this.node.sync_progress);
@@ -235,7 +239,9 @@ pub(crate) async fn compare_by(
 ) -> SessionSummary {
     let mut talk = match this.conversation(peer, epoch).await {
         Ok(conversation) => {
-            let (mine, settled, looked_at) = (HomeRoots::default(), BTreeMap::new(), None);
+            let mine = HomeRoots::default();
+            let settled = BTreeMap::new();
+            let looked_at = None;
             OpenSession {
                 repair: this,
                 peer,
@@ -253,7 +259,9 @@ pub(crate) async fn compare_by(
             return SessionSummary::of_none(peer, terms.cutoff);
         }
     };
-    let (mut out, mut at, mut is_contradicted) = (Vec::new(), 0, false);
+    let mut out = Vec::new();
+    let mut at = 0;
+    let mut is_contradicted = false;
     let mut machine = SyncSession::start(
         this.node.store.reader().sketch_key(),
         terms.clone(),
@@ -309,7 +317,8 @@ struct OpenSession<'a> {
 impl OpenSession<'_> {
     /// Carries out what the session's state machine asks for.
     async fn carry_out(&mut self, output: Output) -> Result<Vec<Input>, CallError> {
-        let (this, cutoff) = (self.repair, self.terms.cutoff);
+        let this = self.repair;
+        let cutoff = self.terms.cutoff;
         let counts =
             self.terms.purpose != SessionPurpose::HandOver && this.node.epoch() == self.epoch;
         Ok(match output {
@@ -474,7 +483,8 @@ impl OpenSession<'_> {
                 Ok((SetAnswer::Children(own), SetAnswer::Children(peer)))
             }
             SetQuestion::Items(range, spans) => {
-                let (homes, own) = (self.terms.shared.within(range), spans.clone());
+                let homes = self.terms.shared.within(range);
+                let own = spans.clone();
                 let own = self
                     .read(move |reader| items(reader, &homes, &own, cutoff))
                     .await?;

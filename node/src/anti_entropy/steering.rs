@@ -164,12 +164,11 @@ fn paused_repair_sends_nothing_and_compares_differing_homes_one_by_one() {
         rest: [Home::GLOBAL].into(),
         apart: BTreeSet::new(),
     };
-    let (repairs, peer) = (SyncSessions::new(1), NodeId(1));
+    let repairs = SyncSessions::new(1);
+    let peer = NodeId(1);
     let progress = SyncProgress::default();
-    let (body, sums) = (
-        SyncQuestion::Records(Vec::new()),
-        SyncQuestion::Children(model::HomeRange::ALL, Vec::new()),
-    );
+    let body = SyncQuestion::Records(Vec::new());
+    let sums = SyncQuestion::Children(model::HomeRange::ALL, Vec::new());
     assert_eq!(
         repairs.purpose(peer, shared.clone(), &progress),
         (shared.clone(), SessionPurpose::Repair)

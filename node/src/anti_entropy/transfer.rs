@@ -72,7 +72,8 @@ pub(crate) struct TransferTopic<'a> {
 impl AntiEntropy {
     /// Checks now and then how long clients wait, while homes move and while none do.
     pub(crate) fn look_at_delay(&self) {
-        let (now, mut delay) = (self.node.now(), lock(&self.sessions.delay));
+        let now = self.node.now();
+        let mut delay = lock(&self.sessions.delay);
         if delay.is_due(now) {
             let is_moving = self.node.table().is_some_and(|table| table.takers() > 0);
             delay.look(self.node.store.metrics().writes(), is_moving, now);
@@ -108,7 +109,8 @@ impl AntiEntropy {
             .map_or((0, false), |table| (table.takers(), table.lacks_copies()));
         // A drain has time, while a node that joins or returns is waited for.
         let is_drain = takers > 1 && !missing;
-        let (mut taken, mut bytes_taken) = (Vec::with_capacity(records.len()), 0);
+        let mut taken = Vec::with_capacity(records.len());
+        let mut bytes_taken = 0;
         let at_once = match takers {
             0 => STORED_AT_ONCE_MISSED,
             1 => STORED_AT_ONCE_ALONE,
@@ -144,10 +146,8 @@ impl AntiEntropy {
                 }
             };
             taken.extend(places.into_iter().zip(stored.verdicts).map(of));
-            let (took, now) = (
-                self.node.clock.monotonic().saturating_sub(began),
-                self.node.now(),
-            );
+            let took = self.node.clock.monotonic().saturating_sub(began);
+            let now = self.node.now();
             let longer_percent = if is_drain {
                 lock(&self.sessions.delay).rests_percent()
             } else {
@@ -260,8 +260,9 @@ impl AntiEntropy {
         topic: &TransferTopic<'_>,
         wants: Vec<WantedRecords>,
     ) -> Result<TransferResult, CallError> {
-        let ((peer, conversation), mut moved, mut items) =
-            (with, TransferResult::default(), Vec::new());
+        let (peer, conversation) = with;
+        let mut moved = TransferResult::default();
+        let mut items = Vec::new();
         let epoch = conversation.epoch();
         for want in wants {
             let (range, span) = match want {
@@ -392,9 +393,11 @@ impl AntiEntropy {
         topic: &TransferTopic<'_>,
         wants: Vec<WantedRecords>,
     ) -> Result<TransferResult, CallError> {
-        let ((peer, conversation), mut moved) = (with, TransferResult::default());
+        let (peer, conversation) = with;
+        let mut moved = TransferResult::default();
         self.note_lacking(peer, topic, &wants);
-        let (mut places, mut erased) = (places(topic.shared, wants), Vec::new());
+        let mut places = places(topic.shared, wants);
+        let mut erased = Vec::new();
         while let Some(place) = places.pop_front() {
             let cutoff = topic.cutoff;
             let read = self
@@ -581,7 +584,8 @@ enum PeerCursor {
 
 /// Splits the wanted records into pieces.
 fn places(shared: &SharedHomes, wants: Vec<WantedRecords>) -> VecDeque<PeerCursor> {
-    let (mut places, mut items) = (VecDeque::new(), Vec::new());
+    let mut places = VecDeque::new();
+    let mut items = Vec::new();
     for want in wants {
         match want {
             WantedRecords::One(item) => items.push(item),

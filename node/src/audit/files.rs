@@ -110,7 +110,8 @@ impl AuditFiles {
     ///
     /// The error of the disk; the next write then begins a new file.
     pub(crate) fn write(&mut self, lines: &[u8], now_ms: u64) -> io::Result<()> {
-        let (length_max, span_ms) = (self.file_bytes_max(), self.keep_ms() / FILES);
+        let length_max = self.file_bytes_max();
+        let span_ms = self.keep_ms() / FILES;
         let is_done = |open: &OpenAuditFile| {
             let age_ms = now_ms.saturating_sub(open.sheet.begun_ms);
             open.length + lines.len() as u64 > length_max || age_ms > span_ms

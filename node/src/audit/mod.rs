@@ -117,11 +117,9 @@ impl AuditSender {
         metrics: &NodeMetrics,
     ) -> (Self, Option<AuditWriter>) {
         let (queue, waiting) = mpsc::channel(WAITING_MAX);
-        let (folder, waiting_bytes, counted) = (
-            data_dir.join(FOLDER),
-            Arc::default(),
-            metrics.readers.audit.clone(),
-        );
+        let folder = data_dir.join(FOLDER);
+        let waiting_bytes = Arc::default();
+        let counted = metrics.readers.audit.clone();
         let is_on = limits.bytes_max > 0;
         let audit_writer = is_on.then(|| AuditWriter {
             queue: waiting,
@@ -214,7 +212,8 @@ impl AuditWriter {
                     continue;
                 }
             }
-            let (mut count, mut lines) = (0, Vec::new());
+            let mut count = 0;
+            let mut lines = Vec::new();
             for event in noted.drain(..) {
                 let (at, asked) = match event {
                     AuditEvent::Question(at, asked) => (at, asked),

@@ -91,7 +91,8 @@ fn only_the_oldest_lines_of_who_has_too_much_go() {
     let line = |key: &str, number: u64| format!("{{\"at\":{number},\"key\":\"{key}\"}}\n");
     let own = |key: &str| (0..4).map(|number| line(key, number)).collect::<String>();
     let lines = format!("{}{}{{\"at\":1", own("a"), line("b", 9));
-    let (length, mut used) = (line("a", 0).len() as u64, bytes_by_key(lines.as_bytes()));
+    let length = line("a", 0).len() as u64;
+    let mut used = bytes_by_key(lines.as_bytes());
     assert_eq!(used.remove(&None), Some(7));
     let mut excess = excess(used, 3 * length);
     assert_eq!(excess, [(Some("a".to_owned()), 2 * length)].into());

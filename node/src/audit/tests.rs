@@ -53,7 +53,8 @@ fn line(number: u64, at: u64) -> Vec<u8> {
 
 /// All entries that match a plan, fetched page by page.
 fn found(disk: &MemoryDisk, plan: &AuditPlan) -> Vec<AuditedAnswer> {
-    let (mut plan, mut all) = (plan.clone(), Vec::new());
+    let mut plan = plan.clone();
+    let mut all = Vec::new();
     loop {
         let page = search(disk, Path::new(FOLDER), &plan).unwrap();
         assert!(page.entries.len() <= plan.limit);

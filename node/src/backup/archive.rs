@@ -143,11 +143,10 @@ impl NodeBackups {
         let Some(copied) = copied.as_mut() else {
             unreachable!("it was just put there")
         };
-        let (records, extents) = (
-            self.local.reader().counts().records(),
-            self.local.reader().extents(),
-        );
-        let (mut files, mut bytes_copied) = (Vec::with_capacity(extents.len()), 0);
+        let records = self.local.reader().counts().records();
+        let extents = self.local.reader().extents();
+        let mut files = Vec::with_capacity(extents.len());
+        let mut bytes_copied = 0;
         for extent in extents {
             let earlier = copied
                 .newest
@@ -212,12 +211,14 @@ impl NodeBackups {
         extent: &SegmentExtent,
         from: u32,
     ) -> Result<SnapshotPiece, RepositoryError> {
-        let (name, extent) = (extent.file_name(), extent.clone());
+        let name = extent.file_name();
+        let extent = extent.clone();
         let unreadable = |what: String| RepositoryError::Damaged {
             name: extent.file_name(),
             what,
         };
-        let (began, read) = (self.clock.monotonic(), extent.clone());
+        let began = self.clock.monotonic();
+        let read = extent.clone();
         let read = self.local.read(move |_| {
             let bytes = read.read(from, PIECE_BYTES_MAX)?;
             Ok::<_, storage::log::FrameReadError>((
@@ -242,8 +243,9 @@ impl NodeBackups {
         node: NodeId,
         erased: Arc<ErasedFrames>,
     ) -> Result<(), RepositoryError> {
-        let (repository, name, now_ms) =
-            (&copied.repository, node.to_string(), self.clock.wall_ms());
+        let repository = &copied.repository;
+        let name = node.to_string();
+        let now_ms = self.clock.wall_ms();
         let mut clean: &[SnapshotFile] = &[];
         if name == self.node {
             self.tidy(repository, now_ms).await?;
@@ -383,8 +385,8 @@ fn kept(names: &[String], now_ms: u64, keep_days: u64) -> BTreeSet<String> {
 async fn backups_of_a_removed_node_are_deleted_once_the_last_has_expired() {
     let folder = tempfile::tempdir().unwrap();
     let repository = BackupRepository::open(folder.path().to_str().unwrap()).unwrap();
-    let (now, [removed, lately, member]) =
-        (20 * DAY_MS, [1, 2, 3].map(|id| NodeId(id).to_string()));
+    let now = 20 * DAY_MS;
+    let [removed, lately, member] = [1, 2, 3].map(|id| NodeId(id).to_string());
     for (node, day) in [(&removed, 12), (&removed, 13), (&lately, 14), (&member, 1)] {
         repository
             .put(

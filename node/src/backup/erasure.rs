@@ -92,7 +92,8 @@ impl<'r> BackupErasure<'r> {
             name: format!("{} in the backup of {}", file.name, self.node),
             what,
         };
-        let (erased, copy) = (Arc::clone(&self.erased), file.clone());
+        let erased = Arc::clone(&self.erased);
+        let copy = file.clone();
         let rewritten = self.pool.run(move |_| rewritten(&copy, bytes, &erased));
         let rewritten = rewritten
             .await
@@ -119,7 +120,8 @@ fn rewritten(
         let same = file.pieces.iter().map(|piece| (piece.clone(), Vec::new()));
         return Ok(same.collect());
     }
-    let (mut rest, mut from) = (bytes.as_slice(), 0);
+    let mut rest = bytes.as_slice();
+    let mut from = 0;
     let pieces = file.pieces.iter().map(|piece| {
         let length = usize::try_from(piece.bytes).unwrap_or(usize::MAX);
         let (own, after) = rest.split_at_checked(length).unwrap_or((rest, &[]));

@@ -156,7 +156,8 @@ impl BackupRepository {
         doing: &'static str,
         name: &str,
     ) -> impl FnOnce(object_store::Error) -> RepositoryError + use<> {
-        let (name, keys) = (name.to_owned(), self.keys);
+        let name = name.to_owned();
+        let keys = self.keys;
         move |source| RepositoryError::Store {
             doing,
             name,

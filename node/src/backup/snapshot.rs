@@ -197,7 +197,8 @@ mod tests {
             name: "0000000001-0000.log".to_owned(),
             pieces: vec![SnapshotPiece::of("0000000001-0000.log", 0, b"abc")],
         };
-        let (node, root) = ("3b6a27bcceb6a42d".to_owned(), String::new());
+        let node = "3b6a27bcceb6a42d".to_owned();
+        let root = String::new();
         let files = vec![file];
         let mut snapshot = BackupSnapshot {
             format: FORMAT,

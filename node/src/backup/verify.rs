@@ -28,7 +28,10 @@ pub(crate) async fn verify(address: &str) -> Result<VerifyReport, CommandFailure
             "there is no backup in {address}"
         )));
     }
-    let (mut pieces, mut bytes, mut records, mut problems) = (0, 0, 0, Vec::new());
+    let mut pieces = 0;
+    let mut bytes = 0;
+    let mut records = 0;
+    let mut problems = Vec::new();
     for node in &nodes {
         let snapshot = match repository.newest(node).await {
             Ok(Some(snapshot)) => snapshot,

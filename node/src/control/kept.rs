@@ -139,7 +139,8 @@ impl KeptControlLog {
 fn entry(bytes: &[u8]) -> Result<KeptEntry, ControlFailure> {
     let entry: Entry = decode(bytes).map_err(ControlFailure::Kept)?;
     let under = leadership(entry.log_id.leader_id.term, entry.log_id.leader_id.node_id);
-    let (mut command, mut voters) = (None, Vec::new());
+    let mut command = None;
+    let mut voters = Vec::new();
     match entry.payload {
         EntryPayload::Normal(said) => {
             command = Some(ControlCommand::decode(&said).map_err(ControlFailure::Ahead)?)

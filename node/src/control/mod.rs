@@ -184,11 +184,9 @@ impl OpenedControlLog {
     ///
     /// [`StartError`].
     pub async fn open(world: &World, settings: RaftSettings) -> Result<Self, StartError> {
-        let (disk, dir, began) = (
-            Arc::clone(&world.disk),
-            settings.dir.clone(),
-            Instant::now(),
-        );
+        let disk = Arc::clone(&world.disk);
+        let dir = settings.dir.clone();
+        let began = Instant::now();
         let (log, recovered) = world
             .workers
             .run(move || ControlLog::open(disk, &dir))
@@ -271,7 +269,8 @@ impl OpenedControlLog {
                 .tasks
                 .watch_part("voters", voters::keep(raft.clone(), state.clone())),
         );
-        let (store, released) = (Arc::new(Mutex::new(Some(store))), Arc::new(released));
+        let store = Arc::new(Mutex::new(Some(store)));
+        let released = Arc::new(released);
         Ok(ControlPlane {
             id,
             raft,

@@ -110,8 +110,10 @@ impl ControlStore {
         verb: ErrorVerb,
         act: impl FnOnce(&mut ControlLog) -> Result<T, ControlLogError> + Send + 'static,
     ) -> Result<T, StorageError> {
-        let (log, open) = (Arc::clone(&self.log), self.open.clone());
-        let (is_write, began) = (verb != ErrorVerb::Read, Instant::now());
+        let log = Arc::clone(&self.log);
+        let open = self.open.clone();
+        let is_write = verb != ErrorVerb::Read;
+        let began = Instant::now();
         let act = move || {
             let done = act(&mut lock(&log));
             // Drop them here and in this order: the caller may no longer wait for the end of this.

@@ -82,7 +82,8 @@ impl FeedBacklog {
         waiting
             .into_iter()
             .try_for_each(|home| self.queue(reader, home))?;
-        let (mut portion, mut bytes) = (QueuePortion::default(), 0);
+        let mut portion = QueuePortion::default();
+        let mut bytes = 0;
         for _ in 0..LOOKS_MAX {
             let Some((stamp, id, home)) = self.next.pop_first() else {
                 break;

@@ -80,7 +80,8 @@ pub(crate) async fn send_changes(
     request: FollowRequest,
     to: impl FeedListener,
 ) -> Result<(), FeedEnd> {
-    let (homes, reached) = (request.homes.iter().collect(), from_wire(&request.from));
+    let homes = request.homes.iter().collect();
+    let reached = from_wire(&request.from);
     let mut telling = ChangeSource {
         cluster,
         homes,
@@ -157,10 +158,8 @@ impl<L: FeedListener> ChangeSource<'_, L> {
     /// Sends each record when this node stores it.
     async fn say_changes(&mut self, mut log_tail: StoreTail) -> Result<(), FeedEnd> {
         let mut stored = self.cluster.node.store.stored();
-        let (mut looked, mut spoke) = (
-            self.cluster.node.clock.monotonic(),
-            self.cluster.node.clock.monotonic(),
-        );
+        let mut looked = self.cluster.node.clock.monotonic();
+        let mut spoke = self.cluster.node.clock.monotonic();
         loop {
             stored.borrow_and_update();
             let now = self.cluster.node.clock.monotonic();
@@ -297,7 +296,8 @@ fn found(change: StoreChange) -> FoundRecord {
 
 /// Splits records into pages.
 fn paged(found: Vec<FoundRecord>) -> Vec<Vec<FoundRecord>> {
-    let (mut pages, mut bytes) = (Vec::new(), PAGE_BYTES_FULL);
+    let mut pages = Vec::new();
+    let mut bytes = PAGE_BYTES_FULL;
     for found in found {
         let weight = found.weight();
         let is_full = |page: &Vec<FoundRecord>| {

@@ -128,7 +128,9 @@ impl FeedReader {
             number,
         } = &mut self.place;
         let mut held = relay.held();
-        let (mut reached, mut outcome, mut bytes) = (false, WindowLook::Partial, 0);
+        let mut reached = false;
+        let mut outcome = WindowLook::Partial;
+        let mut bytes = 0;
         for _ in 0..LOOKS_MAX {
             let item = match reading.step(&held.window) {
                 WindowStep::New(FeedEntry::Record {

@@ -113,7 +113,8 @@ impl RelayRun {
     pub(super) fn new(cluster: ClusterNode, relay: Arc<OwnerRelay>) -> Self {
         let following = OwnerFollower::new(relay.homes.clone(), &relay.held().reached);
         let (said, pages) = mpsc::channel(PAGES_WAITING_MAX);
-        let (newest, view) = (cluster.node.control_states(), cluster.node.view.clone());
+        let newest = cluster.node.control_states();
+        let view = cluster.node.view.clone();
         Self {
             cluster,
             relay,
@@ -163,7 +164,8 @@ impl RelayRun {
 
     /// Chooses the owners to follow.
     fn plan(&mut self) {
-        let (cluster, mut out) = (&self.cluster, Vec::new());
+        let cluster = &self.cluster;
+        let mut out = Vec::new();
         if let Some(table) = cluster.node.table() {
             let down = cluster.node.down();
             let eligibility =

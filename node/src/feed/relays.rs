@@ -90,7 +90,8 @@ impl FeedRelays {
             .subscriber_slots
             .take(plan.client, self.monotonic())
             .ok_or(ReadError::Overloaded)?;
-        let (mut cursor, mut notice) = (None, None);
+        let mut cursor = None;
+        let mut notice = None;
         match &plan.from {
             FeedStart::Now => {}
             FeedStart::After(stamp) => cursor = Some(FeedMarks::at(*stamp)),
@@ -256,11 +257,9 @@ impl FeedRelays {
         open.relays.push(Arc::clone(&relay));
         while open.runs.try_join_next().is_some() {}
         let run = RelayRun::new(self.0.cluster.clone(), Arc::clone(&relay));
-        let (relays, mut stop, over) = (
-            Arc::downgrade(&self.0),
-            self.0.stop.clone(),
-            Arc::clone(&relay),
-        );
+        let relays = Arc::downgrade(&self.0);
+        let mut stop = self.0.stop.clone();
+        let over = Arc::clone(&relay);
         let needless = async move {
             let mut idle = 0;
             loop {

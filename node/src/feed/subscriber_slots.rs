@@ -117,11 +117,10 @@ impl Drop for SubscriberSlot {
 
 #[test]
 fn only_a_stuck_subscriber_loses_its_slot() {
-    let (at, slots) = (Duration::from_secs, SubscriberSlots::new(2));
-    let (one, two) = (
-        slots.take(None, at(0)).unwrap(),
-        slots.take(None, at(1)).unwrap(),
-    );
+    let at = Duration::from_secs;
+    let slots = SubscriberSlots::new(2);
+    let one = slots.take(None, at(0)).unwrap();
+    let two = slots.take(None, at(1)).unwrap();
     assert!(one.keep(at(50)) && slots.take(None, at(60)).is_none());
     let three = slots.take(None, at(61)).unwrap();
     assert!(one.keep(at(62)) && three.keep(at(62)) && !two.keep(at(62)));

@@ -214,10 +214,8 @@ fn loopback_addresses_with_remote_seeds_are_reported_with_their_settings() {
             Membership::new(own, Settings::default(), key, None, &[1; 32], Millis(0)).unwrap();
         GossipView::of(&membership, &seeds).trouble().unwrap()
     };
-    let (elsewhere, here) = (
-        trouble("localhost:1,db-1:18183"),
-        trouble("localhost:1,127.0.0.9:1"),
-    );
+    let elsewhere = trouble("localhost:1,db-1:18183");
+    let here = trouble("localhost:1,127.0.0.9:1");
     assert!(
         elsewhere.contains("only this machine reaches; set gossip_addr and rpc_addr"),
         "{elsewhere}"

@@ -95,7 +95,8 @@ impl GossipView {
     /// Whether more than half of `members` are alive, this node included if it is one. No members
     /// have no quorum.
     pub fn sees_quorum(&self, members: impl IntoIterator<Item = NodeId>) -> bool {
-        let (mut all, mut alive) = (0_usize, 0_usize);
+        let mut all = 0_usize;
+        let mut alive = 0_usize;
         for node in members {
             all += 1;
             alive += usize::from(self.is_alive(node));

@@ -14,7 +14,8 @@ use signature::Verifier;
 static PROVIDER: CryptoProvider = CryptoProvider {
     signer_factory: |_, _| Err(ErrorKind::InvalidAlgorithm.into()),
     verifier_factory: |algorithm, key| {
-        let (algorithm, key) = (*algorithm, key.clone());
+        let algorithm = *algorithm;
+        let key = key.clone();
         Ok(Box::new(TokenVerifier { algorithm, key }))
     },
     jwk_utils: JwkUtils::new_unimplemented(),

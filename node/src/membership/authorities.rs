@@ -47,7 +47,9 @@ impl LocalNode {
     /// The curators and tiers for operators, with every ruling behind them.
     pub(crate) fn authorities(&self) -> CurrentAuthorities {
         let state = self.control_state();
-        let (mut curators, mut tiers, mut history) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+        let mut curators = BTreeMap::new();
+        let mut tiers = BTreeMap::new();
+        let mut history = Vec::new();
         let mut agents = BTreeMap::new();
         for ruled in state.rulings(Stamp::MAX) {
             let ruling = operator_ruling(ruled.ruling);

@@ -92,7 +92,8 @@ impl LocalNode {
     /// Until when backups that are kept for so many days may hold the body of an erased record, in
     /// milliseconds since the Unix epoch; `None` if that is over.
     pub(crate) async fn in_backups_until(&self, id: RecordId, keep_days: u64) -> Option<u64> {
-        let (state, now_ms) = (self.control_state(), self.clock.wall_ms());
+        let state = self.control_state();
+        let now_ms = self.clock.wall_ms();
         let erased = self.holders(id).await.remains;
         let gone_ms = match last_gone(&state) {
             _ if self.is_being_erased(&id) => now_ms,
@@ -144,7 +145,8 @@ impl LocalNode {
     /// Takes a node off an order.
     async fn strike(&self, id: RecordId, node: NodeId) {
         for _ in 0..ATTEMPTS {
-            let (name, state) = (entry(&id), self.control_state());
+            let name = entry(&id);
+            let state = self.control_state();
             let Some(before) = state.entry(&name) else {
                 return;
             };
@@ -168,7 +170,8 @@ impl LocalNode {
 
     /// Withdraws the orders that all have done for long enough.
     async fn withdraw_done(&self, state: &ControlState, done: &mut BTreeMap<RecordId, Millis>) {
-        let (now, mut before) = (self.now(), std::mem::take(done));
+        let now = self.now();
+        let mut before = std::mem::take(done);
         for order in orders(state).filter(|order| order.left.is_empty()) {
             let id = order.erasure.id;
             let since = before.remove(&id).unwrap_or(now);
@@ -223,7 +226,8 @@ pub(crate) async fn carry_out(this: Arc<LocalNode>, backups: Option<mpsc::Sender
 impl LocalNode {
     /// The orders that are for this node to do, by the node whose backups they are about.
     fn due_here(&self, state: &ControlState) -> BTreeMap<NodeId, Vec<BackupErasureOrder>> {
-        let (members, leads) = (self.member_ids(), self.leader() == Some(self.id));
+        let members = self.member_ids();
+        let leads = self.leader() == Some(self.id);
         let mut due: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for order in orders(state) {
             let here = order.left.iter().copied();

@@ -208,7 +208,8 @@ impl LocalNode {
 
     /// Live nodes that belong to no cluster yet, ascending.
     fn waiting(&self) -> Vec<NodeGreeting> {
-        let (state, view) = (self.control_state(), self.view.borrow());
+        let state = self.control_state();
+        let view = self.view.borrow();
         let waits = |greeting: &NodeGreeting| {
             let node = NodeId(greeting.node);
             let is_member = state

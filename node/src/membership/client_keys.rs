@@ -183,7 +183,8 @@ impl LocalNode {
         id: KeyId,
         at: Option<u64>,
     ) -> Result<Option<ClientKey>, ChangeError> {
-        let (name, id) = (entry(&id.to_string()), id.to_string());
+        let name = entry(&id.to_string());
+        let id = id.to_string();
         loop {
             let state = self.control_state();
             let before = state.entry(&name).map(<[u8]>::to_vec);
@@ -253,7 +254,8 @@ impl LocalNode {
 
     /// Makes room for new keys, one of them of this person.
     async fn forget_old_keys(&self, person: Option<KeyId>) -> Result<(), ChangeError> {
-        let (state, now) = (self.control_state(), self.clock.wall_ms());
+        let state = self.control_state();
+        let now = self.clock.wall_ms();
         for key in needless(&keys(&state), person, now) {
             let name = entry(&key.id);
             let before = state.entry(&name).map(<[u8]>::to_vec);

@@ -49,7 +49,8 @@ impl LocalNode {
 
     /// Why this node's clock is wrong, if it is too far from most clocks that it heard of lately.
     pub(crate) fn clock_found_wrong(&self) -> Option<String> {
-        let (now, limit_ms) = (self.now(), Millis::from(self.settings.clock_offset_max).0);
+        let now = self.now();
+        let limit_ms = Millis::from(self.settings.clock_offset_max).0;
         let account = self.health.lock();
         let lately = account
             .clocks
@@ -61,10 +62,8 @@ impl LocalNode {
             .filter(|ahead_ms| ahead_ms.unsigned_abs() > limit_ms)
             .collect();
         let worst = far.iter().max_by_key(|ahead_ms| ahead_ms.unsigned_abs())?;
-        let (direction, by_ms) = (
-            if **worst > 0 { "behind" } else { "ahead of" },
-            worst.unsigned_abs(),
-        );
+        let direction = if **worst > 0 { "behind" } else { "ahead of" };
+        let by_ms = worst.unsigned_abs();
         (far.len() * 2 > offsets.len()).then(|| {
             format!(
                 "{direction} most other nodes by {} s; set this machine's clock",
@@ -76,7 +75,8 @@ impl LocalNode {
     /// By how much this node's clock is ahead of the median of the clocks heard of lately, in
     /// milliseconds; none if there were none.
     pub(crate) fn clock_offset_ms(&self) -> Option<i64> {
-        let (now, account) = (self.now(), self.health.lock());
+        let now = self.now();
+        let account = self.health.lock();
         let lately = account
             .clocks
             .values()
@@ -89,7 +89,8 @@ impl LocalNode {
     /// By how much the slowest clock heard of lately is behind this node's, in milliseconds; 0 if
     /// none is.
     pub(crate) fn behind_ms_max(&self) -> u64 {
-        let (now, account) = (self.now(), self.health.lock());
+        let now = self.now();
+        let account = self.health.lock();
         let lately = account
             .clocks
             .values()

@@ -209,7 +209,8 @@ impl LocalNode {
     async fn do_duties(self: &Arc<Self>, control: &ControlPlane, founding: Option<Founding<'_>>) {
         let mut next_mark = self.now();
         loop {
-            let (state, raft) = (self.control_state(), control.metrics());
+            let state = self.control_state();
+            let raft = control.metrics();
             let sees_quorum = self.sees_quorum(&raft, founding.map(|(founders, _)| founders));
             control.allow_elections(sees_quorum);
             if sees_quorum {

@@ -60,7 +60,8 @@ impl LocalNode {
 
     /// Learns the addresses of members that gossip does not show yet.
     pub(crate) fn learn_addresses(&self) {
-        let (state, view) = (self.control_state(), self.view.borrow());
+        let state = self.control_state();
+        let view = self.view.borrow();
         for (node, member) in state.members().into_iter().flatten() {
             if *node != self.id && !view.alive.contains_key(node) {
                 self.peers.set_address(*node, member.rpc);

@@ -55,13 +55,12 @@ impl LocalNode {
             registered.filter(|address| *address != own && is_usable(*address, own))
         {
             self.must_be_nobody_else_at(address).await?;
-            let (now, mut place) = (
-                self.now(),
-                self.former_place
-                    .0
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner),
-            );
+            let now = self.now();
+            let mut place = self
+                .former_place
+                .0
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
             let since = place
                 .filter(|(silent, _)| *silent == address)
                 .map_or(now, |(_, since)| since);

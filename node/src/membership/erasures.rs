@@ -170,7 +170,8 @@ impl LocalNode {
     }
 
     async fn held_here(&self, ids: Vec<RecordId>) -> Option<Vec<HeldBody>> {
-        let (by, applied) = (self.eraser(), self.store.reader().applied());
+        let by = self.eraser();
+        let applied = self.store.reader().applied();
         let read = self.store.read(move |reader| {
             let held = |id: &RecordId| {
                 Some(match reader.get(id).ok()? {
@@ -250,7 +251,8 @@ impl LocalNode {
 impl LocalNode {
     /// Notes that a body has gone from every node, unless that was noted just now.
     async fn note_gone(&self) {
-        let (state, now_ms) = (self.control_state(), self.clock.wall_ms());
+        let state = self.control_state();
+        let now_ms = self.clock.wall_ms();
         if last_gone(&state).is_some_and(|gone_ms| now_ms < gone_ms + NOTED_EVERY_MS) {
             return;
         }

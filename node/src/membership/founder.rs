@@ -67,7 +67,9 @@ impl NodeFounder {
         self,
         received: &mut mpsc::Receiver<ReceivedGreeting>,
     ) -> Result<ClusterBelonging, KeptError> {
-        let (this, mut out, mut belongs) = (Arc::clone(&self.node), Vec::new(), None);
+        let this = Arc::clone(&self.node);
+        let mut out = Vec::new();
+        let mut belongs = None;
         let mut machine = Founding::start(
             this.id,
             self.settings,

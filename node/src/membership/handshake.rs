@@ -81,7 +81,8 @@ impl LocalNode {
 
     /// Takes the greeting of a node that called.
     pub(crate) fn note_greeting(&self, from: NodeId, greeting: &NodeGreeting) {
-        let (greeting, membership) = (greeting.clone(), GreetedMembership::None);
+        let greeting = greeting.clone();
+        let membership = GreetedMembership::None;
         self.take(ReceivedGreeting {
             from,
             greeting,
@@ -104,7 +105,8 @@ impl LocalNode {
         };
         let reply = self.peers.greet(address, request, deadline).await?;
         let wall_ms = began + self.clock.wall_ms().saturating_sub(began) / 2;
-        let (from, greeting) = (NodeId(reply.greeting.node), reply.greeting.clone());
+        let from = NodeId(reply.greeting.node);
+        let greeting = reply.greeting.clone();
         self.take(ReceivedGreeting {
             from,
             greeting,

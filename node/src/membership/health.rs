@@ -201,7 +201,8 @@ impl LocalNode {
     /// are then no longer in its sets. So this node has to sync with others before it may serve
     /// reads again, and to find out anew what is stable.
     pub(crate) fn note_index(&self) {
-        let (now, stamp) = (self.now(), self.stamp_now());
+        let now = self.now();
+        let stamp = self.stamp_now();
         let mut account = self.health.lock();
         let number = self.store.reader().index_number();
         match account.index {
@@ -341,7 +342,8 @@ impl LocalNode {
         self.note_index();
         self.note_room();
         let reachable: BTreeSet<_> = self.view.borrow().alive.keys().copied().collect();
-        let (state, now) = (self.control_state(), self.now());
+        let state = self.control_state();
+        let now = self.now();
         let Some(table) = state.table().filter(|_| !self.is_passed_by()) else {
             return Vec::new();
         };
@@ -363,7 +365,8 @@ impl LocalNode {
         if self.is_alone() {
             return Some(0);
         }
-        let (table, stamp) = (self.table()?, self.stamp_now());
+        let table = self.table()?;
+        let stamp = self.stamp_now();
         let account = self.health.lock();
         let longest = homes.iter().try_fold(Millis(0), |longest, home| {
             Some(

@@ -85,7 +85,8 @@ impl LocalNode {
     }
 
     fn judge(&self, of_whom: impl Fn(NodeId, Vec<Finding>) -> Vec<Finding>) -> NodeJudgement {
-        let (state, own) = (self.control_state(), self.own_findings());
+        let state = self.control_state();
+        let own = self.own_findings();
         let belongs = |members: &&BTreeMap<NodeId, ClusterMember>| members.contains_key(&self.id);
         let Some((table, members)) = state.table().zip(state.members().filter(belongs)) else {
             return NodeJudgement {

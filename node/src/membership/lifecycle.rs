@@ -63,7 +63,8 @@ impl ClusterLife {
 
     /// Runs this node as part of its cluster.
     async fn belong(mut self, belonging: &ClusterBelonging) {
-        let (this, id) = (Arc::clone(&self.node), belonging.cluster());
+        let this = Arc::clone(&self.node);
+        let id = belonging.cluster();
         if !this.credentials.join(id) {
             return this.set_founding_trouble(Some((
                 Code::NotFounded,
@@ -103,7 +104,9 @@ impl ClusterLife {
 /// Notes the greetings of other nodes. It greets them regularly, and at once when a new one
 /// appears: a node gives no stamps before another one has told it the time.
 async fn watch_over(this: &Arc<LocalNode>, received: &mut mpsc::Receiver<ReceivedGreeting>) {
-    let (mut next, mut view, mut known) = (this.now(), this.view.clone(), BTreeSet::new());
+    let mut next = this.now();
+    let mut view = this.view.clone();
+    let mut known = BTreeSet::new();
     let mut soonest = next;
     loop {
         let alive: BTreeSet<NodeId> = view.borrow_and_update().alive.keys().copied().collect();

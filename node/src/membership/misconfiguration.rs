@@ -35,7 +35,8 @@ impl LocalNode {
     /// wrong.
     pub(crate) fn wrong_settings(&self) -> Option<(Code, String)> {
         let is_where_known = self.is_where_known(); // if so, the other process has to stop
-        let (account, now) = (self.health.lock(), self.now());
+        let account = self.health.lock();
+        let now = self.now();
         let duplicate =
             account.duplicate.filter(|(_, at)| !is_where_known && (now - *at).0 <= CLOCK_WORD_MS_MAX).map(|(address, _)| {
                 format!(

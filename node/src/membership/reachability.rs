@@ -50,7 +50,8 @@ impl LocalNode {
     /// back, and neither in sync yet nor back for some seconds: they have enough to catch up on,
     /// and a client would wait for that.
     pub(crate) fn asked_last(&self) -> BTreeSet<NodeId> {
-        let (view, now) = (self.view.borrow().clone(), self.now());
+        let view = self.view.borrow().clone();
+        let now = self.now();
         let is_new = |(node, since): &(&NodeId, &Millis)| {
             now - **since < BACK_MAX && !self.sync_progress.equal(now).contains(*node)
         };
@@ -102,7 +103,8 @@ impl LocalNode {
                 | CallError::WrongProtocol { .. } => false,
             },
         };
-        let (now, members) = (self.now(), self.member_ids());
+        let now = self.now();
+        let members = self.member_ids();
         self.reach.send_modify(|reach| {
             reach.retain(|node| members.contains(&node));
             reach.called(node, answers, now);
@@ -189,7 +191,8 @@ impl LocalNode {
         gossip: &gossip::GossipView,
         before: &MembershipView,
     ) -> MembershipView {
-        let (now, reach) = (self.now(), self.reach.borrow());
+        let now = self.now();
+        let reach = self.reach.borrow();
         let closed = |node: &NodeId| reach.closed(*node, gossip.alive.contains_key(node), now);
         let members: BTreeSet<_> = self
             .member_ids()
@@ -225,7 +228,8 @@ impl LocalNode {
             .keys()
             .filter_map(|node| Some((*node, since(node)?)))
             .collect();
-        let (trouble, misfit) = (gossip.trouble(), misfit(self, gossip));
+        let trouble = gossip.trouble();
+        let misfit = misfit(self, gossip);
         MembershipView {
             alive,
             down,
@@ -246,7 +250,9 @@ pub(crate) async fn watch_who_is_there(
     view: watch::Sender<Arc<MembershipView>>,
 ) {
     let mut called = this.reach.subscribe();
-    let (mut seen, mut told, mut since) = (BTreeMap::new(), BTreeMap::new(), this.now());
+    let mut seen = BTreeMap::new();
+    let mut told = BTreeMap::new();
+    let mut since = this.now();
     loop {
         let now = {
             let heard = gossip.borrow_and_update();

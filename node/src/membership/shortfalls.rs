@@ -76,7 +76,8 @@ impl LocalNode {
         if self.is_alone() {
             return None;
         }
-        let (table, members) = (self.table()?, self.member_ids());
+        let table = self.table()?;
+        let members = self.member_ids();
         let live: BTreeSet<_> = self
             .view
             .borrow()

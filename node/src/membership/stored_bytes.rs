@@ -88,7 +88,8 @@ impl LocalNode {
             sums.retain(|family, _| families.contains(&Some(*family)));
             let left = Some(encode(&sums)).filter(|left| !left.is_empty());
             if left.as_deref() != Some(value) {
-                let (name, before) = (name.to_owned(), Some(value.to_vec()));
+                let name = name.to_owned();
+                let before = Some(value.to_vec());
                 // The next key that is made tries again.
                 self.set_entry(name, before, left).await.ok();
             }

@@ -109,14 +109,18 @@ impl QueryCoordinator {
         request: &ScanRequest,
         reply_by: Millis,
     ) -> Result<Result<Vec<(NodeId, ScanAnswer)>, ::cluster::TableEpoch>, ReadError> {
-        let (mut out, mut calls, mut answers) = (Vec::new(), FuturesUnordered::new(), Vec::new());
-        let (now, mut refused) = (self.node.now(), BTreeMap::new());
+        let mut out = Vec::new();
+        let mut calls = FuturesUnordered::new();
+        let mut answers = Vec::new();
+        let now = self.node.now();
+        let mut refused = BTreeMap::new();
         let mut machine = ReadAll::start(&self.node.member_ids(), reply_by - now, now, &mut out);
         loop {
             for output in out.drain(..) {
                 match output {
                     all::Output::Ask(node) => {
-                        let (this, request) = (Arc::clone(self), request.clone());
+                        let this = Arc::clone(self);
+                        let request = request.clone();
                         calls.push(async move { (node, this.scan_at(node, request).await) });
                     }
                     all::Output::Refetch(epoch) => return Ok(Err(epoch)),
@@ -161,7 +165,8 @@ impl QueryCoordinator {
     /// comparison of sets; returns to whom.
     pub(super) async fn repair(&self, united: &UnitedAnswers, epoch: TableEpoch) -> Vec<String> {
         let repair = |(node, records): (&NodeId, &Vec<StoredRecord>)| {
-            let (node, records) = (*node, records.clone());
+            let node = *node;
+            let records = records.clone();
             async move { (node, self.node.hand_over(node, epoch, &records).await) }
         };
         let mut calls: FuturesUnordered<_> = united.repairs.iter().map(repair).collect();

@@ -112,11 +112,9 @@ impl QueryCoordinator {
         node: NodeId,
         request: ScanRequest,
     ) -> Result<ScanAnswer, CallError> {
-        let (mut scanned, mut bytes_left, mut last) = (
-            ScanResult::default(),
-            ScanLimits::of(&request).bytes,
-            request.after.clone(),
-        );
+        let mut scanned = ScanResult::default();
+        let mut bytes_left = ScanLimits::of(&request).bytes;
+        let mut last = request.after.clone();
         let deadline = self.node.settings.read_deadline * deadline_factor(&request);
         let mut questions = self.node.peers.scan(node, request, deadline).await?;
         loop {

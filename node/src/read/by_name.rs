@@ -26,7 +26,8 @@ impl QueryCoordinator {
         } else {
             request.votes
         };
-        let (mut received, request) = (Vec::new(), ScanRequest { votes, ..request });
+        let mut received = Vec::new();
+        let request = ScanRequest { votes, ..request };
         for name in names {
             let request = by_name(&request, name);
             received.push(

@@ -36,7 +36,8 @@ pub(super) enum WantedClaims {
 /// Whether somebody wants to see all that an agent ever said on a question: to take it back, for
 /// one.
 fn lists_all_of_an_agent(plan: &QueryPlan) -> bool {
-    let (selection, filter) = (&plan.selection, &plan.filter);
+    let selection = &plan.selection;
+    let filter = &plan.filter;
     let is_one_question = selection.subject.is_some() && selection.predicate.is_some();
     plan.lens.rule == Rule::None && filter.agent.is_some() && is_one_question
 }
@@ -221,7 +222,9 @@ impl QueryCoordinator {
         let answer = match kept {
             Some(answer) => answer,
             None => {
-                let (this, plan, as_of) = (Arc::clone(self), plan.clone(), self.node.ahead_of(now));
+                let this = Arc::clone(self);
+                let plan = plan.clone();
+                let as_of = self.node.ahead_of(now);
                 let made = self.node.store.read_until(move |reader, abandoned| {
                     let request = request(&plan, (now, as_of), None, 1);
                     this.answers.make(
@@ -352,7 +355,8 @@ fn add(
     match resolve(plan, (page.as_of, page.as_of), found, claim_context)? {
         ResolvedHere::Answer(answer) => {
             page.answers.push(answer);
-            let (question, claims_left_out) = (found.question.clone(), found.left_out);
+            let question = found.question.clone();
+            let claims_left_out = found.left_out;
             page.abridged
                 .extend((claims_left_out > 0).then_some(AbridgedQuestion {
                     question,

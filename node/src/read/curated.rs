@@ -59,7 +59,8 @@ impl CuratedOutcomes {
         standing: &AuthorStanding,
         as_of: Stamp,
     ) -> Result<Result<Option<Millionths>, LogPosition>, ReadError> {
-        let (about, mut all) = (ReferenceAnchor::from(&agent), AgentFindings::default());
+        let about = ReferenceAnchor::from(&agent);
+        let mut all = AgentFindings::default();
         if !reader.may_be_referred_to(about, ReferenceKind::Outcome, &standing.curators)? {
             return Ok(Ok(None));
         }
@@ -230,7 +231,9 @@ mod tests {
     #[test]
     fn a_word_that_counts_is_found_among_any_number_that_do_not() {
         let (mut appender, reader) = open();
-        let (stranger, curator, judged) = (0, 1, 2);
+        let stranger = 0;
+        let curator = 1;
+        let judged = 2;
         let standing = AuthorStanding {
             curators: [agent(curator)].into(),
             ..AuthorStanding::default()

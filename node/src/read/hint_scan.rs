@@ -33,7 +33,9 @@ pub(crate) fn scan_hints(
     abandoned: &AtomicBool,
 ) -> Result<ScanResult, ScanError> {
     let mut kept = KeptHints::new(usize::try_from(request.limit).unwrap_or(usize::MAX));
-    let (mut read, mut after, mut more) = (0, None, true);
+    let mut read = 0;
+    let mut after = None;
+    let mut more = true;
     while more {
         if abandoned.load(Ordering::Relaxed) {
             return Err(ScanError::Abandoned);

@@ -104,7 +104,8 @@ impl<Key: Hash + Eq + Clone, T: IncrementalValue> IncrementalCache<Key, T> {
             return Ok(say(&value));
         }
         let (reader, watch) = reader.watched();
-        let (mut value, mut is_whole) = (T::default(), false);
+        let mut value = T::default();
+        let mut is_whole = false;
         if let Some(CacheEntry {
             value: known,
             watch: before,
@@ -120,7 +121,8 @@ impl<Key: Hash + Eq + Clone, T: IncrementalValue> IncrementalCache<Key, T> {
             value = T::default();
             go_on(&mut value, &reader)?;
         }
-        let (said, size) = (say(&value), value.size());
+        let said = say(&value);
+        let size = value.size();
         let is_worth_it = (self.size_min..=self.size_max).contains(&size) && watch.has_only_grown();
         slot.size
             .store(if is_worth_it { size } else { 0 }, Ordering::Relaxed);

@@ -93,7 +93,8 @@ impl<'a> ClaimContext<'a> {
         let named = |name: &dyn Fn(&StoredClaim<'_>) -> Option<RecordId>| {
             claims.iter().filter_map(name).collect::<BTreeSet<_>>()
         };
-        let (mut sources, mut superseded_epochs) = (BTreeMap::new(), BTreeMap::new());
+        let mut sources = BTreeMap::new();
+        let mut superseded_epochs = BTreeMap::new();
         for id in named(&|claim| claim.source) {
             sources.extend(self.source(id)?.map(|source| (id, source)));
         }
@@ -109,7 +110,8 @@ impl<'a> ClaimContext<'a> {
         for agent in agents {
             trust.extend(self.trusted(agent)?.map(|trusted| (agent, trusted)));
         }
-        let (standing, polls) = (AuthorStanding::clone(&self.standing), self.polls(found));
+        let standing = AuthorStanding::clone(&self.standing);
+        let polls = self.polls(found);
         Ok(LensContext {
             cardinality: self.cardinality(&found.question.predicate)?,
             standing,

@@ -269,7 +269,8 @@ mod tests {
 
     /// A claim, a vote on one or a retraction of one.
     fn written() -> impl Strategy<Value = WrittenChange> {
-        let (author, back) = (0..4_u8, 0..4_usize);
+        let author = 0..4_u8;
+        let back = 0..4_usize;
         let claim = |(author, value)| WrittenChange::Claim {
             author,
             subject: 0,
@@ -296,10 +297,8 @@ mod tests {
             claims.push((record.id(), 0)); // retractions are retracted, too
         }
         let (kind, archive) = storage::stored::encode(record.envelope()).unwrap();
-        let (home, stamp) = (
-            Home::of(&question().subject),
-            Stamp::new(1_000 + number as u64, 0).unwrap(),
-        );
+        let home = Home::of(&question().subject);
+        let stamp = Stamp::new(1_000 + number as u64, 0).unwrap();
         let frame = log::RecordFrame {
             home,
             stamp,

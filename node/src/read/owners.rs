@@ -110,8 +110,9 @@ impl QueryCoordinator {
             homes: [home].into_iter().collect(),
             ..request
         };
-        let (mut out, mut calls, mut answers) =
-            (Vec::new(), FuturesUnordered::new(), BTreeMap::new());
+        let mut out = Vec::new();
+        let mut calls = FuturesUnordered::new();
+        let mut answers = BTreeMap::new();
         let mut why = None;
         let mut states = self.node.control_states();
         let mut epoch = self.node.epoch();
@@ -126,7 +127,8 @@ impl QueryCoordinator {
             for output in std::mem::take(&mut out) {
                 match output {
                     Output::Ask(node) => {
-                        let (this, request) = (Arc::clone(self), request.clone());
+                        let this = Arc::clone(self);
+                        let request = request.clone();
                         calls.push(async move { (node, this.scan_at(node, request).await) });
                     }
                     Output::Refetch(epoch) => drop(self.node.refetch(epoch, None).await),
@@ -180,12 +182,13 @@ impl QueryCoordinator {
         self: &Arc<Self>,
         request: ScanRequest,
     ) -> Result<GatheredAnswers, ReadError> {
-        let (mut failed, mut answers) = (BTreeSet::new(), Vec::new());
+        let mut failed = BTreeSet::new();
+        let mut answers = Vec::new();
         // Answers of nodes that have met nobody, each with its homes: taken only for want of
         // others.
         let mut not_in_sync: BTreeMap<NodeId, (BTreeSet<Home>, ScanAnswer)> = BTreeMap::new();
-        let (mut left, mut taken): (BTreeSet<Home>, BTreeSet<NodeId>) =
-            (homes().collect(), BTreeSet::new());
+        let mut left: BTreeSet<Home> = homes().collect();
+        let mut taken: BTreeSet<NodeId> = BTreeSet::new();
         let mut why = None;
         for _ in 0..ATTEMPTS_MAX {
             let table = self.node.table().ok_or_else(|| self.node.no_cluster())?;

@@ -136,10 +136,8 @@ impl QueryCoordinator {
                     .take(ANSWER_IDS_MAX)
                     .collect();
                 let fits = text.get().len() <= ANSWER_BYTES_MAX && !ids.is_empty();
-                let (text, claims) = (
-                    Bytes::copy_from_slice(text.get().as_bytes()),
-                    answer.claims.len() as u64,
-                );
+                let text = Bytes::copy_from_slice(text.get().as_bytes());
+                let claims = answer.claims.len() as u64;
                 fits.then_some(WireAnswer {
                     text,
                     ids,

@@ -223,7 +223,9 @@ pub(crate) fn scan(
     let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
     let mut after = request.after.clone();
     let bytes_max = ScanLimits::of(request).bytes;
-    let (mut scanned, mut looks, mut bytes_left) = (ScanResult::default(), 0, bytes_max);
+    let mut scanned = ScanResult::default();
+    let mut looks = 0;
+    let mut bytes_left = bytes_max;
     loop {
         let questions = match &source {
             QuestionSource::Listed(listed) => behind(listed, after.as_ref(), limit),
@@ -282,10 +284,8 @@ fn quarantined(
 ) -> Result<BTreeSet<Question>, store::ReadError> {
     let mut claims = BTreeSet::new();
     for curator in &standing.curators {
-        let (to, relation) = (
-            ReferenceAnchor::QUARANTINE.by_agent(curator),
-            ReferenceKind::Quarantine,
-        );
+        let to = ReferenceAnchor::QUARANTINE.by_agent(curator);
+        let relation = ReferenceKind::Quarantine;
         let mut take = |record: StoredRecord| {
             let target = record
                 .retraction()
@@ -412,7 +412,8 @@ fn with_successors(
     let mut looked_at = 0;
     while let Some(claim) = claims.records.get(looked_at) {
         looked_at += 1;
-        let (id, authors) = (claim.id(), claim.agents());
+        let id = claim.id();
+        let authors = claim.agents();
         let authors = authors.iter().filter(&is_missed);
         let judges: Vec<_> = curators.iter().copied().chain(authors).collect();
         if judges.is_empty() {

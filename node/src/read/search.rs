@@ -83,9 +83,10 @@ impl QueryCoordinator {
         if self.node.is_alone() {
             return Ok(vec![self.find_here(request).await?]);
         }
-        let (mut replies, mut why) = (Vec::new(), None);
-        let (mut left, mut failed): (BTreeSet<Home>, BTreeSet<NodeId>) =
-            (homes().collect(), BTreeSet::new());
+        let mut replies = Vec::new();
+        let mut why = None;
+        let mut left: BTreeSet<Home> = homes().collect();
+        let mut failed: BTreeSet<NodeId> = BTreeSet::new();
         for _ in 0..ATTEMPTS_MAX {
             let table = self.node.table().ok_or_else(|| self.node.no_cluster())?;
             let down = self.node.down();

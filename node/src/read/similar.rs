@@ -200,7 +200,8 @@ impl QueryCoordinator {
         let mut stored = self.node.store.state.watch_stored();
         loop {
             stored.borrow_and_update();
-            let (turn, caches) = (self.caches.similar.turn().await, Arc::clone(&self.caches));
+            let turn = self.caches.similar.turn().await;
+            let caches = Arc::clone(&self.caches);
             let step = self.node.store.read(move |reader| {
                 let _turn = turn;
                 caches.similar.follow(reader)
@@ -332,7 +333,8 @@ impl KeptClaims {
             }
         };
         found.sort_unstable_by(|(one, _), (other, _)| other.total_cmp(one));
-        let (mut nearest, mut seen) = (BTreeSet::new(), BTreeSet::new());
+        let mut nearest = BTreeSet::new();
+        let mut seen = BTreeSet::new();
         for (_, number) in found {
             if nearest.len() == wanted {
                 break;
@@ -468,10 +470,8 @@ mod tests {
     #[test]
     fn an_erased_claim_leaves_the_copies_while_searches_go_on() {
         let (mut writer, reader) = open();
-        let (ids, similar) = (
-            store(&mut writer, CLAIMS_AT_ONCE + 7),
-            SimilarClaims::default(),
-        );
+        let ids = store(&mut writer, CLAIMS_AT_ONCE + 7);
+        let similar = SimilarClaims::default();
         let steps = || {
             let steps = std::iter::repeat_with(|| similar.follow(&reader).unwrap());
             let steps = steps.take_while(|step| *step != LogProgress::NothingNew);
@@ -490,7 +490,8 @@ mod tests {
     fn a_search_reads_a_short_tail_itself_and_is_refused_behind_a_long_one() {
         let (mut writer, reader) = open();
         let count = store(&mut writer, 3 * CLAIMS_AT_ONCE + 7).len();
-        let (mut kept, work_max) = (KeptClaims::default(), CLAIMS_AT_ONCE * CLAIM_WORK);
+        let mut kept = KeptClaims::default();
+        let work_max = CLAIMS_AT_ONCE * CLAIM_WORK;
         let refused = kept.read_tail(&reader, work_max);
         assert!(matches!(refused, Err(ScanError::LoadingVectors)));
         assert_eq!(kept.questions.len(), CLAIMS_AT_ONCE);

@@ -50,7 +50,8 @@ impl QueryCoordinator {
                 | RecordBody::GoldStandard(_)
                 | RecordBody::Outcome(_)
                 | RecordBody::Opaque(_) => {
-                    let (relation, standing) = (ReferenceKind::Retraction, Arc::clone(&standing));
+                    let relation = ReferenceKind::Retraction;
+                    let standing = Arc::clone(&standing);
                     self.global(id, &record, relation, standing).await?
                 }
             };
@@ -174,7 +175,8 @@ impl QueryCoordinator {
         self: &Arc<Self>,
         claim: &Assertion,
     ) -> Result<(Vec<StoredEnvelope>, HiddenAncestors), RecordError> {
-        let (mut ancestry, mut next) = (Vec::new(), claim.parent_hash);
+        let mut ancestry = Vec::new();
+        let mut next = claim.parent_hash;
         while let Some(parent) = next {
             if ancestry.len() == ANCESTORS_MAX {
                 return Ok((ancestry, HiddenAncestors::More(parent)));
@@ -209,10 +211,8 @@ impl QueryCoordinator {
         self.node.must_answer()?;
         let standing = self.node.standing(Stamp::MAX);
         let read = self.node.store.read(move |reader| {
-            let (all, times) = (
-                (ReferenceAnchor::GOLD_STANDARDS, ReferenceKind::GoldStandard),
-                (after, Stamp::MAX),
-            );
+            let all = (ReferenceAnchor::GOLD_STANDARDS, ReferenceKind::GoldStandard);
+            let times = (after, Stamp::MAX);
             let mut said = whole(said_by(
                 (reader, &standing),
                 all,
@@ -285,7 +285,8 @@ fn judgements(
     authors: &[AgentId],
     standing: &AuthorStanding,
 ) -> Result<Vec<JudgingRecord>, ReadError> {
-    let (to, always) = (ReferenceAnchor::from(&id), (Stamp::ZERO, Stamp::MAX));
+    let to = ReferenceAnchor::from(&id);
+    let always = (Stamp::ZERO, Stamp::MAX);
     let counting = standing.curators.iter().chain(authors);
     let said = said_by(
         (reader, standing),

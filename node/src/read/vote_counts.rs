@@ -52,13 +52,11 @@ impl VoteCounts {
         claims: &[StoredRecord],
         as_of: Stamp,
     ) -> Result<BTreeMap<RecordId, VotePoll>, ReadError> {
-        let (home, key) = (
-            Home::of(&question.subject),
-            // Who counts, is counted anew when that was ruled on.
-            format!(
-                "{}\n{}\n{}",
-                question.subject, question.predicate, standing.admission.decisions
-            ),
+        let home = Home::of(&question.subject);
+        // Votes are counted anew after a ruling on whose votes count.
+        let key = format!(
+            "{}\n{}\n{}",
+            question.subject, question.predicate, standing.admission.decisions
         );
         let claims: Vec<_> = claims
             .iter()

@@ -374,10 +374,8 @@ mod tests {
     #[test]
     fn only_a_single_certificate_with_an_ed25519_key_is_accepted() {
         let parameters = rcgen::CertificateParams::default();
-        let (first, second) = (
-            of(&parameters, &rcgen::PKCS_ED25519),
-            of(&parameters, &rcgen::PKCS_ED25519),
-        );
+        let first = of(&parameters, &rcgen::PKCS_ED25519);
+        let second = of(&parameters, &rcgen::PKCS_ED25519);
         let refused =
             |certificate, others: &[_]| key_of(certificate, others).unwrap_err().to_string();
         assert!(refused(&first, &[second]).contains("more than one certificate"));

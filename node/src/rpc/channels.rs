@@ -72,12 +72,11 @@ pub(crate) fn channel(
     seal: Option<&Arc<ClientConfig>>,
 ) -> Channel {
     let given_up_kept = network.late_frames_last();
-    let (network, seal) = (
-        Arc::clone(network),
-        seal.map(|seal| TlsConnector::from(Arc::clone(seal))),
-    );
+    let network = Arc::clone(network);
+    let seal = seal.map(|seal| TlsConnector::from(Arc::clone(seal)));
     let connector = tower::service_fn(move |_: Uri| {
-        let (network, seal) = (Arc::clone(&network), seal.clone());
+        let network = Arc::clone(&network);
+        let seal = seal.clone();
         async move {
             let stream = network.connect(address).await?;
             let stream = match seal {

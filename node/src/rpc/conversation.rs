@@ -92,10 +92,13 @@ impl SyncStream {
             ));
         }
         self.is_over = true; // unless an answer comes; this future may be dropped
-        let (name, cutoff, given) = (name(&ask.question), ask.cutoff, archives(&ask.question));
+        let name = name(&ask.question);
+        let cutoff = ask.cutoff;
+        let given = archives(&ask.question);
         let wire = ask.into_wire();
         let asked = length(&wire);
-        let (rpc_faults, address) = (self.client.rpc_faults.clone(), self.client.address);
+        let rpc_faults = self.client.rpc_faults.clone();
+        let address = self.client.address;
         let arrives = carry(rpc_faults.as_ref(), address, name, || ready(()));
         timeout(deadline, arrives)
             .await

@@ -258,7 +258,8 @@ impl Credentials {
 
     /// A header that tells nothing, for a caller that has not proved that it holds the key.
     pub(super) fn blank_header(&self) -> MessageHeader {
-        let (from, protocol) = (self.node.0, u32::from(self.speaks.max.0));
+        let from = self.node.0;
+        let protocol = u32::from(self.speaks.max.0);
         MessageHeader {
             cluster: NO_CLUSTER,
             from,
@@ -331,10 +332,8 @@ impl Credentials {
         if header.to != self.node.0 && (header.to != 0 || demand != CallDemand::Greeting) {
             return Err(CallRefusal::WrongReceiver(self.node.0));
         }
-        let (theirs, ours) = (
-            header.cluster,
-            self.cluster().map_or(NO_CLUSTER, |cluster| cluster.0),
-        );
+        let theirs = header.cluster;
+        let ours = self.cluster().map_or(NO_CLUSTER, |cluster| cluster.0);
         let either_may_be_new =
             demand == CallDemand::Greeting && (theirs == NO_CLUSTER || ours == NO_CLUSTER);
         if !either_may_be_new && (theirs != ours || ours == NO_CLUSTER) {
@@ -413,7 +412,8 @@ impl ProofKeys {
 
 impl fmt::Debug for Credentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (cluster, epoch) = (self.cluster(), self.epoch());
+        let cluster = self.cluster();
+        let epoch = self.epoch();
         f.debug_struct("Credentials")
             .field("node", &self.node)
             .field("cluster", &cluster)
@@ -500,7 +500,8 @@ mod tests {
     #[test]
     fn node_without_the_active_version_is_told_which_versions_to_speak() {
         let speaking = |node, max| member(node).speaking(VersionRange::up_to(FormatVersion(max)));
-        let (old, new) = (speaking(A, 1), speaking(B, 2));
+        let old = speaking(A, 1);
+        let new = speaking(B, 2);
         assert!(
             new.admit(&old.header(Some(B)), CallDemand::Member, None)
                 .is_ok()
@@ -611,12 +612,14 @@ mod tests {
             keys(8, None),
         ];
         for (before, after) in steps.iter().zip(&steps[1..]) {
-            let (one, other) = (holding(A, before.clone()), holding(B, after.clone()));
+            let one = holding(A, before.clone());
+            let other = holding(B, after.clone());
             assert_eq!((admits(&one, &other), admits(&other, &one)), (Ok(B), Ok(A)));
             one.set_keys(after);
             assert_eq!((admits(&one, &other), admits(&other, &one)), (Ok(B), Ok(A)));
         }
-        let (first, last) = (holding(A, keys(9, None)), holding(B, keys(8, None)));
+        let first = holding(A, keys(9, None));
+        let last = holding(B, keys(8, None));
         assert_eq!(admits(&last, &first), Err(CallRefusal::WrongKey));
     }
 

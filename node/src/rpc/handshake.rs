@@ -51,7 +51,8 @@ impl TlsHandshake {
         refused: IntCounterVec,
     ) -> Self {
         let places = |max| Arc::new(Semaphore::new(max));
-        let (handshakes, stranger_places) = (places(HANDSHAKES_MAX), places(STRANGERS_MAX));
+        let handshakes = places(HANDSHAKES_MAX);
+        let stranger_places = places(STRANGERS_MAX);
         Self {
             acceptor,
             members,
@@ -67,11 +68,9 @@ impl TlsHandshake {
     /// each call. The connection of a removed node lasts no longer than a stranger's, but that node
     /// may send its records.
     fn services(&self, key: NodeKey) -> Router {
-        let (credentials, members, strangers) = (
-            Arc::clone(&self.credentials),
-            self.members.clone(),
-            self.strangers.clone(),
-        );
+        let credentials = Arc::clone(&self.credentials);
+        let members = self.members.clone();
+        let strangers = self.strangers.clone();
         let services = tower::service_fn(move |call| {
             let is_admitted =
                 credentials.belongs(key.node(), Some(key)) || credentials.was_removed(key.node());

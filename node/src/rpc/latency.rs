@@ -48,11 +48,9 @@ impl SmoothedLatency {
 
 #[test]
 fn measurements_are_smoothed_and_forgotten() {
-    let (latency, ms, s) = (
-        PeerLatency::default(),
-        Duration::from_millis,
-        Duration::from_secs,
-    );
+    let latency = PeerLatency::default();
+    let ms = Duration::from_millis;
+    let s = Duration::from_secs;
     assert_eq!(latency.at(s(0)), None);
     latency.measured(ms(8), s(1));
     assert_eq!(latency.at(s(1)), Some(ms(8)));

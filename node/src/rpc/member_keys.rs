@@ -53,7 +53,9 @@ mod tests {
     #[test]
     fn member_is_accepted_only_under_its_own_key() {
         let node = NodeId(1);
-        let (own, same_id, other) = (key(1, 7), key(1, 8), key(2, 7));
+        let own = key(1, 7);
+        let same_id = key(1, 8);
+        let other = key(2, 7);
         let founders = MemberKeys::Founders([node].into());
         let members = MemberKeys::Members([(node, own)].into());
         for (roster, key, belongs) in [

@@ -69,7 +69,8 @@ impl RpcPeers {
     /// Knows no node yet. Calls are made through `world`, under `credentials`.
     pub fn new(world: &World, credentials: Arc<Credentials>) -> Self {
         let (newer_table, _) = watch::channel(None);
-        let (known, refused) = (RwLock::default(), Arc::default());
+        let known = RwLock::default();
+        let refused = Arc::default();
         Self(Arc::new(SharedPeers {
             world: world.clone(),
             credentials,
@@ -167,7 +168,8 @@ impl RpcPeers {
         let reply: GreetReply = client
             .ask("greet", CallDemand::Greeting, deadline, request, send)
             .await?;
-        let (id, key) = (NodeId(reply.greeting.node), NodeKey(reply.greeting.key));
+        let id = NodeId(reply.greeting.node);
+        let key = NodeKey(reply.greeting.key);
         // A node must answer for itself: under its own key, and under no other node's id.
         if key.node() == id && shown.key().is_none_or(|shown| shown == key) {
             Ok(reply)
@@ -355,7 +357,8 @@ impl RpcPeers {
         request: ConfirmRequest,
         deadline: Duration,
     ) -> Result<ConfirmReply, CallError> {
-        let (peer, asked) = (self.peer(to)?, request.ids.len());
+        let peer = self.peer(to)?;
+        let asked = request.ids.len();
         let send = |wire| {
             let mut stub = data(&peer.channels.control);
             async move { stub.confirm(wire).await }
@@ -383,7 +386,8 @@ impl RpcPeers {
         request: FetchRequest,
         deadline: Duration,
     ) -> Result<FetchReply, CallError> {
-        let (peer, ids) = (self.peer(to)?, request.ids.clone());
+        let peer = self.peer(to)?;
+        let ids = request.ids.clone();
         let send = |wire| {
             let mut stub = data(&peer.channels.bulk);
             async move { stub.fetch(wire).await }
@@ -594,15 +598,14 @@ impl RpcPeer {
         let seal = client.credentials.seal(client.to, client.shown.clone());
         let channels = PeerChannels::to(client.address, &world.network, seal.as_ref());
         let gather = |role| {
-            let (client, bulk) = (client.clone(), channels.bulk.clone());
+            let client = client.clone();
+            let bulk = channels.bulk.clone();
             StoreBatcher::start(&world.tasks, role, move |epoch, request, deadline| {
-                let (client, bulk) = (
-                    RpcClient {
-                        routed_by: Some(epoch),
-                        ..client.clone()
-                    },
-                    bulk.clone(),
-                );
+                let client = RpcClient {
+                    routed_by: Some(epoch),
+                    ..client.clone()
+                };
+                let bulk = bulk.clone();
                 async move {
                     let send = |wire| {
                         let mut stub = data(&bulk);
@@ -620,9 +623,11 @@ impl RpcPeer {
                 }
             })
         };
-        let (owned, hints) = (gather(StoreRole::Owned), gather(StoreRole::Hint));
+        let owned = gather(StoreRole::Owned);
+        let hints = gather(StoreRole::Hint);
         let places = |max: u32| Arc::new(Semaphore::new(max as usize));
-        let (streams, followed) = (places(STREAMS_MAX), places(FOLLOWED_MAX));
+        let streams = places(STREAMS_MAX);
+        let followed = places(FOLLOWED_MAX);
         Self {
             client,
             channels,

@@ -117,7 +117,8 @@ mod tests {
 
     #[test]
     fn refusal_arrives_as_the_matching_error() {
-        let (here, there) = (credentials(1, 9), credentials(2, 9));
+        let here = credentials(1, 9);
+        let there = credentials(2, 9);
         for (refusal, expected) in [
             (
                 CallRefusal::StaleEpoch(4),
@@ -174,7 +175,8 @@ mod tests {
 
     #[test]
     fn refusal_from_a_stranger_is_not_believed() {
-        let (here, stranger) = (credentials(1, 9), credentials(2, 8));
+        let here = credentials(1, 9);
+        let stranger = credentials(2, 8);
         let lie = status(
             CallRefusal::StaleEpoch(u64::MAX),
             &stranger.header(Some(here.node())),

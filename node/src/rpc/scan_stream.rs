@@ -78,7 +78,8 @@ impl ScanStream {
                 .map(|held| held.record.weight())
                 .sum::<usize>()
         };
-        let (mut bytes, mut too_large) = (weight(&records), false);
+        let mut bytes = weight(&records);
+        let mut too_large = false;
         while continued {
             let next = self
                 .piece()

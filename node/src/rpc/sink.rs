@@ -140,14 +140,12 @@ impl PageSink<ScanPage> {
             })
             .await?;
         }
-        let (mut piece, mut bytes) = (
-            ScanPiece {
-                damaged: first.damaged,
-                left_out: first.left_out,
-                ..empty()
-            },
-            0,
-        );
+        let mut piece = ScanPiece {
+            damaged: first.damaged,
+            left_out: first.left_out,
+            ..empty()
+        };
+        let mut bytes = 0;
         let mut records = records.into_iter().collect::<Vec<_>>().into_iter();
         for held in records.by_ref() {
             let weight = held.record.weight();

@@ -194,7 +194,9 @@ fn fill(
     first: PendingStore,
     queue: &mut mpsc::Receiver<PendingStore>,
 ) -> (Vec<PendingStore>, Option<PendingStore>) {
-    let (epoch, mut records, mut bytes) = (first.epoch, first.records.len(), first.bytes);
+    let epoch = first.epoch;
+    let mut records = first.records.len();
+    let mut bytes = first.bytes;
     let mut load = vec![first];
     while let Ok(pending) = queue.try_recv() {
         (records, bytes) = (records + pending.records.len(), bytes + pending.bytes);

@@ -73,7 +73,8 @@ impl Daemon {
         let mut terminated = signal(SignalKind::terminate())?;
         let mut interrupted = signal(SignalKind::interrupt())?;
         let heeded = HeededSignals::from_now_on();
-        let (failed, node) = (self.node.failed(), &self.node);
+        let failed = self.node.failed();
+        let node = &self.node;
         let end = async move {
             let _heeded = heeded;
             tokio::pin!(failed);

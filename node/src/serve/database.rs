@@ -89,7 +89,8 @@ impl Database for SharedDatabase {
         terms: SubmitTerms,
     ) -> DatabaseFuture<'_, Vec<Result<WriteReceipt, SubmitError>>> {
         Box::pin(async move {
-            let (count, begun) = (envelopes.len(), self.monotonic());
+            let count = envelopes.len();
+            let begun = self.monotonic();
             // A write answers by its deadline; what stands in the way of even that, a stuck disk
             // for one, is cut off here.
             let deadline = self.0.write_deadline + self.0.cluster.node.settings.owner_deadline;
@@ -224,7 +225,8 @@ impl Database for SharedDatabase {
         order: ErasureOrder,
     ) -> DatabaseFuture<'_, Result<BackupCopies, EraseError>> {
         Box::pin(async move {
-            let (node, mut copies) = (&self.0.cluster.node, BackupCopies::default());
+            let node = &self.0.cluster.node;
+            let mut copies = BackupCopies::default();
             if order.backups {
                 copies.nodes = node.erase_in_backups(order.id).await?;
             } else if let Some(backups) = &self.0.backups {
@@ -329,7 +331,8 @@ impl Database for SharedDatabase {
 
     fn issue_key(&self, new: NewKey) -> DatabaseFuture<'_, Result<IssuedKey, ChangeError>> {
         Box::pin(async {
-            let (mut id, mut secret) = ([0; 8], [0; 32]);
+            let mut id = [0; 8];
+            let mut secret = [0; 32];
             let drawn = self.0.entropy.fill(&mut id);
             drawn
                 .and_then(|()| self.0.entropy.fill(&mut secret))
@@ -577,8 +580,8 @@ impl NodeDatabase {
                 failing.entry(part).or_default().push(finding.what);
             }
         }
-        let (is_checking, is_lacking) =
-            (self.reader.checking(), self.state.damaged.lost().is_some());
+        let is_checking = self.reader.checking();
+        let is_lacking = self.state.damaged.lost().is_some();
         let well = |part| match part {
             findings::NodePart::Log if is_lacking => {
                 "ok; a part is missing, and the other nodes bring what was in it"

@@ -96,7 +96,8 @@ impl HttpsCertificate {
         let (Some(chain), Some(key)) = files else {
             return Ok(None);
         };
-        let (chain, key) = (chain.clone(), key.clone());
+        let chain = chain.clone();
+        let key = key.clone();
         let provider = Arc::new(ring::default_provider());
         let current = read(disk.as_ref(), (&chain, &key), &provider)?;
         let current = Arc::new(CurrentKey(RwLock::new(Arc::new(current))));

@@ -41,7 +41,8 @@ pub fn init(settings: Settings) -> Result<String, CommandFailure> {
             )));
         }
     }
-    let (world, mut secret) = (World::machine(), [0; 32]);
+    let world = World::machine();
+    let mut secret = [0; 32];
     world
         .entropy
         .fill(&mut secret)

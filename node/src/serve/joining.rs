@@ -141,10 +141,8 @@ impl ClusterListeners {
             what: "address",
             source,
         };
-        let (rpc, gossip) = (
-            server.address().map_err(unknown)?,
-            socket.local_address().map_err(unknown)?,
-        );
+        let rpc = server.address().map_err(unknown)?;
+        let gossip = socket.local_address().map_err(unknown)?;
         let bound = AdvertisedAddresses {
             clients,
             rpc,
@@ -197,10 +195,8 @@ impl ClusterListeners {
         let info = NodeInfo::new(addresses, zone(settings));
         let (publisher, view) = watch::channel(Arc::new(MembershipView::default()));
         let (received, greetings) = mpsc::channel(GREETINGS_MAX);
-        let (peers, server_credentials) = (
-            RpcPeers::new(world, Arc::clone(&credentials)),
-            Arc::clone(&credentials),
-        );
+        let peers = RpcPeers::new(world, Arc::clone(&credentials));
+        let server_credentials = Arc::clone(&credentials);
         let cluster = assemble(
             NodeParts {
                 settings,
@@ -235,10 +231,8 @@ impl ClusterListeners {
             what: "membership",
             source: io::Error::other(error),
         })?;
-        let (advertised, control) = (
-            cluster.node.info.addresses.clone(),
-            cluster.node.control_states(),
-        );
+        let advertised = cluster.node.info.addresses.clone();
+        let control = cluster.node.control_states();
         let known = GossipWatch {
             seeds: settings.seeds.clone(),
             control,
@@ -255,7 +249,8 @@ impl ClusterListeners {
             metrics,
         );
         let refused = metrics.connections_refused.clone();
-        let (mut tasks, watch) = (JoinSet::new(), &world.tasks);
+        let mut tasks = JoinSet::new();
+        let watch = &world.tasks;
         let node = || Arc::clone(&cluster.node);
         let repair = || Arc::clone(&cluster.repair);
         let service = Arc::new(ClusterService(cluster.clone()));
@@ -315,12 +310,11 @@ pub(super) async fn alone(
     parts: NodeParts<'_>,
     clients: SocketAddr,
 ) -> Result<ClusterHandle, StartError> {
-    let (settings, world, me) = (
-        parts.settings,
-        parts.world.clone(),
-        parts.identity.node_key().node(),
-    );
-    let (mut fatal, data_dir) = (parts.local.state.watch_fatal(), settings.data_dir.clone());
+    let settings = parts.settings;
+    let world = parts.world.clone();
+    let me = parts.identity.node_key().node();
+    let mut fatal = parts.local.state.watch_fatal();
+    let data_dir = settings.data_dir.clone();
     let founder = FoundingList::new([me].into());
     let kept = FoundingPromise::Founded(founder.clone());
     if founding_file::load(world.disk.as_ref(), &data_dir)? != kept {

@@ -69,7 +69,8 @@ impl HttpListeners {
         let [clients, operators] = [clients, operators]
             .map(|router| router.layer(from_fn_with_state(pause_max, end_unread)));
         let run = move |listener, router, stop| {
-            let (http, certificate) = (http.clone(), certificate.cloned());
+            let http = http.clone();
+            let certificate = certificate.cloned();
             async move {
                 match certificate {
                     None => accept::run(listener, http, router, limits, stop).await,

@@ -215,7 +215,8 @@ impl RunningNode {
         if matches!(workers, BlockingWorkers::Threads) {
             state.metrics.add_process()?;
         }
-        let (wal_dir, db_dir) = (settings.wal_folder(), settings.db_folder());
+        let wal_dir = settings.wal_folder();
+        let db_dir = settings.db_folder();
         let mut secret = [0; 32];
         world
             .entropy
@@ -249,7 +250,8 @@ impl RunningNode {
         }
         workers.settle().await;
 
-        let (for_operators, for_compactions) = (appender.maintenance(), appender.maintenance());
+        let for_operators = appender.maintenance();
+        let for_compactions = appender.maintenance();
         let damages = report.recovery.damages;
         let (mut loops, local) = start_loops(
             settings,

@@ -22,11 +22,10 @@ pub(super) fn setup(
     state: &NodeState,
     set_key: SetKey,
 ) -> Result<store::StoreSetup, StartError> {
-    let (disk, clock) = (Arc::clone(&world.disk), Arc::clone(&world.clock));
-    let (wal_dir, had_log) = (
-        settings.wal_folder(),
-        has_taken_part(disk.as_ref(), &settings.data_dir),
-    );
+    let disk = Arc::clone(&world.disk);
+    let clock = Arc::clone(&world.clock);
+    let wal_dir = settings.wal_folder();
+    let had_log = has_taken_part(disk.as_ref(), &settings.data_dir);
     // If an empty log folder lies in the data folder, its files were deleted. If it lies elsewhere,
     // its disk may just not be mounted.
     let is_apart = settings.wal_dir.is_some();

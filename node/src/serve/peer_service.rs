@@ -161,9 +161,11 @@ impl RpcService for ClusterService {
         request: FetchRequest,
     ) -> Result<FetchReply, CallRefusal> {
         let store = &self.0.node.store;
-        let (applied, is_swept) = (store.reader().applied(), request.is_swept);
+        let applied = store.reader().applied();
+        let is_swept = request.is_swept;
         let found = self.0.node.read(move |reader| {
-            let (mut found, mut bytes) = (Vec::new(), 0);
+            let mut found = Vec::new();
+            let mut bytes = 0;
             for id in request.ids.into_iter().take(FETCH_IDS_MAX) {
                 let next = FoundRecord {
                     id,
@@ -223,7 +225,8 @@ impl RpcService for ClusterService {
                 hint: held.hint,
             };
             last = Some(found.question.clone());
-            let (polls, left_out) = (found.polls.into_iter().collect(), found.left_out);
+            let polls = found.polls.into_iter().collect();
+            let left_out = found.left_out;
             let first = ScanPiece {
                 damaged: found.damaged,
                 polls,

@@ -76,7 +76,8 @@ pub fn restore(
     order: &RestoreOrder,
     progress: &mut dyn FnMut(&str),
 ) -> Result<RestoreReport, CommandFailure> {
-    let (folder, wal_dir) = (settings.data_dir.clone(), settings.wal_folder());
+    let folder = settings.data_dir.clone();
+    let wal_dir = settings.wal_folder();
     if folder.join(FETCHED).exists() {
         let why = format!(
             "an earlier restore into {} broke off: empty this folder, and begin again",

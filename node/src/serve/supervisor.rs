@@ -50,7 +50,8 @@ pub(super) async fn inform(node: NodePulse) {
         return;
     }
     let pause = sd_notify::watchdog_enabled().map_or(LOOK, |limit| LOOK.min(limit / SIGNS));
-    let (mut was_ready, mut last_status) = (false, None);
+    let mut was_ready = false;
+    let mut last_status = None;
     while let Some(lacks) = node.lacks() {
         if last_status.as_ref() != Some(&lacks) {
             let status = if lacks.is_empty() {

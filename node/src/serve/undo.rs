@@ -47,14 +47,16 @@ pub fn undo_init(settings: Settings) -> Result<String, CommandFailure> {
     let failed = |error: &dyn Error| {
         CommandFailure::Failed(format!("cannot undo the founding: {}", chain(error)))
     };
-    let (data_dir, world) = (&settings.data_dir, World::machine());
+    let data_dir = &settings.data_dir;
+    let world = World::machine();
     if !data_dir.join(identity::FILE).exists() {
         return Err(CommandFailure::Refused(format!(
             "{} holds no node: there is nothing to undo",
             data_dir.display()
         )));
     }
-    let (disk, wal_dir) = (world.disk.as_ref(), settings.wal_folder());
+    let disk = world.disk.as_ref();
+    let wal_dir = settings.wal_folder();
     let identity = NodeSecret::load_or_create(disk, data_dir, &wal_dir, [0; 32])
         .map_err(|error| failed(&error))?;
     let kept = founding_file::load(disk, data_dir).map_err(|error| failed(&error))?;
@@ -201,7 +203,8 @@ mod tests {
 
     #[test]
     fn a_founding_is_not_undone_if_anything_would_be_lost() {
-        let (me, none) = (NodeId(1), RecordCounts::default());
+        let me = NodeId(1);
+        let none = RecordCounts::default();
         let founded = |nodes: &[u64]| {
             FoundingPromise::Founded(FoundingList::new(
                 nodes.iter().copied().map(NodeId).collect(),

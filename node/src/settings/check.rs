@@ -52,10 +52,8 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
             }
         }
     }
-    let (certificate, key) = (
-        ("http.tls_cert_file", &settings.http_tls_cert_file),
-        ("http.tls_key_file", &settings.http_tls_key_file),
-    );
+    let certificate = ("http.tls_cert_file", &settings.http_tls_cert_file);
+    let key = ("http.tls_key_file", &settings.http_tls_key_file);
     for ((one, file), (other, other_file)) in [(certificate, key), (key, certificate)] {
         if file.is_some() && other_file.is_none() {
             wrong(

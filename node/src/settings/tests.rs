@@ -79,7 +79,8 @@ fn a_node_with_a_cluster_key_listens_for_peers_where_it_listens_for_clients() {
         } = load(file, &[], &[]).unwrap().settings;
         [rpc_addr, gossip_addr].map(|address| address.to_string())
     };
-    let (clients, key) = ("bind_addr = '0.0.0.0:80'", "cluster_key_file = '/k'");
+    let clients = "bind_addr = '0.0.0.0:80'";
+    let key = "cluster_key_file = '/k'";
     assert_eq!(
         with(clients),
         ["127.0.0.1:18182", "127.0.0.1:18183"],

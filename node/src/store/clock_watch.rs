@@ -86,10 +86,8 @@ mod tests {
 
     /// A watch and a clock after one check, which found no problem.
     fn begun(word: ClockReport) -> (ClockWatch, HybridClock) {
-        let (mut watch, mut clock) = (
-            ClockWatch::default(),
-            HybridClock::restore(Stamp::ZERO, Stamp::ZERO, 10_000),
-        );
+        let mut watch = ClockWatch::default();
+        let mut clock = HybridClock::restore(Stamp::ZERO, Stamp::ZERO, 10_000);
         assert_eq!(watch.look(&mut clock, word, (START, 0)), (Ok(()), false));
         (watch, clock)
     }

@@ -24,7 +24,8 @@ pub(crate) async fn run(
     loop {
         let due = tokio::time::timeout(EVERY, state.compaction_due.notified());
         due.await.ok();
-        let (workers, state) = (workers.clone(), Arc::clone(&state));
+        let workers = workers.clone();
+        let state = Arc::clone(&state);
         let compacted = blocking_pool.run(move |abandoned| {
             if state.damaged.may_close_gaps() {
                 close_gaps(&mut maintenance, &state);

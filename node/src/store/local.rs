@@ -278,7 +278,8 @@ impl LocalStore {
     /// The facts on this node itself.
     pub(crate) fn facts(&self) -> NodeFacts {
         let mut facts = self.state.facts();
-        let (state, is_checking) = (self.reader.state(), self.reader.checking());
+        let state = self.reader.state();
+        let is_checking = self.reader.checking();
         facts.noticed.extend(match state {
             StoreState::Ready if is_checking => {
                 let what =

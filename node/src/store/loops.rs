@@ -41,8 +41,10 @@ pub(crate) fn start_loops(
     damages: Vec<LogDamage>,
 ) -> Result<(Vec<BlockingLoop>, LocalStore), io::Error> {
     let World { disk, workers, .. } = world;
-    let (wal_dir, db_dir) = (settings.wal_folder(), settings.db_folder());
-    let (reader, stamper) = (appender.reader(), appender.stamper());
+    let wal_dir = settings.wal_folder();
+    let db_dir = settings.db_folder();
+    let reader = appender.reader();
+    let stamper = appender.stamper();
     let (spares, wanted_spares) = mpsc::channel(1);
     let (writer_queue, writer_jobs) = mpsc::channel(WRITER_JOBS_MAX);
     let (verifier_queue, submissions) = mpsc::channel(VERIFIER_JOBS_MAX);

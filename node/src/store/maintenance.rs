@@ -66,7 +66,8 @@ pub(crate) struct MaintenanceWorker {
 impl MaintenanceWorker {
     /// Works until the writer has ended.
     pub(crate) async fn work(mut self, mut spares: Receiver<SpareJob>) {
-        let (mut period, mut rounded_at): (u64, _) = (0, self.state.clock.monotonic());
+        let mut period: u64 = 0;
+        let mut rounded_at = self.state.clock.monotonic();
         let mut pause = Duration::ZERO; // a rebuild begun while opening goes on at once
         loop {
             match next(&mut spares, pause).await {
@@ -154,7 +155,8 @@ impl MaintenanceWorker {
             writer.try_send(WriterJob::CheckClock).ok(); // full: the writer looks at the clock by itself
         }
         if period.is_multiple_of(PERIODS_A_ROUND) {
-            let (now, (left, since)) = (self.state.clock.monotonic(), self.to_scrub);
+            let now = self.state.clock.monotonic();
+            let (left, since) = self.to_scrub;
             let millis = now.saturating_sub(since).min(SCRUB_BEHIND_MAX).as_millis();
             let due = u128::from(self.scrub_bytes_per_second) * millis / 1_000;
             self.to_scrub = (left.max(u64::try_from(due).unwrap_or(u64::MAX)), now);

@@ -17,7 +17,8 @@ impl RebuildPace {
     /// How many seconds are left at `now`, on the monotonic clock.
     pub(crate) fn seconds_left(&mut self, progress: RebuildProgress, now: Duration) -> Option<u64> {
         let (since, from) = *self.begun.get_or_insert((now, progress.done));
-        let (took, done) = (now.saturating_sub(since), progress.done.checked_sub(from)?);
+        let took = now.saturating_sub(since);
+        let done = progress.done.checked_sub(from)?;
         let left = progress.total.saturating_sub(progress.done);
         if took < MEASURED_MIN {
             return None;

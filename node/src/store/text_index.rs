@@ -273,7 +273,8 @@ impl FollowingIndex {
         let Some(from) = self.filling else {
             return Ok(true);
         };
-        let (mut left, mut outcome) = (RECORDS_AT_ONCE, Ok(()));
+        let mut left = RECORDS_AT_ONCE;
+        let mut outcome = Ok(());
         let read = reader.export(from, &mut |record| {
             outcome = self.add(&record);
             left -= 1;
@@ -291,7 +292,8 @@ impl FollowingIndex {
 
     /// Takes what is new in the log. Returns whether there was something.
     fn follow(&mut self) -> Result<bool, IndexFailure> {
-        let (end, mut is_changed) = (self.tail.end()?, false);
+        let end = self.tail.end()?;
+        let mut is_changed = false;
         while let Some(changes) = self.tail.next(end, &|_| true)? {
             for change in changes {
                 is_changed = true;

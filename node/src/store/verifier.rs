@@ -135,7 +135,8 @@ impl InlineVerifier {
 
 /// Verifies submissions until all senders are dropped.
 pub(crate) async fn work(waiting: WaitingSubmissions, writer: WriterQueue) {
-    let (mut keys, mut turn) = (KeyCache::new(KEYS_MAX), None);
+    let mut keys = KeyCache::new(KEYS_MAX);
+    let mut turn = None;
     while let Some(submissions) = waiting.take(&mut turn).await {
         let verified = verify(submissions, &mut keys);
         for (records, then) in verified {

@@ -373,10 +373,8 @@ impl StoreWriterTask {
 
     /// Checks the clock, and returns the wall time.
     fn check_clock(&mut self) -> u64 {
-        let (wall_ms, monotonic_ms) = (
-            self.state.clock.wall_ms(),
-            millis(self.state.clock.monotonic()),
-        );
+        let wall_ms = self.state.clock.wall_ms();
+        let monotonic_ms = millis(self.state.clock.monotonic());
         let word = self.state.clock_word();
         let mut clock = self.appender.clock();
         let (health, needs_word) = self.clock.look(&mut clock, word, (wall_ms, monotonic_ms));

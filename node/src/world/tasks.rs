@@ -147,10 +147,8 @@ fn every_task_that_runs_as_long_as_the_node_is_watched() {
                 visit(&path, unwatched);
                 continue;
             }
-            let (text, path) = (
-                std::fs::read_to_string(&path).unwrap(),
-                path.to_string_lossy().into_owned(),
-            );
+            let text = std::fs::read_to_string(&path).unwrap();
+            let path = path.to_string_lossy().into_owned();
             let lines: Vec<_> = text.lines().map(str::trim).collect();
             // The task may stand in one of the next lines.
             let spawns = lines.windows(4).filter(|lines| lines[0].contains("spawn("));

@@ -69,7 +69,8 @@ impl BlockingWorkers {
     ) -> io::Result<BlockingLoop> {
         match self {
             Self::Threads => {
-                let (runtime, (end, ended)) = (Handle::current(), oneshot::channel());
+                let runtime = Handle::current();
+                let (end, ended) = oneshot::channel();
                 let guarded = move || {
                     if catch_unwind(AssertUnwindSafe(|| runtime.block_on(work))).is_err() {
                         panicked();
@@ -197,7 +198,8 @@ mod tests {
 
     #[tokio::test]
     async fn inline_work_takes_the_time_that_its_disk_owes() {
-        let (workers, mut context) = (inline(3600), Context::from_waker(Waker::noop()));
+        let workers = inline(3600);
+        let mut context = Context::from_waker(Waker::noop());
         {
             let settling = pin!(workers.settle());
             assert!(settling.poll(&mut context).is_pending());

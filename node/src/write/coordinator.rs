@@ -99,7 +99,9 @@ impl WriteCoordinator {
         let permit = Arc::new(self.node.store.permit(envelopes.len()).await?);
         let verified = self.node.store.verify(envelopes).await?;
         let mut verdicts = vec![Err(SubmitError::Fault); verified.len()]; // until its group has answered
-        let (mut records, mut votes, mut copied) = (Vec::new(), Vec::new(), Vec::new());
+        let mut records = Vec::new();
+        let mut votes = Vec::new();
+        let mut copied = Vec::new();
         for ((place, verdict), slot) in verified.into_iter().enumerate().zip(&mut verdicts) {
             match verdict {
                 Ok(record) if terms.dry_run => *slot = self.would_be(&record).await,
@@ -231,12 +233,14 @@ impl WriteCoordinator {
         reply: oneshot::Sender<SubmitResults>,
     ) {
         let routing = self.newest_routing();
-        let (mut epoch, routes) = (routing.epoch(), routes(&routing, batch));
+        let mut epoch = routing.epoch();
+        let routes = routes(&routing, batch);
         let [route] = routes.as_slice() else {
             return self.split(Arc::clone(batch), ack, reply).await;
         };
-        let (mut reply, mut out, mut replies) =
-            (Some(reply), Vec::new(), WriteReplies::new(batch.records()));
+        let mut reply = Some(reply);
+        let mut out = Vec::new();
+        let mut replies = WriteReplies::new(batch.records());
         let settings = self.write_settings(ack, routing.copies(), batch);
         let mut machine = Write::start(
             settings,

@@ -14,7 +14,8 @@ impl WriteCoordinator {
             return self.proof_of(self.node.id, id).await.into_iter().collect();
         }
         let routing = self.newest_routing();
-        let (route, down) = (routing.route(home), self.node.down());
+        let route = routing.route(home);
+        let down = self.node.down();
         let mut proofs = self.proofs_of(&route.owners, id).await;
         // A write goes to the first of them that answers.
         for node in route.stand_ins.iter().filter(|node| !down.contains(node)) {

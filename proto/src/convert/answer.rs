@@ -91,7 +91,8 @@ impl Message for AnswerReply {
             stable_at,
             brief,
         } = answered;
-        let (as_of, stable_at) = (as_of.to_bits(), optional_bits(stable_at));
+        let as_of = as_of.to_bits();
+        let stable_at = optional_bits(stable_at);
         wire::AnswerReply {
             header,
             text,

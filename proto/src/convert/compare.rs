@@ -266,7 +266,8 @@ impl SyncRequest {
                 SyncQuestion::Run(homes_of(of.homes)?, span(of.span)?, place(&of.after)?)
             }
             WireSyncQuestion::Give(given) => {
-                let (records, erased) = (bodies(given.bodies)?, erasures(&given.erased)?);
+                let records = bodies(given.bodies)?;
+                let erased = erasures(&given.erased)?;
                 if records.is_empty() && erased.is_empty() {
                     return Err(FieldFault::Length(0).of("records"));
                 } else {
@@ -326,7 +327,8 @@ impl SyncReply {
             }),
             Self::Taken(verdicts) => {
                 let (synced, known): (Vec<_>, Vec<_>) = verdicts.into_iter().unzip();
-                let ((count, synced), (_, known)) = (put_bits(&synced), put_bits(&known));
+                let (count, synced) = put_bits(&synced);
+                let (_, known) = put_bits(&known);
                 WireAnswer::Taken(wire::Taken {
                     count,
                     synced,
@@ -388,10 +390,8 @@ impl SyncReply {
                 Self::Symbols(symbols.iter().map(SketchSymbol::from_bytes).collect())
             }
             WireAnswer::Records(told) => {
-                let (found, records) = (
-                    bits(&told.found, told.looked, NAMED_ITEMS_MAX, "found")?,
-                    bodies(told.bodies)?,
-                );
+                let found = bits(&told.found, told.looked, NAMED_ITEMS_MAX, "found")?;
+                let records = bodies(told.bodies)?;
                 let complete = found.iter().filter(|found| **found).count() == records.len();
                 if complete {
                     Self::Records(found, records, erasures(&told.erased)?)
@@ -858,10 +858,8 @@ mod tests {
             whole: compared(None),
             sums: Vec::new(),
         };
-        let (asked, told) = (
-            asked.into_wire().encoded_len(),
-            told.into_wire(at(999)).encoded_len(),
-        );
+        let asked = asked.into_wire().encoded_len();
+        let told = told.into_wire(at(999)).encoded_len();
         assert!(asked + told <= 80, "{asked} and {told} bytes");
     }
 

@@ -274,7 +274,10 @@ impl WireFinding {
             meanwhile,
             remedy,
         } = self;
-        let (code, what, meanwhile, remedy) = (cut(code), cut(what), cut(meanwhile), cut(remedy));
+        let code = cut(code);
+        let what = cut(what);
+        let meanwhile = cut(meanwhile);
+        let remedy = cut(remedy);
         wire::Finding {
             code,
             severity,

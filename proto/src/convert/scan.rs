@@ -194,7 +194,8 @@ impl Message for ScanPage {
 
     fn seal(self, header: &MessageHeader) -> Self::Wire {
         let end = self.end.map(|end| {
-            let (fit, fence_age_ms) = (end.cutoff_age_ms.is_some(), end.cutoff_age_ms.unwrap_or(0));
+            let fit = end.cutoff_age_ms.is_some();
+            let fence_age_ms = end.cutoff_age_ms.unwrap_or(0);
             let loose = end.loose.into_iter().map(HeldRecord::into_wire).collect();
             wire::ScanEnd {
                 more: end.more,

@@ -138,7 +138,8 @@ impl SigningAuthor {
         reason = "the claim is of the scenario's own making"
     )]
     pub fn sign_again(&self, claim: &Record, nonce: u64) -> Record {
-        let (nonce, public) = (Scalar::from(nonce) + Scalar::ONE, self.0.verifying_key());
+        let nonce = Scalar::from(nonce) + Scalar::ONE;
+        let public = self.0.verifying_key();
         let commitment = EdwardsPoint::mul_base(&nonce).compress().to_bytes();
         let message = canonical::signing_message(claim.id());
         let challenge = Sha512::new()

@@ -65,7 +65,8 @@ impl NodeChoice {
 
 #[test]
 fn a_node_that_failed_is_avoided_until_it_is_well_unless_all_did() {
-    let (choice, second) = (NodeChoice::among(3), Duration::from_secs(1));
+    let choice = NodeChoice::among(3);
+    let second = Duration::from_secs(1);
     assert_eq!([0, 1, 2].map(|start| choice.from(start)), [0, 1, 2]);
     choice.note(1, false, second);
     assert_eq!([0, 1, 2].map(|start| choice.from(start)), [0, 2, 2]);

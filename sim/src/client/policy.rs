@@ -28,11 +28,10 @@ pub async fn write(
     record: Record,
     history: &RunHistory,
 ) {
-    let (path, body) = (
-        submit_path(record.body().kind().unwrap_or(RecordKind::Assertion)),
-        envelope_json(record.envelope()),
-    );
-    let (number, mut start) = (history.begin(record), start);
+    let path = submit_path(record.body().kind().unwrap_or(RecordKind::Assertion));
+    let body = envelope_json(record.envelope());
+    let number = history.begin(record);
+    let mut start = start;
     for pause in std::iter::once(Duration::ZERO).chain(PAUSES) {
         if !pause.is_zero() {
             tokio::time::sleep(pause).await;

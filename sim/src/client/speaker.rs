@@ -116,8 +116,10 @@ impl ClaimWriter {
         author: usize,
         chance: &mut SimRng,
     ) -> Result<Option<(RecordBody, usize)>, InputRefusal> {
-        let (authors, timestamp) = (self.authors(author)?, time(number)?);
-        let (times, curator) = (number / TIMES, self.authors.len());
+        let authors = self.authors(author)?;
+        let timestamp = time(number)?;
+        let times = number / TIMES;
+        let curator = self.authors.len();
         let about = self.said.get(chance.index(REMEMBERED)).cloned();
         // Who stands for what everybody knows: its author, or a curator.
         let judge = if chance.below(2) == 0 { 0 } else { curator };
@@ -126,8 +128,10 @@ impl ClaimWriter {
             (0, _) => (self.source(times)?, 0),
             (1, _) => (self.epoch(times)?, 0),
             (2, _) => {
-                let (authors, target) = (self.authors(judge)?, name(&self.source(before)?));
-                let (subject, reason) = (None, Brief::new("withdrawn")?);
+                let authors = self.authors(judge)?;
+                let target = name(&self.source(before)?);
+                let subject = None;
+                let reason = Brief::new("withdrawn")?;
                 (
                     Retraction {
                         authors,
@@ -145,7 +149,8 @@ impl ClaimWriter {
                     vec![name(&self.epoch(before)?)],
                     Supersession::Replaces,
                 )?);
-                let (authors, name) = (self.authors(judge)?, Brief::new("a new epoch")?);
+                let authors = self.authors(judge)?;
+                let name = Brief::new("a new epoch")?;
                 (
                     Epoch {
                         authors,
@@ -159,8 +164,9 @@ impl ClaimWriter {
             }
             (4, Some((_, judged, claim))) => {
                 let agent = self.author(judged).agent();
-                let (authors, gold, correct) =
-                    (self.authors(curator)?, claim, chance.below(2) == 0);
+                let authors = self.authors(curator)?;
+                let gold = claim;
+                let correct = chance.below(2) == 0;
                 (
                     Outcome {
                         authors,
@@ -175,8 +181,9 @@ impl ClaimWriter {
                 )
             }
             (5, Some((subject, by, target))) => {
-                let (authors, subject, reason) =
-                    (self.authors(by)?, Some(subject), Brief::new("a mistake")?);
+                let authors = self.authors(by)?;
+                let subject = Some(subject);
+                let reason = Brief::new("a mistake")?;
                 (
                     Retraction {
                         authors,
@@ -219,12 +226,12 @@ impl ClaimWriter {
 
     /// The source of that number: every client means the same by it.
     fn source(&self, number: u64) -> Result<RecordBody, InputRefusal> {
-        let (authors, timestamp, content) = (self.authors(0)?, time(number)?, Content::new("")?);
-        let (title, url, source_class) = (
-            Brief::new(format!("source {number}"))?,
-            Brief::new("")?,
-            SourceClass::Clinical,
-        );
+        let authors = self.authors(0)?;
+        let timestamp = time(number)?;
+        let content = Content::new("")?;
+        let title = Brief::new(format!("source {number}"))?;
+        let url = Brief::new("")?;
+        let source_class = SourceClass::Clinical;
         Ok(Source {
             authors,
             timestamp,
@@ -238,11 +245,9 @@ impl ClaimWriter {
 
     /// The epoch of that number, likewise.
     fn epoch(&self, number: u64) -> Result<RecordBody, InputRefusal> {
-        let (authors, timestamp, name) = (
-            self.authors(0)?,
-            time(number)?,
-            Brief::new(format!("epoch {number}"))?,
-        );
+        let authors = self.authors(0)?;
+        let timestamp = time(number)?;
+        let name = Brief::new(format!("epoch {number}"))?;
         Ok(Epoch {
             authors,
             timestamp,
@@ -270,7 +275,8 @@ fn name(body: &RecordBody) -> RecordId {
 
 #[test]
 fn a_speaker_says_all_kinds_of_things_and_nothing_twice_but_what_everybody_knows() {
-    let (mut speaker, mut chance) = (ClaimWriter::default(), SimRng::of(1));
+    let mut speaker = ClaimWriter::default();
+    let mut chance = SimRng::of(1);
     let mut said: BTreeMap<_, BTreeSet<RecordId>> = BTreeMap::new();
     for number in 0..4_000 {
         let (record, _) = speaker

@@ -54,10 +54,8 @@ pub async fn run(
     history: RunHistory,
 ) {
     let mut speaker = ClaimWriter::default();
-    let (under_way, choice) = (
-        Arc::new(Semaphore::new(UNDER_WAY_MAX)),
-        NodeChoice::among(nodes.len()),
-    );
+    let under_way = Arc::new(Semaphore::new(UNDER_WAY_MAX));
+    let choice = NodeChoice::among(nodes.len());
     tokio::spawn(choice.clone().check(http.clone(), Arc::clone(&nodes)));
     for number in 0_u64.. {
         tokio::time::sleep(chance.between(workload.every / 2, workload.every * 3 / 2)).await;
@@ -75,12 +73,10 @@ pub async fn run(
         };
         let twice = (chance.below(SIGNED_TWICE) == 0).then(|| author.sign_again(&record, number));
         let start = chance.index(nodes.len());
-        let (http, nodes, choice, history) = (
-            http.clone(),
-            Arc::clone(&nodes),
-            choice.clone(),
-            history.clone(),
-        );
+        let http = http.clone();
+        let nodes = Arc::clone(&nodes);
+        let choice = choice.clone();
+        let history = history.clone();
         tokio::spawn(async move {
             let first = write(&http, &nodes, &choice, start, record, &history);
             let second = async {

@@ -183,16 +183,12 @@ impl SimCluster {
         let mut sim = simulation(&shape, chance.branch("turmoil", 0).draw());
         let names = names(shape.nodes, shape.clients);
         let addresses: Vec<_> = names.iter().map(|name| sim.lookup(name.as_str())).collect();
-        let (cuts, history, writing, probe) = (
-            NetworkCuts::default(),
-            RunHistory::default(),
-            Arc::new(AtomicBool::new(false)),
-            NodeProbe::default(),
-        );
-        let (mut nodes, keys) = (
-            Vec::new(),
-            ClusterKeyFile::new(ClusterKey([0x5c; 32]), ClusterKey([0xa1; 32])),
-        );
+        let cuts = NetworkCuts::default();
+        let history = RunHistory::default();
+        let writing = Arc::new(AtomicBool::new(false));
+        let probe = NodeProbe::default();
+        let mut nodes = Vec::new();
+        let keys = ClusterKeyFile::new(ClusterKey([0x5c; 32]), ClusterKey([0xa1; 32]));
         let access_key = SharedKey::default();
         let to_clients: Arc<[_]> = addresses
             .iter()
@@ -229,16 +225,15 @@ impl SimCluster {
                     .network,
             );
             if number < shape.nodes + shape.clients {
-                let (nodes, writing, history) = (
-                    Arc::clone(&to_clients),
-                    Arc::clone(&writing),
-                    history.clone(),
-                );
+                let nodes = Arc::clone(&to_clients);
+                let writing = Arc::clone(&writing);
+                let history = history.clone();
                 let key = Arc::clone(&access_key);
                 sim.host(name.as_str(), move || {
                     let chance = chance.branch("workload", 0);
-                    let (nodes, writing, history) =
-                        (Arc::clone(&nodes), Arc::clone(&writing), history.clone());
+                    let nodes = Arc::clone(&nodes);
+                    let writing = Arc::clone(&writing);
+                    let history = history.clone();
                     let work = work(
                         shape.workload,
                         HttpClient::new(Arc::clone(&network), Arc::clone(&key)),
@@ -253,7 +248,8 @@ impl SimCluster {
                     }
                 });
             } else {
-                let (probe, nodes) = (probe.clone(), Arc::clone(&to_clients));
+                let probe = probe.clone();
+                let nodes = Arc::clone(&to_clients);
                 let key = Arc::clone(&access_key);
                 sim.host(name.as_str(), move || {
                     let run = probe.clone().run(
@@ -487,7 +483,8 @@ impl SimCluster {
             self.chance.fill(&mut fresh.0);
             fresh
         };
-        let (key, sets) = (fresh(), with_sets.then(fresh));
+        let key = fresh();
+        let sets = with_sets.then(fresh);
         (self.keys, _) = self.keys.rotated(key, sets);
     }
 
@@ -586,10 +583,8 @@ impl SimCluster {
     fn cut(&mut self, from: &[ClusterSite], to: &[ClusterSite]) {
         tracing::info!(target: "sim", ?from, ?to, "cut off");
         let number = |site: &ClusterSite| self.number(*site);
-        let (from, to): (Vec<_>, Vec<_>) = (
-            from.iter().map(number).collect(),
-            to.iter().map(number).collect(),
-        );
+        let from: Vec<_> = from.iter().map(number).collect();
+        let to: Vec<_> = to.iter().map(number).collect();
         self.change_links(|links| {
             for from in &from {
                 to.iter()
@@ -840,7 +835,8 @@ impl SimCluster {
         let hosts = self.addresses.iter().enumerate();
         for (one, a) in hosts.clone() {
             for (other, b) in hosts.clone().skip(one + 1) {
-                let (was, is) = (before.between(one, other), self.links.between(one, other));
+                let was = before.between(one, other);
+                let is = self.links.between(one, other);
                 if was == is {
                     continue;
                 }

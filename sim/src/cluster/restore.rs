@@ -20,7 +20,8 @@ impl SimCluster {
     /// What `stemedb restore` says.
     pub fn restore(&mut self, node: usize, disks: &[MemoryDisk]) -> Result<(), String> {
         self.note(node, "is restored from copies of logs");
-        let (host, disk) = (self.host(node), MemoryDisk::new());
+        let host = self.host(node);
+        let disk = MemoryDisk::new();
         let speaks = VersionRange::SHIPPED;
         let mut world = host
             .environment

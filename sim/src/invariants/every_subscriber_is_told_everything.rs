@@ -56,7 +56,9 @@ fn lacking(run: &SimRun, written: &BTreeSet<RecordId>) -> Option<String> {
                 .map(ToString::to_string)
                 .collect();
             (!missing.is_empty()).then(|| {
-                let (missing, all, moves) = (missing.len(), written.len(), told.moves);
+                let missing = missing.len();
+                let all = written.len();
+                let moves = told.moves;
                 format!(
                     "subscriber {number} lacks {missing} of {all} after {moves} moves: {}",
                     named.join(", ")

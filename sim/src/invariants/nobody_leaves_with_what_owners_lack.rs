@@ -58,7 +58,8 @@ impl Invariant for NobodyLeavesWithWhatOwnersLack {
         // Checks once more, for nodes that were removed since the last check.
         self.next = Duration::ZERO;
         let looked = self.watch(&run.cluster, &[]);
-        let (seen, wanted) = (self.looked_at.len(), run.drained());
+        let seen = self.looked_at.len();
+        let wanted = run.drained();
         Ok(looked.and_then(|()| match seen {
             seen if seen < wanted => Err(format!(
                 "{wanted} nodes were drained, and {seen} were looked at"

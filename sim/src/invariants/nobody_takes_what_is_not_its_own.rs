@@ -127,7 +127,8 @@ impl NobodyTakesWhatIsNotItsOwn {
 fn a_node_takes_records_only_of_homes_that_it_owns_now_or_later() {
     use cluster::TableEpoch;
     use cluster::placement::homes;
-    let (me, home) = (NodeId(1), Home::from_number(7).unwrap());
+    let me = NodeId(1);
+    let home = Home::from_number(7).unwrap();
     let table = |epoch, owner| {
         PlacementTable::new(
             TableEpoch(epoch),

@@ -135,7 +135,8 @@ impl OnDisk {
     ///
     /// [`UnreadableLog`], also if one of them is damaged.
     pub fn hints(&self, home: Home) -> Result<Vec<StoredRecord>, UnreadableLog> {
-        let (mut records, mut after) = (Vec::new(), None);
+        let mut records = Vec::new();
+        let mut after = None;
         loop {
             let page = self
                 .reader

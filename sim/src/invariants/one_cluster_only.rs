@@ -28,7 +28,8 @@ impl Invariant for OneClusterOnly {
 }
 
 fn look(run: &SimRun) -> InvariantVerdict {
-    let (mut first, mut joined) = (None, BTreeSet::new());
+    let mut first = None;
+    let mut joined = BTreeSet::new();
     for node in 0..run.cluster.nodes() {
         let disk = run.cluster.disk(node);
         let kept = kept_on(disk).map_err(|error| format!("node {node}: {error}"))?;

@@ -82,7 +82,8 @@ impl PeriodicReader {
         self.next = cluster.elapsed() + self.every.max(cluster.elapsed() / PAUSE_PART);
         self.asked += 1;
         let node = nodes.get(self.asked % nodes.len()).copied()?;
-        let (count, began) = (subjects.len(), cluster.elapsed());
+        let count = subjects.len();
+        let began = cluster.elapsed();
         let subject = subjects.nth(self.asked * 7 % count)?.clone();
         let path = format!(
             "/v1/query?subject={subject}&lens=none&consistency={}",

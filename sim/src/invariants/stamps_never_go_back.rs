@@ -38,7 +38,8 @@ impl Invariant for StampsNeverGoBack {
 
     fn check(&mut self, run: &mut SimRun) -> Result<InvariantVerdict, RunFailure> {
         let history = run.cluster.history();
-        let (writes, often) = (history.acknowledged(0), sent_often(&history.snapshot()));
+        let writes = history.acknowledged(0);
+        let often = sent_often(&history.snapshot());
         let mut verdict = Ok(());
         for node in run.staying() {
             let once = writes
@@ -70,7 +71,8 @@ impl Invariant for StampsNeverGoBack {
 
 /// The ids that were sent by more than one write.
 fn sent_often(writes: &[WrittenRecord]) -> BTreeSet<RecordId> {
-    let (mut seen, mut often) = (BTreeSet::new(), BTreeSet::new());
+    let mut seen = BTreeSet::new();
+    let mut often = BTreeSet::new();
     for write in writes {
         if !seen.insert(write.record.id()) {
             often.insert(write.record.id());
@@ -82,10 +84,12 @@ fn sent_often(writes: &[WrittenRecord]) -> BTreeSet<RecordId> {
 /// Checks that each stamp is above all stamps that were answered more than `doubt` before its
 /// attempt began.
 fn rise(told: &[AcknowledgedStamp], doubt: Duration) -> InvariantVerdict {
-    let (mut by_begin, mut by_end) = (told.to_vec(), told.to_vec());
+    let mut by_begin = told.to_vec();
+    let mut by_end = told.to_vec();
     by_begin.sort_by_key(|told| told.began);
     by_end.sort_by_key(|told| told.ended);
-    let (mut over, mut greatest) = (by_end.into_iter().peekable(), Stamp::ZERO);
+    let mut over = by_end.into_iter().peekable();
+    let mut greatest = Stamp::ZERO;
     for told in by_begin {
         while let Some(before) = over.next_if(|before| before.ended + doubt < told.began) {
             greatest = greatest.max(before.stamp);
@@ -105,7 +109,8 @@ fn lie_below_the_ceiling(
     node: usize,
     told: &[AcknowledgedStamp],
 ) -> InvariantVerdict {
-    let (mut ceiling, mut fell) = (Stamp::ZERO, None);
+    let mut ceiling = Stamp::ZERO;
+    let mut fell = None;
     let scanned = frames_on(run.cluster.disk(node), &mut |frame| {
         if let Frame::Ceiling { ceiling: next } = frame {
             fell = fell.or((next < ceiling).then_some((ceiling, next)));

@@ -89,7 +89,8 @@ fn counted(run: &SimRun) -> Result<u64, String> {
     let mut short = 0;
     for home in homes() {
         let owners = placed.table.owners(home);
-        let (mut held, mut by_owner) = (BTreeSet::new(), BTreeMap::new());
+        let mut held = BTreeSet::new();
+        let mut by_owner = BTreeMap::new();
         for (id, disk) in &disks {
             held.extend(
                 disk.hints(home)

@@ -125,15 +125,15 @@ fn all(scenarios: &[&'static Scenario], arguments: &SimArguments) -> Vec<Scenari
         took: Duration::ZERO,
     };
     let mut batches: Vec<_> = scenarios.iter().map(batch).collect();
-    let (next, mut progress, mut reports) = (
-        AtomicUsize::new(0),
-        SeedProgress::of(runs.len()),
-        Vec::new(),
-    );
+    let next = AtomicUsize::new(0);
+    let mut progress = SeedProgress::of(runs.len());
+    let mut reports = Vec::new();
     let (ended, endings) = mpsc::channel();
     thread::scope(|scope| {
         for _ in 0..arguments.jobs() {
-            let (ended, next, runs) = (ended.clone(), &next, &runs);
+            let ended = ended.clone();
+            let next = &next;
+            let runs = &runs;
             scope.spawn(move || {
                 while let Some((place, seed)) =
                     runs.get(next.fetch_add(1, Ordering::Relaxed)).copied()

@@ -116,7 +116,8 @@ fn first(
     arguments: &SimArguments,
 ) -> Option<(u64, RunFailure)> {
     let seeds: Vec<_> = arguments.seeds.iter().collect();
-    let (next, end) = (AtomicUsize::new(0), AtomicUsize::new(seeds.len()));
+    let next = AtomicUsize::new(0);
+    let end = AtomicUsize::new(seeds.len());
     let try_on = || {
         let mut caught = None;
         loop {

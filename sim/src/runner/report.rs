@@ -121,7 +121,8 @@ impl ScenarioReport {
         if let Some((_, seed)) = self.slowest {
             table.add_row(["longest RTO", &format!("seed {seed}")]);
         }
-        let (simulated, took) = (self.simulated.as_secs_f64(), self.took.as_secs_f64());
+        let simulated = self.simulated.as_secs_f64();
+        let took = self.took.as_secs_f64();
         let speed = simulated / took.max(f64::EPSILON);
         table.add_row([
             "time",

@@ -17,8 +17,10 @@ pub(super) fn compare(scenario: &Scenario, arguments: &SimArguments) -> io::Resu
     for seed in arguments.seeds.iter() {
         let files = [1, 2].map(|run| log_of(scenario, seed, run));
         let [one, two] = &files;
-        let (mut first, mut second) = (start(scenario, seed, one)?, start(scenario, seed, two)?);
-        let (first, second) = (first.wait()?, second.wait()?);
+        let mut first = start(scenario, seed, one)?;
+        let mut second = start(scenario, seed, two)?;
+        let first = first.wait()?;
+        let second = second.wait()?;
         if first.code() == Some(2) || second.code() == Some(2) {
             return Err(io::Error::other(format!("seed {seed} did not run")));
         }
@@ -65,11 +67,10 @@ fn start(scenario: &Scenario, seed: u64, file: &Path) -> io::Result<Child> {
 
 /// The first line in which two logs differ, if there is one.
 fn difference(one: &Path, two: &Path) -> io::Result<Option<String>> {
-    let (mut one, mut two) = (
-        BufReader::new(File::open(one)?),
-        BufReader::new(File::open(two)?),
-    );
-    let (mut left, mut right) = (Vec::new(), Vec::new());
+    let mut one = BufReader::new(File::open(one)?);
+    let mut two = BufReader::new(File::open(two)?);
+    let mut left = Vec::new();
+    let mut right = Vec::new();
     for line in 1_u64.. {
         left.clear();
         right.clear();
@@ -110,7 +111,8 @@ fn the_first_line_that_differs_is_shown() {
         fs::write(&path, text).unwrap();
         path
     };
-    let (one, same) = (file("one", "a\nb\n"), file("same", "a\nb\n"));
+    let one = file("one", "a\nb\n");
+    let same = file("same", "a\nb\n");
     assert_eq!(difference(&one, &same).unwrap(), None);
     let found = |text: &str| difference(&one, &file("other", text)).unwrap().unwrap();
     assert_eq!(found("a\nc\n"), "line 2 differs\n  b\n  c");

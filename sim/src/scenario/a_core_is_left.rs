@@ -77,7 +77,8 @@ fn go_wrong(run: &mut SimRun) {
             run.cluster.set_weather(node, storm);
         }
         6 => {
-            let (sync_min, sync_max) = (Duration::from_millis(20), Duration::from_millis(200));
+            let sync_min = Duration::from_millis(20);
+            let sync_max = Duration::from_millis(200);
             run.cluster.set_timing(
                 node,
                 DiskTiming {

@@ -39,7 +39,8 @@ pub(super) const SCENARIO: Scenario = Scenario {
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.pass_up_to_seconds(3)?;
     let node = run.chance.index(3);
-    let (old, copy) = (name_of(run, node)?, run.cluster.disk(node).fork());
+    let old = name_of(run, node)?;
+    let copy = run.cluster.disk(node).fork();
     let age = run.chance.between(AGE.0, AGE.1);
     run.pass(age)?;
     run.trouble();
@@ -63,7 +64,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         },
     )?;
     run.cluster.start(3);
-    let (new, stay) = (name_of(run, 3)?, run.staying());
+    let new = name_of(run, 3)?;
+    let stay = run.staying();
     ask_for(
         run,
         &stay,

@@ -32,10 +32,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     let mut earlier = Vec::new();
     for round in 0..ROUNDS {
         run.pass_up_to_seconds(3)?;
-        let (agent, subject) = (
-            SigningAuthor::numbered(round),
-            format!("sim://leaked/{round}"),
-        );
+        let agent = SigningAuthor::numbered(round);
+        let subject = format!("sim://leaked/{round}");
         let said = |value, after| agent.claim(&subject, "is", value, EPOCH_MS + after);
         let own = write(run, &said("own", 1))?;
         run.pass_up_to_seconds(2)?;

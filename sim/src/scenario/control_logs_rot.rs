@@ -35,7 +35,8 @@ pub(super) const SCENARIO: Scenario = Scenario {
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.pass_up_to_seconds(4)?;
-    let (one, other) = (run.chance.index(5), run.chance.index(4));
+    let one = run.chance.index(5);
+    let other = run.chance.index(4);
     let damaged = [one, (one + 1 + other) % 5];
     let mut names = Vec::new();
     for node in damaged {
@@ -73,7 +74,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.pass_up_to_seconds(5)?;
     for (fresh, old) in [5, 6].into_iter().zip(names) {
         run.cluster.start(fresh);
-        let (new, stay) = (name_of(run, fresh)?, run.staying());
+        let new = name_of(run, fresh)?;
+        let stay = run.staying();
         ask_for(
             run,
             &stay,

@@ -19,7 +19,8 @@ pub(super) fn nothing_is_missed(
     time: Duration,
     name: &'static str,
 ) -> Result<(), RunFailure> {
-    let (until, author) = (run.cluster.elapsed() + time, SigningAuthor::numbered(77));
+    let until = run.cluster.elapsed() + time;
+    let author = SigningAuthor::numbered(77);
     let others: Vec<_> = run
         .staying()
         .into_iter()
@@ -29,10 +30,8 @@ pub(super) fn nothing_is_missed(
         if run.cluster.elapsed() >= until {
             break;
         }
-        let (subject, value) = (
-            format!("sim://firewall/{number}"),
-            format!("value-{number}"),
-        );
+        let subject = format!("sim://firewall/{number}");
+        let value = format!("value-{number}");
         let claim = author.claim(&subject, "says", &value, EPOCH_MS + number);
         let taken = run.ask(
             *writer,

@@ -74,7 +74,8 @@ pub(super) fn decide(
     path: &str,
     body: &Value,
 ) -> Result<Value, RunFailure> {
-    let (mut nodes, mut decided) = (nodes.iter().cycle(), Value::Null);
+    let mut nodes = nodes.iter().cycle();
+    let mut decided = Value::Null;
     until_found(run, "it is decided", CHANGE_MAX, |run| {
         let Some(node) = nodes.next() else {
             return Ok(Ok(()));

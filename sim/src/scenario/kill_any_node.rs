@@ -28,7 +28,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     for kill in 0..KILLS {
         let before = run.chance.between(Duration::ZERO, Duration::from_secs(3));
         run.pass(before)?;
-        let (node, leader) = (run.any_node(), run.leader()?);
+        let node = run.any_node();
+        let leader = run.leader()?;
         run.cluster.kill(node);
         run.fault();
         if kill == 0 {

@@ -73,7 +73,8 @@ fn flood(run: &mut SimRun, nodes: &[usize], key: &str, granted: f64) -> Result<(
         run.pass(each)?;
     }
     let took = (run.cluster.elapsed() - begun).as_secs_f64();
-    let (wanted, through) = (granted * took, f64::from(through));
+    let wanted = granted * took;
+    let through = f64::from(through);
     // Each node begins with what it saved up in a second, and hears of the others a second later.
     let beyond = f64::from(LIMIT) * (2 * nodes.len() - 1) as f64;
     let is_held = through >= 0.7 * wanted && through <= wanted + beyond + 1.0;

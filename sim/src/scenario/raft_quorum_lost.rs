@@ -61,7 +61,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.cluster.lose_raft();
     let end = run.cluster.elapsed() + HOUR;
     run.pass(SETTLING)?;
-    let (decided, acknowledged) = (last_decided(run), run.cluster.history().acknowledgements());
+    let decided = last_decided(run);
+    let acknowledged = run.cluster.history().acknowledgements();
     let before = run.chance.between(Duration::ZERO, HOUR / 2);
     run.pass(before)?;
     let node = run.any_node();

@@ -29,7 +29,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.pass_up_to_seconds(2)?;
     run.trouble();
     run.cluster.lose_reports();
-    let (until, author) = (run.cluster.elapsed() + LOST, SigningAuthor::numbered(77));
+    let until = run.cluster.elapsed() + LOST;
+    let author = SigningAuthor::numbered(77);
     for (number, node) in (0_u64..).zip(run.staying().iter().cycle()) {
         if run.cluster.elapsed() >= until {
             break;

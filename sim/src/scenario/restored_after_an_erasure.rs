@@ -28,13 +28,15 @@ const RESTORED: usize = 3;
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.pass_up_to_seconds(3)?;
-    let (erased, left) = (write(run, 0)?, write(run, 1)?);
+    let erased = write(run, 0)?;
+    let left = write(run, 1)?;
     run.pass_up_to_seconds(3)?;
     let away = run.chance.index(RESTORED);
     let old = run.cluster.disk(away).fork();
     run.cluster.kill(away);
     run.trouble();
-    let (all, mut others) = (run.staying(), run.staying());
+    let all = run.staying();
+    let mut others = run.staying();
     others.retain(|node| *node != away);
     let states = ["erased", "under_way", "already_erased"];
     until_erased(run, &others, &erased, &states)?;

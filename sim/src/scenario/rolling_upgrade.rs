@@ -31,11 +31,9 @@ pub(super) const SCENARIO: Scenario = Scenario {
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     let nodes = run.staying();
     activate_the_shipped(run, &nodes)?;
-    let (first, killed, back) = (
-        run.any_node(),
-        run.chance.index(nodes.len()),
-        run.chance.index(nodes.len()),
-    );
+    let first = run.any_node();
+    let killed = run.chance.index(nodes.len());
+    let back = run.chance.index(nodes.len());
     for step in 0..nodes.len() {
         let node = (first + step) % nodes.len();
         run.pass_up_to_seconds(2)?;

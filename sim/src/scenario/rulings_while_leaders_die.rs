@@ -77,7 +77,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
 }
 
 fn leader_dies(run: &mut SimRun, body: &[u8]) -> Result<(), RunFailure> {
-    let (asked, leader) = (run.any_node(), run.leader()?.unwrap_or_default());
+    let asked = run.any_node();
+    let leader = run.leader()?.unwrap_or_default();
     let asking = run
         .cluster
         .put_admin(asked, HttpRequest::post(PATH, body.to_vec()), DEADLINE);

@@ -31,7 +31,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     for _ in 0..NAPS {
         run.pass_up_to_seconds(4)?;
         run.trouble();
-        let (hours, is_counted) = (run.chance.below(HOURS_MAX) + 1, run.chance.below(2) == 0);
+        let hours = run.chance.below(HOURS_MAX) + 1;
+        let is_counted = run.chance.below(2) == 0;
         run.cluster
             .suspend(Duration::from_secs(hours * 3_600), is_counted);
         run.pass(Duration::from_secs(1))?; // writes in flight may still be acknowledged

@@ -169,7 +169,8 @@ pub(super) fn notes_everywhere(run: &mut SimRun, nodes: &[usize]) -> Result<(), 
     let mut notes = Vec::new();
     for node in nodes {
         for number in 0..NOTES {
-            let (subject, text) = (format!("sim://note/{number}"), format!("by way of {node}"));
+            let subject = format!("sim://note/{number}");
+            let text = format!("by way of {node}");
             let note = SigningAuthor::numbered(number).note(&subject, &text, EPOCH_MS + number);
             let printed = api::json::envelope_json(note.envelope());
             let line = post(run, *node, &printed)?;

@@ -87,7 +87,8 @@ impl HostDisk {
     ///
     /// What the disk says.
     pub fn install(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
-        let (memory, draft) = (self.state().memory.clone(), path.with_extension("new"));
+        let memory = self.state().memory.clone();
+        let draft = path.with_extension("new");
         let folder = path.parent().unwrap_or(Path::new("/"));
         memory.make_dirs(folder)?;
         let file = memory.create_private(&draft)?;
@@ -500,7 +501,8 @@ mod tests {
         let id = |byte| RecordId([byte; 32]);
         let put =
             |log: &mut LogWriter, frame: fn(log::RecordFrame<'static>) -> Frame<'static>, byte| {
-                let (home, kind) = (Home::of_bytes(b"x"), log::ArchiveKind::Assertion);
+                let home = Home::of_bytes(b"x");
+                let kind = log::ArchiveKind::Assertion;
                 let record = log::RecordFrame {
                     home,
                     stamp: Stamp::MAX,

@@ -57,7 +57,8 @@ pub(super) struct DiskJournal {
 impl DiskJournal {
     /// Of a disk without a history.
     pub(super) fn new() -> Self {
-        let (unsynced, present) = (BTreeMap::new(), BTreeMap::new());
+        let unsynced = BTreeMap::new();
+        let present = BTreeMap::new();
         Self {
             unsynced,
             present,

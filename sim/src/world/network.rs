@@ -152,7 +152,8 @@ impl DatagramSocket for HostDatagrams {
                 CallFate::Deliver => 1,
                 CallFate::Duplicate => 2,
                 CallFate::Delay(time) => {
-                    let (socket, datagram) = (Arc::clone(&self.socket), datagram.to_vec());
+                    let socket = Arc::clone(&self.socket);
+                    let datagram = datagram.to_vec();
                     tokio::spawn(async move {
                         tokio::time::sleep(time).await;
                         socket.send_to(&datagram, to).await.ok(); // lost, as datagrams may be

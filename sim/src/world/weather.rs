@@ -202,10 +202,8 @@ fn fine_weather_delivers_and_a_storm_does_everything() {
 
 #[test]
 fn calls_of_one_kind_are_lost_and_the_others_arrive() {
-    let (weather, to) = (
-        NetworkFaults::new(SimRng::of(1)),
-        SocketAddr::from(([10, 0, 0, 1], 1)),
-    );
+    let weather = NetworkFaults::new(SimRng::of(1));
+    let to = SocketAddr::from(([10, 0, 0, 1], 1));
     weather.lose_calls(&["raft"]);
     assert_eq!(
         (weather.fate(to, "raft"), weather.fate(to, "store")),
@@ -221,10 +219,8 @@ fn calls_of_one_kind_are_lost_and_the_others_arrive() {
 
 #[test]
 fn a_port_is_closed_by_itself() {
-    let (weather, [one, other]) = (
-        NetworkFaults::new(SimRng::of(1)),
-        [1, 2].map(|host| SocketAddr::from(([10, 0, 0, host], 1))),
-    );
+    let weather = NetworkFaults::new(SimRng::of(1));
+    let [one, other] = [1, 2].map(|host| SocketAddr::from(([10, 0, 0, host], 1)));
     weather.close(one.ip(), FirewallPort::Gossip);
     weather.close(other.ip(), FirewallPort::Calls);
     let fates = |to: SocketAddr| (weather.next_datagram(to.ip()), weather.fate(to, "store"));
@@ -239,10 +235,8 @@ fn a_port_is_closed_by_itself() {
 
 #[test]
 fn the_next_call_of_a_kind_is_held_up_once() {
-    let (weather, to) = (
-        NetworkFaults::new(SimRng::of(1)),
-        SocketAddr::from(([10, 0, 0, 1], 1)),
-    );
+    let weather = NetworkFaults::new(SimRng::of(1));
+    let to = SocketAddr::from(([10, 0, 0, 1], 1));
     weather.hold_up(Some("store"));
     assert_eq!(
         (weather.fate(to, "raft"), weather.held()),

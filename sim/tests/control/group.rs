@@ -58,7 +58,8 @@ struct WireEnd {
 impl RaftWires {
     /// Who is at the other end, if the message gets there.
     fn reach(&self, end: &WireEnd, to: NodeId) -> Option<ControlPlane> {
-        let (running, sides) = (lock(&self.running), lock(&self.sides));
+        let running = lock(&self.running);
+        let sides = lock(&self.sides);
         let alive = running
             .get(&end.own)
             .is_some_and(|(life, _)| *life == end.life);
@@ -347,7 +348,8 @@ impl RaftGroup {
     pub(crate) fn check(&self, leaders: &mut SeenLeaders) {
         let mut states: BTreeMap<u64, Arc<ControlState>> = BTreeMap::new();
         for node in self.running() {
-            let (metrics, state) = (self.metrics(node), self.state(node));
+            let metrics = self.metrics(node);
+            let state = self.state(node);
             if metrics.is_leader {
                 let before = leaders.0.entry(metrics.term).or_default();
                 if !before.contains(&node) {

@@ -71,7 +71,8 @@ fn another_leads_within_a_second_of_a_kill() {
     for seed in 0..30 {
         let took = run(seed, async {
             let mut group = RaftGroup::found(seed, 3).await;
-            let (leader, mut leaders) = (group.leader().unwrap(), SeenLeaders::default());
+            let leader = group.leader().unwrap();
+            let mut leaders = SeenLeaders::default();
             group.kill(leader, DiskCrash::Torn(seed)).await;
             let took = group
                 .until("led again", 5 * SECOND, |group| group.leader().is_some())
@@ -254,7 +255,8 @@ fn nodes_whose_disks_sync_in_a_quarter_of_a_second_keep_their_leader() {
     for seed in 0..5 {
         run(seed, async {
             let group = RaftGroup::found_on(seed, 3, timing).await;
-            let (leader, mut leaders) = (group.leader().unwrap(), SeenLeaders::default());
+            let leader = group.leader().unwrap();
+            let mut leaders = SeenLeaders::default();
             let term = group.metrics(leader).term;
             for number in 0..60 {
                 group
@@ -279,12 +281,11 @@ fn nodes_whose_disks_sync_in_a_quarter_of_a_second_keep_their_leader() {
 /// Returns what happened.
 async fn bad_day(seed: u64) -> Vec<String> {
     let mut group = RaftGroup::found(seed, 3).await;
-    let (mut chance, mut leaders, mut log) = (
-        SimRng::of(seed).branch("day", 0),
-        SeenLeaders::default(),
-        Vec::new(),
-    );
-    let (mut acknowledged, mut unknown) = (1, 0);
+    let mut chance = SimRng::of(seed).branch("day", 0);
+    let mut leaders = SeenLeaders::default();
+    let mut log = Vec::new();
+    let mut acknowledged = 1;
+    let mut unknown = 0;
     for number in 0..60 {
         let node = NodeId(1 + chance.below(3));
         match (chance.below(6), group.running().contains(&node)) {
@@ -343,7 +344,8 @@ fn on_a_bad_day_nothing_acknowledged_is_lost_and_no_two_states_part() {
 #[test]
 fn a_seed_gives_the_same_day_again() {
     for seed in [1, 2] {
-        let (one, other) = (run(seed, bad_day(seed)), run(seed, bad_day(seed)));
+        let one = run(seed, bad_day(seed));
+        let other = run(seed, bad_day(seed));
         for (line, again) in one.iter().zip(&other) {
             assert_eq!(line, again, "seed {seed}");
         }

@@ -39,7 +39,8 @@ impl ControlLogFile {
         contents: &ControlContents,
         generation: u64,
     ) -> io::Result<Self> {
-        let (mut body, mut frames) = (Vec::new(), 0);
+        let mut body = Vec::new();
+        let mut frames = 0;
         for frame in contents.frames() {
             frames += 1;
             frame.write(

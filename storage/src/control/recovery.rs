@@ -82,7 +82,8 @@ pub(super) struct ReadLogFile {
 pub(super) fn read(bytes: &[u8]) -> Result<ReadLogFile, ControlLogError> {
     let head = LogFileHead::read(bytes)?;
     let mut contents = ControlContents::default();
-    let (mut at, mut number) = (HEADER, 1);
+    let mut at = HEADER;
+    let mut number = 1;
     while let Some(rest) = bytes.get(at..).filter(|rest| !is_zero(rest)) {
         let Some((frame, length)) = read_frame(rest, head.generation, number)? else {
             break;

@@ -453,7 +453,8 @@ impl Disk for MemoryDisk {
         let mut state = self.state();
         state.may_call()?;
         state.find(from)?;
-        let ((from_dir, from), (to_dir, to)) = (split(from)?, split(to)?);
+        let (from_dir, from) = split(from)?;
+        let (to_dir, to) = split(to)?;
         if from_dir != to_dir {
             return Err(io::ErrorKind::CrossesDevices.into());
         }
@@ -650,7 +651,8 @@ impl DiskFile for MemoryFile {
             let Some(content) = state.files.get_mut(&self.file) else {
                 return Ok(());
             };
-            let (old, new) = (content.seen.len(), to_usize(length));
+            let old = content.seen.len();
+            let new = to_usize(length);
             content.seen.resize(new, 0);
             content
                 .dirty

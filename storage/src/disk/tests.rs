@@ -9,7 +9,8 @@ fn check(disk: Arc<dyn Disk>, root: &Path) {
     let dir = root.join("a/b");
     disk.make_dirs(&dir).unwrap();
     disk.make_dirs(&dir).unwrap();
-    let (one, two) = (dir.join("one"), dir.join("two"));
+    let one = dir.join("one");
+    let two = dir.join("two");
     assert_eq!(disk.open(&one).unwrap_err().kind(), io::ErrorKind::NotFound);
     assert_eq!(
         disk.remove(&one).unwrap_err().kind(),
@@ -56,7 +57,8 @@ fn check(disk: Arc<dyn Disk>, root: &Path) {
         disk.used_bytes(&root.join("c")).unwrap_err().kind(),
         io::ErrorKind::NotFound
     );
-    let (before, below) = (disk.used_bytes(root).unwrap(), dir.join("below"));
+    let before = disk.used_bytes(root).unwrap();
+    let below = dir.join("below");
     disk.make_dirs(&below).unwrap();
     disk.create_private(&below.join("key"))
         .unwrap()
@@ -144,7 +146,8 @@ fn a_file_needs_its_own_sync_and_that_of_its_directory_to_survive() {
 
 #[test]
 fn a_crash_tears_unsynced_writes_by_blocks() {
-    let (mut mixed, mut whole) = (0, 0);
+    let mut mixed = 0;
+    let mut whole = 0;
     for seed in 0..50 {
         let (disk, file) = disk_with("/d/f", &[1; 4096]);
         file.sync_all().unwrap();

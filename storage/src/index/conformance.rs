@@ -106,7 +106,8 @@ fn a_scan_stays_in_its_prefix_starts_where_it_is_told_and_stops_when_it_is_told(
 fn what_was_flushed_is_there_after_the_folder_was_copied_under_a_running_engine() {
     for engine in [IndexEngine::Sled, IndexEngine::Fjall] {
         let dir = tempfile::tempdir().unwrap();
-        let (live, copy) = (dir.path().join("live"), dir.path().join("copy"));
+        let live = dir.path().join("live");
+        let copy = dir.path().join("copy");
         let index = engine.open(&live, &SMALL).unwrap();
         for round in 0..50 {
             index

@@ -105,7 +105,8 @@ impl FjallIndex {
 impl Drop for FjallIndex {
     /// The keyspace goes before the database, which stops fjall's threads and unlocks the folder.
     fn drop(&mut self) {
-        let (entries, database) = (self.entries.take(), self.database.take());
+        let entries = self.entries.take();
+        let database = self.database.take();
         if self.has_panicked.load(Ordering::Relaxed) {
             std::mem::forget((entries, database));
             return;
@@ -133,7 +134,8 @@ impl fmt::Debug for FjallIndex {
 impl Index for FjallIndex {
     fn apply(&self, batch: IndexBatch) -> Result<(), IndexError> {
         self.call("write", || {
-            let (database, entries) = (self.database()?, self.entries()?);
+            let database = self.database()?;
+            let entries = self.entries()?;
             // What a crash loses is replayed from the log: fjall writes when its buffer is full,
             // and not for each batch.
             let mut changes = database.batch().durability(None);

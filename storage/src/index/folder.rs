@@ -41,7 +41,8 @@ pub fn is_used(dir: &Path) -> bool {
 /// What the file system says; another call picks up where this one stopped.
 pub fn set_aside_all(dir: &Path) -> io::Result<u32> {
     std::fs::create_dir_all(dir)?;
-    let (used, mut aside) = (numbers(dir, INDEX)?, numbers(dir, SET_ASIDE)?);
+    let used = numbers(dir, INDEX)?;
+    let mut aside = numbers(dir, SET_ASIDE)?;
     let last = used.iter().chain(&aside).copied().max().unwrap_or(0);
     for number in used {
         let target = dir.join(format!("{SET_ASIDE}{number}"));

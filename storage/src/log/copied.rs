@@ -54,7 +54,8 @@ pub fn erase_in_copy(
         compacted: header.generation > 0,
         erased,
     };
-    let (mut at, mut any) = (SEGMENT_HEADER, false);
+    let mut at = SEGMENT_HEADER;
+    let mut any = false;
     while let Some((header_at, header)) = copied.next_batch(bytes, at) {
         // What lies between may be what is left of damaged batches.
         any |= copied.erase(bytes, at..header_at);
@@ -126,7 +127,8 @@ impl CopiedSegment<'_> {
         );
         found.retain(|(place, erasure)| erasure.is_some() || self.names_one(slice(bytes, place)));
         for (place, erasure) in &found {
-            let (mut left, length) = (Vec::new(), wide(place.end - place.start));
+            let mut left = Vec::new();
+            let length = wide(place.end - place.start);
             // A record has a signature, so it is longer than what is left of it.
             if let Some((at, erasure)) = erasure
                 && erasure.length() <= length
@@ -240,7 +242,8 @@ mod tests {
     /// What a log has in its first segment: ids by position, `true` for erased ones; and how much
     /// of it is damaged.
     fn scanned(disk: &MemoryDisk) -> (BTreeMap<LogPosition, (RecordId, bool)>, usize) {
-        let (mut found, mut damaged) = (BTreeMap::new(), 0);
+        let mut found = BTreeMap::new();
+        let mut damaged = 0;
         let scan = open(disk).reader().scan(LogPosition::START, &mut |item| {
             match item {
                 ScanItem::Damage(_) => damaged += 1,
@@ -268,7 +271,8 @@ mod tests {
                 let compactor = open(&disk).compactor();
                 compactor.compact(1, Stamp::ZERO, &mut |_, _| true).unwrap();
             }
-            let (file, (before, _)) = (FILE[usize::from(compacted)], scanned(&disk));
+            let file = FILE[usize::from(compacted)];
+            let (before, _) = scanned(&disk);
             let mut bytes = read(&disk, file);
             let length = bytes.len();
             assert!(holds(&bytes, SECRET));

@@ -26,10 +26,8 @@ impl LogReader {
     pub fn extents(&self) -> Vec<SegmentExtent> {
         let sealed = self.shared.sealed();
         let extent = |segment: Arc<SharedSegment>| {
-            let (bytes, sealed) = (
-                segment.end(),
-                sealed.binary_search(&segment.number()).is_ok(),
-            );
+            let bytes = segment.end();
+            let sealed = sealed.binary_search(&segment.number()).is_ok();
             SegmentExtent {
                 segment,
                 bytes,

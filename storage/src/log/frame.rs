@@ -711,7 +711,8 @@ mod tests {
             bytes[10..12].copy_from_slice(&7_u16.to_le_bytes());
             let crc = crc32c::crc32c(&bytes[8..]);
             bytes[4..8].copy_from_slice(&crc.to_le_bytes());
-            let (number, home) = (bytes[9], frame.header().1);
+            let number = bytes[9];
+            let home = frame.header().1;
             let refused = CheckedFrame::read(&bytes).unwrap().decode().is_err();
             assert_eq!(refused, home == Home::GLOBAL, "type {number}");
         }

@@ -72,14 +72,10 @@ impl SpareJob {
     /// Whether the open segment may be full before the file is whole: less of that is done than
     /// twice the share that was filled since of the room there was. Then do not rest.
     pub fn is_late(&self) -> bool {
-        let (end, length) = (
-            self.shared.end(),
-            u64::from(self.shared.settings.segment_bytes_max),
-        );
-        let (taken_at, written) = (
-            u64::from(self.taken_at.at),
-            self.zeros.as_ref().map_or(0, |zeros| zeros.written),
-        );
+        let end = self.shared.end();
+        let length = u64::from(self.shared.settings.segment_bytes_max);
+        let taken_at = u64::from(self.taken_at.at);
+        let written = self.zeros.as_ref().map_or(0, |zeros| zeros.written);
         let filled = u64::from(end.at).saturating_sub(taken_at);
         end.segment == self.taken_at.segment
             && u64::from(written) * (length - taken_at.min(length)) < 2 * length * filled

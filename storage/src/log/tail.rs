@@ -108,7 +108,8 @@ impl LogTail {
             // It was compacted since: positions are what they were, offsets are not.
             None => walk.skipping_to(from.at),
         };
-        let (any, last) = (Cell::new(false), Cell::new(from));
+        let any = Cell::new(false);
+        let last = Cell::new(from);
         let mut hand_on = |item: ScanItem<'_>| {
             let is_new = match &item {
                 ScanItem::Frame(at, _) => *at >= from,

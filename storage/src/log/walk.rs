@@ -222,7 +222,8 @@ impl<'f> SegmentWalk<'f> {
             return self.tail(from, from, to).map(Some);
         };
         if !self.is_in_order(&header) {
-            let (from, to) = (self.end, header.previous_end.clamp(self.end, at));
+            let from = self.end;
+            let to = header.previous_end.clamp(self.end, at);
             self.load(from, to)?;
             self.pending = Some((at, header));
             let is_empty = is_zero(&self.bytes);

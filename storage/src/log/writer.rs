@@ -266,7 +266,8 @@ impl LogWriter {
     /// How many of `frames` make the next batch, at least one, and their length in bytes: what fits
     /// in the open segment, or in a new one if the first of them does not.
     fn first_batch(&self, frames: &[Frame<'_>]) -> (usize, u32) {
-        let (mut count, mut length) = (0, 0);
+        let mut count = 0;
+        let mut length = 0;
         let first = frames.first().map_or(0, Frame::length);
         let room = self
             .active
@@ -417,10 +418,8 @@ impl LogWriter {
     /// Gives the prepared file its header and its name.
     fn adopt(&self, prepared: &str, header: &SegmentHeader) -> io::Result<SharedSegment> {
         let SharedLog { disk, dir, .. } = self.shared.as_ref();
-        let (from, to) = (
-            dir.join(prepared),
-            dir.join(file_name(header.number, header.generation)),
-        );
+        let from = dir.join(prepared);
+        let to = dir.join(file_name(header.number, header.generation));
         let file = disk.open(&from)?;
         file.write_all_at(&header.encode(), 0)?;
         file.sync_all()?;
@@ -448,7 +447,8 @@ impl LogWriter {
             return Err(LogError::Stopped(None));
         };
         let segment = Arc::clone(&active.segment);
-        let (at, frames_at) = (active.next, active.next + BATCH_HEADER);
+        let at = active.next;
+        let frames_at = active.next + BATCH_HEADER;
         let header = self.encode(frames, frames_at, active.end, &segment, positions);
         #[cfg(feature = "planted")]
         if planted::is(planted::PlantedBug::AckBeforeSync) {

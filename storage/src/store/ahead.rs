@@ -29,7 +29,8 @@ impl SharedStore {
         &self,
         ahead: IndexReadAhead,
     ) -> Result<Option<IndexReadAhead>, ReadError> {
-        let (mut next, mut read) = (Vec::new(), 0);
+        let mut next = Vec::new();
+        let mut read = 0;
         self.with_index(|index| {
             index.scan(&[], &ahead.next, &mut |key, _| {
                 read += 1;

@@ -70,10 +70,8 @@ impl StoreWriter {
         let mut writer = shared.writer();
         shared.must_be_ready()?;
         shared.close_what_was(wall_ms);
-        let (mut plan, terms) = (
-            MergePlan::new(self.frame_bytes_max()),
-            MergeTerms::new(shared.closed()),
-        );
+        let mut plan = MergePlan::new(self.frame_bytes_max());
+        let terms = MergeTerms::new(shared.closed());
         let verdicts = records
             .iter()
             .map(|record| plan.admit(&shared, (record, None), StoreRole::Owned, terms));
@@ -109,7 +107,9 @@ impl StoreWriter {
         let mut moment = self.shared.moment();
         let floor = moment.begin(clock.last(), wall_ms);
         clock.raise(floor);
-        let (mut ahead, mut ceiling, mut last) = (clock.clone(), None, Stamp::ZERO);
+        let mut ahead = clock.clone();
+        let mut ceiling = None;
+        let mut last = Stamp::ZERO;
         let stamped = plan.stamp(|| {
             let tick = ahead.now(wall_ms)?;
             ceiling = tick.ceiling.or(ceiling);
@@ -232,8 +232,11 @@ impl StoreWriter {
                 return Err(error.into());
             }
         };
-        let (end, applied_before) = (self.log.end(), writer.summary.postings);
-        let (mut rewrites, mut discharges, mut concerned) = (0, 0, Vec::new());
+        let end = self.log.end();
+        let applied_before = writer.summary.postings;
+        let mut rewrites = 0;
+        let mut discharges = 0;
+        let mut concerned = Vec::new();
         let applied = shared.with_index(|index| {
             let mut changes = IndexChanges::new(
                 index,

@@ -54,8 +54,11 @@ impl<'a> IndexChanges<'a> {
         counts: RecordCounts,
         set_key: SetKey,
     ) -> Self {
-        let (batch, set) = (IndexBatch::default(), SetChange::default());
-        let (garbage, rewrote, discharged) = (BTreeMap::new(), false, false);
+        let batch = IndexBatch::default();
+        let set = SetChange::default();
+        let garbage = BTreeMap::new();
+        let rewrote = false;
+        let discharged = false;
         Self {
             index,
             log,

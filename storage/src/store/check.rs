@@ -143,7 +143,9 @@ impl IndexCheck<'_> {
         mut seen: FrameCounts,
         writer: &IndexWriter,
     ) -> Result<(u64, Option<CheckProgress>), ReadError> {
-        let (mut compared, mut failed, mut in_doubt) = (0, None, LogPosition::START);
+        let mut compared = 0;
+        let mut failed = None;
+        let mut in_doubt = LogPosition::START;
         let next = self.log.scan(from, &mut |item| {
             match item {
                 // Whole as it is, it may be one that belongs elsewhere.
@@ -196,7 +198,8 @@ impl IndexCheck<'_> {
     /// Whether the index counted as the log counts, and knows which segments have to be compacted.
     fn counts_fit(&self, seen: &FrameCounts, counts: RecordCounts) -> Result<(), ReadError> {
         if !seen.is_damaged && seen.counts != counts {
-            let (found, noted) = (seen.counts, counts);
+            let found = seen.counts;
+            let noted = counts;
             return Err(IndexError::Disagrees(format!(
                 "the log holds {found:?}, the index counts {noted:?}"
             ))

@@ -58,7 +58,8 @@ impl IndexCheck<'_> {
         let Some(home) = Home::from_number(number) else {
             return Ok((0, None));
         };
-        let (mut total, mut hours) = (SetSum::ZERO, BTreeMap::<TimeSpan, SetSum>::new());
+        let mut total = SetSum::ZERO;
+        let mut hours = BTreeMap::<TimeSpan, SetSum>::new();
         set::scan(self.index, home, &[], Stamp::MAX, &mut |element| {
             total.add(self.set_key, element.leaf);
             hours
@@ -224,7 +225,9 @@ impl IndexCheck<'_> {
         question: &Question,
         wanted: impl Fn(&RecordFiling) -> bool,
     ) -> Result<bool, ReadError> {
-        let (prefix, mut found, mut failed) = (claims_on(question), false, None);
+        let prefix = claims_on(question);
+        let mut found = false;
+        let mut failed = None;
         self.index.scan(&prefix, &[], &mut |key, value| {
             let posting = Posting::decode_claim(key.get(prefix.len()..).unwrap_or_default(), value);
             match posting.map(|posting| self.filing_of_claim(question, &posting)) {

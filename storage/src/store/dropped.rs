@@ -96,10 +96,8 @@ impl DroppedHome {
             .iter()
             .map(|bytes| u64::from_le_bytes(*bytes));
         let mut number = || numbers.next();
-        let (out, before) = (
-            LogPosition::from_bits(number()?),
-            LogPosition::from_bits(number()?),
-        );
+        let out = LogPosition::from_bits(number()?);
+        let before = LogPosition::from_bits(number()?);
         Some(Self {
             out,
             before,
@@ -109,7 +107,8 @@ impl DroppedHome {
 
     /// What an index says of all homes.
     pub(super) fn all(index: &dyn Index) -> Result<DroppedHomes, IndexError> {
-        let (mut all, mut broken) = (BTreeMap::new(), None);
+        let mut all = BTreeMap::new();
+        let mut broken = None;
         let prefix = Self::prefix();
         index.scan(&prefix, &[], &mut |key, value| {
             let number = key
@@ -238,7 +237,8 @@ impl IndexChanges<'_> {
         elements: &[HomeElement],
         before: LogPosition,
     ) -> Result<(), ReadError> {
-        let (mut later, mut unread) = (BTreeMap::new(), BTreeSet::new());
+        let mut later = BTreeMap::new();
+        let mut unread = BTreeSet::new();
         for element in elements {
             let Some(entry) = self.id_entry(&element.id)? else {
                 continue;
@@ -319,7 +319,9 @@ impl IndexChanges<'_> {
         question: &Question,
         from: LogPosition,
     ) -> Result<Option<BTreeSet<ReferenceAnchor>>, ReadError> {
-        let (prefix, mut postings, mut broken) = (claims_on(question), Vec::new(), None);
+        let prefix = claims_on(question);
+        let mut postings = Vec::new();
+        let mut broken = None;
         self.index()
             .scan(&prefix, &[], &mut |key, value| match Posting::decode_claim(
                 key.get(prefix.len()..).unwrap_or_default(),
@@ -416,7 +418,8 @@ impl SharedStore {
 
     /// Whether there is a record of a home that was neither dropped nor erased.
     fn holds_records(&self, home: Home) -> Result<bool, ReadError> {
-        let (mut after, mut limit) = (None, 1);
+        let mut after = None;
+        let mut limit = 1;
         loop {
             let page = self.elements_held(home, behind(home, after), Stamp::MAX, limit)?;
             match page.last() {
@@ -519,13 +522,11 @@ pub(super) fn page(
 
 #[test]
 fn what_the_index_says_of_a_dropped_home_reads_back() {
-    let (out, before) = (
-        LogPosition { segment: 1, at: 2 },
-        LogPosition {
-            segment: 3,
-            at: u32::MAX,
-        },
-    );
+    let out = LogPosition { segment: 1, at: 2 };
+    let before = LogPosition {
+        segment: 3,
+        at: u32::MAX,
+    };
     let dropped = DroppedHome {
         out,
         before,

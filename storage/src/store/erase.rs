@@ -36,7 +36,9 @@ enum KnownRemains {
 
 impl ErasedRemains {
     fn of(record: &StoredRecord) -> Self {
-        let (home, stamp, signatures) = (record.home(), record.stamp(), record.signatures_digest());
+        let home = record.home();
+        let stamp = record.stamp();
+        let signatures = record.signatures_digest();
         Self {
             home,
             stamp,

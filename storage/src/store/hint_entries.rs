@@ -33,7 +33,8 @@ impl IndexChanges<'_> {
         length: u32,
         record: &log::RecordFrame<'_>,
     ) -> Result<(), ReadError> {
-        let (home, id) = (record.home, &record.id);
+        let home = record.home;
+        let id = &record.id;
         if self.id_entry(id)?.is_some_and(|entry| entry.erased) {
             self.count_garbage(position, length, 1);
             return Ok(());

@@ -83,7 +83,8 @@ impl StoreReader {
         limit: usize,
         but: &BTreeSet<Home>,
     ) -> Result<(Vec<(Home, RecordId)>, bool), ReadError> {
-        let (mut places, mut more) = (Vec::new(), false);
+        let mut places = Vec::new();
+        let mut more = false;
         let from = after.map(|(home, _)| home);
         let homes = self
             .hints_by_home()
@@ -130,7 +131,9 @@ impl StoreReader {
         after: Option<(Home, RecordId)>,
         limit: usize,
     ) -> Result<HintPage, ReadError> {
-        let (mut entries, mut bytes, mut more) = (Vec::new(), 0, false);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
+        let mut more = false;
         self.shared
             .scan_hints(prefix, &behind(after), &mut |place, entry| {
                 let first = entries.is_empty();
@@ -247,7 +250,8 @@ pub(super) fn hint_in(
 /// How many hints an index has for the owners of each home that has any. Cost: a look at the key of
 /// each.
 pub(super) fn hints_by_home(index: &dyn Index) -> Result<BTreeMap<Home, u64>, IndexError> {
-    let (mut counts, mut broken) = (BTreeMap::new(), None);
+    let mut counts = BTreeMap::new();
+    let mut broken = None;
     index.scan(
         &IndexTable::Hint.prefix(),
         &[],

@@ -82,7 +82,8 @@ impl HomeHours {
         differences: &BTreeMap<TimeSpan, SetSum>,
         batch: &mut IndexBatch,
     ) -> Result<(), IndexError> {
-        let (first, newest_before) = (self.first(), self.newest.keys().next_back().copied());
+        let first = self.first();
+        let newest_before = self.newest.keys().next_back().copied();
         for (hour, difference) in differences {
             self.total = self.total.plus(*difference);
             if first.is_some_and(|first| *hour < first) {
@@ -162,7 +163,8 @@ impl From<SumEntry> for HomeHours {
 
 /// What an index says of the sums of all homes.
 pub(super) fn all_sums(index: &dyn Index) -> Result<BTreeMap<Home, HomeHours>, IndexError> {
-    let (mut sums, mut broken) = (BTreeMap::new(), None);
+    let mut sums = BTreeMap::new();
+    let mut broken = None;
     index.scan(
         &IndexTable::Sum.prefix(),
         &[],

@@ -146,7 +146,8 @@ impl StoreReader {
         let author = StatementKey::author(agent);
         let from = [prefix.as_slice(), &author].concat();
         let find = || {
-            let (mut found, mut bytes) = (Vec::new(), 0);
+            let mut found = Vec::new();
+            let mut bytes = 0;
             self.each_claim(&prefix, &from, &mut |key, statement, posting| {
                 if statement.author_bytes() != author {
                     return ControlFlow::Break(());
@@ -197,7 +198,8 @@ impl WordSearch<'_> {
         loop {
             let page = self.reader.statements(&self.prefix, &from)?;
             for statement in page.found {
-                let (mut statement, mut covered) = (Some(statement), Coverage::NONE);
+                let mut statement = Some(statement);
+                let mut covered = Coverage::NONE;
                 while let Some(said) = statement {
                     // One statement may be more than memory holds.
                     if said.bytes(self.as_of) > bytes_max {

@@ -123,8 +123,10 @@ impl StoreTail {
         end: LogPosition,
         wanted: &dyn Fn(Home) -> bool,
     ) -> Result<Option<Vec<StoreChange>>, TailError> {
-        let (mut found, mut outcome) = (Vec::new(), Ok(()));
-        let (shared, generation) = (Arc::clone(&self.shared), self.generation);
+        let mut found = Vec::new();
+        let mut outcome = Ok(());
+        let shared = Arc::clone(&self.shared);
+        let generation = self.generation;
         let more = self.tail.next(end, &mut |item| {
             if outcome.is_ok() {
                 match shared.change(&item, generation, wanted) {
@@ -164,7 +166,10 @@ impl SharedStore {
                     erased_at,
                 },
             ) if wanted(*home) => {
-                let (home, stamp, id, signatures) = (*home, *stamp, *id, *signatures);
+                let home = *home;
+                let stamp = *stamp;
+                let id = *id;
+                let signatures = *signatures;
                 let erasure = ErasedRecord {
                     id,
                     home,

@@ -303,7 +303,8 @@ impl StoreMaintenance {
         let bytes_max = u64::from(settings.log.segment_bytes_max)
             * u64::from(settings.garbage_percent_max)
             / 100;
-        let (open, mended) = (self.shared.log.end().segment, self.shared.mended().clone());
+        let open = self.shared.log.end().segment;
+        let mended = self.shared.mended().clone();
         let is_due = |segment: &u32, garbage: &SegmentGarbage| {
             garbage.erased > 0 || garbage.bytes > bytes_max || mended.contains(segment)
         };

@@ -163,7 +163,8 @@ impl StoreWriter {
         let shared = Arc::clone(self.shared());
         let mut writer = shared.writer();
         shared.must_be_ready()?;
-        let (mut frames, now) = (Vec::new(), shared.stamp());
+        let mut frames = Vec::new();
+        let now = shared.stamp();
         for (home, id) in BTreeSet::from_iter(hints) {
             if shared
                 .hint_entry(home, &id)

@@ -36,7 +36,8 @@ impl SharedStore {
         missing: &BTreeSet<u32>,
         newest: Stamp,
     ) -> Result<MissingSegments, ReadError> {
-        let (mut known, mut from) = (MissingSegments::default(), Vec::new());
+        let mut known = MissingSegments::default();
+        let mut from = Vec::new();
         self.with_index(|index| {
             loop {
                 let page = page(index, missing, &mut from, &mut known)?;

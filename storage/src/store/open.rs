@@ -154,7 +154,8 @@ impl SharedStore {
         if matches!(reason, Some(RebuildReason::AheadOfLog)) && !recovery.created {
             remember_loss(log, recovery)?;
         }
-        let (missing, mut lost) = (recovery.missing().collect::<BTreeSet<_>>(), 0);
+        let missing = recovery.missing().collect::<BTreeSet<_>>();
+        let mut lost = 0;
         if reason.is_none() && !missing.is_empty() {
             match self.leave_out(&missing, recovery.greatest_stamp) {
                 Ok(known) => lost = known.records,
@@ -304,11 +305,9 @@ impl SharedStore {
     /// dropped, from an index without a stamp after `newest` or after those that went through
     /// memory.
     pub(super) fn load_sums(&self, index: &dyn Index, newest: Stamp) -> Result<(), IndexError> {
-        let (sums, hints, dropped) = (
-            all_sums(index)?,
-            hints_by_home(index)?,
-            DroppedHome::all(index)?,
-        );
+        let sums = all_sums(index)?;
+        let hints = hints_by_home(index)?;
+        let dropped = DroppedHome::all(index)?;
         self.sums().load(sums, hints, dropped, newest);
         Ok(())
     }

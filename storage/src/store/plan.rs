@@ -167,7 +167,9 @@ impl MergePlan {
                 signatures,
                 body,
             } => {
-                let (id, home, write) = (record.id(), record.home(), IdWrite::Nothing);
+                let id = record.id();
+                let home = record.home();
+                let write = IdWrite::Nothing;
                 let place = self.keep(HeldId {
                     role,
                     id,

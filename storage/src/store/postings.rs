@@ -212,7 +212,9 @@ impl StoreReader {
         if self.has_none(relation)? {
             return Ok(visited);
         }
-        let (mut from, mut left_out, mut changes) = (from, None, 0);
+        let mut from = from;
+        let mut left_out = None;
+        let mut changes = 0;
         let mut left = max;
         loop {
             let at_once = left.min(VISITED_AT_ONCE);
@@ -316,15 +318,13 @@ impl StoreReader {
         (max, bytes_max): (usize, u64),
     ) -> Result<PostingScan, ReadError> {
         let from_key = [prefix, &position_bytes(from)].concat();
-        let (mut page, mut bytes) = (
-            PostingScan {
-                found: Vec::new(),
-                left_out: None,
-                next: from,
-                full: None,
-            },
-            0,
-        );
+        let mut page = PostingScan {
+            found: Vec::new(),
+            left_out: None,
+            next: from,
+            full: None,
+        };
+        let mut bytes = 0;
         self.each_posting(prefix, &from_key, &mut |key, posting| {
             if posting.stamp > as_of {
                 page.left_out = page.left_out.or(Some(posting.position));
@@ -368,7 +368,8 @@ impl StoreReader {
         limit: usize,
     ) -> Result<Vec<KeyedPosting>, ReadError> {
         // By how far they are from that end.
-        let (mut nearest, mut len) = (BTreeMap::<u64, Vec<KeyedPosting>>::new(), 0);
+        let mut nearest = BTreeMap::<u64, Vec<KeyedPosting>>::new();
+        let mut len = 0;
         self.each_posting(prefix, &[], &mut |key, posting| {
             let (rank, is_wanted) = match end {
                 PostingsEnd::OldestAfter(after) => (posting.stamp.to_bits(), posting.stamp > after),

@@ -135,7 +135,8 @@ impl StoreReader {
         let mut found: Vec<Question> = Vec::new();
         let mut from = after.map(claims_after).unwrap_or_default();
         while found.len() < max {
-            let (mut passed, mut wrong) = (0, None);
+            let mut passed = 0;
+            let mut wrong = None;
             self.shared.index_with(IndexNeeds::Postings, |index, _| {
                 index.scan(prefix, &from, &mut |key, _| {
                     passed += 1;

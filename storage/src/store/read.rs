@@ -66,10 +66,8 @@ impl StoreReader {
     /// [`StoreReader::get`], [`StoreReader::claims`] and [`StoreReader::referring`]. Whoever
     /// watched this one watches that one too.
     pub fn watched(&self) -> (Self, Arc<ReadWatch>) {
-        let (mut reader, watch) = (
-            self.clone(),
-            Arc::new(ReadWatch::new(Arc::clone(&self.shared))),
-        );
+        let mut reader = self.clone();
+        let watch = Arc::new(ReadWatch::new(Arc::clone(&self.shared)));
         reader.watches.push(Arc::clone(&watch));
         (reader, watch)
     }
@@ -166,7 +164,8 @@ impl StoreReader {
         from: LogPosition,
         visit: &mut dyn FnMut(StoredRecord) -> ControlFlow<()>,
     ) -> Result<ExportSummary, ReadError> {
-        let (mut exported, mut failed) = (ExportSummary::default(), None);
+        let mut exported = ExportSummary::default();
+        let mut failed = None;
         // What lies behind has no entry yet: the next export finds it.
         let (generation, known) = self.shared.index_with(IndexNeeds::Ids, |_, generation| {
             Ok((generation, self.shared.ids()))

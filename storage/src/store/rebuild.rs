@@ -157,7 +157,8 @@ impl SharedStore {
         } else {
             summary.ids
         };
-        let (mut frames, mut failed) = (0, None);
+        let mut frames = 0;
+        let mut failed = None;
         let mut next = self.log.scan(from, &mut |item| {
             match item {
                 #[cfg(feature = "planted")]
@@ -193,7 +194,8 @@ impl SharedStore {
             summary.postings = next;
         }
         summary.counts = changes.counts;
-        let (rewrote, discharged) = (changes.rewrote, changes.discharged);
+        let rewrote = changes.rewrote;
+        let discharged = changes.discharged;
         let (mut batch, set) = changes.into_batch(&mut self.sums())?;
         batch.put(IndexSummary::key(), summary.encode());
         let concerned = self.watches.concerned(&batch, from);

@@ -228,10 +228,8 @@ impl StoreReader {
     ///
     /// As [`StoreReader::root`].
     pub fn find(&self, items: &[SketchItem]) -> Result<Vec<Option<HomeElement>>, ReadError> {
-        let (key, wanted) = (
-            self.sketch_key(),
-            items.iter().copied().collect::<BTreeSet<_>>(),
-        );
+        let key = self.sketch_key();
+        let wanted = items.iter().copied().collect::<BTreeSet<_>>();
         let places: BTreeSet<(Home, u64)> =
             items.iter().map(|item| (item.home(), item.ms())).collect();
         let mut found = BTreeMap::new();

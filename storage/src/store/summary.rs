@@ -127,13 +127,12 @@ impl IndexSummary {
                 at: positions.next()?,
             })
         };
-        let (ids, postings) = (position()?, position()?);
+        let ids = position()?;
+        let postings = position()?;
         let (counts, rest) = counts.as_chunks::<8>();
         let (by_kind, others) = counts.split_first_chunk()?;
-        let (by_kind, [erased, hints]) = (
-            by_kind.map(u64::from_le_bytes),
-            <[_; 2]>::try_from(others).ok()?,
-        );
+        let by_kind = by_kind.map(u64::from_le_bytes);
+        let [erased, hints] = <[_; 2]>::try_from(others).ok()?;
         let counts = RecordCounts {
             by_kind,
             erased: u64::from_le_bytes(erased),

@@ -451,7 +451,8 @@ impl SetSums {
     /// The hours of `home` up to `cutoff`, as far as memory tells; `None` if it has no elements.
     pub(super) fn hours_at_cutoff(&self, home: Home, cutoff: Stamp) -> Option<CutoffHours> {
         let sums = self.homes.get(&home)?;
-        let (first, hour) = (sums.hours.first()?, hour_of(cutoff));
+        let first = sums.hours.first()?;
+        let hour = hour_of(cutoff);
         let mut known = sums.hours.until(hour);
         let mut cut = None;
         if cutoff != hour.last() && hour < first {
@@ -644,13 +645,15 @@ mod tests {
             reload in 0..60_usize,
             cutoffs in prop::collection::vec(times(), 8),
         ) {
-            let (mut world, mut there) = (SumsWorld::new(), Vec::new());
+            let mut world = SumsWorld::new();
+            let mut there = Vec::new();
             for (n, (number, ms, leaf, goes)) in elements.into_iter().enumerate() {
                 if n == reload {
                     let sums = all_sums(world.index.as_ref()).unwrap();
                     world.sums.load(sums, BTreeMap::new(), BTreeMap::new(), Stamp::ZERO);
                 }
-                let (stamp, leaf) = (at(ms), SetLeaf([leaf; 16]));
+                let stamp = at(ms);
+                let leaf = SetLeaf([leaf; 16]);
                 let mut change = SetChange::default();
                 change.note(&KEY, element(number, stamp, leaf, true));
                 there.push((number, stamp, leaf));
@@ -679,7 +682,8 @@ mod tests {
 
     #[test]
     fn the_end_of_a_recent_second_costs_no_scan() {
-        let (mut world, mut change) = (SumsWorld::new(), SetChange::default());
+        let mut world = SumsWorld::new();
+        let mut change = SetChange::default();
         for second in 0..200 {
             change.note(&KEY, element(7, at(second * 1_000), SetLeaf([1; 16]), true));
         }

@@ -17,7 +17,11 @@ const HEX: &str = "the name of a node: 16 lower-case hex digits";
 ///
 /// A [`InputRefusal`] that names the first rule broken and the field.
 pub fn parse_change(bytes: &[u8]) -> Result<(MembershipChange, bool), InputRefusal> {
-    let (mut name, mut node, mut by, mut version, mut plan) = (None, None, None, None, None);
+    let mut name = None;
+    let mut node = None;
+    let mut by = None;
+    let mut version = None;
+    let mut plan = None;
     let mut reader = JsonReader::new(bytes)?;
     reader.object(JsonPath::Body, |reader, key| {
         let path = JsonPath::Field(key);
@@ -103,7 +107,8 @@ fn node_name(text: &str, path: JsonPath<'_>) -> Result<NodeName, InputRefusal> {
 #[test]
 fn a_change_names_what_it_is_about_and_nothing_else() {
     let parse = |text: &str| parse_change(text.as_bytes());
-    let (one, other) = (NodeName(1), NodeName(0xab));
+    let one = NodeName(1);
+    let other = NodeName(0xab);
     let node = r#""node":"0000000000000001""#;
     assert_eq!(
         parse(&format!(r#"{{"change":"drain",{node}}}"#)),

@@ -12,7 +12,8 @@ use model::{InputRefusal, RecordId, RefusalCode};
 /// A [`InputRefusal`] that names the first rule broken and the field.
 pub fn parse_erasure(bytes: &[u8]) -> Result<ErasureOrder, InputRefusal> {
     let expected = "64 lower-case hex digits";
-    let (mut id, mut backups) = (None, None);
+    let mut id = None;
+    let mut backups = None;
     let mut reader = JsonReader::new(bytes)?;
     reader.object(JsonPath::Body, |reader, key| {
         let path = JsonPath::Field(key);

@@ -25,7 +25,10 @@ const HEX: &str = "the id of a key: 16 lower-case hex digits";
 ///
 /// A [`InputRefusal`] that names the first rule broken and the field.
 pub fn parse_new_key(bytes: &[u8]) -> Result<NewKey, InputRefusal> {
-    let (mut name, mut scopes, mut limits, mut expires_at) = (None, None, None, None);
+    let mut name = None;
+    let mut scopes = None;
+    let mut limits = None;
+    let mut expires_at = None;
     let mut reader = JsonReader::new(bytes)?;
     reader.object(JsonPath::Body, |reader, key| {
         let path = JsonPath::Field(key);
@@ -60,7 +63,8 @@ pub fn parse_new_key(bytes: &[u8]) -> Result<NewKey, InputRefusal> {
 ///
 /// A [`InputRefusal`] that names the first rule broken and the field.
 pub fn parse_ending_key(bytes: &[u8]) -> Result<(KeyId, Option<u64>), InputRefusal> {
-    let (mut id, mut grace_ms) = (None, None);
+    let mut id = None;
+    let mut grace_ms = None;
     let mut reader = JsonReader::new(bytes)?;
     reader.object(JsonPath::Body, |reader, key| {
         let path = JsonPath::Field(key);

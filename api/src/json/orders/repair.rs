@@ -13,7 +13,9 @@ const FIELDS: &str = "`paused`, `bytes_per_second` or `now`";
 ///
 /// A [`InputRefusal`] that names the first rule broken and the field.
 pub fn parse_steering(bytes: &[u8]) -> Result<RepairSteering, InputRefusal> {
-    let (mut paused, mut bytes_per_second, mut now) = (None, None, None);
+    let mut paused = None;
+    let mut bytes_per_second = None;
+    let mut now = None;
     let mut reader = JsonReader::new(bytes)?;
     reader.object(JsonPath::Body, |reader, key| {
         let path = JsonPath::Field(key);

@@ -22,7 +22,10 @@ const TIERS: &str =
 ///
 /// A [`InputRefusal`] that names the first rule broken and the field.
 pub fn parse_ruling(bytes: &[u8]) -> Result<OperatorRuling, InputRefusal> {
-    let (mut name, mut agent, mut tier, mut since) = (None, None, None, None);
+    let mut name = None;
+    let mut agent = None;
+    let mut tier = None;
+    let mut since = None;
     let mut reader = JsonReader::new(bytes)?;
     reader.object(JsonPath::Body, |reader, key| {
         let path = JsonPath::Field(key);
@@ -89,10 +92,8 @@ pub fn parse_ruling(bytes: &[u8]) -> Result<OperatorRuling, InputRefusal> {
 fn a_ruling_names_an_agent_and_a_grant_its_tier() {
     let parse = |text: &str| parse_ruling(text.as_bytes());
     let key = "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29";
-    let (agent, id) = (
-        AgentId::from_hex(key).unwrap(),
-        format!(r#""agent_id":"{key}""#),
-    );
+    let agent = AgentId::from_hex(key).unwrap();
+    let id = format!(r#""agent_id":"{key}""#);
     assert_eq!(
         parse(&format!(r#"{{"ruling":"appoint",{id}}}"#)),
         Ok(OperatorRuling::Appoint(agent))

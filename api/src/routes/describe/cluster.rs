@@ -78,10 +78,8 @@ impl NodesShape {
     /// Who of `nodes` was asked and who leads is told by name.
     pub(crate) fn new(nodes: Vec<NodeView>, own: &str, leader: Option<&str>) -> Self {
         let shape = |view: NodeView| {
-            let (is_self, is_leader) = (
-                view.member.node_id == own,
-                leader == Some(&view.member.node_id),
-            );
+            let is_self = view.member.node_id == own;
+            let is_leader = leader == Some(&view.member.node_id);
             NodeShape::new(view, is_self, is_leader)
         };
         Self {

@@ -65,7 +65,8 @@ pub(super) fn add_findings(checks: &mut Vec<DoctorCheck>, findings: Vec<ShownFin
             .iter()
             .find(|(code, _)| finding.code == *code)
             .map(|(_, name)| *name);
-        let (what, remedy) = (finding.what, Cow::Owned(finding.remedy));
+        let what = finding.what;
+        let remedy = Cow::Owned(finding.remedy);
         match checks
             .iter_mut()
             .find(|check| name.is_some_and(|name| check.name == name))

@@ -28,7 +28,8 @@ pub async fn carry_all(
 ) {
     let (on_their_way, mut arriving) = mpsc::channel::<(Instant, Vec<u8>)>(ON_THEIR_WAY_MAX);
     let hear = async {
-        let (mut pipe, mut datagram) = (DelayPipe::new(), vec![0; DATAGRAM_BYTES_MAX]);
+        let mut pipe = DelayPipe::new();
+        let mut datagram = vec![0; DATAGRAM_BYTES_MAX];
         loop {
             // An error tells of an earlier datagram that nobody took, which is like a lost one.
             let Ok((length, _)) = ear.recv_from(&mut datagram).await else {

@@ -170,10 +170,8 @@ impl NetworkFabric {
             mouths.insert((at, of), Arc::new(tokio::net::UdpSocket::from_std(socket)?));
         }
         for (from, to) in self.ways.keys().copied() {
-            let (ear, mouth) = (
-                Arc::clone(&mouths[&(from, to)]),
-                Arc::clone(&mouths[&(to, from)]),
-            );
+            let ear = Arc::clone(&mouths[&(from, to)]);
+            let mouth = Arc::clone(&mouths[&(to, from)]);
             let mouth = DatagramMouth {
                 socket: mouth,
                 to: (address(to), GOSSIP).into(),

@@ -40,13 +40,15 @@ async fn carry(
     onward: OnwardStreams,
     [mut there, back]: [watch::Receiver<FabricLink>; 2],
 ) {
-    let (mut there_ends, mut back_ends) = (there.clone(), back.clone());
+    let mut there_ends = there.clone();
+    let mut back_ends = back.clone();
     let mut far = None;
     let whole = async {
         pass(&mut there).await;
         let far = far.insert(onward.connect().await?);
         near.set_nodelay(true)?;
-        let ((near_out, near_in), (far_out, far_in)) = (near.split(), far.split());
+        let (near_out, near_in) = near.split();
+        let (far_out, far_in) = far.split();
         tokio::try_join!(pump(near_out, far_in, there), pump(far_out, near_in, back)).map(drop)
     };
     let ended = tokio::select! {
@@ -85,7 +87,8 @@ async fn pump(
     way: watch::Receiver<FabricLink>,
 ) -> io::Result<()> {
     let (on_its_way, mut arriving) = mpsc::channel::<(Instant, Vec<u8>)>(PIECES_MAX);
-    let (mut begin, mut end) = (way.clone(), way);
+    let mut begin = way.clone();
+    let mut end = way;
     let take = async move {
         let mut pipe = DelayPipe::new();
         loop {

@@ -161,7 +161,8 @@ impl Handover {
         now: Millis,
         out: &mut Vec<Output>,
     ) -> Self {
-        let (former_homes, running) = (BTreeMap::new(), BTreeSet::new());
+        let former_homes = BTreeMap::new();
+        let running = BTreeSet::new();
         let mut handover = Self {
             settings,
             me,
@@ -309,7 +310,10 @@ impl Handover {
                 return;
             };
             self.calls += 1;
-            let (call, home, epoch, held) = (self.calls, *home, self.table.epoch(), orphan.held);
+            let call = self.calls;
+            let home = *home;
+            let epoch = self.table.epoch();
+            let held = orphan.held;
             let with = next_owner(&self.table, home, orphan);
             #[cfg(feature = "planted")]
             if with.is_none() {

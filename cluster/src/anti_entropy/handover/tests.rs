@@ -301,12 +301,14 @@ impl OrphanWorld {
     }
 
     fn input(&mut self, node: NodeId, input: Input) {
-        let (now, node) = (self.now, self.nodes.get_mut(&node).unwrap());
+        let now = self.now;
+        let node = self.nodes.get_mut(&node).unwrap();
         node.handover.handle(input, now, &mut node.calls);
     }
 
     fn learn(&mut self, node: NodeId, at: usize) {
-        let (now, node) = (self.now, self.nodes.get_mut(&node).unwrap());
+        let now = self.now;
+        let node = self.nodes.get_mut(&node).unwrap();
         let table = self.tables[at].clone();
         if table.epoch() > node.table.epoch() {
             node.table = table.clone();
@@ -316,7 +318,8 @@ impl OrphanWorld {
 
     /// Restarts a node: it forgets its decisions and keeps its records.
     fn restart(&mut self, id: NodeId) {
-        let (now, node) = (self.now, self.nodes.get_mut(&id).unwrap());
+        let now = self.now;
+        let node = self.nodes.get_mut(&id).unwrap();
         node.calls.clear();
         node.handover = Handover::start(SETTINGS, id, node.table.clone(), now, &mut node.calls);
     }
@@ -409,7 +412,8 @@ impl OrphanWorld {
     /// Checks that each owner, by the table of the node that drops, has all dropped records or
     /// knows a newer table.
     fn check_drop(&self, node: NodeId, home: Home) {
-        let (table, held) = (&self.nodes[&node].table, self.holds(node, home));
+        let table = &self.nodes[&node].table;
+        let held = self.holds(node, home);
         assert!(!table.owns(node, home), "an owner drops");
         for owner in table.owners(home) {
             let has_all = held.is_subset(&self.holds(*owner, home));

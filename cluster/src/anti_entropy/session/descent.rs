@@ -149,7 +149,8 @@ impl MerkleDescent {
                     .then_some(())
                     .ok_or(InvalidAnswer)?;
                 for (own, peer) in own.into_iter().zip(peer) {
-                    let (own, peer) = (BTreeSet::from_iter(own), BTreeSet::from_iter(peer));
+                    let own = BTreeSet::from_iter(own);
+                    let peer = BTreeSet::from_iter(peer);
                     self.found.add(
                         own.difference(&peer).copied(),
                         peer.difference(&own).copied(),

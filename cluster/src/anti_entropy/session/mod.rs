@@ -692,10 +692,8 @@ impl SyncSession {
 
 /// The least that two nodes lack of a home in which they differ, by its sums at a cutoff.
 fn at_least(own: SetSum, peer: SetSum, cutoff: Stamp) -> HomeDifference {
-    let (here, there) = (
-        peer.count.saturating_sub(own.count),
-        own.count.saturating_sub(peer.count),
-    );
+    let here = peer.count.saturating_sub(own.count);
+    let there = own.count.saturating_sub(peer.count);
     // Equal counts with different sums: each node lacks at least one record.
     let both = u64::from(own.count == peer.count);
     let mut difference = HomeDifference::default();

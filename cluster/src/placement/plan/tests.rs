@@ -242,7 +242,8 @@ fn check(table: &PlacementTable, nodes: &[StorageNode], copies: u8) -> Result<()
 /// are gone, or those that the other nodes own beyond a share.
 fn ideal(before: &PlacementTable, nodes: &[StorageNode]) -> usize {
     let total = before.owners(Home::GLOBAL).len() * 257;
-    let (each, more) = (total / nodes.len(), total % nodes.len());
+    let each = total / nodes.len();
+    let more = total % nodes.len();
     let gone = total - loads(before, nodes).iter().sum::<usize>();
     let above = |load: usize| load.saturating_sub(each);
     let spare = nodes

@@ -159,7 +159,8 @@ mod tests {
 
     #[test]
     fn all_nodes_must_answer_and_silent_ones_are_named() {
-        let (a, b) = (Input::Answered(A), Input::Answered(B));
+        let a = Input::Answered(A);
+        let b = Input::Answered(B);
         assert_eq!(
             story(&[(1, a), (2, b), (100, Input::Tick)]),
             [Output::Reply(Ok(()))]
@@ -195,8 +196,10 @@ mod tests {
             id: RecordId([id; 32]),
             leaf: SetLeaf([id ^ u8::try_from(stamp).unwrap(); 16]),
         };
-        let (same, here, there, hint) =
-            (element(1, 1), element(2, 5), element(2, 6), element(3, 7));
+        let same = element(1, 1);
+        let here = element(2, 5);
+        let there = element(2, 6);
+        let hint = element(3, 7);
         let held = [
             (A, [same, here].into()),
             (B, [same, there].into()),

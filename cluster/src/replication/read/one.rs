@@ -325,7 +325,8 @@ mod tests {
     #[test]
     fn an_owner_that_is_not_in_sync_counts_only_if_no_other_answers() {
         let owners = [eligible(1, 1), eligible(2, 2)];
-        let (not_in_sync, other) = (Input::NotInSync(NodeId(1)), Input::Answered(NodeId(2)));
+        let not_in_sync = Input::NotInSync(NodeId(1));
+        let other = Input::Answered(NodeId(2));
         let asked = [Ask(NodeId(1)), Ask(NodeId(2))];
         let then = |reply| [&asked[..], &[Reply(reply)]].concat();
         assert_eq!(
@@ -405,7 +406,8 @@ mod tests {
         ) {
             let owners: Vec<_> = owners.into_iter()
                 .map(|(node, (is_eligible, latency_us))| ReadReplica { node: NodeId(node), is_eligible, latency_us }).collect();
-            let (mut out, mut now) = (Vec::new(), Millis(0));
+            let mut out = Vec::new();
+            let mut now = Millis(0);
             let mut read = ReadOne::start(SETTINGS, TableEpoch(1), &owners, now, &mut out);
             let mut events = events.into_iter();
             while let Some(due) = read.wake_at() {

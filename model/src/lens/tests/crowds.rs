@@ -92,7 +92,8 @@ fn two_opposite_studies_are_contested() {
 
 #[test]
 fn a_claim_dated_next_year_does_not_win_by_that() {
-    let (now, next_year) = (1_785_000_000_000u64, 1_785_000_000_000u64 + 31_536_000_000);
+    let now = 1_785_000_000_000u64;
+    let next_year = 1_785_000_000_000u64 + 31_536_000_000;
     let later = now + 600_000;
     let scene = LensScene::parse(&format!(
         "a@{next_year} ann blue 1 received={now}\n b@{later} bob red 1"
@@ -197,7 +198,8 @@ fn ten_times_the_candidates_take_little_more_than_ten_times_as_long() {
                 );
             })
         };
-        let (few, many) = (time(1_000), time(10_000));
+        let few = time(1_000);
+        let many = time(10_000);
         assert!(
             many < few * 50,
             "{}: {few:?} for 1,000, {many:?} for 10,000",

@@ -277,12 +277,10 @@ pub(super) fn show(resolution: &Resolution, owned: &[OwnedClaim]) -> String {
         }
         LensOutcome::Constraints(rows) => {
             for row in rows {
-                let (value, claims) = (
-                    &owned[row.claims[0].claim].value,
-                    row.claims.iter().map(ranked),
-                );
-                let (claims, authors) =
-                    (claims.collect::<Vec<_>>().join(", "), agents(&row.authors));
+                let value = &owned[row.claims[0].claim].value;
+                let claims = row.claims.iter().map(ranked);
+                let claims = claims.collect::<Vec<_>>().join(", ");
+                let authors = agents(&row.authors);
                 writeln!(out, "- {value}: {claims} by {authors}").unwrap();
             }
         }
@@ -338,7 +336,8 @@ fn show_decision(
     indent: &str,
     out: &mut String,
 ) {
-    let (confidence, reason) = (decision.confidence, decision.reason.as_str());
+    let confidence = decision.confidence;
+    let reason = decision.reason.as_str();
     writeln!(
         out,
         "{indent}{} with {confidence}: {reason}",
@@ -365,8 +364,10 @@ fn show_conflict(conflict: &LensConflict, owned: &[OwnedClaim], indent: &str, ou
     .unwrap();
     for position in &conflict.values {
         let value = &owned[position.claims[0]].value;
-        let (claims, authors) = (names(&position.claims, owned), agents(&position.authors));
-        let (weight, share) = (position.weight, or_none(position.share));
+        let claims = names(&position.claims, owned);
+        let authors = agents(&position.authors);
+        let weight = position.weight;
+        let share = or_none(position.share);
         writeln!(
             out,
             "{indent}- {value}: {claims} by {authors}, {weight} is {share}"

@@ -200,7 +200,8 @@ pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
     {
         return None;
     }
-    let (subject, predicate) = (selection.subject.as_ref()?, selection.predicate.as_ref()?);
+    let subject = selection.subject.as_ref()?;
+    let predicate = selection.predicate.as_ref()?;
     // A control character parts them: neither has one.
     Some(format!(
         "{subject}\n{predicate}\n{lens:?} {filter:?} {valid_at:?}"

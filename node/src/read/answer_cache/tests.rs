@@ -66,7 +66,8 @@ pub(crate) enum WrittenChange {
 }
 
 fn written() -> impl Strategy<Value = WrittenChange> {
-    let (author, back) = (0_u8..3, 0_usize..6);
+    let author = 0_u8..3;
+    let back = 0_usize..6;
     let claim = (
         author.clone(),
         0..SUBJECTS.len(),
@@ -99,12 +100,11 @@ pub(crate) fn agent(number: u8) -> AgentId {
 
 /// The records that everything else is about: the same bodies give the same ids.
 fn source() -> Source {
-    let (authors, timestamp) = (
-        Authors::new(vec![agent(0)]).unwrap(),
-        Timestamp::from_ms(1).unwrap(),
-    );
+    let authors = Authors::new(vec![agent(0)]).unwrap();
+    let timestamp = Timestamp::from_ms(1).unwrap();
     let brief = |text: &str| Brief::new(text).unwrap();
-    let (content, source_class) = (Content::new("").unwrap(), SourceClass::Expert);
+    let content = Content::new("").unwrap();
+    let source_class = SourceClass::Expert;
     Source {
         authors,
         timestamp,
@@ -116,10 +116,8 @@ fn source() -> Source {
 }
 
 fn epoch() -> Epoch {
-    let (authors, timestamp) = (
-        Authors::new(vec![agent(0)]).unwrap(),
-        Timestamp::from_ms(1).unwrap(),
-    );
+    let authors = Authors::new(vec![agent(0)]).unwrap();
+    let timestamp = Timestamp::from_ms(1).unwrap();
     Epoch {
         authors,
         timestamp,
@@ -188,7 +186,8 @@ pub(crate) fn record(
         }
         WrittenChange::Vote { author, back } => {
             let (target, about) = target(back)?;
-            let (subject, weight) = (subject(about), Weight::new(0.5).unwrap());
+            let subject = subject(about);
+            let weight = Weight::new(0.5).unwrap();
             (
                 author,
                 Vote {
@@ -219,7 +218,8 @@ pub(crate) fn record(
         WrittenChange::Erasure { .. } | WrittenChange::Curator(_) => return None,
         WrittenChange::Source => (0, source().into()),
         WrittenChange::Withdrawal { author } => {
-            let (target, subject) = (id_of(source()), None);
+            let target = id_of(source());
+            let subject = None;
             (
                 author,
                 Retraction {
@@ -252,7 +252,9 @@ pub(crate) fn record(
             author,
             agent: about,
         } => {
-            let (agent, claim, gold) = (agent(about), RecordId([1; 32]), RecordId([2; 32]));
+            let agent = agent(about);
+            let claim = RecordId([1; 32]);
+            let gold = RecordId([2; 32]);
             (
                 author,
                 Outcome {
@@ -291,10 +293,8 @@ pub(crate) fn open() -> (StoreWriter, StoreReader) {
 }
 
 fn plan(subject: &str, lens: Lens) -> QueryPlan {
-    let (subject, predicate) = (
-        Subject::new(subject).unwrap(),
-        Predicate::new("is").unwrap(),
-    );
+    let subject = Subject::new(subject).unwrap();
+    let predicate = Predicate::new("is").unwrap();
     QueryPlan::about(Question { subject, predicate }, lens)
 }
 
@@ -351,7 +351,9 @@ proptest! {
     #[test]
     fn a_kept_answer_is_the_one_that_would_be_made_now(all in proptest::collection::vec(written(), 1..40)) {
         let (mut appender, reader) = open();
-        let (views, mut claims, mut ids) = (AnswerCache::default(), Vec::new(), Vec::new());
+        let views = AnswerCache::default();
+        let mut claims = Vec::new();
+        let mut ids = Vec::new();
         // Votes are counted on from the first.
         let caches = ReadCaches { polls: VoteCounts::with(1), outcomes: CuratedOutcomes::with(1), ..ReadCaches::default() };
         let with_curator = |number| Arc::new(AuthorStanding { curators: [agent(number)].into(), ..AuthorStanding::default() });
@@ -397,7 +399,8 @@ fn counting(answer: &ResolvedQuestion) -> String {
         ),
         LensOutcome::Decision(decision) => {
             let decision = decision.as_ref().map(|decision| {
-                let (beside, others) = (ranked(&decision.beside), ranked(&decision.runners_up));
+                let beside = ranked(&decision.beside);
+                let others = ranked(&decision.runners_up);
                 (
                     id(decision.winner.claim),
                     decision.confidence,
@@ -432,7 +435,8 @@ proptest! {
     #[test]
     fn a_large_question_has_the_answer_of_all_that_was_said(all in proptest::collection::vec(written(), 1..40)) {
         let (mut appender, reader) = open();
-        let (mut claims, mut standing) = (Vec::new(), AuthorStanding::default());
+        let mut claims = Vec::new();
+        let mut standing = AuthorStanding::default();
         for (number, written) in all.into_iter().enumerate() {
             if let WrittenChange::Curator(number) = written {
                 standing.curators = [agent(number)].into();
@@ -472,7 +476,8 @@ proptest! {
 #[test]
 fn an_answer_goes_with_what_can_change_it_and_with_nothing_else() {
     let (mut appender, reader) = open();
-    let (views, standing) = (AnswerCache::default(), Arc::<AuthorStanding>::default());
+    let views = AnswerCache::default();
+    let standing = Arc::<AuthorStanding>::default();
     let plan = plan(SUBJECTS[0], Rule::Authority.into());
     let mut number = 0;
     let mut write = |written, claims: &[(RecordId, usize)]| {

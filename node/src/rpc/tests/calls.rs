@@ -25,7 +25,8 @@ async fn every_call_arrives_and_is_answered() {
         call_back: false,
     };
     for (from, to) in [(0, 1), (1, 2), (2, 0)] {
-        let (peers, to) = (&nodes[from].peers, nodes[to].id);
+        let peers = &nodes[from].peers;
+        let to = nodes[to].id;
         let payload = Bytes::from_static(b"raft");
         let raft = RaftRequest {
             kind: RaftKind::Append,
@@ -98,7 +99,9 @@ async fn call_of_the_next_version_is_answered_only_by_a_node_that_speaks_it() {
             .speaking(VersionRange::up_to(FormatVersion(max)));
         RpcNode::start_in(World::machine(), ([127, 0, 0, 1], 0).into(), credentials)
     };
-    let (asks, next, shipped) = (start(1, 3).await, start(2, 3).await, start(3, 2).await);
+    let asks = start(1, 3).await;
+    let next = start(2, 3).await;
+    let shipped = start(3, 2).await;
     [&next, &shipped]
         .into_iter()
         .for_each(|other| asks.knows(other));
@@ -119,8 +122,10 @@ async fn call_of_the_next_version_is_answered_only_by_a_node_that_speaks_it() {
 #[tokio::test]
 async fn every_stream_arrives_whole_and_ends() {
     let nodes = RpcNode::cluster(2).await;
-    let (peers, to) = (&nodes[0].peers, nodes[1].id);
-    let (homes, as_of) = (HomeSet::all(), Stamp::MAX);
+    let peers = &nodes[0].peers;
+    let to = nodes[1].id;
+    let homes = HomeSet::all();
+    let as_of = Stamp::MAX;
     let votes = VoteForm::None;
     let scan = ScanRequest {
         selector: ScanSelector::Indexed(QuestionSelector::All),
@@ -224,11 +229,9 @@ async fn comparison_stream_ends_when_the_table_changes_or_the_node_stops() {
 #[tokio::test]
 async fn refusal_of_a_service_arrives_before_and_within_a_stream() {
     let nodes = RpcNode::cluster(2).await;
-    let (peers, to, refused) = (
-        &nodes[0].peers,
-        nodes[1].id,
-        CallError::Refused("as asked".to_owned()),
-    );
+    let peers = &nodes[0].peers;
+    let to = nodes[1].id;
+    let refused = CallError::Refused("as asked".to_owned());
     let proposed = peers
         .propose(
             to,
@@ -274,10 +277,8 @@ async fn strangers_get_only_the_reason_for_the_refusal() {
 
 #[tokio::test]
 async fn only_greetings_are_answered_before_the_founding() {
-    let (first, second) = (
-        RpcNode::start(1, &KEY, None).await,
-        RpcNode::start(2, &KEY, None).await,
-    );
+    let first = RpcNode::start(1, &KEY, None).await;
+    let second = RpcNode::start(2, &KEY, None).await;
     first.knows(&second);
     assert_eq!(
         first.report_of(&second).await,
@@ -370,7 +371,8 @@ async fn concurrent_stores_are_sent_in_few_messages() {
     let mut stores = JoinSet::new();
     let mut store = |count: u8| {
         for number in 0..count {
-            let (peers, to) = (nodes[0].peers.clone(), nodes[1].id);
+            let peers = nodes[0].peers.clone();
+            let to = nodes[1].id;
             stores.spawn(async move {
                 let stored = peers
                     .store(to, StoreRole::Owned, EPOCH, vec![record(number)], SOON)

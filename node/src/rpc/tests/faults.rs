@@ -60,7 +60,8 @@ async fn calls_to_silent_dead_and_unknown_peers_fail() {
 async fn peer_that_restarts_is_reached_again() {
     let mut nodes = RpcNode::cluster(2).await;
     assert!(nodes[0].report_of(&nodes[1]).await.is_ok());
-    let (id, address) = (nodes[1].id, nodes[1].address);
+    let id = nodes[1].id;
+    let address = nodes[1].address;
     let gone = nodes.pop().unwrap();
     gone.serving.abort();
     assert!(gone.serving.await.unwrap_err().is_cancelled());
@@ -81,7 +82,8 @@ async fn stopping_node_answers_calls_in_progress() {
         .fake
         .lets
         .forget_permits(tokio::sync::Semaphore::MAX_PERMITS);
-    let (peers, to) = (nodes[0].peers.clone(), nodes[1].id);
+    let peers = nodes[0].peers.clone();
+    let to = nodes[1].id;
     let store = tokio::spawn(async move {
         peers
             .store(to, StoreRole::Owned, EPOCH, vec![record(1)], SOON)
@@ -98,7 +100,8 @@ async fn too_many_concurrent_calls_are_refused() {
     let nodes = RpcNode::cluster(2).await;
     let mut calls = JoinSet::new();
     for _ in 0..200 {
-        let (peers, to) = (nodes[0].peers.clone(), nodes[1].id);
+        let peers = nodes[0].peers.clone();
+        let to = nodes[1].id;
         calls.spawn(async move { peers.propose(to, command(b"never"), SOON).await });
     }
     let sent_away = calls.join_next().await.unwrap().unwrap();
@@ -126,7 +129,8 @@ async fn give_up_after(turns: usize, call: impl Future) {
 async fn cancelled_calls_do_not_end_other_calls() {
     const GIVEN_UP: usize = 3_000;
     let nodes = RpcNode::cluster(2).await;
-    let (peers, to) = (nodes[0].peers.clone(), nodes[1].id);
+    let peers = nodes[0].peers.clone();
+    let to = nodes[1].id;
     let waits = tokio::spawn(async move { peers.propose(to, command(b"never"), SOON * 10).await });
     // Answers are at every stage of their way by then, and many arrive after their call was
     // cancelled.

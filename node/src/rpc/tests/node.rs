@@ -116,7 +116,8 @@ impl RpcNode {
             refused.clone(),
             stopped,
         ));
-        let (id, peers) = (credentials.node(), RpcPeers::new(&world, credentials));
+        let id = credentials.node();
+        let peers = RpcPeers::new(&world, credentials);
         Self {
             id,
             peers,
@@ -176,7 +177,8 @@ impl FakeService {
 }
 
 pub(super) fn record(number: u8) -> WireRecord {
-    let (id, archive) = (RecordId([number; 32]), vec![number; 1000].into());
+    let id = RecordId([number; 32]);
+    let archive = vec![number; 1000].into();
     WireRecord {
         format: 1,
         kind: 1,

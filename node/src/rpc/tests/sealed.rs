@@ -97,7 +97,8 @@ fn refused<T: std::fmt::Debug>(answer: Result<T, CallError>, text: &str) {
 
 #[tokio::test]
 async fn members_call_each_other_and_greet() {
-    let (a, b) = (sealed(1, &[1, 2]).await, sealed(2, &[1, 2]).await);
+    let a = sealed(1, &[1, 2]).await;
+    let b = sealed(2, &[1, 2]).await;
     a.knows(&b);
     b.knows(&a);
     assert_eq!(a.report_of(&b).await.unwrap().leader, Some(a.id.0));
@@ -138,7 +139,8 @@ async fn caller_without_tls_gets_not_a_byte_of_http() {
 
 #[tokio::test]
 async fn stranger_with_the_cluster_key_may_only_greet() {
-    let (a, stranger) = (sealed(1, &[1, 2]).await, sealed(3, &[1, 2, 3]).await);
+    let a = sealed(1, &[1, 2]).await;
+    let stranger = sealed(3, &[1, 2, 3]).await;
     stranger.knows(&a);
     assert_eq!(greet(&stranger, 3, &a).await, Ok(a.id));
     refused(
@@ -154,7 +156,8 @@ async fn stranger_with_the_cluster_key_may_only_greet() {
 
 #[tokio::test]
 async fn stranger_may_send_only_short_messages() {
-    let (a, b) = (sealed(1, &[1, 2]).await, sealed(2, &[1, 2]).await);
+    let a = sealed(1, &[1, 2]).await;
+    let b = sealed(2, &[1, 2]).await;
     b.knows(&a);
     let long = || {
         let payload = Bytes::from(vec![7; 5_000]);
@@ -218,7 +221,8 @@ async fn node_cannot_use_the_id_of_a_member() {
 
 #[tokio::test]
 async fn removed_member_is_refused_on_open_connections_too() {
-    let (a, b) = (sealed(1, &[1, 2]).await, sealed(2, &[1, 2]).await);
+    let a = sealed(1, &[1, 2]).await;
+    let b = sealed(2, &[1, 2]).await;
     b.knows(&a);
     assert!(b.report_of(&a).await.is_ok());
     takes(&a, &[1]);
@@ -229,7 +233,8 @@ async fn removed_member_is_refused_on_open_connections_too() {
 
 #[tokio::test]
 async fn removed_node_may_only_hand_over_its_records() {
-    let (a, b) = (sealed(1, &[1]).await, sealed(2, &[1, 2]).await);
+    let a = sealed(1, &[1]).await;
+    let b = sealed(2, &[1, 2]).await;
     b.knows(&a);
     let salvage = |count: usize| {
         let records = vec![record(7); count];
@@ -252,7 +257,8 @@ async fn removed_node_may_only_hand_over_its_records() {
     );
     refused(b.report_of(&a).await, "it was removed, or has not joined");
     // Nor is a member or a stranger taken for a removed node.
-    let (member, stranger) = (sealed(3, &[1, 3]).await, sealed(4, &[1, 4]).await);
+    let member = sealed(3, &[1, 3]).await;
+    let stranger = sealed(4, &[1, 4]).await;
     takes(&a, &[1, 3]);
     for node in [member, stranger] {
         node.knows(&a);
@@ -265,7 +271,8 @@ async fn removed_node_may_only_hand_over_its_records() {
 
 #[tokio::test]
 async fn other_key_with_the_id_of_a_member_is_refused() {
-    let (a, b) = (sealed(1, &[1, 2]).await, sealed(2, &[1, 2]).await);
+    let a = sealed(1, &[1, 2]).await;
+    let b = sealed(2, &[1, 2]).await;
     let mut other = key(2);
     other.0[31] ^= 1;
     a.fake
@@ -282,7 +289,8 @@ async fn other_key_with_the_id_of_a_member_is_refused() {
 
 #[tokio::test]
 async fn silent_connections_keep_members_out_only_until_their_handshakes_time_out() {
-    let (a, b) = (sealed(1, &[1, 2]).await, sealed(2, &[1, 2]).await);
+    let a = sealed(1, &[1, 2]).await;
+    let b = sealed(2, &[1, 2]).await;
     let mut silent = Vec::new();
     for _ in 0..CROWD {
         silent.push(TcpStream::connect(a.address).await.unwrap());

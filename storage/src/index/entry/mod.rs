@@ -311,7 +311,8 @@ impl Posting {
 
 /// The prefix of the claims on `question`.
 pub fn claims_on(question: &Question) -> Vec<u8> {
-    let (subject, predicate) = (question.subject.as_str(), question.predicate.as_str());
+    let subject = question.subject.as_str();
+    let predicate = question.predicate.as_str();
     joined(
         IndexTable::Question,
         &[subject.as_bytes(), &[END], predicate.as_bytes(), &[END]],
@@ -392,7 +393,8 @@ pub fn questions_of(origin: &ReferenceAnchor) -> Vec<u8> {
 
 /// The key of the `a` entry for `origin` and `question`.
 pub fn origin_key(origin: &ReferenceAnchor, question: &Question) -> Vec<u8> {
-    let (subject, predicate) = (question.subject.as_str(), question.predicate.as_str());
+    let subject = question.subject.as_str();
+    let predicate = question.predicate.as_str();
     joined(
         IndexTable::Origin,
         &[&origin.0, subject.as_bytes(), &[END], predicate.as_bytes()],
@@ -486,7 +488,8 @@ mod tests {
                 let timestamp = Timestamp::from_ms(ms).unwrap();
                 Posting::claim_key(question, (&StatementKey::new(&AgentId([author; 32]), timestamp), true), at)
             };
-            let (first, second) = (key(&a, one, at), key(&b, other, or));
+            let first = key(&a, one, at);
+            let second = key(&b, other, or);
             prop_assert_eq!(
                 first.cmp(&second),
                 (&a, one.0, Reverse(one.1), at.segment, at.at).cmp(&(&b, other.0, Reverse(other.1), or.segment, or.at))
@@ -496,7 +499,8 @@ mod tests {
             let behind = |skipped: Vec<u8>| key(&a, other, or) > [claims_on(&a), skipped].concat();
             prop_assert_eq!(behind(statement.next_author()), other.0 > one.0);
             prop_assert_eq!(behind(statement.older()), (other.0, Reverse(other.1)) > (one.0, Reverse(one.1)));
-            let (origin, by_origin) = (ReferenceAnchor([b'a'; 32]), |question| origin_key(&ReferenceAnchor([b'a'; 32]), question));
+            let origin = ReferenceAnchor([b'a'; 32]);
+            let by_origin = |question| origin_key(&ReferenceAnchor([b'a'; 32]), question);
             prop_assert_eq!(by_origin(&a).cmp(&by_origin(&b)), a.cmp(&b));
             prop_assert!(by_origin(&a).starts_with(&questions_of(&origin)));
             prop_assert_eq!(claims_after(&a) <= key(&b, other, or), a < b);
@@ -511,7 +515,8 @@ mod tests {
             prop_assert_eq!((read, Posting::decode_claim(tail, &posting.value())), (question.clone(), Some(posting)));
             prop_assert_eq!(StatementKey::of_tail(tail), Some(statement));
             prop_assert_eq!(StatementKey::is_first(tail), at.segment % 2 == 0);
-            let (target, origin) = (RecordId([0; 32]), ReferenceAnchor([0; 32]));
+            let target = RecordId([0; 32]);
+            let origin = ReferenceAnchor([0; 32]);
             let key = Posting::reference_key(&ReferenceAnchor::from(&target), ReferenceKind::Vote, at);
             prop_assert!(key.starts_with(&referring_to(&ReferenceAnchor::from(&target), ReferenceKind::Vote)));
             prop_assert_eq!(Posting::decode(reference_tail(&key).unwrap(), &posting.value()), Some(posting));
@@ -519,7 +524,9 @@ mod tests {
             prop_assert_eq!(origin_question(&origin_key(&origin, &question)), Some((origin, question)));
             prop_assert_eq!(entry_id(&IdEntry::key(&target)), Some(target));
             for (kind, erased) in ArchiveKind::ALL.into_iter().flat_map(|kind| [(kind, false), (kind, true)]) {
-                let (length, home, stamp) = (9, Home::GLOBAL, posting.stamp);
+                let length = 9;
+                let home = Home::GLOBAL;
+                let stamp = posting.stamp;
                 let entry = IdEntry { position: at, length, home, stamp, kind, erased };
                 prop_assert_eq!(IdEntry::decode(&entry.encode()), Some(entry));
             }

@@ -177,7 +177,8 @@ mod tests {
             prop_assert_eq!(hour_key(hour(a)).cmp(&hour_key(hour(b))), hour(a).cmp(&hour(b)));
             prop_assert_eq!(home_hour(&hour_key(hour(a))), Some(hour(a)));
             prop_assert!(hour_key(hour(a)).starts_with(&hours_of(a.0)));
-            let (total, newest) = (SetSum { sum: 1 << 100, count: a.1.ms() }, SetSum { sum: 7, count: 1 });
+            let total = SetSum { sum: 1 << 100, count: a.1.ms() };
+            let newest = SetSum { sum: 7, count: 1 };
             let entry = SumEntry { total, hour: hour(a).1, newest };
             prop_assert_eq!(SumEntry::decode(&entry.encode()), Some(entry));
         }

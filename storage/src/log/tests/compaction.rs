@@ -171,7 +171,8 @@ fn a_scrubber_sees_everything_whatever_its_steps() {
         .compact(1, Stamp::ZERO, &mut |_, _| true)
         .unwrap();
     for bytes_max in [1, 100, 1000, 5000, u64::MAX] {
-        let (mut seen, mut scrubber) = (Vec::new(), log.reader().scrubber());
+        let mut seen = Vec::new();
+        let mut scrubber = log.reader().scrubber();
         let mut visit = |item: ScanItem<'_>| match item {
             ScanItem::Frame(_, Frame::Record(record)) => seen.push(record.id),
             ScanItem::Frame(..) => {}

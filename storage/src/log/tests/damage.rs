@@ -243,7 +243,9 @@ fn a_segment_of_another_store_is_refused() {
 /// A log in which a torn batch was cut once, and whose last batch is torn again. Returns what was
 /// acknowledged, and where the torn batch begins.
 fn torn_twice(path: &Path) -> (MemoryDisk, BTreeMap<u64, LogPosition>, u32) {
-    let (disk, mut expected, mut torn_at) = (MemoryDisk::new(), BTreeMap::new(), 0);
+    let disk = MemoryDisk::new();
+    let mut expected = BTreeMap::new();
+    let mut torn_at = 0;
     for n in [1, 6] {
         let (mut log, _) = open(&disk).unwrap();
         expected.extend((n..n + 2).zip(append(&mut log, n..n + 2).unwrap()));

@@ -18,7 +18,8 @@ fn write_example(disk: Arc<dyn Disk>, dir: &Path) {
         version_max: FIRST_VERSION,
     };
     let (mut log, _) = LogWriter::open(disk, dir, settings, STORE).unwrap();
-    let (home, now) = (Home::of_bytes(b"x"), Stamp::from_bits(77));
+    let home = Home::of_bytes(b"x");
+    let now = Stamp::from_bits(77);
     let stored = RecordFrame {
         home,
         stamp: now,

@@ -19,7 +19,9 @@ fn fill(log: &mut LogWriter, next: &mut u64, expected: &mut BTreeMap<u64, LogPos
 fn a_full_disk_refuses_and_recovers_at_every_capacity() {
     for capacity in (2200..9000).step_by(97) {
         let disk = MemoryDisk::new();
-        let (mut log, mut expected, mut next) = (open(&disk).unwrap().0, BTreeMap::new(), 0);
+        let mut log = open(&disk).unwrap().0;
+        let mut expected = BTreeMap::new();
+        let mut next = 0;
         disk.set_capacity(Some(capacity));
         fill(&mut log, &mut next, &mut expected);
         fill(&mut log, &mut next, &mut expected);

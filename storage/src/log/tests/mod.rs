@@ -82,7 +82,8 @@ fn is_record(frame: &Frame<'_>, n: u64) -> bool {
 /// Everything a scan serves: the positions of each record, and the damage. Fails if a wrong record
 /// is served.
 fn scan(log: &LogWriter) -> (BTreeMap<u64, Vec<LogPosition>>, Vec<LogDamage>) {
-    let (mut records, mut damages) = (BTreeMap::<u64, Vec<LogPosition>>::new(), Vec::new());
+    let mut records = BTreeMap::<u64, Vec<LogPosition>>::new();
+    let mut damages = Vec::new();
     let mut last = LogPosition::START;
     log.reader()
         .scan(LogPosition::START, &mut |item| {
@@ -157,7 +158,8 @@ fn one_append_is_one_sync() {
     };
     let (mut log, _) =
         LogWriter::open(Arc::new(disk.clone()), Path::new(DIR), settings, STORE).unwrap();
-    let (calls, syncs) = (disk.calls(), disk.syncs());
+    let calls = disk.calls();
+    let syncs = disk.syncs();
     append(&mut log, 0..3).unwrap();
     assert_eq!((disk.calls() - calls, disk.syncs() - syncs), (2, 1));
 }

@@ -4,7 +4,8 @@ use super::*;
 
 /// The records that come until `until`, by their numbers, with the damage among them.
 fn read_on(tail: &mut LogTail, until: LogPosition) -> (Vec<u64>, usize) {
-    let (mut seen, mut damages) = (Vec::new(), 0);
+    let mut seen = Vec::new();
+    let mut damages = 0;
     let mut visit = |item: ScanItem<'_>| match item {
         ScanItem::Frame(_, Frame::Record(record)) => {
             seen.push(u64::from_le_bytes(record.id.0[..8].try_into().unwrap()));

@@ -94,7 +94,8 @@ proptest! {
     fn nothing_at_or_below_a_closed_time_is_added_moved_or_signed_anew(steps in prop::collection::vec(step(), 1..60)) {
         let mut world = TestStore::new();
         let (mut appender, mut reader, _) = world.open();
-        let (mut closed, mut frozen) = (Stamp::ZERO, ClosedElements::new());
+        let mut closed = Stamp::ZERO;
+        let mut frozen = ClosedElements::new();
         for step in steps {
             match step {
                 CloseStep::Merge(entries) => {
@@ -304,7 +305,9 @@ proptest! {
 
     #[test]
     fn a_follower_gets_all_that_its_owner_has_and_changes_no_closed_time(moves in moves()) {
-        let (mut pair, mut closed, mut frozen) = (StorePair::new(), Stamp::ZERO, ClosedElements::new());
+        let mut pair = StorePair::new();
+        let mut closed = Stamp::ZERO;
+        let mut frozen = ClosedElements::new();
         let follow = |pair: &mut StorePair, side, limit| {
             let until = pair.store(0).1.closed();
             pair.take(side, limit, if side == 0 { RecordSource::Other } else { RecordSource::Followed { until } });
@@ -377,7 +380,8 @@ fn what_was_said_to_be_closed_is_closed_and_as_it_was_after_a_failure_at_any_cal
                 DiskCrash::KeepAll,
                 DiskCrash::Torn(call),
             ] {
-                let (world, mut told) = (TestStore::new(), ClosedTime::new());
+                let world = TestStore::new();
+                let mut told = ClosedTime::new();
                 world.disk.fail_at(call, fault);
                 drop(run_script(&world, &mut told));
                 world.disk.crash(crash);
@@ -479,7 +483,8 @@ fn closing_costs_no_write_and_goes_as_far_as_the_ceiling() {
     let (mut appender, reader, _) = world.open();
     assert_eq!(reader.close(at(0)), Stamp::ZERO, "nothing is reserved yet");
     appender.reserve(START_MS).unwrap();
-    let (syncs, ceiling) = (world.disk.syncs(), appender.clock().ceiling());
+    let syncs = world.disk.syncs();
+    let ceiling = appender.clock().ceiling();
     assert_eq!(reader.close(at(60_000)), ceiling);
     assert_eq!(reader.close(at(0)), ceiling, "it only rises");
     assert_eq!(world.disk.syncs(), syncs);
@@ -550,7 +555,8 @@ fn closing_waits_for_a_merge_under_way_so_the_sum_that_is_told_has_it() {
     let world = TestStore::new();
     let (mut appender, reader, _) = world.open();
     appender.append(vec![record(0)], world.wall_ms).unwrap();
-    let (until, late) = (at(500), record(1));
+    let until = at(500);
+    let late = record(1);
     let (begin, begun) = mpsc::channel();
     let (done, closed) = mpsc::channel();
     let inner = copy_of_index(&reader);

@@ -13,7 +13,8 @@ fn compaction_beside_appends_and_erasures_loses_nothing() {
         let world = TestStore::new();
         let (mut appender, reader, _) = world.open();
         let mut maintenance = appender.maintenance();
-        let (mut expected, done) = (ExpectedStore::default(), AtomicBool::new(false));
+        let mut expected = ExpectedStore::default();
+        let done = AtomicBool::new(false);
         let compacted = thread::scope(|scope| {
             let compacting = scope.spawn(|| {
                 let mut compacted = 0;

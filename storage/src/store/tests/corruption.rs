@@ -98,11 +98,10 @@ fn flips() -> usize {
 fn every_byte_flipped_after_a_clean_stop_is_found_and_ends_in_a_rebuild(engine: IndexEngine) {
     let dir = in_memory_if_possible();
     let world = closed_twice(engine, dir.path());
-    let (index, aside) = (
-        folder::folder(dir.path(), 1),
-        dir.path().join("set-aside-1"),
-    );
-    let (noted, bytes) = (folder::contents(&index).unwrap(), every_byte(&index));
+    let index = folder::folder(dir.path(), 1);
+    let aside = dir.path().join("set-aside-1");
+    let noted = folder::contents(&index).unwrap();
+    let bytes = every_byte(&index);
     let opened_every = bytes.len().div_ceil(flips());
     for (number, (file, at)) in bytes.into_iter().enumerate() {
         flip(&index.join(&file), at);
@@ -375,7 +374,8 @@ fn whichever_entry_is_lost_while_a_store_runs_the_next_comparison_ends_in_a_corr
         );
         ExpectedStore::of(0..FEWER, &reader).check(&reader);
     }
-    let (number, checks) = (reader.index_number(), maintenance.checks());
+    let number = reader.index_number();
+    let checks = maintenance.checks();
     maintenance.check_again();
     assert!(!reader.checking(), "it answers as before meanwhile");
     settle(&mut maintenance);

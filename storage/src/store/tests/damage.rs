@@ -339,7 +339,8 @@ fn the_scrubber_finds_which_records_cannot_be_read_until_they_are_healed_also_in
             appender.erase(record(1).id(), agent(0), at()).unwrap();
             while appender.maintenance().compact().unwrap().is_some() {}
         }
-        let (id, home) = (record(2).id(), record(2).home());
+        let id = record(2).id();
+        let home = record(2).home();
         let (position, length) = place(&reader, 2);
         if is_compacted {
             let file = segment_file(&world.disk, position.segment);

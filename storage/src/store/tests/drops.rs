@@ -205,7 +205,8 @@ fn a_home_of_which_something_came_since_and_the_global_one_are_not_dropped() {
     let world = TestStore::new().filled(0..RECORDS - 1);
     let (mut appender, reader, _) = world.open();
     let expected = ExpectedStore::found(&reader);
-    let (end, home) = (reader.applied(), record(0).home());
+    let end = reader.applied();
+    let home = record(0).home();
     assert!(!appender.drop_home(home, 1, SetSum::ZERO).unwrap());
     assert!(
         !appender

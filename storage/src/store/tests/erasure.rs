@@ -34,7 +34,9 @@ fn an_erased_body_is_gone_and_does_not_come_back() {
                 &appender.append(vec![record(n)], world.wall_ms).unwrap(),
             );
         }
-        let (early, late, at) = (2, 19, Timestamp::from_ms(9).unwrap());
+        let early = 2;
+        let late = 19;
+        let at = Timestamp::from_ms(9).unwrap();
         for n in [early, late] {
             let stamp = expected.kept.remove(&n).unwrap();
             let signature = record(n).envelope().signatures()[0].0;

@@ -275,7 +275,8 @@ impl ExpectedStore {
                 }
             });
         let elements = kept.chain(erased).map(|(n, stamp, digest, erased)| {
-            let (id, home) = (record(n).id(), record(n).home());
+            let id = record(n).id();
+            let home = record(n).home();
             (
                 home,
                 HomeElement {
@@ -415,7 +416,8 @@ impl ExpectedStore {
             assert_eq!(found.len(), wanted.len());
             let first: BTreeSet<_> = found.iter().map(|hint| hint.home).take(1).collect();
             for but in [BTreeSet::new(), first] {
-                let (mut places, mut more) = (Vec::new(), true);
+                let mut places = Vec::new();
+                let mut more = true;
                 while more {
                     let page = reader
                         .hint_places(places.last().copied(), limit, &but)
@@ -514,11 +516,13 @@ fn check_ways_to(
 
 /// What a record is filed under beside its question.
 fn references(n: usize) -> Vec<RecordReference> {
-    let (record, mut all) = (record(n), references_of(n));
+    let record = record(n);
+    let mut all = references_of(n);
     if record.home() == Home::GLOBAL {
         let authors = record.body().authors().as_slice();
         let told = |RecordReference { to, relation }: &RecordReference| {
-            let (to, relation) = (*to, *relation);
+            let to = *to;
+            let relation = *relation;
             authors
                 .iter()
                 .map(move |author| RecordReference {
@@ -652,14 +656,12 @@ fn check_trees(
         .map(|(home, _)| *home)
         .chain([Home::GLOBAL])
         .collect();
-    let (key, latest) = (
-        reader.sketch_key(),
-        wanted
-            .iter()
-            .map(|(_, element)| element.stamp)
-            .max()
-            .unwrap_or_default(),
-    );
+    let key = reader.sketch_key();
+    let latest = wanted
+        .iter()
+        .map(|(_, element)| element.stamp)
+        .max()
+        .unwrap_or_default();
     let spans: Vec<TimeSpan> = (0..=TimeSpan::DEPTH_MAX)
         .rev()
         .map(|depth| TimeSpan::of(latest, depth))

@@ -76,7 +76,8 @@ impl Index for FailingIndex {
 
 /// Puts an index with the same entries in the place of that in use, which can be told when to fail.
 fn replace_index(reader: &StoreReader) -> Arc<AtomicU64> {
-    let (left, inner) = (Arc::new(AtomicU64::new(0)), copy_of_index(reader));
+    let left = Arc::new(AtomicU64::new(0));
+    let inner = copy_of_index(reader);
     reader.shared.put(Box::new(FailingIndex {
         inner,
         left: Arc::clone(&left),
@@ -93,13 +94,13 @@ fn ask<T: Debug>(ask: impl Fn(&StoreReader) -> Result<T, ReadError> + 'static) -
 
 /// Everything that an answer to a client is made of.
 fn questions() -> Vec<(&'static str, StoreQuestion)> {
-    let (asked, claimed) = (question(0), record(0));
-    let (on, of) = (asked.clone(), asked);
-    let (claim, home, id) = (
-        ReferenceAnchor::from(&claimed.id()),
-        claimed.home(),
-        claimed.id(),
-    );
+    let asked = question(0);
+    let claimed = record(0);
+    let on = asked.clone();
+    let of = asked;
+    let claim = ReferenceAnchor::from(&claimed.id());
+    let home = claimed.home();
+    let id = claimed.id();
     let limits = (99, 1 << 20);
     let select =
         |selector: QuestionSelector| ask(move |reader| reader.questions(&selector, None, 99));

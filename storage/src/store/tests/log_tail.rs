@@ -100,7 +100,8 @@ proptest! {
     fn a_reader_of_the_tail_knows_what_the_store_holds(steps in prop::collection::vec(step(), 1..60)) {
         let mut world = TestStore::new();
         let (mut appender, reader, _) = world.open();
-        let (mut follower, mut expected) = (TailFollower::begin(&reader), ExpectedStore::default());
+        let mut follower = TailFollower::begin(&reader);
+        let mut expected = ExpectedStore::default();
         for step in steps {
             world.wall_ms += 7;
             match step {

@@ -207,7 +207,8 @@ proptest! {
             expected.check(&reader);
             (reader, expected)
         };
-        let ((one, expected), (other, same)) = (merged(&one, chunks.0), merged(&other, chunks.1));
+        let (one, expected) = merged(&one, chunks.0);
+        let (other, same) = merged(&other, chunks.1);
         prop_assert_eq!(&expected, &same);
         check_sets(&other, &expected.elements(&one));
         prop_assert_eq!(one.homes().unwrap(), other.homes().unwrap());
@@ -316,7 +317,8 @@ fn a_known_record_costs_no_sync_and_a_lower_stamp_only_a_small_frame() {
     appender
         .merge(incoming(&entries), world.wall_ms + 100)
         .unwrap();
-    let (end, syncs) = (reader.applied(), world.disk.syncs());
+    let end = reader.applied();
+    let syncs = world.disk.syncs();
     appender
         .merge(incoming(&entries), world.wall_ms + 100)
         .unwrap();
@@ -408,7 +410,8 @@ fn an_erasure_reaches_every_body_that_was_ever_kept_for_others() {
     let (mut appender, reader, _) = world.open();
     let mut expected = ExpectedStore::default();
     // 0 and 1: delivered, or not; 2: superseded; 3: also the store's own.
-    let (first, second) = ([(0, 0), (1, 0), (2, 0), (3, 0)], [(2, 1), (2, 2), (3, 1)]);
+    let first = [(0, 0), (1, 0), (2, 0), (3, 0)];
+    let second = [(2, 1), (2, 2), (3, 1)];
     let entry = |(n, v): (usize, usize)| (n, v, at(1), StoreRole::Hint);
     merge(
         &mut appender,

@@ -43,10 +43,8 @@ impl MissingPart {
 
     /// Whether a file of the log's folder is among it; `segments` are in the order of the log.
     fn takes(self, name: &str, segments: &[String]) -> bool {
-        let (is_manifest, is_segment) = (
-            name == "MANIFEST",
-            segments.iter().any(|segment| segment == name),
-        );
+        let is_manifest = name == "MANIFEST";
+        let is_segment = segments.iter().any(|segment| segment == name);
         let is = |place: usize| segments.get(place).is_some_and(|segment| segment == name);
         match self {
             Self::Index => false,

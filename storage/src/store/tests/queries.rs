@@ -125,7 +125,8 @@ fn records_with_more_bytes_than_the_caller_takes_are_an_error() {
     let world = TestStore::new();
     let (mut appender, reader, _) = world.open();
     appender.append(records(0..RECORDS), world.wall_ms).unwrap();
-    let (asked, target) = (question(0), record(0).id());
+    let asked = question(0);
+    let target = record(0).id();
     let ask =
         |bytes_max| reader.claims(&asked.subject, &asked.predicate, Stamp::MAX, 99, bytes_max);
     let votes = |bytes_max| {
@@ -198,7 +199,8 @@ fn a_time_handed_out_to_a_query_shows_the_same_records_for_ever() {
         };
         (0..8).flat_map(claims).map(|record| record.id()).collect()
     };
-    let (asking, done) = (AtomicBool::new(false), AtomicBool::new(false));
+    let asking = AtomicBool::new(false);
+    let done = AtomicBool::new(false);
     let seen = std::thread::scope(|scope| {
         let asked = scope.spawn(|| {
             let mut seen: Vec<(Stamp, Vec<RecordId>)> = Vec::new();
@@ -285,8 +287,10 @@ fn while_the_index_is_rebuilt_in_the_background_reads_by_id_go_on_and_writes_wai
         Err(ReadError::Rebuilding(_))
     ));
     // Nothing is counted yet, which does not say that there is nothing.
-    let (to, vote) = (ReferenceAnchor::from(&record(0).id()), ReferenceKind::Vote);
-    let (start, newest) = (LogPosition::START, PostingsEnd::Newest);
+    let to = ReferenceAnchor::from(&record(0).id());
+    let vote = ReferenceKind::Vote;
+    let start = LogPosition::START;
+    let newest = PostingsEnd::Newest;
     for refused in [
         reader.referring(to, vote, Stamp::MAX, 9, u64::MAX).err(),
         reader

@@ -98,7 +98,8 @@ fn vote(n: usize) -> Record {
 /// Two aliases, a retraction of a claim, and one of each other kind.
 fn other(n: usize) -> Record {
     let keys = [key(1)];
-    let (authors, timestamp) = (authors(&keys), Timestamp::from_ms(n as u64).unwrap());
+    let authors = authors(&keys);
+    let timestamp = Timestamp::from_ms(n as u64).unwrap();
     let brief = |text: &str| Brief::new(text).unwrap();
     let Question { subject, predicate } = question(0);
     let body = match n - VOTES_END {
@@ -112,7 +113,8 @@ fn other(n: usize) -> Record {
             .into()
         }
         2 => {
-            let (target, subject) = (record(1).id(), Some(question(1).subject));
+            let target = record(1).id();
+            let subject = Some(question(1).subject);
             Retraction {
                 authors,
                 timestamp,

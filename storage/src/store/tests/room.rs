@@ -153,7 +153,8 @@ fn an_index_without_room_answers_by_id_and_catches_up_when_there_is_some() {
         let mut batch = IndexBatch::default();
         batch.put(key, value);
         inner.apply(batch).unwrap();
-        let (met, shared) = (AtomicBool::new(false), Arc::clone(&reader.shared));
+        let met = AtomicBool::new(false);
+        let shared = Arc::clone(&reader.shared);
         reader.shared.put(Box::new(FullDiskIndex {
             inner,
             full: Arc::clone(&full),

@@ -329,7 +329,8 @@ fn only_what_is_there_is_found_and_the_elements_of_a_stretch_are_those_stamped_i
             .filter(|element| TimeSpan::of(element.stamp, depth) == span)
             .collect();
         within.sort_by_key(|element| (element.stamp, element.id));
-        let (mut found, mut after) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut after = None;
         while let [element] = reader
             .elements_in(home, span, after, Stamp::MAX, 1)
             .unwrap()
@@ -360,10 +361,8 @@ fn after_a_start_sketches_are_made_in_pieces_while_writes_go_on() {
     let mut world = TestStore::on(IndexEngine::Sled, dir.path()).filled(0..RECORDS / 2);
     let (mut appender, reader, _) = world.open();
     let mut expected = ExpectedStore::found(&reader);
-    let (homes, start) = (
-        homes(&reader).into_iter().map(|(home, _)| home).collect(),
-        expected.kept[&0],
-    );
+    let homes = homes(&reader).into_iter().map(|(home, _)| home).collect();
+    let start = expected.kept[&0];
     let mut maintenance = appender.maintenance();
     for n in RECORDS / 2..RECORDS - 4 {
         world.wall_ms += 1_000;

@@ -54,7 +54,8 @@ proptest! {
         let mut world = TestStore::new();
         let (mut appender, mut reader, _) = world.open();
         let mut stamper = appender.stamper();
-        let (mut given, mut moment) = (Stamp::ZERO, Stamp::ZERO);
+        let mut given = Stamp::ZERO;
+        let mut moment = Stamp::ZERO;
         for event in events {
             match event {
                 StampingEvent::Wall(step) => world.wall_ms = world.wall_ms.saturating_add_signed(step),

@@ -24,9 +24,11 @@ struct DeliveryWorld {
 
 impl DeliveryWorld {
     fn new(held: BTreeSet<HintPlace>, synced: BTreeMap<NodeId, BTreeSet<HintPlace>>) -> Self {
-        let (mut out, table) = (Vec::new(), owners(1, 0));
+        let mut out = Vec::new();
+        let table = owners(1, 0);
         let replay = HintDelivery::start(SETTINGS, table.clone(), Millis(0), &mut out);
-        let (calls, takes) = (Vec::new(), BTreeMap::new());
+        let calls = Vec::new();
+        let takes = BTreeMap::new();
         let mut world = Self {
             replay,
             now: Millis(0),

@@ -239,7 +239,8 @@ fn time_to_reply(
         leaving: Vec::new(),
         stand_ins: nodes(owners..all),
     };
-    let (mut out, mut now) = (Vec::new(), Millis(0));
+    let mut out = Vec::new();
+    let mut now = Millis(0);
     let mut write = Write::start(
         SETTINGS,
         WriteTargets {
