@@ -25,7 +25,7 @@ pub enum InjectedFault {
     /// One host does not hear another, which hears it.
     OneWayPartition,
     /// Messages are lost, doubled or late.
-    Weather,
+    NetworkFaults,
     /// A call is late, and something happens meanwhile.
     LateCall,
     /// Nobody hears the calls of Raft.
@@ -55,7 +55,7 @@ impl InjectedFault {
         Self::Stall,
         Self::Partition,
         Self::OneWayPartition,
-        Self::Weather,
+        Self::NetworkFaults,
         Self::LateCall,
         Self::LostRaft,
         Self::LostReports,
@@ -77,7 +77,7 @@ impl InjectedFault {
             Self::Stall => "a node stalls",
             Self::Partition => "hosts are cut off from each other",
             Self::OneWayPartition => "a host is cut off one way",
-            Self::Weather => "messages are lost, doubled or late",
+            Self::NetworkFaults => "messages are lost, doubled or late",
             Self::LateCall => "a call is held up",
             Self::LostRaft => "the calls of Raft are lost",
             Self::LostReports => "nodes do not hear how others do",

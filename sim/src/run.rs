@@ -449,7 +449,7 @@ impl SimRun {
             .for_each(|node| self.cluster.isolate(*node));
         self.cluster.lose_calls(&[]);
         for node in 0..self.cluster.nodes() {
-            self.cluster.set_weather(node, FaultRates::default());
+            self.cluster.set_network_faults(node, FaultRates::default());
             self.cluster.set_timing(node, DiskTiming::ORDINARY);
             self.cluster.set_skew_ms(node, 0);
         }

@@ -193,7 +193,7 @@ fn name(number: u64) -> String {
 /// Nodes that answer, each in a world of its own, and on the first of them a task.
 fn simulate<F>(
     seed: u64,
-    forecast: FaultRates,
+    rates: FaultRates,
     task: impl Fn(RpcPeers, CallLog) -> F + Clone + 'static,
 ) -> (Sim<'static>, CallLog)
 where
@@ -212,7 +212,7 @@ where
     let log = CallLog::default();
     for number in 1..=NODES {
         let environment = HostEnvironment::new(&chance.branch("host", number));
-        environment.weather.set(forecast);
+        environment.network_faults.set(rates);
         let index = usize::try_from(number - 1).unwrap();
         let world = environment.world(addresses[index], &cuts, 0, VersionRange::SHIPPED);
         let addresses = addresses.clone();
@@ -408,13 +408,13 @@ async fn store_records(peers: RpcPeers, log: CallLog) {
 
 fn bad_day(seed: u64) -> Vec<String> {
     let tenth = 100_000;
-    let forecast = FaultRates {
+    let rates = FaultRates {
         lost_in_a_million: tenth,
         doubled_in_a_million: tenth,
         late_in_a_million: tenth,
         lateness_max: 50 * MS,
     };
-    let (mut sim, log) = simulate(seed, forecast, store_records);
+    let (mut sim, log) = simulate(seed, rates, store_records);
     pass(&mut sim, 3000 * MS);
     log.lock().unwrap().clone()
 }
@@ -431,7 +431,7 @@ fn on_a_bad_day_every_store_ends_and_is_stored_or_late() {
         );
         assert!(
             log.iter().any(|line| line.ends_with("deadline")),
-            "the weather does something"
+            "the network faults have an effect"
         );
         assert!(
             log.iter().filter(|line| line.ends_with("stored")).count() > 100,

@@ -617,9 +617,12 @@ impl SimCluster {
                 PortDirection::Out => self
                     .host(node)
                     .environment
-                    .weather
+                    .network_faults
                     .close(self.address(other), port),
-                PortDirection::In => host.environment.weather.close(self.address(node), port),
+                PortDirection::In => host
+                    .environment
+                    .network_faults
+                    .close(self.address(node), port),
             }
         }
     }
@@ -629,7 +632,7 @@ impl SimCluster {
         tracing::info!(target: "sim", "healed");
         self.nodes
             .iter()
-            .for_each(|host| host.environment.weather.open());
+            .for_each(|host| host.environment.network_faults.open());
         self.change_links(HostLinks::heal);
     }
 
@@ -678,12 +681,12 @@ impl SimCluster {
     }
 
     /// Sets how many of the messages that a node sends to others are lost, doubled and late.
-    pub fn set_weather(&mut self, node: usize, forecast: FaultRates) {
-        if forecast != FaultRates::default() {
-            self.faults.insert(InjectedFault::Weather);
+    pub fn set_network_faults(&mut self, node: usize, rates: FaultRates) {
+        if rates != FaultRates::default() {
+            self.faults.insert(InjectedFault::NetworkFaults);
         }
-        tracing::info!(target: "sim", node, ?forecast, "the weather changes");
-        self.host(node).environment.weather.set(forecast);
+        tracing::info!(target: "sim", node, forecast = ?rates, "the weather changes");
+        self.host(node).environment.network_faults.set(rates);
     }
 
     /// Loses every call of Raft between nodes: nobody leads for long, and nothing is decided.
@@ -704,7 +707,7 @@ impl SimCluster {
         tracing::info!(target: "sim", ?methods, "calls that are lost");
         self.nodes
             .iter()
-            .for_each(|host| host.environment.weather.lose_calls(methods));
+            .for_each(|host| host.environment.network_faults.lose_calls(methods));
     }
 
     /// Holds up the next call of this method that any node makes to another one; with none, no
@@ -715,13 +718,13 @@ impl SimCluster {
         }
         self.nodes
             .iter()
-            .for_each(|host| host.environment.weather.hold_up(method));
+            .for_each(|host| host.environment.network_faults.hold_up(method));
     }
 
     /// Which node made a call that was held up since then, and to which one.
     pub fn held_up(&self) -> Option<(usize, usize)> {
         self.nodes.iter().enumerate().find_map(|(from, host)| {
-            let to = host.environment.weather.held()?.ip();
+            let to = host.environment.network_faults.held()?.ip();
             Some((
                 from,
                 self.addresses.iter().position(|address| *address == to)?,
@@ -731,7 +734,7 @@ impl SimCluster {
 
     /// How many calls of a method a node has made to others.
     pub fn calls(&self, node: usize, method: &str) -> u64 {
-        self.host(node).environment.weather.calls(method)
+        self.host(node).environment.network_faults.calls(method)
     }
 
     /// Sets how long the calls of a node's disk take.

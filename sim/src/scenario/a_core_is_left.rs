@@ -74,7 +74,7 @@ fn go_wrong(run: &mut SimRun) {
                 late_in_a_million,
                 lateness_max,
             };
-            run.cluster.set_weather(node, storm);
+            run.cluster.set_network_faults(node, storm);
         }
         6 => {
             let sync_min = Duration::from_millis(20);

@@ -29,7 +29,7 @@ pub(super) const SCENARIO: Scenario = Scenario {
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.trouble();
-    (0..run.cluster.nodes()).for_each(|node| run.cluster.set_weather(node, STORM));
+    (0..run.cluster.nodes()).for_each(|node| run.cluster.set_network_faults(node, STORM));
     let time = run
         .chance
         .between(Duration::from_secs(5), Duration::from_secs(15));

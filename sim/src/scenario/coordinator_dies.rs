@@ -39,7 +39,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
             lateness_max: LATENESS_MAX,
             ..FaultRates::default()
         };
-        run.cluster.set_weather(node, late);
+        run.cluster.set_network_faults(node, late);
         if run.chance.below(2) == 0 {
             let time = run.chance.between(Duration::from_millis(1), LATENESS_MAX);
             run.pass(time)?;
@@ -50,7 +50,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
             run.pass_while(FUSE_MAX, |run| run.cluster.running().contains(&node))?;
         }
         run.fault();
-        run.cluster.set_weather(node, FaultRates::default());
+        run.cluster.set_network_faults(node, FaultRates::default());
         let away = run
             .chance
             .between(Duration::from_millis(100), Duration::from_secs(5));

@@ -8,15 +8,15 @@ mod clock;
 mod disk;
 mod journal;
 mod network;
+mod network_faults;
 mod traffic;
-mod weather;
 
 pub use clock::{EPOCH_MS, HostClock};
 pub use disk::{DiskTiming, HostDisk};
 pub use journal::{DroppedRecord, DurableSince};
 pub use network::{HostNetwork, NetworkCuts};
+pub use network_faults::{FaultRates, FirewallPort, NetworkFaults};
 pub use traffic::{HostTraffic, PassedTraffic};
-pub use weather::{FaultRates, FirewallPort, NetworkFaults};
 
 use crate::chance::SimRng;
 use ::cluster::control::VersionRange;
@@ -34,7 +34,7 @@ pub struct HostEnvironment {
     /// Its clock.
     pub clock: HostClock,
     /// What becomes of its messages.
-    pub weather: NetworkFaults,
+    pub network_faults: NetworkFaults,
     /// How much it says to others.
     pub traffic: HostTraffic,
     /// What chance the processes on it get is branched from.
@@ -47,7 +47,8 @@ impl HostEnvironment {
         Self {
             disk: HostDisk::new(chance.branch("disk", 0)),
             clock: HostClock::default(),
-            weather: NetworkFaults::new(chance.branch("weather", 0)),
+            // The label seeds the stream: another one would change the run of every seed.
+            network_faults: NetworkFaults::new(chance.branch("weather", 0)),
             traffic: HostTraffic::default(),
             chance: chance.branch("entropy", 0),
         }
@@ -68,10 +69,10 @@ impl HostEnvironment {
             network: Arc::new(HostNetwork::new(
                 address,
                 cuts.clone(),
-                self.weather.clone(),
+                self.network_faults.clone(),
                 self.traffic.clone(),
             )),
-            rpc_faults: Arc::new(self.weather.clone()),
+            rpc_faults: Arc::new(self.network_faults.clone()),
             entropy: Arc::new(entropy),
             workers: BlockingWorkers::Inline(Arc::new(self.disk.clone())),
             tasks: NodeTasks::default(),

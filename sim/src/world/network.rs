@@ -1,11 +1,11 @@
-//! The network of a simulated host: turmoil's streams and datagrams, with the weather for
+//! The network of a simulated host: turmoil's streams and datagrams, with network faults for
 //! datagrams.
 //!
 //! A stream that is opened across a cut waits, as on a real network; turmoil alone would refuse it
 //! at once. It never loses a part of a stream.
 
+use super::network_faults::NetworkFaults;
 use super::traffic::{CountedStream, HostTraffic};
-use super::weather::NetworkFaults;
 use node::world::{ByteStream, CallFate, DatagramSocket, Network, NetworkFuture, StreamListener};
 use std::collections::BTreeSet;
 use std::future::pending;
@@ -45,7 +45,7 @@ impl NetworkCuts {
 pub struct HostNetwork {
     address: IpAddr,
     cuts: NetworkCuts,
-    weather: NetworkFaults,
+    network_faults: NetworkFaults,
     traffic: HostTraffic,
 }
 
@@ -54,13 +54,13 @@ impl HostNetwork {
     pub fn new(
         address: IpAddr,
         cuts: NetworkCuts,
-        weather: NetworkFaults,
+        network_faults: NetworkFaults,
         traffic: HostTraffic,
     ) -> Self {
         Self {
             address,
             cuts,
-            weather,
+            network_faults,
             traffic,
         }
     }
@@ -108,7 +108,7 @@ impl Network for HostNetwork {
             let socket = Arc::new(UdpSocket::bind(address).await?);
             Ok(Arc::new(HostDatagrams {
                 socket,
-                weather: self.weather.clone(),
+                network_faults: self.network_faults.clone(),
                 traffic: self.traffic.clone(),
             }) as Arc<dyn DatagramSocket>)
         })
@@ -139,7 +139,7 @@ impl StreamListener for HostListener {
 #[derive(Debug)]
 struct HostDatagrams {
     socket: Arc<UdpSocket>,
-    weather: NetworkFaults,
+    network_faults: NetworkFaults,
     traffic: HostTraffic,
 }
 
@@ -147,7 +147,7 @@ impl DatagramSocket for HostDatagrams {
     fn send<'a>(&'a self, datagram: &'a [u8], to: SocketAddr) -> NetworkFuture<'a, ()> {
         Box::pin(async move {
             self.traffic.count(datagram.len());
-            let copies = match self.weather.next_datagram(to.ip()) {
+            let copies = match self.network_faults.next_datagram(to.ip()) {
                 CallFate::LoseRequest | CallFate::LoseAnswer => 0,
                 CallFate::Deliver => 1,
                 CallFate::Duplicate => 2,

@@ -37,14 +37,14 @@ pub enum FirewallPort {
     Calls,
 }
 
-/// The weather at one host, for what it sends. Clones are the same.
+/// The faults of the messages that one host sends. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct NetworkFaults(Arc<Mutex<NetworkFaultState>>);
 
 #[derive(Debug)]
 struct NetworkFaultState {
-    forecast: FaultRates,
-    /// The calls that are all lost, whatever the forecast.
+    rates: FaultRates,
+    /// The calls that are all lost, whatever the rates.
     lost_calls: &'static [&'static str],
     /// Where a firewall lets nothing through.
     closed: BTreeSet<(IpAddr, FirewallPort)>,
@@ -58,10 +58,10 @@ struct NetworkFaultState {
 }
 
 impl NetworkFaults {
-    /// Fine weather.
+    /// Starts without faults.
     pub fn new(chance: SimRng) -> Self {
         Self(Arc::new(Mutex::new(NetworkFaultState {
-            forecast: FaultRates::default(),
+            rates: FaultRates::default(),
             lost_calls: &[],
             closed: BTreeSet::new(),
             held_up: None,
@@ -71,12 +71,12 @@ impl NetworkFaults {
         })))
     }
 
-    /// Changes it.
-    pub fn set(&self, forecast: FaultRates) {
-        self.state().forecast = forecast;
+    /// Sets the rates of random faults.
+    pub fn set(&self, rates: FaultRates) {
+        self.state().rates = rates;
     }
 
-    /// Loses every call of these methods from now on, and no others than the forecast says.
+    /// Loses every call of these methods from now on, and others only at the set rates.
     pub fn lose_calls(&self, methods: &'static [&'static str]) {
         self.state().lost_calls = methods;
     }
@@ -108,28 +108,24 @@ impl NetworkFaults {
         self.state().calls.get(method).copied().unwrap_or_default()
     }
 
-    /// What becomes of the next message. Fine weather draws nothing.
+    /// What becomes of the next message. While all rates are zero, no random number is drawn.
     pub fn next(&self) -> CallFate {
-        let NetworkFaultState {
-            forecast, chance, ..
-        } = &mut *self.state();
-        if *forecast == FaultRates::default() {
+        let NetworkFaultState { rates, chance, .. } = &mut *self.state();
+        if *rates == FaultRates::default() {
             return CallFate::Deliver;
         }
-        if chance.happens(forecast.lost_in_a_million) {
+        if chance.happens(rates.lost_in_a_million) {
             return if chance.below(2) == 0 {
                 CallFate::LoseRequest
             } else {
                 CallFate::LoseAnswer
             };
         }
-        if chance.happens(forecast.doubled_in_a_million) {
+        if chance.happens(rates.doubled_in_a_million) {
             return CallFate::Duplicate;
         }
-        if chance.happens(forecast.late_in_a_million) {
-            return CallFate::Delay(
-                chance.between(Duration::from_millis(1), forecast.lateness_max),
-            );
+        if chance.happens(rates.late_in_a_million) {
+            return CallFate::Delay(chance.between(Duration::from_millis(1), rates.lateness_max));
         }
         CallFate::Deliver
     }
@@ -173,18 +169,18 @@ impl RpcFaults for NetworkFaults {
 }
 
 #[test]
-fn fine_weather_delivers_and_a_storm_does_everything() {
-    let weather = NetworkFaults::new(SimRng::of(1));
-    assert!((0..100).all(|_| weather.next() == CallFate::Deliver));
+fn zero_rates_deliver_everything_and_high_rates_cause_every_fault() {
+    let network_faults = NetworkFaults::new(SimRng::of(1));
+    assert!((0..100).all(|_| network_faults.next() == CallFate::Deliver));
     let lateness_max = Duration::from_millis(5);
     let quarter = 250_000;
-    weather.set(FaultRates {
+    network_faults.set(FaultRates {
         lost_in_a_million: quarter,
         doubled_in_a_million: quarter,
         late_in_a_million: quarter,
         lateness_max,
     });
-    let fates: Vec<_> = (0..200).map(|_| weather.next()).collect();
+    let fates: Vec<_> = (0..200).map(|_| network_faults.next()).collect();
     for fate in [
         CallFate::Deliver,
         CallFate::LoseRequest,
@@ -202,31 +198,39 @@ fn fine_weather_delivers_and_a_storm_does_everything() {
 
 #[test]
 fn calls_of_one_kind_are_lost_and_the_others_arrive() {
-    let weather = NetworkFaults::new(SimRng::of(1));
+    let network_faults = NetworkFaults::new(SimRng::of(1));
     let to = SocketAddr::from(([10, 0, 0, 1], 1));
-    weather.lose_calls(&["raft"]);
+    network_faults.lose_calls(&["raft"]);
     assert_eq!(
-        (weather.fate(to, "raft"), weather.fate(to, "store")),
+        (
+            network_faults.fate(to, "raft"),
+            network_faults.fate(to, "store")
+        ),
         (CallFate::LoseRequest, CallFate::Deliver)
     );
-    weather.lose_calls(&[]);
-    assert_eq!(weather.fate(to, "raft"), CallFate::Deliver);
+    network_faults.lose_calls(&[]);
+    assert_eq!(network_faults.fate(to, "raft"), CallFate::Deliver);
     assert_eq!(
-        ["raft", "store", "scan"].map(|method| weather.calls(method)),
+        ["raft", "store", "scan"].map(|method| network_faults.calls(method)),
         [2, 1, 0]
     );
 }
 
 #[test]
 fn a_port_is_closed_by_itself() {
-    let weather = NetworkFaults::new(SimRng::of(1));
+    let network_faults = NetworkFaults::new(SimRng::of(1));
     let [one, other] = [1, 2].map(|host| SocketAddr::from(([10, 0, 0, host], 1)));
-    weather.close(one.ip(), FirewallPort::Gossip);
-    weather.close(other.ip(), FirewallPort::Calls);
-    let fates = |to: SocketAddr| (weather.next_datagram(to.ip()), weather.fate(to, "store"));
+    network_faults.close(one.ip(), FirewallPort::Gossip);
+    network_faults.close(other.ip(), FirewallPort::Calls);
+    let fates = |to: SocketAddr| {
+        (
+            network_faults.next_datagram(to.ip()),
+            network_faults.fate(to, "store"),
+        )
+    };
     assert_eq!(fates(one), (CallFate::LoseRequest, CallFate::Deliver));
     assert_eq!(fates(other), (CallFate::Deliver, CallFate::LoseRequest));
-    weather.open();
+    network_faults.open();
     assert_eq!(
         [fates(one), fates(other)],
         [(CallFate::Deliver, CallFate::Deliver); 2]
@@ -235,16 +239,16 @@ fn a_port_is_closed_by_itself() {
 
 #[test]
 fn the_next_call_of_a_kind_is_held_up_once() {
-    let weather = NetworkFaults::new(SimRng::of(1));
+    let network_faults = NetworkFaults::new(SimRng::of(1));
     let to = SocketAddr::from(([10, 0, 0, 1], 1));
-    weather.hold_up(Some("store"));
+    network_faults.hold_up(Some("store"));
     assert_eq!(
-        (weather.fate(to, "raft"), weather.held()),
+        (network_faults.fate(to, "raft"), network_faults.held()),
         (CallFate::Deliver, None)
     );
     assert_eq!(
-        (weather.fate(to, "store"), weather.held()),
+        (network_faults.fate(to, "store"), network_faults.held()),
         (CallFate::Delay(HELD_UP), Some(to))
     );
-    assert_eq!(weather.fate(to, "store"), CallFate::Deliver);
+    assert_eq!(network_faults.fate(to, "store"), CallFate::Deliver);
 }
