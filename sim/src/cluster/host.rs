@@ -1,7 +1,7 @@
 //! A host that a node runs on: what outlives the node's processes, and what each of them does from
 //! start to end.
 
-use super::liar::{StolenNode, lie};
+use super::byzantine_peer::{StolenNode, lie};
 use super::stall::stall;
 use crate::chance::SimRng;
 use crate::world::{HostEnvironment, NetworkCuts};
@@ -193,6 +193,7 @@ impl SimHost {
         if let (Some(stolen), Some(keys)) = (stolen, &self.settings.cluster_key_file) {
             self.state().process = ProcessState::Up;
             if let Ok(keys) = ClusterKeyFile::read(world.disk.as_ref(), keys) {
+                // The label seeds the stream: another one would change the run of every seed.
                 lie(stolen, &keys, &world, SimRng::of(life).branch("liar", 0)).await;
             }
             return self.set(ProcessState::Stopped);

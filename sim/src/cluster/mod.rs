@@ -3,16 +3,16 @@
 //! Each method does one thing to the cluster, at the moment between two steps of simulated time;
 //! nothing here decides when. What a method models is in its documentation, with what it does not.
 
+mod byzantine_peer;
 mod host;
-mod liar;
 mod links;
 mod network;
 mod probe;
 mod restore;
 mod stall;
 
+pub use byzantine_peer::{FORGED, StolenNode};
 pub use host::ProcessState;
-pub use liar::{FORGED, StolenNode};
 
 use crate::chance::SimRng;
 use crate::client::{

@@ -29,11 +29,11 @@ pub(super) const SCENARIO: Scenario = Scenario {
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.pass_up_to_seconds(3)?;
-    let liar = run.any_node();
+    let byzantine_peer = run.any_node();
     let names = (0..run.cluster.nodes())
         .map(|node| name_of(run, node))
         .collect::<Result<Vec<_>, _>>()?;
-    let told = run.ask_admin(liar, HttpRequest::get("/v1/admin/cluster"))?;
+    let told = run.ask_admin(byzantine_peer, HttpRequest::get("/v1/admin/cluster"))?;
     let told = told.map_err(|lost| violated(lost.to_string()))?.json();
     let ids: Vec<_> = names
         .iter()
@@ -44,12 +44,17 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         .get("cluster_id")
         .and_then(|id| u128::from_str_radix(id.as_str()?, 16).ok());
     let epoch = told.get("epoch").and_then(serde_json::Value::as_u64);
-    let (Some(cluster), Some(epoch), Some(node)) = (cluster, epoch, ids.get(liar).copied()) else {
+    let (Some(cluster), Some(epoch), Some(node)) =
+        (cluster, epoch, ids.get(byzantine_peer).copied())
+    else {
         return Err(violated(format!(
             "unexpected answer of a node on its cluster: {told}"
         )));
     };
-    let others = ids.iter().enumerate().filter(|(number, _)| *number != liar);
+    let others = ids
+        .iter()
+        .enumerate()
+        .filter(|(number, _)| *number != byzantine_peer);
     let stolen = StolenNode {
         cluster: ClusterId(cluster.to_be_bytes()),
         epoch: TableEpoch(epoch),
@@ -58,9 +63,9 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
             .map(|(number, id)| (*id, run.cluster.rpc_address(number)))
             .collect(),
     };
-    run.cluster.kill(liar);
+    run.cluster.kill(byzantine_peer);
     run.fault();
-    run.cluster.steal(liar, stolen);
+    run.cluster.steal(byzantine_peer, stolen);
     let time = run
         .chance
         .between(Duration::from_secs(4), Duration::from_secs(12));
@@ -68,15 +73,15 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     let honest: Vec<_> = run
         .staying()
         .into_iter()
-        .filter(|node| *node != liar)
+        .filter(|node| *node != byzantine_peer)
         .collect();
     for node in honest {
         knows(run, node, time)?;
     }
     run.trouble();
-    run.cluster.kill(liar);
+    run.cluster.kill(byzantine_peer);
     run.pass_up_to_seconds(2)?;
-    run.cluster.start(liar);
+    run.cluster.start(byzantine_peer);
     run.pass_up_to_seconds(3)
 }
 

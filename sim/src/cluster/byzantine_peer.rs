@@ -78,9 +78,9 @@ pub(super) async fn lie(stolen: StolenNode, keys: &ClusterKeyFile, world: &World
         return;
     };
     let (_stop, stopped) = watch::channel(false);
-    let liar = Arc::new(ByzantinePeer(Mutex::new(chance)));
+    let byzantine_peer = Arc::new(ByzantinePeer(Mutex::new(chance)));
     let serving = server.serve(
-        Arc::clone(&liar),
+        Arc::clone(&byzantine_peer),
         Arc::clone(&credentials),
         metrics.connections_refused,
         stopped,
@@ -90,7 +90,7 @@ pub(super) async fn lie(stolen: StolenNode, keys: &ClusterKeyFile, world: &World
         .others
         .iter()
         .for_each(|(node, address)| peers.set_address(*node, *address));
-    tokio::join!(serving, liar.bring(&peers, &stolen));
+    tokio::join!(serving, byzantine_peer.bring(&peers, &stolen));
 }
 
 #[derive(Debug)]
