@@ -7,7 +7,7 @@ mod author;
 mod choice;
 mod http;
 mod policy;
-mod speaker;
+mod record_generator;
 mod subscriber;
 mod workload;
 

@@ -7,7 +7,7 @@
 use super::choice::NodeChoice;
 use super::http::HttpClient;
 use super::policy::write;
-use super::speaker::ClaimWriter;
+use super::record_generator::RecordGenerator;
 use crate::chance::SimRng;
 use crate::history::RunHistory;
 use std::net::SocketAddr;
@@ -53,7 +53,7 @@ pub async fn run(
     on: Arc<AtomicBool>,
     history: RunHistory,
 ) {
-    let mut speaker = ClaimWriter::default();
+    let mut generator = RecordGenerator::default();
     let under_way = Arc::new(Semaphore::new(UNDER_WAY_MAX));
     let choice = NodeChoice::among(nodes.len());
     tokio::spawn(choice.clone().check(http.clone(), Arc::clone(&nodes)));
@@ -68,7 +68,7 @@ pub async fn run(
         let subject = format!("sim://subject/{}", chance.below(workload.subjects));
         let length = usize::try_from(1 + chance.below(workload.value_bytes_max)).unwrap_or(1);
         let value = format!("{:016x}{number:08}{}", chance.draw(), "x".repeat(length));
-        let Ok((record, author)) = speaker.next(number, (&subject, &value), &mut chance) else {
+        let Ok((record, author)) = generator.next(number, (&subject, &value), &mut chance) else {
             continue;
         };
         let twice = (chance.below(SIGNED_TWICE) == 0).then(|| author.sign_again(&record, number));

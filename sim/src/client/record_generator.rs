@@ -24,9 +24,9 @@ const REMEMBERED: usize = 16;
 /// After so many records a client goes on to the next source and the next epoch.
 const TIMES: u64 = 64;
 
-/// Somebody who says one thing after another, no two of them the same.
+/// Generates one signed record after another. Only sources and epochs may repeat.
 #[derive(Debug)]
-pub(super) struct ClaimWriter {
+pub(super) struct RecordGenerator {
     authors: Vec<SigningAuthor>,
     /// Its word counts where an operator made it a curator.
     curator: SigningAuthor,
@@ -34,7 +34,7 @@ pub(super) struct ClaimWriter {
     said: VecDeque<(Subject, usize, RecordId)>,
 }
 
-impl Default for ClaimWriter {
+impl Default for RecordGenerator {
     fn default() -> Self {
         let authors = (0..AUTHORS).map(SigningAuthor::numbered).collect();
         Self {
@@ -45,7 +45,7 @@ impl Default for ClaimWriter {
     }
 }
 
-impl ClaimWriter {
+impl RecordGenerator {
     /// The next record, by its number, and who signed it; a claim is about `subject` and says
     /// `value`.
     ///
@@ -274,12 +274,12 @@ fn name(body: &RecordBody) -> RecordId {
 }
 
 #[test]
-fn a_speaker_says_all_kinds_of_things_and_nothing_twice_but_what_everybody_knows() {
-    let mut speaker = ClaimWriter::default();
+fn six_kinds_of_records_are_generated_and_only_sources_and_epochs_repeat() {
+    let mut generator = RecordGenerator::default();
     let mut chance = SimRng::of(1);
     let mut said: BTreeMap<_, BTreeSet<RecordId>> = BTreeMap::new();
     for number in 0..4_000 {
-        let (record, _) = speaker
+        let (record, _) = generator
             .next(number, ("a://b", &number.to_string()), &mut chance)
             .unwrap();
         let is_new = said
