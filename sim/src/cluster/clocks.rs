@@ -1,0 +1,51 @@
+//! Makes the clocks of nodes jump, drift or skip time.
+
+use super::SimCluster;
+use crate::coverage::InjectedFault;
+use std::time::Duration;
+
+impl SimCluster {
+    /// Sets how far the wall clock of a node is ahead, in milliseconds; negative for behind. A
+    /// change is a jump.
+    pub fn set_skew_ms(&mut self, node: usize, skew_ms: i64) {
+        if skew_ms != 0 {
+            self.faults.insert(InjectedFault::WrongClock);
+        }
+        tracing::info!(target: "sim", node, skew_ms, "the wall clock is set");
+        self.host(node).environment.clock.set_skew_ms(skew_ms);
+    }
+
+    /// Lets time pass that is not simulated, while no node runs: all clocks show so much more from
+    /// now on.
+    pub fn skip(&mut self, time: Duration) {
+        self.faults.insert(InjectedFault::SkippedTime);
+        tracing::info!(target: "sim", ?time, "time is skipped");
+        (0..self.nodes()).for_each(|node| self.host(node).environment.clock.skip(time));
+    }
+
+    /// The machine on which all nodes run sleeps for so long. What runs there notices it by its
+    /// clocks alone, and if a hypervisor paused it, `is_counted` being false, only by the wall
+    /// clocks.
+    pub fn suspend(&mut self, time: Duration, is_counted: bool) {
+        tracing::info!(target: "sim", ?time, is_counted, "the machine slept");
+        for host in &self.nodes {
+            let clock = &host.environment.clock;
+            if is_counted {
+                clock.suspend(time)
+            } else {
+                clock.skip(time)
+            }
+        }
+    }
+
+    /// Makes the clocks of a node fast by so many millionths; negative for slow.
+    pub fn set_fast_ppm(&mut self, node: usize, ppm: i64) {
+        tracing::info!(target: "sim", node, ppm, "the clocks change their pace");
+        self.host(node).environment.clock.set_fast_ppm(ppm);
+    }
+
+    /// Sets the wall clock of a node right by a step, as far as it has drifted.
+    pub fn set_right(&mut self, node: usize) {
+        self.host(node).environment.clock.set_right();
+    }
+}

@@ -1,0 +1,74 @@
+//! Reads the disks of nodes for invariants, and makes disks slow, fail, get lost or roll back.
+
+use super::SimCluster;
+use crate::coverage::InjectedFault;
+use crate::invariants::{ControlView, OnDisk, UnreadableLog};
+use crate::world::{DiskTiming, HostDisk};
+use std::sync::Arc;
+use storage::disk::{DiskCrash, MemoryDisk};
+
+impl SimCluster {
+    /// The disk of a node.
+    pub fn disk(&self, node: usize) -> &HostDisk {
+        &self.host(node).environment.disk
+    }
+
+    /// What the control log on the disk of a node says; `None` if there is none yet. Cheap as long
+    /// as it does not change.
+    ///
+    /// # Errors
+    ///
+    /// [`UnreadableLog`].
+    pub(crate) fn control_log(
+        &self,
+        node: usize,
+    ) -> Result<Option<Arc<ControlView>>, UnreadableLog> {
+        let disk = self.disk(node);
+        self.control_logs
+            .look(node, ControlView::changes(disk), || ControlView::read(disk))
+    }
+
+    /// What the log on the disk of a node holds. Cheap as long as it does not change.
+    ///
+    /// # Errors
+    ///
+    /// [`UnreadableLog`].
+    pub(crate) fn on_disk(&self, node: usize) -> Result<Arc<OnDisk>, UnreadableLog> {
+        let disk = self.disk(node);
+        self.logs.look(node, OnDisk::changes(disk), || {
+            OnDisk::read(disk).map(Arc::new)
+        })
+    }
+
+    /// Kills the process of a node and takes its disk away; when it starts again it is on an empty
+    /// one.
+    pub fn lose_disk(&mut self, node: usize) {
+        self.faults.insert(InjectedFault::LostDisk);
+        self.note(node, "loses its disk");
+        self.end(node, DiskCrash::KeepAll);
+        self.disk(node).replace();
+    }
+
+    /// Puts a copy of the disk that a node once had into the place of the one it has. The node is
+    /// off.
+    pub fn put_back(&mut self, node: usize, copy: MemoryDisk) {
+        self.note(node, "gets back an older copy of its disk");
+        self.disk(node).put_back(copy);
+    }
+
+    /// Sets how long the calls of a node's disk take.
+    pub fn set_timing(&mut self, node: usize, timing: DiskTiming) {
+        if timing != DiskTiming::ORDINARY {
+            self.faults.insert(InjectedFault::SlowDisk);
+        }
+        tracing::info!(target: "sim", node, ?timing, "the disk changes its pace");
+        self.disk(node).set_timing(timing);
+    }
+
+    /// Makes the next sync of a node's disk fail.
+    pub fn fail_next_sync(&mut self, node: usize) {
+        self.faults.insert(InjectedFault::FailedSync);
+        self.note(node, "has a disk whose next sync fails");
+        self.disk(node).fail_next_sync();
+    }
+}

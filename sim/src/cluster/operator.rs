@@ -1,0 +1,49 @@
+//! An operator's changes to the machine of a node: its zone, its cluster key and its build.
+
+use super::SimCluster;
+use ::cluster::control::{FormatVersion, VersionRange};
+use ::cluster::membership::ClusterKey;
+use node::settings::ZoneName;
+
+impl SimCluster {
+    /// Moves a node to a zone, from its next start on.
+    ///
+    /// # Panics
+    ///
+    /// If that is no name of a zone.
+    #[expect(clippy::expect_used, reason = "the name is of the scenario's making")]
+    pub fn set_zone(&mut self, node: usize, zone: &str) {
+        tracing::info!(target: "sim", node, zone, "the node is moved");
+        self.host(node)
+            .set_zone(ZoneName::parse(zone).expect("a name"));
+    }
+
+    /// Takes the next step in changing the cluster's key, as `stemedb keygen --cluster --rotate`
+    /// does; with `--sets` if what sums of sets are made under is to change, too. No node has the
+    /// file yet.
+    pub fn rotate_key(&mut self, with_sets: bool) {
+        let mut fresh = || {
+            let mut fresh = ClusterKey([0; 32]);
+            self.chance.fill(&mut fresh.0);
+            fresh
+        };
+        let key = fresh();
+        let sets = with_sets.then(fresh);
+        (self.keys, _) = self.keys.rotated(key, sets);
+    }
+
+    /// Gives a node the file with the cluster's key as it is now, and has it read it again, as
+    /// SIGHUP does.
+    pub fn give_key(&mut self, node: usize) {
+        self.note(node, "is given the cluster key as it is now");
+        self.host(node).give_keys(&self.keys);
+    }
+
+    /// Puts a build on a node whose newest version of formats and protocol is `max`. Its next
+    /// process is of it.
+    pub fn install(&mut self, node: usize, max: u16) {
+        tracing::info!(target: "sim", node, max, "another build is installed");
+        self.host(node)
+            .install(VersionRange::up_to(FormatVersion(max)));
+    }
+}

@@ -1,0 +1,116 @@
+//! Starts, stops, kills and stalls the process of a node, cuts its power, or lets an attacker run
+//! it.
+
+use super::{ProcessState, SimCluster, StolenNode};
+use crate::coverage::InjectedFault;
+use std::ops::Range;
+use std::time::Duration;
+use storage::disk::DiskCrash;
+
+impl SimCluster {
+    /// Starts the process of a node on what its disk holds, with power and network. One that runs
+    /// is left alone.
+    pub fn start(&mut self, node: usize) {
+        if matches!(
+            self.process(node),
+            ProcessState::Up | ProcessState::Starting
+        ) {
+            return;
+        }
+        self.note(node, "starts");
+        self.change_links(|links| links.darken(node, false));
+        self.host(node).set(ProcessState::Starting);
+        self.sim.bounce(self.address(node));
+    }
+
+    /// The same, with `--accept-clock-jump`: its operator takes the clock for right, whatever it
+    /// says.
+    pub fn start_with_clock_accepted(&mut self, node: usize) {
+        self.host(node).accept_clock();
+        self.start(node);
+    }
+
+    /// Has somebody take over a node that is off: what answers for it from now on, until it is
+    /// killed, lies to the others.
+    pub fn steal(&mut self, node: usize, stolen: StolenNode) {
+        self.faults.insert(InjectedFault::Theft);
+        self.note(node, "is taken over by somebody who lies");
+        self.host(node).steal(stolen);
+        self.start(node);
+    }
+
+    /// Whether somebody took a node over, now or before. What it said then, its disk never held.
+    pub fn was_stolen(&self, node: usize) -> bool {
+        self.host(node).was_stolen()
+    }
+
+    /// Asks the process of a node to stop in order, as SIGTERM does.
+    pub fn stop(&mut self, node: usize) {
+        self.faults.insert(InjectedFault::Stop);
+        self.note(node, "is asked to stop");
+        self.host(node).ask_to_stop();
+    }
+
+    /// Kills the process of a node, as SIGKILL does: its connections are closed by the system, its
+    /// disk keeps everything.
+    pub fn kill(&mut self, node: usize) {
+        self.faults.insert(InjectedFault::Kill);
+        self.note(node, "is killed");
+        self.end(node, DiskCrash::KeepAll);
+    }
+
+    /// Takes the power of a node: others hear nothing more from it, not even that its connections
+    /// are closed, and of what was not synced its disk keeps some blocks and not others.
+    pub fn power_loss(&mut self, node: usize) {
+        self.faults.insert(InjectedFault::PowerLoss);
+        let torn = DiskCrash::Torn(self.chance.draw());
+        self.lose_power(node, torn);
+    }
+
+    /// Makes the power of a node fail at the `call`-th call of its disk from now on, from 1: that
+    /// call and all after it fail, and at the end of the step the node is gone. What was not synced
+    /// is torn, or lost altogether, by chance.
+    pub fn power_loss_at(&mut self, node: usize, call: u64) {
+        let torn = DiskCrash::Torn(self.chance.draw());
+        let crash = if self.chance.below(2) == 0 {
+            torn
+        } else {
+            DiskCrash::DropUnsynced
+        };
+        if let Some(fuse) = self.fuses.get_mut(node) {
+            *fuse = crash;
+        }
+        self.disk(node).arm_fuse(call);
+    }
+
+    /// Makes a node execute nothing for a while; see the module `stall` for how far that goes. What
+    /// is sent to it, and what it had sent, arrives afterwards.
+    pub fn stall(&mut self, node: usize, time: Duration) {
+        self.faults.insert(InjectedFault::Stall);
+        self.note(node, "stalls");
+        let now = self.elapsed();
+        self.stalls.push((node, now..now + time));
+        self.change_links(|links| links.hold(node, true));
+        self.host(node).ask_to_stall(time);
+    }
+
+    /// The times of the stalls that are not over.
+    pub fn stalls(&self) -> impl Iterator<Item = &Range<Duration>> {
+        self.stalls.iter().map(|(_, time)| time)
+    }
+
+    pub(super) fn lose_power(&mut self, node: usize, crash: DiskCrash) {
+        self.note(node, "loses power");
+        self.change_links(|links| links.darken(node, true));
+        self.end(node, crash);
+    }
+
+    /// Ends a process, whatever it is doing.
+    pub(super) fn end(&mut self, node: usize, crash: DiskCrash) {
+        self.stalls.retain(|(stalled, _)| *stalled != node);
+        self.change_links(|links| links.hold(node, false));
+        self.sim.crash(self.address(node));
+        self.disk(node).crash(crash);
+        self.host(node).set(ProcessState::Off);
+    }
+}

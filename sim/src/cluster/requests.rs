@@ -1,0 +1,90 @@
+//! Controls the clients and subscribers, and sends the requests of the simulation itself to nodes.
+
+use super::probe::ProbeAnswer;
+use super::{ADMIN_PORT, CLIENT_PORT, DATA_DIR, SimCluster};
+use crate::client::{HttpAnswer, HttpRequest, NoAnswer, Subscription};
+use crate::history::RunHistory;
+use api::access::AccessToken;
+use node::identity::NodeSecret;
+use std::net::SocketAddr;
+use std::sync::PoisonError;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+impl SimCluster {
+    /// What the clients did.
+    pub fn history(&self) -> &RunHistory {
+        &self.history
+    }
+
+    /// Lets the clients write, or makes them stop beginning new writes.
+    pub fn set_writing(&self, writing: bool) {
+        self.writing.store(writing, Ordering::Relaxed);
+    }
+
+    /// Has somebody follow the feed from the beginning, at first at this node; nobody ever cuts it
+    /// off.
+    pub fn subscribe(&mut self, node: usize) {
+        tracing::info!(target: "sim", node, "somebody subscribes");
+        self.subscriptions.push(self.probe.subscribe(node));
+    }
+
+    /// What those who follow the feed were told.
+    pub fn subscriptions(&self) -> &[Subscription] {
+        &self.subscriptions
+    }
+
+    /// Has all clients send this access key from now on.
+    pub fn set_access_key(&self, key: &str) {
+        let mut shared = self
+            .access_key
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        *shared = Some(key.to_owned());
+    }
+
+    /// What an operator on the machine of a node sends it; none before its first start.
+    pub fn machine_key(&self, node: usize) -> Option<String> {
+        let identity = NodeSecret::load(self.disk(node), DATA_DIR.as_ref()).ok()??;
+        Some(AccessToken::Machine(identity.machine_secret()).print())
+    }
+
+    /// Puts a question to a node, on the address for clients.
+    pub(crate) fn put(
+        &self,
+        node: usize,
+        request: HttpRequest,
+        deadline: Duration,
+    ) -> OpenQuestion {
+        OpenQuestion(self.probe.put(
+            SocketAddr::new(self.address(node), CLIENT_PORT),
+            request,
+            deadline,
+        ))
+    }
+
+    /// Puts a question to a node, on the address for operators.
+    pub(crate) fn put_admin(
+        &self,
+        node: usize,
+        request: HttpRequest,
+        deadline: Duration,
+    ) -> OpenQuestion {
+        OpenQuestion(self.probe.put(
+            SocketAddr::new(self.address(node), ADMIN_PORT),
+            request,
+            deadline,
+        ))
+    }
+}
+
+/// A question that was put to a node.
+#[derive(Clone, Debug)]
+pub(crate) struct OpenQuestion(ProbeAnswer);
+
+impl OpenQuestion {
+    /// The answer, if it is there.
+    pub(crate) fn answer(&self) -> Option<Result<HttpAnswer, NoAnswer>> {
+        self.0.answer()
+    }
+}

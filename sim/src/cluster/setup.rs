@@ -1,0 +1,180 @@
+//! Builds a cluster from its shape: the hosts, their addresses and the settings of each node.
+
+use super::host::SimHost;
+use super::links::HostLinks;
+use super::network::simulation;
+use super::probe::NodeProbe;
+use super::{
+    ADMIN_PORT, CLIENT_PORT, ClusterShape, DATA_DIR, GOSSIP_PORT, KEY_FILE, LOG_SEGMENT_BYTES,
+    RPC_PORT, SimCluster, WAL_DIR,
+};
+use crate::chance::SimRng;
+use crate::client::{HttpClient, SharedKey, run as work};
+use crate::history::RunHistory;
+use crate::invariants::DiskLooks;
+use crate::trace::SimTime;
+use crate::world::{HostEnvironment, NetworkCuts};
+use ::cluster::control::VersionRange;
+use ::cluster::membership::ClusterKey;
+use node::cluster_key::ClusterKeyFile;
+use node::settings::{HostAddress as AdvertisedHost, SeedAddresses, Settings};
+use node::world::Network;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use storage::disk::DiskCrash;
+
+impl SimCluster {
+    /// A cluster in which nothing runs yet but the clients, which wait. Everything follows from
+    /// `shape` and `chance`.
+    pub fn new(shape: ClusterShape, chance: &SimRng, now: SimTime) -> Self {
+        let mut sim = simulation(&shape, chance.branch("turmoil", 0).draw());
+        let names = names(shape.nodes, shape.clients);
+        let addresses: Vec<_> = names.iter().map(|name| sim.lookup(name.as_str())).collect();
+        let cuts = NetworkCuts::default();
+        let history = RunHistory::default();
+        let writing = Arc::new(AtomicBool::new(false));
+        let probe = NodeProbe::default();
+        let mut nodes = Vec::new();
+        let keys = ClusterKeyFile::new(ClusterKey([0x5c; 32]), ClusterKey([0xa1; 32]));
+        let access_key = SharedKey::default();
+        let to_clients: Arc<[_]> = addresses
+            .iter()
+            .take(shape.nodes)
+            .map(|address| SocketAddr::new(*address, CLIENT_PORT))
+            .collect();
+        for (number, (name, address)) in names.iter().zip(&addresses).enumerate() {
+            let chance = chance.branch("host", number as u64);
+            let environment = HostEnvironment::new(&chance);
+            if number < shape.nodes {
+                let settings = settings(shape, number, &addresses);
+                let begins_alone = shape.nodes > 1 && shape.founders() == 1 && number == 0;
+                let host = SimHost::new(
+                    *address,
+                    environment,
+                    (settings, begins_alone),
+                    cuts.clone(),
+                    &keys,
+                );
+                let host = Arc::new(host);
+                nodes.push(Arc::clone(&host));
+                sim.host(name.as_str(), move || {
+                    let life = Arc::clone(&host).live();
+                    async move {
+                        life.await;
+                        Ok(())
+                    }
+                });
+                continue;
+            }
+            let network: Arc<dyn Network> = Arc::clone(
+                &environment
+                    .world(*address, &cuts, 0, VersionRange::SHIPPED)
+                    .network,
+            );
+            if number < shape.nodes + shape.clients {
+                let nodes = Arc::clone(&to_clients);
+                let writing = Arc::clone(&writing);
+                let history = history.clone();
+                let key = Arc::clone(&access_key);
+                sim.host(name.as_str(), move || {
+                    let chance = chance.branch("workload", 0);
+                    let nodes = Arc::clone(&nodes);
+                    let writing = Arc::clone(&writing);
+                    let history = history.clone();
+                    let work = work(
+                        shape.workload,
+                        HttpClient::new(Arc::clone(&network), Arc::clone(&key)),
+                        nodes,
+                        chance,
+                        writing,
+                        history,
+                    );
+                    async move {
+                        work.await;
+                        Ok(())
+                    }
+                });
+            } else {
+                let probe = probe.clone();
+                let nodes = Arc::clone(&to_clients);
+                let key = Arc::clone(&access_key);
+                sim.host(name.as_str(), move || {
+                    let run = probe.clone().run(
+                        HttpClient::new(Arc::clone(&network), Arc::clone(&key)),
+                        Arc::clone(&nodes),
+                    );
+                    async move {
+                        run.await;
+                        Ok(())
+                    }
+                });
+            }
+        }
+        let fuses = vec![DiskCrash::DropUnsynced; shape.nodes];
+        Self {
+            sim,
+            step: shape.step,
+            now,
+            chance: chance.branch("cluster", 0),
+            nodes,
+            keys,
+            clients: shape.clients,
+            addresses,
+            links: HostLinks::default(),
+            cuts,
+            probe,
+            subscriptions: Vec::new(),
+            history,
+            writing,
+            access_key,
+            stalls: Vec::new(),
+            fuses,
+            control_logs: DiskLooks::default(),
+            logs: DiskLooks::default(),
+            faults: BTreeSet::new(),
+        }
+    }
+}
+
+fn names(nodes: usize, clients: usize) -> Vec<String> {
+    let nodes = (0..nodes).map(|node| format!("node-{node}"));
+    let clients = (0..clients).map(|client| format!("client-{client}"));
+    nodes.chain(clients).chain(["probe".to_owned()]).collect()
+}
+
+fn settings(shape: ClusterShape, node: usize, addresses: &[IpAddr]) -> Settings {
+    let everywhere = |port| SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port);
+    let mut settings = Settings {
+        data_dir: DATA_DIR.into(),
+        wal_dir: Some(WAL_DIR.into()),
+        bind_addr: everywhere(CLIENT_PORT),
+        admin_addr: everywhere(ADMIN_PORT),
+        log_segment_bytes_max: LOG_SEGMENT_BYTES.into(),
+        disk_free_bytes_min: 0,
+        scrub_bytes_per_second: 0,
+        // It has tests of its own, and its writes would count among the calls of the disk.
+        audit_bytes_max: 0,
+        ..Settings::default()
+    };
+    if shape.nodes > 1 {
+        let nodes = addresses.get(..shape.nodes).unwrap_or_default();
+        settings.rpc_addr = everywhere(RPC_PORT);
+        settings.gossip_addr = everywhere(GOSSIP_PORT);
+        settings.advertise_host = addresses
+            .get(node)
+            .and_then(|address| AdvertisedHost::parse(&address.to_string()));
+        settings.seeds = SeedAddresses::at(
+            nodes
+                .iter()
+                .map(|address| SocketAddr::new(*address, GOSSIP_PORT)),
+        );
+        let founders = u64::try_from(shape.founders()).ok();
+        settings.bootstrap_expect =
+            founders.filter(|founders| *founders > 1 && node < shape.founders());
+        settings.cluster_key_file = Some(KEY_FILE.into());
+    }
+    (shape.settings)(&mut settings, node);
+    settings
+}
