@@ -1,9 +1,9 @@
-//! What a write costs on the network, by the number of nodes: messages and bytes, not time.
+//! Measures the network cost of a write by the number of nodes: messages and bytes, not time.
 //!
-//! `cargo run --release -p sim --example traffic -- [--seed 0]`. For 1, 3, 5 and 9 nodes: a while
-//! in which nobody writes, then as long with clients who write one claim after the other to any
-//! node, then with many at once. What a write costs is what passed more than in the quiet.
-//! Simulated, so the machine does not matter: a seed gives the same figures everywhere.
+//! `cargo run --release -p sim --example traffic -- [--seed 0]`. Clusters of 1, 3, 5 and 9 nodes
+//! run three equally long phases: no writes, clients that write one claim after the other to any
+//! node, and many writes at once. The cost of a write is the traffic beyond that of the idle phase.
+//! The run is simulated, so a seed gives the same figures on every machine.
 
 use clap::Parser;
 use comfy_table::{CellAlignment, Table, presets};

@@ -1,8 +1,8 @@
-//! Chance: a stream of numbers that follows from a seed, and streams of their own that branch off
-//! it.
+//! Random numbers: a stream that follows from a seed, and independent streams that branch off it.
 //!
-//! Whoever draws has a stream of its own, named by what it is for: so one more draw in one place
-//! changes nothing in another. It never asks the system for randomness. Not fit for keys.
+//! Each component draws from its own stream, named for its purpose. So one more draw in one place
+//! changes nothing in another. The generator never asks the system for randomness, and is not fit
+//! for keys.
 
 use std::time::Duration;
 

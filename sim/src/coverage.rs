@@ -1,7 +1,7 @@
-//! What a run came to: the kinds of faults that were done to its cluster, and the decisions of its
-//! nodes that only faults lead to.
+//! The coverage of a run: the kinds of faults that were injected, and the decisions that its nodes
+//! make only under faults.
 //!
-//! A sweep over many seeds in which one of them never occurred has not tested what follows from it.
+//! A sweep over many seeds in which one of them never occurred has not tested its consequences.
 
 use std::collections::BTreeSet;
 

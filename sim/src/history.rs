@@ -1,4 +1,4 @@
-//! What the clients of a run did and were told, in the order in which it happened.
+//! The requests of the clients of a run and their answers, in the order in which they happened.
 //!
 //! A write that was not acknowledged may have happened all the same; nothing here assumes
 //! otherwise.

@@ -1,8 +1,8 @@
-//! Replication lag: how long after the first owner of its home the last one had a record on its
-//! disk.
+//! Replication lag: the time from a record reaching the disk of its first owner until it reaches
+//! that of its last.
 //!
-//! Read from what the disks note of their syncs, for every acknowledged record. Hints do not count:
-//! who keeps one is no owner.
+//! It is computed for every acknowledged record from the disks' journals of syncs. Hints do not
+//! count, since a node that keeps a hint is not an owner.
 
 use crate::cluster::SimCluster;
 use crate::invariants::PlacedNodes;

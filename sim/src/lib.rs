@@ -1,8 +1,7 @@
 //! Whole clusters of nodes in one thread, under faults, reproducible by seed.
 //!
-//! The nodes are those that ship: the library `node`, in a [`world`] of its own making. Nothing
-//! here is shipped, and nothing here looks inside a node: what holds is read from disks and public
-//! answers.
+//! The nodes are those that ship: the library `node`, in a simulated [`world`]. This crate is not
+//! shipped and never looks inside a node: it checks disks and public answers.
 //!
 //! A [`scenario`] says how a cluster is made, what goes wrong with it and which [`invariants`]
 //! hold. A [`run`] is one seed of one scenario: a phase with faults, a phase without, in which

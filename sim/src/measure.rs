@@ -1,4 +1,4 @@
-//! How long the survivors of a fault need to notice it, by what they tell operators.
+//! Measures how long the surviving nodes need to notice a fault, by their reports to operators.
 
 use crate::client::{HttpAnswer, HttpRequest, NoAnswer};
 use crate::invariants::node_on;

@@ -441,7 +441,7 @@ impl SimRun {
             .collect()
     }
 
-    /// Ends all faults: whoever can comes back, and everything works.
+    /// Ends all faults: every node that stays comes back, and everything works.
     fn mend(&mut self) {
         self.cluster.heal();
         self.cut_off

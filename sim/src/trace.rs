@@ -1,11 +1,12 @@
 //! The full log of one run: every packet and every event of the nodes, with the simulated time, and
 //! a hash over all.
 //!
-//! Two runs of one seed must give the same bytes; so nothing in a line comes from the machine. It
-//! changes nothing in what it watches, and is not there at all unless asked for.
+//! Two runs of one seed must give the same bytes; so nothing in a line comes from the machine.
+//! Tracing never changes the run, and is off unless asked for.
 //!
 //! A line: milliseconds since the start, the host that ran, level, target, message, fields. The
-//! payload of a packet is printed where it is sent; where it arrives its length and hash are.
+//! payload of a packet is printed where it is sent; only its length and hash are printed where it
+//! arrives.
 
 use std::fmt;
 use std::io::{self, Write};
@@ -20,7 +21,7 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 use tracing_subscriber::registry::{LookupSpan, Registry};
 
-/// The simulated time, set by whoever steps the simulation. Clones are the same.
+/// The simulated time, which the cluster sets at each step. Clones are the same.
 #[derive(Clone, Debug, Default)]
 pub struct SimTime(Arc<AtomicU64>);
 
@@ -247,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_says_when_where_and_what() {
+    fn a_line_has_the_time_the_host_and_the_event() {
         let sink = SharedSink::default();
         let now = SimTime::default();
         now.set(Duration::from_millis(42));

@@ -1,5 +1,5 @@
-//! Calls between nodes over simulated streams: cut inside a stream and mended, on a bad day, and
-//! the same twice.
+//! Tests calls between nodes over simulated streams: a cut in mid-stream and its repair, random
+//! network faults, and determinism.
 
 use cluster::control::VersionRange;
 use cluster::membership::ClusterKey;
@@ -351,7 +351,7 @@ fn kind(error: &CallError) -> &'static str {
 }
 
 #[test]
-fn a_cut_inside_a_stream_is_noticed_and_after_it_the_peer_is_found_again() {
+fn a_cut_in_mid_stream_is_noticed_and_the_peer_is_reached_again_afterwards() {
     for seed in 0..3 {
         let (mut sim, log) = simulate(seed, FaultRates::default(), read_streams);
         pass(&mut sim, 1000 * MS);
@@ -420,7 +420,7 @@ fn bad_day(seed: u64) -> Vec<String> {
 }
 
 #[test]
-fn on_a_bad_day_every_store_ends_and_is_stored_or_late() {
+fn under_network_faults_every_store_succeeds_or_times_out() {
     for seed in 0..5 {
         let log = bad_day(seed);
         assert_eq!(log.len(), 200);
@@ -441,7 +441,7 @@ fn on_a_bad_day_every_store_ends_and_is_stored_or_late() {
 }
 
 #[test]
-fn the_same_seed_gives_the_same_day() {
+fn the_same_seed_gives_the_same_call_results() {
     assert_eq!(bad_day(7), bad_day(7));
     assert_ne!(bad_day(7), bad_day(8));
 }

@@ -1,5 +1,5 @@
-//! A node whose clock is off by a minute before it starts: it says so, takes no write, and serves
-//! once the clock is right.
+//! A node starts with its clock a minute off. It reports that, takes no write, and serves once the
+//! clock is right.
 
 use api::json::envelope_json;
 use sim::client::{HttpRequest, SigningAuthor};
@@ -33,7 +33,7 @@ fn asked(run: &mut SimRun, node: usize, number: u64) -> (u16, String, u16, Strin
 }
 
 #[test]
-fn a_clock_a_minute_off_is_named_and_stamps_nothing_until_it_is_right() {
+fn a_node_reports_a_clock_a_minute_off_and_takes_no_write_until_it_is_right() {
     for (seed, skew_ms) in [(1, OFF_MS), (2, -OFF_MS)] {
         let mut run = SimRun::new(
             ClusterShape {

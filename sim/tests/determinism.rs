@@ -1,6 +1,6 @@
 //! One seed, one history: the same seed in two processes writes the same log, byte for byte.
 //!
-//! Of one node and of several; `sim --twice` does the same for every scenario.
+//! The tests cover one node and several; `sim --twice` does the same for every scenario.
 
 use std::process::Command;
 
@@ -16,11 +16,11 @@ fn twice(scenario: &str, seeds: &str) {
 }
 
 #[test]
-fn a_lone_node_that_falls_again_and_again_has_one_history_a_seed() {
+fn a_single_node_that_keeps_crashing_has_one_history_per_seed() {
     twice("one_node_power_loss", "0..2");
 }
 
 #[test]
-fn a_cluster_that_loses_a_node_has_one_history_a_seed() {
+fn a_cluster_that_loses_a_node_has_one_history_per_seed() {
     twice("one_kill", "0");
 }

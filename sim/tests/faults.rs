@@ -1,5 +1,5 @@
-//! Each fault does to a node what it says, seen from outside: a simulation that hurts nobody proves
-//! nothing.
+//! Checks from outside that each fault has its documented effect on a node. A simulation whose
+//! faults do no harm proves nothing.
 
 use sim::client::{HttpRequest, Workload};
 use sim::cluster::{ClusterShape, ClusterSite, ProcessState};
@@ -64,7 +64,7 @@ fn identity(run: &mut SimRun) -> String {
 }
 
 #[test]
-fn a_node_in_order_takes_every_write() {
+fn a_healthy_node_takes_every_write() {
     let mut run = ready(1);
     let (writes, taken) = writes_during(&mut run, 1000 * MS);
     assert!(writes > 30, "{writes}");
@@ -73,7 +73,7 @@ fn a_node_in_order_takes_every_write() {
 }
 
 #[test]
-fn a_killed_node_comes_back_with_everything_and_as_itself() {
+fn a_killed_node_restarts_with_its_id_and_all_its_records() {
     let mut run = ready(2);
     let name = identity(&mut run);
     writes_during(&mut run, 300 * MS);
@@ -86,7 +86,7 @@ fn a_killed_node_comes_back_with_everything_and_as_itself() {
 }
 
 #[test]
-fn a_node_that_lost_its_disk_comes_back_as_another_and_with_nothing() {
+fn a_node_that_lost_its_disk_restarts_empty_with_a_new_id() {
     let mut run = ready(3);
     let name = identity(&mut run);
     writes_during(&mut run, 300 * MS);
@@ -108,7 +108,7 @@ fn a_node_that_lost_its_disk_comes_back_as_another_and_with_nothing() {
 }
 
 #[test]
-fn power_fails_at_a_call_of_the_disk_and_costs_nothing_that_was_acknowledged() {
+fn power_loss_in_a_disk_call_loses_no_acknowledged_write() {
     let mut run = ready(4);
     run.cluster.power_loss_at(0, 30);
     let (writes, taken) = writes_during(&mut run, 1000 * MS);
@@ -133,7 +133,8 @@ fn a_disk_that_lies_about_its_syncs_is_found_out_by_the_first_acknowledgement() 
         let mut run = ready(seed);
         run.cluster.disk(0).lie();
         run.cluster.set_writing(true);
-        run.pass(300 * MS).ok(); // the first acknowledgement is found out; more of them, and nothing of the disk is left
+        // The first acknowledgement fails the run; more of them, and nothing of the disk is left.
+        run.pass(300 * MS).ok();
         run.cluster.set_writing(false);
         run.cluster.power_loss(0);
         run.start_all(LIMIT).is_err() || run.check().is_err()
@@ -227,7 +228,7 @@ fn a_clock_that_jumps_makes_the_node_refuse_writes_until_it_is_right_again() {
 }
 
 #[test]
-fn a_partition_cuts_what_it_names_one_way_or_both_until_it_is_healed() {
+fn a_partition_cuts_the_named_hosts_one_way_or_both_until_it_is_healed() {
     let mut run = ready(9);
     let node = [ClusterSite::Node(0)];
     let client = [ClusterSite::Client(0)];
@@ -252,7 +253,7 @@ fn a_partition_cuts_what_it_names_one_way_or_both_until_it_is_healed() {
 }
 
 #[test]
-fn a_stop_in_order_is_one() {
+fn a_node_that_is_asked_to_stop_stops_cleanly_and_loses_nothing() {
     let mut run = ready(10);
     writes_during(&mut run, 300 * MS);
     run.cluster.stop(0);

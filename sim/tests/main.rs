@@ -1,5 +1,5 @@
-//! Nodes in simulated time, one call or one fault at a time, and what the program itself promises.
-//! One program for all of it, since each links the whole node.
+//! Tests of nodes in simulated time, one call or one fault at a time, and of the program `sim`
+//! itself. They share one binary, since each binary links the whole node.
 
 #![allow(
     clippy::unwrap_used,

@@ -1,5 +1,5 @@
-//! Reads among three nodes: how old an answer says it is, who may give one, what a slow or dead
-//! node changes, and that a read of all finds what is nowhere but in a hint.
+//! Tests reads among three nodes: the freshness of answers, which nodes may answer, and the effect
+//! of a slow or dead node. A read of all owners must find records that exist only as hints.
 
 use api::json::envelope_json;
 use ed25519_dalek::SigningKey;
@@ -116,7 +116,7 @@ fn start_and_listen(run: &mut SimRun, node: usize) {
 }
 
 #[test]
-fn an_answer_says_how_old_it_is_from_the_founding_on() {
+fn answers_report_their_freshness_from_the_founding_on() {
     let mut run = ready(1);
     write_all(&mut run, "first");
     for node in 0..3 {
@@ -142,7 +142,7 @@ fn an_answer_says_how_old_it_is_from_the_founding_on() {
 }
 
 #[test]
-fn a_node_that_is_back_is_set_aside_for_an_owner_that_was_there() {
+fn reads_prefer_an_owner_that_stayed_up_to_a_restarted_one() {
     let mut run = ready(2);
     write_all(&mut run, "first");
     run.cluster.kill(2);
@@ -164,7 +164,7 @@ fn a_node_that_is_back_is_set_aside_for_an_owner_that_was_there() {
 }
 
 #[test]
-fn where_only_a_node_that_is_back_can_answer_nobody_says_how_old_that_is() {
+fn freshness_is_null_if_only_a_restarted_owner_can_answer() {
     let mut run = ready(3);
     write_all(&mut run, "first");
     run.cluster.kill(1);
@@ -267,7 +267,7 @@ fn a_slow_owner_costs_a_read_no_more_than_the_hedge() {
 }
 
 #[test]
-fn a_cursor_goes_on_at_another_node_when_the_one_that_gave_it_is_dead() {
+fn a_cursor_from_a_dead_node_continues_at_another_node() {
     let mut run = ready(6);
     write_all(&mut run, "first");
     let mut pages = Vec::new();
@@ -353,8 +353,7 @@ fn first_answer(run: &mut SimRun, request: &str) -> Value {
 }
 
 #[test]
-fn a_claim_that_is_nowhere_but_in_a_hint_is_found_by_every_query_of_all_and_brought_to_its_owners()
-{
+fn every_read_of_all_finds_a_claim_held_only_as_a_hint_and_repairs_its_owners() {
     let agent = SigningAuthor::numbered(2)
         .claim("a://b", "is", "c", 1)
         .envelope()
@@ -492,7 +491,7 @@ fn withdrawn() -> (Record, Record, Record) {
 }
 
 #[test]
-fn a_node_that_was_away_for_long_answers_nothing_by_what_it_missed() {
+fn a_node_that_was_down_for_long_never_answers_without_a_missed_retraction() {
     for seed in 40..44 {
         let mut run = ready(seed);
         let (source, claim, retraction) = withdrawn();
@@ -546,7 +545,7 @@ fn a_node_that_was_away_for_long_answers_nothing_by_what_it_missed() {
 }
 
 #[test]
-fn a_global_record_written_at_one_node_is_given_by_each_without_the_others() {
+fn every_node_serves_a_global_record_without_asking_the_others() {
     let mut run = ready(8);
     let (authors, sign) = signer();
     let alias = Alias {

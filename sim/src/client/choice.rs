@@ -1,7 +1,7 @@
-//! Which node a client asks: any at random, but none that has failed it and has not said since that
-//! it is ready, as a load balancer with health checks would.
+//! Picks a random node for a client to ask, like a load balancer with health checks. A node that
+//! failed the client is skipped until it reports that it is ready.
 //!
-//! It knows only what became of the client's own attempts and of its health checks.
+//! The choice depends only on the results of the client's own attempts and health checks.
 
 use super::http::{HttpClient, HttpRequest};
 use std::net::SocketAddr;
@@ -64,7 +64,7 @@ impl NodeChoice {
 }
 
 #[test]
-fn a_node_that_failed_is_avoided_until_it_is_well_unless_all_did() {
+fn a_failed_node_is_avoided_until_it_is_ready_unless_all_nodes_failed() {
     let choice = NodeChoice::among(3);
     let second = Duration::from_secs(1);
     assert_eq!([0, 1, 2].map(|start| choice.from(start)), [0, 1, 2]);

@@ -1,6 +1,5 @@
-//! HTTP/1.1 over simulated streams. Connections are kept and used again; a request that is not
-//! answered in time costs all that are kept to that address, since they may be as dead. It never
-//! tries anything twice.
+//! An HTTP/1.1 client over simulated streams, which reuses connections and never retries. After a
+//! timeout it drops all idle connections to that address, since they may be dead too.
 
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};

@@ -1,5 +1,5 @@
-//! What one client has to say: claims, and now and then something about them, or about what they
-//! rest on.
+//! Generates the records of one client: mostly claims, and now and then a vote, retraction,
+//! outcome, source or epoch.
 
 use super::author::SigningAuthor;
 use crate::chance::SimRng;

@@ -1,5 +1,5 @@
-//! What clients do in the background of a scenario: records at a steady rate, most of them claims,
-//! whatever becomes of them.
+//! The background load of a scenario: clients write records, mostly claims, at a steady rate,
+//! whether or not the writes succeed.
 //!
 //! A slow or dead node does not slow the clients down, as it would not slow down the world. Only
 //! the number of writes under way is limited.

@@ -1,8 +1,8 @@
-//! What a node becomes that somebody took over: it has its name and the cluster's key, and says
-//! what it likes.
+//! A node that an attacker controls: it has the node's id and the cluster key, and lies to its
+//! peers.
 //!
-//! It answers whoever compares with it by chance, and brings others records that nobody signed. It
-//! takes no part in anything else.
+//! It gives random answers in anti-entropy, and sends its peers records without a valid signature.
+//! It takes no part in anything else.
 
 use super::RPC_PORT;
 use crate::chance::SimRng;

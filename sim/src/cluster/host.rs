@@ -1,4 +1,4 @@
-//! A host that a node runs on: what outlives the node's processes, and what each of them does from
+//! The host of a node: the state that outlives its processes, and the life of each process from
 //! start to end.
 
 use super::byzantine_peer::{StolenNode, lie};
@@ -30,7 +30,7 @@ pub enum ProcessState {
     Stopped,
 }
 
-/// A host. Shared by whoever drives the simulation and the processes on it.
+/// A host, shared by the cluster and the processes that run on the host.
 #[derive(Debug)]
 pub(super) struct SimHost {
     pub(super) address: IpAddr,
@@ -247,7 +247,8 @@ impl SimHost {
     fn install_keys(&self) {
         let keys = self.state().keys.clone();
         self.settings.cluster_key_file.iter().for_each(|file| {
-            self.environment.disk.install(file, keys.as_bytes()).ok(); // a node without its key does not start
+            // An error shows later: a node without its key does not start.
+            self.environment.disk.install(file, keys.as_bytes()).ok();
         });
     }
 

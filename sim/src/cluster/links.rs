@@ -1,8 +1,8 @@
-//! Which hosts reach which: cuts both ways and one way, hosts that are held up, and hosts without
-//! power, as one state.
+//! The state of the links between hosts: cuts both ways and one way, stalled hosts, and hosts
+//! without power.
 //!
-//! It says what each pair of hosts should be like; whoever drives the simulation makes it so. Where
-//! several things are wrong with a link the worst counts, and when one is mended the others stay.
+//! This module only computes the state of each link; the cluster applies it to the simulated
+//! network. Of several faults on a link the worst counts, and mending one leaves the others.
 
 use std::collections::BTreeSet;
 
@@ -80,7 +80,7 @@ fn set(hosts: &mut BTreeSet<usize>, host: usize, member: bool) {
 }
 
 #[test]
-fn the_worst_counts_and_mending_one_thing_leaves_the_others() {
+fn the_worst_fault_of_a_link_counts_and_mending_one_leaves_the_others() {
     let mut links = HostLinks::default();
     links.cut(0, 1);
     assert_eq!(links.between(0, 1), HostLink::CutFrom(0, 1));

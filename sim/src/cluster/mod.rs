@@ -1,7 +1,7 @@
 //! Nodes, clients and a probe in one simulation, and everything that can go wrong with them.
 //!
-//! Each method does one thing to the cluster, at the moment between two steps of simulated time;
-//! nothing here decides when. What a method models is in its documentation, with what it does not.
+//! Each method does one thing to the cluster, between two steps of simulated time; scenarios decide
+//! when. A method's documentation says what it models and what it leaves out.
 
 mod byzantine_peer;
 mod clocks;

@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn in_the_ordinary_rack_it_takes_little_more() {
+    fn with_the_default_latency_a_packet_takes_little_longer() {
         let (there, _) = latencies(ClusterShape::default().latency_max);
         assert!((500..=700).contains(&there), "{there} us there");
     }

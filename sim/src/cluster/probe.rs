@@ -1,5 +1,5 @@
-//! A host from which the simulation itself asks nodes, as any client could: what invariants believe
-//! comes from here.
+//! A host from which the simulation itself sends requests to nodes, as any client could. Invariants
+//! get their answers through it.
 
 use crate::client::{HttpAnswer, HttpClient, HttpRequest, NoAnswer, Subscription};
 use std::collections::VecDeque;

@@ -23,8 +23,8 @@ impl SimCluster {
         self.sim.bounce(self.address(node));
     }
 
-    /// The same, with `--accept-clock-jump`: its operator takes the clock for right, whatever it
-    /// says.
+    /// Starts a node with `--accept-clock-jump`: its operator takes the clock for right, whatever
+    /// it says.
     pub fn start_with_clock_accepted(&mut self, node: usize) {
         self.host(node).accept_clock();
         self.start(node);

@@ -1,13 +1,13 @@
 //! A stall: for a while a process executes nothing, as after SIGSTOP or on a machine that swaps.
 //!
-//! turmoil always runs every host. So the host's own executor is given so much other work that it
-//! gets to nothing else: a queue of idle tasks in front of those of the node, just as many as it
-//! takes up in each step, the last of each step moving the host's time on. The node's timers go off
-//! meanwhile, and what they wake stands in the queue behind; so when the stall is over everything
-//! that became due happens late and at once, in the order in which it was due. What the network has
-//! for the host is held by the caller, and comes after that.
+//! turmoil always runs every host, so a stall keeps the host's executor busy instead. Idle tasks
+//! are queued in front of the node's tasks, exactly as many as the executor runs in each step. The
+//! last one of each step advances the host's time. The node's timers fire meanwhile, and the tasks
+//! that they wake queue up behind. After the stall these tasks run late and at once, in the order
+//! in which they were due. The caller holds the packets for the host, which arrive after that.
 //!
-//! It is not exact at its edges: what had arrived just before may still be seen in the first steps.
+//! The start of a stall is not exact: the node may still see, in the first steps, packets that
+//! arrived just before.
 
 use std::future::Future;
 use std::pin::pin;

@@ -8,8 +8,8 @@
 //!
 //! Every node keeps the global home: nodes that do not own it hold the same records as its owners.
 //!
-//! Source: the design, 4.2 (writes, hints, homes that move) and 4.4 (reconciliation): what is
-//! acknowledged anywhere reaches every owner, and owners merge by one rule, smaller stamp and
+//! Source: the design, 4.2 (writes, hints, homes that move) and 4.4 (reconciliation): a record that
+//! is acknowledged anywhere reaches every owner, and owners merge by one rule, smaller stamp and
 //! smaller signatures.
 
 use super::standing::PlacedNodes;

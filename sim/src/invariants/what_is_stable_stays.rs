@@ -386,7 +386,7 @@ fn result(answer: &HttpAnswer) -> String {
 }
 
 #[test]
-fn the_result_of_an_answer_is_what_comes_before_its_meta() {
+fn the_result_of_an_answer_is_the_part_before_its_meta() {
     let body =
         br#"{"result":{"answers":[{"meta":{"a":"b"}}]},"meta":{"lens":"none","stable_at":"5.1"}}"#
             .to_vec();

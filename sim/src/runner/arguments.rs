@@ -1,4 +1,4 @@
-//! What can be asked on the command line.
+//! The arguments of the command line.
 
 use super::seeds::SeedRange;
 use crate::scenario::{ALL, Scenario};

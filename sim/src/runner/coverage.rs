@@ -1,4 +1,4 @@
-//! What a sweep came to over all its scenarios, and what it never came to.
+//! Lists the faults and decisions that a sweep reached over all its scenarios, and those it missed.
 
 use super::report::ScenarioReport;
 use crate::coverage::sites;

@@ -1,8 +1,8 @@
-//! The command line: runs seeds of scenarios on all cores, prints what came of them, and how to run
-//! a failed one again.
+//! The command line: runs seeds of scenarios on all cores, and prints the results and how to replay
+//! a failed seed.
 //!
-//! A seed runs in a thread of its own, so that nothing of it outlives it. The only place here that
-//! reads the machine's clock, to say how fast that was.
+//! Each seed runs in its own thread, so none of its state outlives it. Only the runner reads the
+//! machine's clock, to report the speed.
 
 mod arguments;
 mod coverage;

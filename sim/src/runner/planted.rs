@@ -1,6 +1,6 @@
-//! Planted bugs: each has a scenario that must find it, and how soon it does is told in a table.
+//! Planted bugs: each has a scenario that must find it, and a table shows how soon it does.
 //!
-//! The same scenario holds without the bug: the ordinary runs show that.
+//! The ordinary runs show that the same scenario passes without the bug.
 
 use super::arguments::SimArguments;
 use super::{alone, traced};
@@ -231,7 +231,7 @@ fn as_json(all: &[FoundBug], arguments: &SimArguments) -> String {
 }
 
 #[test]
-fn every_bug_has_a_scenario_that_is_there() {
+fn every_bug_names_an_existing_scenario() {
     PlantedBug::ALL.iter().for_each(|bug| {
         assert!(
             Scenario::named(scenario_for(*bug)).is_some(),

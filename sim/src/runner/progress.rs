@@ -1,4 +1,4 @@
-//! What is said while seeds run: a bar on a terminal, elsewhere a line now and then.
+//! Shows progress while seeds run: a bar on a terminal, elsewhere a line now and then.
 
 use super::replay;
 use crate::run::RunFailure;

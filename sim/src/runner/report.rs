@@ -1,4 +1,4 @@
-//! What came of the seeds of one scenario, as a table for people and as JSON for programs.
+//! The results of the seeds of one scenario, as a table for people and as JSON for programs.
 
 use super::replay;
 use crate::run::{RunFigures, RunOutcome};

@@ -1,4 +1,4 @@
-//! Seeds as they are named on the command line: `17`, or `0..200`, whose end is not in it.
+//! Parses seeds on the command line: `17`, or a range like `0..200`, which excludes its end.
 
 use std::ops::Range;
 use std::str::FromStr;

@@ -1,5 +1,5 @@
-//! Each seed in two processes: their full logs must be the same bytes, or else a seed replays
-//! nothing.
+//! Runs each seed in two processes. Their full logs must be the same bytes, or the seed cannot
+//! replay a run.
 
 use super::arguments::SimArguments;
 use crate::scenario::Scenario;

@@ -2,8 +2,8 @@
 //! the leader dies, or a node restarts.
 //!
 //! A second after the revocation, no node that is in touch with the others takes the key any more.
-//! A node that is cut off may take it until it is back, but lets nobody export or operate with any
-//! key after a minute. A node that restarts never forgets a revocation that it knew.
+//! A node that is cut off may take it until it is back, but after a minute it refuses exports and
+//! operator requests with any key. A node that restarts never forgets a revocation that it knew.
 
 use super::keys::{close, decide, held, make, statuses, until_all};
 use super::{LIVENESS_MAX, Scenario, three_nodes};

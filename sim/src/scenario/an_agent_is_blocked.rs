@@ -1,5 +1,5 @@
-//! The key of an agent leaks, and somebody forges claims with it. Operators block the agent since
-//! its last own claim, while a node is cut off, the leader dies, or a node restarts.
+//! The key of an agent leaks, and an attacker forges claims with it. Operators block the agent
+//! since its last own claim, while a node is cut off, the leader dies, or a node restarts.
 //!
 //! Then the forged claim counts at no node. As of a time before the ruling, every node still
 //! answers as it did.

@@ -3,7 +3,7 @@
 //!
 //! The first node starts without a cluster key, like that of a user who tries the program, and is
 //! restarted to get one. From then on it is a cluster of one, which new nodes join. Before that a
-//! record was erased there: the others take over that its id is taken.
+//! record was erased there: the new nodes must learn that its id is taken.
 
 use super::change::{CHANGE_MAX, disturb, join, until_found, until_settled};
 use super::replication_factor_changes::invariants;

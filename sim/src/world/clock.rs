@@ -1,5 +1,5 @@
-//! The clocks of a simulated host: a wall clock that is off by what the scenario says, and a
-//! monotonic one that goes wrong in fewer ways.
+//! The clocks of a simulated host: a wall clock whose error the scenario sets, and a monotonic
+//! clock that goes wrong in fewer ways.
 //!
 //! Time itself is turmoil's; nothing here reads the machine's.
 
@@ -119,7 +119,7 @@ impl NodeClock for HostClock {
 }
 
 #[test]
-fn a_clock_that_drifts_is_set_right_and_its_monotonic_one_only_goes_on() {
+fn correcting_a_drifted_wall_clock_leaves_the_monotonic_clock_alone() {
     let clock = HostClock::default();
     let at = |clock: &HostClock| (clock.wall_ms() - EPOCH_MS, clock.monotonic().as_millis());
     clock.hands().latest = Duration::from_secs(1_000);

@@ -1,10 +1,9 @@
-//! The disk of a simulated host: storage's disk in memory, with the time that its calls would take,
-//! syncs that fail on request, and a fuse.
+//! The disk of a simulated host: storage's in-memory disk, plus call latency, syncs that fail on
+//! request, and a fuse that cuts the power.
 //!
-//! Calls happen at once and are owed for: whoever used the disk waits afterwards ([`DiskPace`]). So
-//! what a call does is there when its time is over and a little before; power that fails in between
-//! leaves it. Calls of different tasks take their time side by side, as on a disk with a deep
-//! queue.
+//! A call takes effect at once, and its caller waits out the latency afterwards ([`DiskPace`]). So
+//! the effect is there a little early, and survives a power failure during that wait. Calls of
+//! different tasks wait concurrently, as on a disk with a deep queue.
 
 use super::journal::{DiskJournal, DroppedRecord, DurableSince};
 use crate::chance::SimRng;
@@ -133,7 +132,7 @@ impl HostDisk {
     }
 
     /// Makes the power fail at the `call`-th call from now on, from 1: it and all after it fail.
-    /// Whoever drives the simulation asks [`HostDisk::is_blown`] and ends the process.
+    /// The cluster asks [`HostDisk::is_blown`] and ends the process.
     pub fn arm_fuse(&self, call: u64) {
         let mut state = self.state();
         state.memory.fail_at(call, DiskFault::ForEver);
@@ -177,8 +176,8 @@ impl HostDisk {
         state.changes.1 += 1;
     }
 
-    /// Since when a record has been durable on it: since the moment until which whoever synced it
-    /// waits.
+    /// Since when a record has been durable on this disk: the moment at which the wait for its sync
+    /// ends.
     pub fn durable(&self, id: &RecordId) -> DurableSince {
         self.state().journal.durable(id)
     }
@@ -435,7 +434,7 @@ mod tests {
     }
 
     #[test]
-    fn calls_are_owed_for_in_whole_grains_and_nothing_is_forgotten() {
+    fn latency_is_charged_in_whole_grains_and_the_remainder_carries_over() {
         let (disk, file) = disk();
         let call = Duration::from_micros(300);
         disk.owed();
@@ -448,7 +447,8 @@ mod tests {
         });
         let mut paid = Duration::ZERO;
         for _ in 0..100 {
-            file.write_all_at(b"x", 0).unwrap_err(); // a handle from before the crash; the call is owed for all the same
+            // The handle is from before the crash, so the call fails. It still takes time.
+            file.write_all_at(b"x", 0).unwrap_err();
             paid += disk.owed();
         }
         assert_eq!(paid, call * 100);
@@ -482,7 +482,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replaced_disk_is_empty_and_a_fork_is_apart() {
+    fn a_replaced_disk_is_empty_and_a_fork_is_independent() {
         let (disk, _) = disk();
         let fork = disk.fork();
         disk.replace();
@@ -491,7 +491,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_sync_made_durable_is_known_from_then_on_also_when_the_disk_is_replaced() {
+    fn a_synced_record_stays_in_the_journal_when_the_disk_is_replaced() {
         let disk = HostDisk::new(SimRng::of(1));
         let settings = log::LogSettings {
             segment_bytes_max: 1 << 20,

@@ -1,9 +1,9 @@
-//! When which record became durable on a disk, noted by the disk itself at each sync of a file of
-//! the log.
+//! A journal of the time at which each record became durable. The disk updates it at each sync of a
+//! log file.
 //!
-//! It knows what was written to such a file since its last sync, and at the next takes the records
-//! out of it. A sync that fails, and a crash, make nothing durable: recovery writes and syncs anew
-//! what it keeps. What a disk held is still known when another is put in its place.
+//! The journal keeps the bytes written to a log file since its last sync, and parses their records
+//! at the next. A failed sync or a crash makes nothing durable: recovery writes and syncs again the
+//! records that it keeps. The journal survives the replacement of its disk.
 
 use model::{Home, RecordId};
 use std::collections::BTreeMap;

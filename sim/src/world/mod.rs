@@ -1,8 +1,8 @@
-//! What a simulated node has in place of a machine: a disk that takes time and fails, clocks that
-//! jump, sockets of turmoil, messages that get lost, and chance that follows from the seed.
+//! The machine of a simulated node: a disk that takes time and fails, clocks that jump, sockets of
+//! turmoil, lost messages, and seeded random numbers.
 //!
-//! It outlives the processes that run in it: a disk keeps what a crash leaves, a clock its skew. It
-//! decides no fault by itself; scenarios do.
+//! The machine outlives its processes: the disk keeps the data that survives a crash, and the clock
+//! keeps its skew. Scenarios decide all faults; the machine decides none.
 
 mod clock;
 mod disk;

@@ -1,8 +1,7 @@
-//! What becomes of messages on a bad day: datagrams and calls between nodes are lost, doubled and
-//! delayed by chance.
+//! Network faults: datagrams and calls between nodes are lost, doubled and delayed at random.
 //!
-//! Streams are left alone: a simulated stream does not repair itself as a real one does. It never
-//! touches what clients send.
+//! Streams are left alone, since a simulated stream does not repair itself as a real one does.
+//! Requests of clients are never affected.
 
 use crate::chance::SimRng;
 use node::world::{CallFate, RpcFaults};
@@ -217,7 +216,7 @@ fn calls_of_one_kind_are_lost_and_the_others_arrive() {
 }
 
 #[test]
-fn a_port_is_closed_by_itself() {
+fn closing_one_port_leaves_the_other_open() {
     let network_faults = NetworkFaults::new(SimRng::of(1));
     let [one, other] = [1, 2].map(|host| SocketAddr::from(([10, 0, 0, host], 1)));
     network_faults.close(one.ip(), FirewallPort::Gossip);

@@ -1,8 +1,8 @@
-//! What a host says to those that it calls, and hears from them: streams that it opened, both ways,
-//! and datagrams that it sent.
+//! Counts the traffic of a host: both directions of the streams that it opened, and the datagrams
+//! that it sent.
 //!
-//! Nodes open streams to each other and to nobody else, so what all of them count together is what
-//! passed between them, once.
+//! Nodes open streams only to each other, so the sum over all nodes counts the traffic between them
+//! exactly once.
 
 use std::io;
 use std::pin::Pin;

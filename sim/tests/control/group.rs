@@ -1,7 +1,7 @@
-//! Control planes of several nodes, joined by wires that lose, cut and take their time, in one
-//! thread of paused time.
+//! Runs the control planes of several nodes in one thread of paused time, over links that lose, cut
+//! and delay messages.
 //!
-//! They run in simulated worlds, with disks that take time and lose what was not synced. It holds
+//! They run in simulated worlds, whose disks take time and lose unsynced data. This harness holds
 //! no rule of Raft.
 
 use cluster::control::{
@@ -41,7 +41,7 @@ pub(crate) fn run<T>(seed: u64, test: impl Future<Output = T>) -> T {
 /// What joins the nodes.
 struct RaftWires {
     running: Mutex<BTreeMap<NodeId, (u64, ControlPlane)>>,
-    /// Groups of nodes that hear only each other. Whoever is in none is in group 0.
+    /// Groups of nodes that hear only each other. A node that is in none is in group 0.
     sides: Mutex<BTreeMap<NodeId, u64>>,
     /// How many messages of a thousand are lost.
     loss: Mutex<u64>,
@@ -343,8 +343,8 @@ impl RaftGroup {
             && ends.iter().all(|(last, applied)| last == applied)
     }
 
-    /// Notes who leads, and checks what must hold at any moment: whoever has carried out as much
-    /// has the same state, and within a term a later leader has a higher id.
+    /// Notes the leaders, and checks two invariants. Nodes that applied equally many commands have
+    /// the same state. Within a term a later leader has a higher id.
     pub(crate) fn check(&self, leaders: &mut SeenLeaders) {
         let mut states: BTreeMap<u64, Arc<ControlState>> = BTreeMap::new();
         for node in self.running() {

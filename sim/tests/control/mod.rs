@@ -1,4 +1,4 @@
-//! The control planes of several nodes: elections, commands, kills, cuts, and the same twice.
+//! Tests the control planes of several nodes: elections, commands, kills, cuts, and determinism.
 
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
 
@@ -16,7 +16,7 @@ use storage::disk::DiskCrash;
 use tokio::time::sleep;
 
 #[test]
-fn three_nodes_elect_one_and_carry_out_the_same() {
+fn three_nodes_elect_a_leader_and_apply_the_same_commands() {
     run(1, async {
         let group = RaftGroup::found(1, 3).await;
         for number in 0..50 {
@@ -66,7 +66,7 @@ fn founding_again_changes_nothing() {
 }
 
 #[test]
-fn another_leads_within_a_second_of_a_kill() {
+fn a_killed_leader_is_replaced_within_a_second() {
     let mut longest = Duration::ZERO;
     for seed in 0..30 {
         let took = run(seed, async {
@@ -94,7 +94,7 @@ fn another_leads_within_a_second_of_a_kill() {
 }
 
 #[test]
-fn a_cluster_that_lost_its_power_knows_its_state_before_anybody_leads() {
+fn after_a_power_loss_nodes_know_their_state_before_a_leader_is_elected() {
     for seed in 0..10 {
         run(seed, async {
             let mut group = RaftGroup::found(seed, 3).await;
@@ -122,7 +122,7 @@ fn a_cluster_that_lost_its_power_knows_its_state_before_anybody_leads() {
 }
 
 #[test]
-fn without_a_quorum_nothing_is_carried_out_and_with_it_everything_goes_on() {
+fn no_command_is_applied_until_the_quorum_is_back() {
     run(3, async {
         let mut group = RaftGroup::found(3, 3).await;
         let leader = group.leader().unwrap();
@@ -158,7 +158,7 @@ fn without_a_quorum_nothing_is_carried_out_and_with_it_everything_goes_on() {
 }
 
 #[test]
-fn a_node_that_is_cut_off_disturbs_nobody_if_it_may_not_stand_for_election() {
+fn an_isolated_node_with_elections_off_does_not_depose_the_leader() {
     run(4, async {
         let group = RaftGroup::found(4, 3).await;
         let leader = group.leader().unwrap();
@@ -334,7 +334,7 @@ async fn bad_day(seed: u64) -> Vec<String> {
 }
 
 #[test]
-fn on_a_bad_day_nothing_acknowledged_is_lost_and_no_two_states_part() {
+fn under_faults_no_acknowledged_command_is_lost_and_states_never_diverge() {
     for seed in 0..10 {
         let log = run(seed, bad_day(seed));
         assert!(log.len() > 60, "seed {seed}");
@@ -342,7 +342,7 @@ fn on_a_bad_day_nothing_acknowledged_is_lost_and_no_two_states_part() {
 }
 
 #[test]
-fn a_seed_gives_the_same_day_again() {
+fn the_same_seed_gives_the_same_run_under_faults() {
     for seed in [1, 2] {
         let one = run(seed, bad_day(seed));
         let other = run(seed, bad_day(seed));
