@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Runs every fuzz target for a bounded time: fuzz/run.sh [SECONDS], 60 for each by default.
 #
-# New inputs that reach new code are added to corpus/<target>/; `fuzz/run.sh SECONDS minimise` then keeps the fewest
-# inputs that reach the same branches, which is what to commit. A crash fails the run and leaves its input in artifacts/.
+# New inputs that reach new code are added to corpus/<target>/; `fuzz/run.sh SECONDS minimise` then
+# keeps the fewest inputs that reach the same branches; commit those. A crash fails the run and
+# leaves its input in artifacts/.
 # The build folder can be moved with FUZZ_TARGET_DIR.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -1,9 +1,8 @@
-//! Places: how many of something clients may hold at once, like requests under way, and how that is
-//! shared out among them.
+//! Places: a limited resource, such as requests in flight, shared out among clients.
 //!
-//! Whoever is alone may hold all places. While others come, too, and only a quarter is free, a
-//! client that holds a quarter gets no more: one that is slow, or out of hand, leaves room for
-//! them.
+//! A lone client may hold all places. While other clients come too and only a quarter is free, a
+//! client that holds a quarter gets no more. So a slow or runaway client leaves room for the
+//! others.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};

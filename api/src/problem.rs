@@ -1,7 +1,7 @@
 //! Everything that can go wrong with a request, as RFC 9457 problem details.
 //!
-//! A [`Fault`] says what happened; its status and code are fixed here and nowhere else. Details of
-//! a node's own faults go to its log, never into an answer.
+//! A [`RequestFault`] names the error; its status and code are fixed here and nowhere else. Details
+//! of a node's own faults go to its log, never into an answer.
 
 use crate::access::{AccessDenied, QuotaExceeded, QuotaLimit, QuotaStanding};
 use crate::database::{

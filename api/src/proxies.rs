@@ -1,4 +1,4 @@
-//! Load balancers: whose word counts on where a request comes from.
+//! Trusted load balancers, which may state the address that a request comes from.
 
 use axum::http::HeaderMap;
 use ipnet::IpNet;

@@ -1,4 +1,4 @@
-//! Everything that fuzzing found interesting about JSON, checked again on every run.
+//! Replays the JSON fuzzer's corpus on every test run.
 
 #[path = "../../fuzz/checks/corpus.rs"]
 mod corpus;

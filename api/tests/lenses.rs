@@ -1,4 +1,5 @@
-//! What a reader sees of each lens: claims resolved by the real rules, shown by the real interface.
+//! Tests each lens's answer as a reader sees it: resolved by the real rules, shown by the real
+//! interface.
 
 #![expect(
     clippy::unwrap_used,
@@ -223,7 +224,7 @@ async fn every_lens_says_why_with_the_numbers_it_compared() {
 }
 
 #[tokio::test]
-async fn a_claim_shows_what_it_says_and_what_it_counts_for() {
+async fn a_claim_shows_its_content_and_its_appraisal() {
     let (claims, context) = disputed();
     let fake = Arc::new(FakeDatabase::default());
     let lens = Lens::from_word("epoch_aware:none").unwrap();

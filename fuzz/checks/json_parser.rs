@@ -1,7 +1,7 @@
-//! What must hold of the JSON rim, whatever bytes it is handed.
+//! Invariants of the JSON parser for any input.
 //!
-//! It never panics, it takes nothing that another library does not call JSON, and what it takes it
-//! prints so that the same envelope, the same bytes and the same id come back.
+//! The parser never panics, and accepts only text that another library also reads as JSON. An
+//! accepted envelope prints so that the same envelope, the same bytes and the same id come back.
 
 use api::json::{envelope_json, parse_envelope, parse_erasure};
 use model::canonical::{canonical_bytes, id_of};

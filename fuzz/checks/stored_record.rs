@@ -1,7 +1,7 @@
-//! What must hold of the archive of a stored record, whatever bytes it is.
+//! Invariants of reading any bytes as the archive of a stored record.
 //!
-//! It never panics, it takes nothing that breaks a rule of the format, and what it takes encodes
-//! again to a record with the same envelope and the same id.
+//! The reader never panics and accepts no archive that breaks a rule of the format. An accepted
+//! archive encodes again to a record with the same envelope and the same id.
 
 use model::canonical::{canonical_bytes, id_of, signatures_digest};
 use model::record::{

@@ -1,6 +1,7 @@
-//! What must hold of a file that somebody imports, whatever is in it.
+//! Invariants of importing a file with any content.
 //!
-//! It never panics, and what its columns seem to mean can be kept and read again.
+//! The reader never panics, and the meaning that it guesses for the columns can be saved and read
+//! again.
 
 use intake::Mapping;
 use std::io::Cursor;

@@ -1,9 +1,9 @@
 //! How fast the acceptance rule is: one by one, in batches, and beside ed25519-zebra's batch
 //! verifier.
 //!
-//! Time per signature is what matters; criterion prints it as elements a second. Few keys: 8 agents
-//! sign everything; many: every signature has its own agent. Messages are the 48 bytes that records
-//! are signed over.
+//! The figure to watch is the time per signature; criterion prints it as elements a second. Few
+//! keys: 8 agents sign everything; many: every signature has its own agent. Messages are the 48
+//! bytes that records are signed over.
 
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use ed25519_dalek::{Signer, SigningKey};

@@ -1,5 +1,5 @@
-//! Measures sketches: what an element costs to add, what a difference costs to send and to find,
-//! and how often one that is large does not fit. The figures are in the documentation of
+//! Measures sketches: the cost of adding an element, the cost of sending and decoding a difference,
+//! and how often a large difference does not fit. The figures are in the documentation of
 //! `model::sketch`.
 //!
 //! ```text

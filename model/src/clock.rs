@@ -563,7 +563,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_was_wrong_at_the_start_is_right_once_somebody_who_can_tell_says_so() {
+    fn a_clock_that_started_wrong_is_healthy_again_after_a_measurement() {
         let mut clock = HybridClock::restore(Stamp::ZERO, Stamp::ZERO, OFFSET_MS_MAX);
         assert_eq!(clock.health(START + 60_000, 0), Ok(()));
         assert_eq!(

@@ -1,4 +1,4 @@
-//! What nodes agree on, byte for byte.
+//! The data model and the rules on which all nodes agree, byte for byte.
 //!
 //! Records, canonical bytes, ids, signatures, homes, sets, sketches, stamps and lenses. Nothing
 //! here does I/O, reads a clock, draws a random number or knows a transport: every function is a

@@ -1,5 +1,5 @@
-//! Which claims look alike: by the cosine of their vectors, or by how few bits of their images'
-//! hashes differ.
+//! Finds similar claims: by the cosine of their vectors, or by how few bits of their images' hashes
+//! differ.
 
 use crate::id::VisualHash;
 use crate::lens::Millionths;

@@ -1,4 +1,4 @@
-//! What claims answer.
+//! A question: the subject and predicate that claims answer.
 
 use crate::record::{Predicate, Subject};
 

@@ -1,5 +1,5 @@
-//! Signed receipts: what a node says of a record that it has on its disk. Anyone who knows the key
-//! of the node can check it, without the node.
+//! Signed receipts: a node's statement that it has a record on its disk. The node's public key is
+//! enough to check one, without the node.
 
 use crate::acceptance::verify;
 use crate::id::{AgentId, RecordId, Signature};
@@ -48,7 +48,7 @@ fn message(id: RecordId, received_at: Stamp, epoch: u64) -> Vec<u8> {
 }
 
 #[test]
-fn a_proof_holds_for_what_was_signed_and_nothing_else() {
+fn a_proof_holds_only_for_the_signed_fields() {
     let id = RecordId([7; 32]);
     let stamp = Stamp::from_bits(5);
     let proof = StorageProof::sign(id, stamp, 3, &SigningKey::from_bytes(&[1; 32]));

@@ -1,4 +1,4 @@
-//! Why bad input was refused, in words for a person and a code for a program.
+//! The reason for refusing bad input, in words for a person and as a code for a program.
 
 use std::borrow::Cow;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! What a replica holds of a record, as both its store and other nodes name it.
+//! The state of a record at a replica, as both its store and other nodes name it.
 
 use crate::{AgentId, Home, RecordId, Stamp, Timestamp};
 

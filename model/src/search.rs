@@ -1,6 +1,6 @@
-//! What claims are searched for: by words, and by what else they have in common.
+//! The criteria of a search for claims: words, and other properties that claims share.
 //!
-//! How well a claim fits is up to the node that looks: no answer of a lens depends on it.
+//! The searching node alone scores how well a claim fits: no answer of a lens depends on it.
 
 use crate::record::{Predicate, Subject};
 use crate::{AgentId, Question, RecordId, Stamp};

@@ -1,14 +1,14 @@
-//! What a home's set of records is, as bytes: the leaf of one element, and sums of leaves that two
-//! nodes compare.
+//! A home's set of records as bytes: the leaf of one element, and the sums of leaves that two nodes
+//! compare.
 //!
 //! It never sees a record and keeps no set; it only says what an element is and adds elements up.
 //! Equal sums under one secret key mean equal sets, whatever the order in which elements came and
 //! went.
 //!
-//! The sum is taken modulo 2^128 over keyed hashes. Whoever does not know the key cannot choose
-//! elements whose hashes cancel out; so the key is made from what clients never see. Source: Clarke
-//! et al., "Incremental Multiset Hash Functions and Their Application to Memory Integrity
-//! Checking", ASIACRYPT 2003 (MSet-Add-Hash).
+//! The sum is taken modulo 2^128 over keyed hashes. Without the key, a client cannot choose
+//! elements whose hashes cancel out; so the key is made from a secret that clients never see.
+//! Source: Clarke et al., "Incremental Multiset Hash Functions and Their Application to Memory
+//! Integrity Checking", ASIACRYPT 2003 (MSet-Add-Hash).
 
 use crate::hex;
 use crate::id::RecordId;
@@ -224,13 +224,13 @@ mod tests {
         }
 
         #[test]
-        fn what_is_taken_away_may_be_added_to_another_sum(a in leaves(), b in leaves(), c in leaves()) {
+        fn a_difference_of_sums_may_be_added_to_another_sum(a in leaves(), b in leaves(), c in leaves()) {
             let difference = sum(&a).minus(sum(&b));
             prop_assert_eq!(sum(&c).plus(sum(&b)).plus(difference), sum(&c).plus(sum(&a)));
         }
 
         #[test]
-        fn a_sum_reads_back_what_it_was_written_as(leaves in leaves()) {
+        fn a_sum_reads_back_from_its_bytes(leaves in leaves()) {
             let written = sum(&leaves).to_bytes();
             prop_assert_eq!(SetSum::from_bytes(&written), Some(sum(&leaves)));
             prop_assert_eq!(SetSum::from_bytes(&written[1..]), None);

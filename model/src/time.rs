@@ -31,8 +31,8 @@ impl Timestamp {
     /// The timestamp that somebody means by a number, who was asked for milliseconds since the Unix
     /// epoch.
     ///
-    /// What is signed is taken as it is, by [`Timestamp::from_ms`]; this is for whoever signs or
-    /// asks.
+    /// A time that is already signed is taken as it is, by [`Timestamp::from_ms`]. This function is
+    /// for clients that sign or query.
     ///
     /// # Errors
     ///
@@ -218,7 +218,7 @@ fn a_time_in_another_unit_is_told_apart() {
 }
 
 #[test]
-fn a_stamp_reads_back_what_it_prints() {
+fn a_printed_stamp_reads_back() {
     for stamp in [
         Stamp::ZERO,
         Stamp::MAX,

@@ -201,7 +201,7 @@ mod tests {
         }
 
         #[test]
-        fn whatever_is_no_span_is_refused(bits: u64) {
+        fn an_invalid_span_is_refused(bits: u64) {
             prop_assert!(TimeSpan::from_bits(bits).is_none_or(|span| span.to_bits() == bits && span.first() <= span.last()));
         }
     }

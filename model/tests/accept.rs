@@ -112,7 +112,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_batch_says_of_each_what_it_hears_alone(envelopes in prop::collection::vec(envelope(), 0..80)) {
+    fn a_batch_gives_each_envelope_the_verdict_that_it_gets_alone(envelopes in prop::collection::vec(envelope(), 0..80)) {
         let alone: Vec<_> = envelopes.iter().cloned().map(accept).collect();
         prop_assert_eq!(&accept_batch(envelopes.clone()), &alone);
         let mut keys = KeyCache::new(3);
@@ -139,7 +139,7 @@ fn the_first_signature_that_fails_is_named() {
 }
 
 #[test]
-fn a_body_over_its_limit_is_refused_whoever_signs_it() {
+fn a_body_over_its_limit_is_refused_for_any_signer() {
     let refusal = accept(too_large()).unwrap_err();
     assert_eq!(
         (refusal.code, &*refusal.field),
@@ -168,7 +168,7 @@ fn a_body_over_its_limit_is_refused_whoever_signs_it() {
 }
 
 #[test]
-fn a_body_of_unknown_kind_is_kept_if_it_names_those_who_signed_it() {
+fn a_body_of_unknown_kind_is_kept_if_it_names_its_signers() {
     let keys = [key(1), key(2)];
     assert!(accept(opaque(&keys, &bodies::authors(&keys), 0)).is_ok());
     let refusal = accept(opaque(&keys, &bodies::authors(&[key(1)]), 0)).unwrap_err();

@@ -2,7 +2,7 @@
 //! `vectors/stored.json`, for ever.
 //!
 //! A difference means that logs already written could not be read. `UPDATE_VECTORS=1` writes the
-//! file; that is right only for what is new in it.
+//! file; that is right only for new entries.
 
 #![allow(
     clippy::unwrap_used,
@@ -105,7 +105,7 @@ fn archives_are_the_bytes_they_always_were() {
 }
 
 #[test]
-fn what_was_stored_reads_back_at_any_alignment() {
+fn a_stored_archive_reads_back_at_any_alignment() {
     fn shifted<'b>(archive: &[u8], by: usize, buffer: &'b mut Vec<u8>) -> &'b [u8] {
         buffer.clear();
         buffer.resize(by, 0xff);

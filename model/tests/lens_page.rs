@@ -1,4 +1,4 @@
-//! `docs/lenses.md` is right: its claims are resolved, and its tables must say what comes of them.
+//! Checks `docs/lenses.md`: resolves the page's claims and compares the results with its tables.
 
 #![expect(
     clippy::unwrap_used,

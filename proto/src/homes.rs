@@ -82,7 +82,7 @@ impl fmt::Debug for HomeSet {
 }
 
 #[test]
-fn a_set_holds_what_was_put_in_and_takes_no_bit_beyond_the_last_home() {
+fn a_set_holds_its_homes_and_takes_no_bit_beyond_the_last_home() {
     let few: Vec<Home> = [0, 7, 8, 255, 256]
         .into_iter()
         .filter_map(Home::from_number)

@@ -1,7 +1,7 @@
-//! What nodes say to each other: messages and services over gRPC.
+//! The gRPC messages and services between nodes.
 //!
-//! Messages and the services that carry them, no decision: who is asked, what is answered and what
-//! an answer means is decided elsewhere, and no secret is known here.
+//! This crate decides nothing and knows no secret. Other crates choose the node to ask, build the
+//! answers and interpret them.
 //!
 //! Each message is a plain type here and a generated one in [`wire`]; one file in `convert/`
 //! translates between the two, and whatever it lets through is within the limits of [`limits`].

@@ -1,4 +1,4 @@
-//! How long messages and lists may be. A reader refuses what is longer; a writer never makes it.
+//! Length limits of messages and lists. A reader refuses a longer one; a writer never makes one.
 //!
 //! They are part of the format: a limit may rise only with a new protocol version.
 

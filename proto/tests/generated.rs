@@ -1,4 +1,4 @@
-//! The committed code is what the `.proto` files say.
+//! Checks that the committed code matches the `.proto` files.
 
 #[path = "../generator/mod.rs"]
 mod generator;
@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 
 #[test]
-fn the_committed_code_is_what_the_generator_makes() {
+fn the_committed_code_matches_the_generator_output() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("generated");
     fs::create_dir_all(&folder).unwrap();
     generator::generate(&folder).unwrap();

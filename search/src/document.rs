@@ -1,4 +1,4 @@
-//! What the index is told of a record.
+//! The fields of a record that the index receives.
 
 use crate::dates;
 use crate::schema::{Fields, key, question_hash};

@@ -1,5 +1,4 @@
-//! Where the files of an index are: in a folder, never synced, since they are made anew at each
-//! start.
+//! The folder of an index's files. They are never synced, since each start makes them anew.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Write};

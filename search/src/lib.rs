@@ -1,8 +1,8 @@
 //! A full-text index over the claims of one node.
 //!
 //! Claims go in with [`ClaimIndex`], and [`ClaimFinder`] finds them by their words, by ranges of
-//! their values, and counts them by name. The index is derived and begins empty at each start:
-//! whoever has it feeds it from the log. It never decides what counts, and knows no other node.
+//! their values, and counts them by name. The index is derived and begins empty at each start: the
+//! node feeds it from the log. It never decides which claims count, and knows no other node.
 //!
 //! [Tantivy](https://docs.rs/tantivy) does the work. This crate says what a word is, and which
 //! words are near enough to another one.

@@ -1,4 +1,4 @@
-//! What is found, and what is not.
+//! Tests which claims a search finds, and which it does not.
 
 use crate::{ClaimFinder, ClaimIndex, ClaimText, SourceText, TextValue};
 use model::record::{Predicate, Subject};
@@ -124,7 +124,7 @@ fn a_claim_is_found_by_its_words_its_notes_and_its_source() {
 }
 
 #[test]
-fn a_search_is_narrowed_by_what_claims_have_in_common() {
+fn a_search_is_narrowed_by_shared_properties_of_claims() {
     let folder = tempfile::tempdir().unwrap();
     let (_index, finder) = filled(folder.path());
     let subject = |text: &str| Subject::new(text).unwrap();
@@ -260,7 +260,7 @@ fn claims_are_counted_by_name() {
 }
 
 #[test]
-fn what_was_erased_is_in_no_file() {
+fn an_erased_claim_is_in_no_file() {
     let folder = tempfile::tempdir().unwrap();
     let (mut index, _) = filled(folder.path());
     let has = |word: &[u8]| {
@@ -281,7 +281,7 @@ fn what_was_erased_is_in_no_file() {
 }
 
 #[test]
-fn a_search_finds_what_a_scan_does() {
+fn a_search_finds_the_same_claims_as_a_scan() {
     const WORDS: [&str; 12] = [
         "alder", "birch", "cedar", "elder", "hazel", "larch", "maple", "olive", "pines", "rowan",
         "sorbs", "yewty",

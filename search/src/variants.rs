@@ -1,7 +1,7 @@
 //! The words of an index that may stand for a word of a search.
 //!
-//! A word that somebody wrote stands for itself and its inflections. Only a word that nobody wrote,
-//! in any field, is taken for the beginning of others, or else for a misspelt one.
+//! A word that occurs in the index matches itself and its inflections. Only a word that occurs in
+//! no field is taken as a prefix of others, or else as misspelt.
 
 use crate::find::ClaimFinder;
 use crate::index::SearchError;

@@ -1,4 +1,4 @@
-//! What a word is: the same one in capitals, with accents or without them.
+//! Splits text into words, ignoring capitals and accents.
 //!
 //! Chinese, Japanese, Thai and others write no spaces between words. There each two characters that
 //! follow each other are a word.

@@ -1,6 +1,9 @@
-//! The only way from a handler to the database: every call is cut to what the request may do.
+//! The guard between handlers and the database: it restricts every call to the request's rights.
 //!
-//! What lies outside of a key's prefixes is answered like what does not exist.
+//! Two lookups in `routes/context.rs` read records without the guard: the sources and the agents'
+//! names of claims that the request was already shown.
+//!
+//! A subject or record outside a key's prefixes is answered as if it did not exist.
 
 use super::key::ClientKey;
 use super::ring::{Access, KeyGrant, KeySigners};

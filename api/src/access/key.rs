@@ -1,4 +1,4 @@
-//! A client's key: what the client holds, and what the control plane keeps of it.
+//! A client's key: the token that the client holds, and the entry that the control plane keeps.
 
 use super::quota::KeyLimits;
 use super::scope::KeyScope;
@@ -111,8 +111,8 @@ pub enum AccessToken {
     Machine([u8; SECRET_BYTES]),
 }
 
-/// The secret by which a node knows an operator on its own machine: whoever can read the node's
-/// data folder has it. No other node takes it.
+/// The secret by which a node knows an operator on its own machine: any user who can read the
+/// node's data folder has it. No other node takes it.
 #[derive(Clone)]
 pub struct MachineToken(blake3::Hash);
 

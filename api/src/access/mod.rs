@@ -1,10 +1,13 @@
-//! Who may do what: the keys of clients, and what a request with one may see and do.
+//! Access control: the keys of clients, and the rights that a key gives to a request.
 //!
-//! A cluster is **open** until an operator makes the first key: everybody who reaches a listener
-//! may do all that it offers. From then on a request needs a key, and gets what the key's
-//! [`KeyScope`]s name. [`KeyRing`] tells which key a request has; `GuardedDatabase` is the only way
-//! from a handler to the database, and cuts every read and write to what the key allows.
-//! [`QuotaMeter`] counts what each client uses.
+//! A cluster is **open** until an operator makes the first key: any client that reaches a listener
+//! may use all its routes. From then on a request needs a key, and has the rights of the key's
+//! [`KeyScope`]s. [`KeyRing`] finds the key of a request. [`QuotaMeter`] counts each client's
+//! usage.
+//!
+//! Handlers read and write through `GuardedDatabase`, which restricts every call to the key's
+//! rights. Two lookups in `routes/context.rs` read records without it: the sources and the agents'
+//! names of claims that the request was already shown.
 
 mod guard;
 mod key;

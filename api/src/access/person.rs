@@ -1,4 +1,4 @@
-//! People who log in: what each may do, by what the issuer of their tokens says of them.
+//! The rights of people who log in, derived from the claims in their issuer's tokens.
 
 use super::scope::KeyScope;
 use serde_json::{Map, Value};
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn people_may_do_what_all_their_grants_say() {
+    fn a_person_has_the_rights_of_all_matching_grants() {
         let text =
             "groups=urn:x:dba: root; email=ann@example.com: read geo://, feed;groups=all: feed";
         let grants = PersonGrants::parse(text).unwrap();
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_person_is_called_by_what_is_known_for_sure() {
+    fn a_person_is_named_by_verified_email_else_username_else_sub() {
         let ann = json!({"email": "ann@x", "email_verified": false, "preferred_username": "ann", "sub": "7"});
         assert_eq!(person(ann).name(), Some("ann"));
         assert_eq!(

@@ -1,8 +1,9 @@
-//! Quotas: what a client may use in a second, and what it has used.
+//! Quotas: each client's limits per second, and its usage so far.
 //!
-//! Each node counts by itself, and hears every second what the others counted in theirs. It grants
-//! what they leave of a limit, and never less than its own share: so a client gets its limit
-//! through one node as through all. A node that is cut off from most others grants its share alone.
+//! Each node counts usage locally and receives the other nodes' counts every second. It grants the
+//! part of a limit that the others leave unused, and never less than its own share. So a client
+//! gets the same limit through one node as through all. A node that is cut off from most others
+//! grants only its share.
 
 use super::key::KeyId;
 use super::storage::StorageMeter;
@@ -678,7 +679,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_used_beyond_a_limit_is_waited_for() {
+    fn a_client_waits_off_its_usage_beyond_a_limit() {
         let meter = &meters(1)[0];
         let limits = KeyLimits {
             bytes: Some(1000),
@@ -744,7 +745,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_only_sends_what_is_refused_is_held_off() {
+    fn a_program_that_sends_only_refused_requests_is_held_off() {
         let meter = &meters(1)[0];
         let limits = KeyLimits::default();
         let refuse = |ms| {

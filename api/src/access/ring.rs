@@ -1,4 +1,4 @@
-//! The keys of a cluster as a node knows them, and which one a request has.
+//! A node's copy of the cluster's keys, and the lookup of a request's key.
 
 use super::key::{AccessToken, ClientKey, KeyId, MachineToken};
 use super::quota::KeyLimits;
@@ -61,7 +61,7 @@ enum Holder {
     Anybody,
     /// An operator on the machine of the node.
     Machine,
-    /// Whoever has a key.
+    /// A client with a key.
     Key(Arc<KeyGrant>),
 }
 
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_known_by_its_secret_and_allows_what_its_scopes_say() {
+    fn a_key_is_known_by_its_secret_and_grants_its_scopes() {
         let (one, token) = key(1, &["read a", "operate"], Some(10));
         let (other, _) = key(2, &["write *", "feed"], None);
         let ring = KeyRing::new([&one, &other], Some(MachineToken::new(&[9; 32])));

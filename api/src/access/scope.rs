@@ -1,4 +1,4 @@
-//! What a key allows: rights, and parts of all subjects.
+//! The scopes of a key: its rights, and the subjects that they cover.
 
 use model::record::{KnownKind, Subject};
 use model::search::SubjectPart;
@@ -171,8 +171,8 @@ impl SubjectScope {
         }
     }
 
-    /// Whether a record may be shown to whoever names it, or taken from whoever sends it: also one
-    /// that is about no subject.
+    /// Whether a record may be shown to a client that names it, or taken from a client that sends
+    /// it. This includes a record that is about no subject.
     pub fn takes(&self, body: &RecordBody) -> bool {
         let is_global = matches!(about(body), AboutSubjects::Global);
         self.lists(body) || (is_global && !self.is_empty())
@@ -288,7 +288,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_parts_select_what_the_scope_has_in_order_and_once(
+        fn the_parts_select_each_subject_of_the_scope_once_and_in_order(
             prefixes in prop::collection::vec("[ab/!]{1,4}", 0..4),
             wanted in prop::option::of("[ab/!]{1,3}"),
             asked in prop::collection::btree_set("[ab/!]{1,5}", 1..40),

@@ -1,7 +1,7 @@
-//! What clients have stored in all, for those whose key has a limit for it.
+//! Counts the total bytes stored by each client whose key has a storage limit.
 //!
-//! Each node counts what comes through it, and hears from the control plane now and then what came
-//! through all. So a client may store a few seconds' worth more than its limit, once.
+//! Each node counts the writes that it takes, and periodically gets the cluster's totals from the
+//! control plane. So a client may exceed its limit once, by a few seconds of writes.
 
 use super::key::KeyId;
 use std::collections::BTreeMap;
@@ -64,7 +64,7 @@ pub fn add(sums: &mut StoredBytes, family: KeyId, bytes: u64) {
 }
 
 #[test]
-fn what_is_told_counts_once() {
+fn reported_bytes_count_once() {
     let meter = StorageMeter::default();
     let key = KeyId([1; 8]);
     meter.add(key, 10);

@@ -1,5 +1,5 @@
-//! Limits for what a client writes: how much each of its agents may send, and how much its key may
-//! store in all.
+//! Limits on a client's writes: how much each of its agents may send, and how much its key may
+//! store in total.
 
 use super::guard::GuardedDatabase;
 use super::ring::KeyGrant;
@@ -47,7 +47,8 @@ impl GuardedDatabase<'_> {
         let Some(max) = limit.filter(|max| self.stored(grant) >= *max) else {
             return self.store(grant, batch, terms).await;
         };
-        // What is there already costs nothing, and whoever sends it again wants its receipt.
+        // A record that is already stored costs nothing, and a client that resends it wants its
+        // receipt.
         let look_up = SubmitTerms {
             dry_run: true,
             ..terms

@@ -1,6 +1,6 @@
-//! Why it came out so, in one sentence for people.
+//! Explains the outcome of a lens in one sentence for people.
 //!
-//! Programs read the word beside it; the sentences may change with any release.
+//! Programs should read the code word beside the sentence, which may change with any release.
 
 use super::claims::NumberedClaims;
 use super::shape::Decimal;

@@ -1,4 +1,4 @@
-//! From what a lens made of a question to what a reader sees, and why.
+//! Turns a lens's resolution of a question into the answer and the explanation that a reader sees.
 //!
 //! `result` is a function of the page's answers alone; nothing of this node enters it.
 

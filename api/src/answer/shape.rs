@@ -128,9 +128,9 @@ pub(crate) struct Meta {
     pub(crate) placement_epoch: u64,
     /// How many copies were consulted.
     pub(crate) copies_consulted: u16,
-    /// How old what was read may be: what was acknowledged longer ago is in the answer, whoever was
-    /// away meanwhile. Null where that is not known: who answered has met no other owner since it
-    /// came back, and none could be reached.
+    /// How stale the answer may be: it includes every write acknowledged longer ago, even if nodes
+    /// were away meanwhile. Null where that is not known: the answering node has not been in sync
+    /// with another owner since it came back, and none could be reached.
     pub(crate) freshness_ms: Option<u64>,
     /// The `result` of the same question with an `as_of` at or before this never changes again, on
     /// any node, but that an erased claim is listed as erased: `<ms>.<counter>`. It follows the
@@ -630,7 +630,7 @@ fn numbers_print_alike_on_every_machine() {
 }
 
 #[test]
-fn what_is_long_is_sent_from_where_it_is_and_all_pieces_are_the_result() {
+fn long_answers_are_sent_uncopied_and_the_pieces_join_to_the_result() {
     let answer = |length| Arc::from(serde_json::value::to_raw_value(&"x".repeat(length)).unwrap());
     for (lengths, pieces) in [
         (vec![], 1),

@@ -1,4 +1,5 @@
-//! Who asked what, and what they were told; and who did what else.
+//! Types of the audit log: each question with its client and answer, and other requests with their
+//! clients.
 
 use axum::body::Bytes;
 use model::{RecordId, Stamp, Timestamp};
@@ -20,8 +21,7 @@ pub struct AskedQuestion {
     pub agent: Option<String>,
     /// The name of the key that it has.
     pub key: Option<String>,
-    /// Path and parameters: whoever asks again like this gets the same answer, as far as it was
-    /// stable.
+    /// Path and parameters: repeating this request gives the same answer, as far as it was stable.
     pub question: String,
     /// The subject that was asked about, if it was one.
     pub subject: Option<String>,
@@ -39,8 +39,8 @@ pub struct AskedQuestion {
     pub digest: ResultDigest,
 }
 
-/// What is kept of a result: reckoned by whoever writes it down first, and known for all who were
-/// sent the same.
+/// The digest of a result: computed for the first audit entry that is written, and shared by all
+/// requests that got the same result.
 #[derive(Clone, Debug, Default)]
 pub struct ResultDigest(Arc<OnceLock<DigestedResult>>);
 
@@ -203,7 +203,7 @@ pub struct AuditPlan {
     pub until: Option<Timestamp>,
     /// About this subject.
     pub subject: Option<String>,
-    /// By whoever calls itself so.
+    /// Asked by a client that gives this agent name.
     pub agent: Option<String>,
     /// With the key of this name.
     pub key: Option<String>,

@@ -1,5 +1,4 @@
-//! Whose word counts for more, by decision of operators: curators, and tiers that agents were
-//! granted.
+//! The authorities that operators appoint: curators, and the tiers granted to agents.
 
 use model::record::SourceClass;
 use model::{AgentId, Stamp};

@@ -1,4 +1,4 @@
-//! Changes of a cluster that an operator asks for, and what they come to.
+//! The cluster changes that an operator can request, and their outcomes.
 
 use super::{ReadError, Speaks};
 use serde::Serialize;

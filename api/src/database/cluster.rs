@@ -1,5 +1,4 @@
-//! What a node knows of its cluster: who is in it, how each of them is, and how many copies are
-//! missing.
+//! A node's view of its cluster: the members, the health of each, and the number of missing copies.
 
 use super::PendingMoves;
 use serde::Serialize;

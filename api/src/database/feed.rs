@@ -1,4 +1,4 @@
-//! Following what is accepted: what is asked for, what comes, and why not.
+//! Types of the feed of accepted records: the request, the events and the errors.
 
 use super::{ClaimFilter, DatabaseFuture, QuestionSelection, ReadError};
 use crate::json::write_envelope;
@@ -41,8 +41,7 @@ pub enum FeedStart {
 /// Somebody who follows what is accepted.
 pub trait Feed: fmt::Debug + Send {
     /// What comes next. Waits for it; an empty list says only that the node is still there. `None`
-    /// at the end: whoever wants to go on does so at this node or another one, from the last
-    /// cursor.
+    /// at the end: a subscriber can resume at this node or another one, from the last cursor.
     fn next(&mut self) -> DatabaseFuture<'_, Option<Vec<FeedItem>>>;
 }
 
@@ -53,7 +52,7 @@ pub enum FeedItem {
     Record(Arc<FeedRecord>),
     /// Everything up to here was told.
     Cursor(String),
-    /// The body of a record was erased; whoever holds a copy of it is to know.
+    /// The body of a record was erased; subscribers that hold a copy need to know.
     Erased(RecordId),
     /// A record that was accepted and that no node can read: a gap.
     Missing(RecordId),

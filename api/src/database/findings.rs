@@ -1,4 +1,4 @@
-//! What is not well with a node or its cluster: one judgement for readiness, status, metrics and
+//! Findings: the problems of a node or its cluster, judged once for readiness, status, metrics and
 //! alerts.
 
 use serde::Serialize;

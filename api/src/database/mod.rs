@@ -1,4 +1,4 @@
-//! What the HTTP interface needs underneath: a [`Database`].
+//! The [`Database`] trait, through which the HTTP interface uses a node.
 //!
 //! This crate declares it and never implements it, except as a fake in tests. All futures are
 //! boxed, so that handlers know a `dyn Database` and are compiled once.

@@ -1,4 +1,4 @@
-//! Reading: what is asked, what is answered, and why not.
+//! Types of reads: requests, answers and errors.
 
 use super::ResultDigest;
 use crate::access::SubjectScope;

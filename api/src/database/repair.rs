@@ -1,5 +1,4 @@
-//! How a node does with those that are to have the same records, and what an operator may change of
-//! that.
+//! The state of repair between a node and its replicas, and an operator's controls for it.
 
 use serde::Serialize;
 use std::ops::RangeInclusive;
@@ -71,7 +70,7 @@ pub struct RepairTotals {
     pub comparisons: u64,
     /// What they cost on the wire, both ways, without the records.
     pub metadata_bytes: u64,
-    /// Records that came to this node by comparisons, whoever held them.
+    /// Records that came to this node by comparisons, from any peer.
     pub bodies: u64,
     /// Those of them that were here already.
     pub needless_bodies: u64,

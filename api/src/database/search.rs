@@ -1,4 +1,4 @@
-//! Searching: by words, and by what claims have in common.
+//! Types of searches: by words, and by properties that claims share.
 
 use model::Question;
 use model::search::{ClaimSearch, CountedField, FoundClaim};

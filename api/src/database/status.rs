@@ -1,4 +1,4 @@
-//! What a node says about itself.
+//! The status that a node reports about itself.
 
 use model::lens::Lens;
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! Where a record comes from, and what became of it.
+//! The trace of a record: its origin and its later history.
 
 use super::StoredEnvelope;
 use model::{RecordId, Stamp};

@@ -1,4 +1,4 @@
-//! Writing: what is asked, what is answered, and why not.
+//! Types of writes: requests, answers and errors.
 
 use crate::access::QuotaExceeded;
 use model::{InputRefusal, RecordId, Stamp};

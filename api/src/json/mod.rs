@@ -1,8 +1,7 @@
 //! The JSON rim: bytes in, well-formed envelopes out, and back.
 //!
-//! Everything a body's types cannot refuse by themselves is refused here: what is not JSON, keys
-//! that stand twice or are not known, wrong types, other spellings of bytes. Signatures are not
-//! verified here.
+//! This module refuses the errors that a body's types cannot catch: invalid JSON, duplicate or
+//! unknown keys, wrong types, other spellings of bytes. It does not verify signatures.
 
 mod envelope;
 #[cfg(feature = "http")]

@@ -1,4 +1,4 @@
-//! Where in a JSON text a value stands, for people: `object.value`, `signatures[1].agent_id`.
+//! The position of a value in a JSON text, for people: `object.value`, `signatures[1].agent_id`.
 //!
 //! A path is a chain of borrowed links and is never printed on the way to success.
 

@@ -1,7 +1,7 @@
 //! From an envelope to JSON: the body's canonical bytes with `signatures` as the last member.
 //!
-//! [`super::parse_envelope`] reads back the same envelope, and printing that gives the same bytes;
-//! so what one node exports another imports byte for byte.
+//! [`super::parse_envelope`] reads back the same envelope, and printing that gives the same bytes.
+//! So one node imports another node's export byte for byte.
 
 use model::canonical::write_body;
 use model::{Envelope, hex};

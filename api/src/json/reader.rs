@@ -1,8 +1,7 @@
 //! A strict JSON reader that is asked for one value after the other.
 //!
-//! It builds no tree and never guesses: what is not JSON by RFC 8259 is refused, and so are a key
-//! that stands twice, nesting beyond [`DEPTH_MAX`] and lone surrogates. One pass, about 1 ns a
-//! byte.
+//! It builds no tree and never guesses. It refuses text that is not JSON by RFC 8259, duplicate
+//! keys, nesting beyond [`DEPTH_MAX`] and lone surrogates. One pass, about 1 ns a byte.
 
 use super::path::JsonPath;
 use model::{InputRefusal, RefusalCode};
@@ -374,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_json_is_refused() {
+    fn invalid_json_is_refused() {
         let wrong = [
             "",
             " ",
@@ -465,12 +464,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_another_library_prints_is_read(value in json()) {
+        fn the_reader_accepts_json_printed_by_another_library(value in json()) {
             prop_assert_eq!(skip(value.to_string().as_bytes()), Ok(()));
         }
 
         #[test]
-        fn what_is_read_another_library_reads_too(text in r#"[\[\]{}:,"\\u0-9a-fnlrtse+. -]{0,24}"#) {
+        fn another_library_accepts_all_json_that_the_reader_accepts(text in r#"[\[\]{}:,"\\u0-9a-fnlrtse+. -]{0,24}"#) {
             if skip(text.as_bytes()).is_ok() {
                 prop_assert!(serde_json::from_str::<serde_json::Value>(&text).is_ok() || text.contains('e'));
             }

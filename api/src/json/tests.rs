@@ -1,4 +1,5 @@
-//! The rim against the vectors that every language must pass, and against itself.
+//! Tests the JSON reader and printer against the vectors that every language must pass, and against
+//! each other.
 
 use super::*;
 use model::acceptance::accept;
@@ -326,7 +327,7 @@ fn envelope() -> impl Strategy<Value = Envelope> {
 
 proptest! {
     #[test]
-    fn what_is_printed_is_read_back_byte_for_byte(envelope in envelope()) {
+    fn a_printed_envelope_reads_back_byte_for_byte(envelope in envelope()) {
         let printed = envelope_json(&envelope);
         let read = parse_envelope(&printed, None).unwrap();
         prop_assert_eq!(&read, &envelope);

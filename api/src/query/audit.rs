@@ -19,7 +19,7 @@ pub(crate) struct AuditQuery {
     until: Option<String>,
     /// Only what was asked about this subject.
     subject: Option<String>,
-    /// Only by whoever calls itself so.
+    /// Only from clients that give this agent name.
     agent: Option<String>,
     /// Only with the key of that name.
     key: Option<String>,
@@ -43,7 +43,7 @@ pub(crate) struct AuditedRequestsQuery {
     since: Option<String>,
     /// Only what came before that time.
     until: Option<String>,
-    /// Only by whoever calls itself so.
+    /// Only from clients that give this agent name.
     agent: Option<String>,
     /// Only with the key of that name.
     key: Option<String>,

@@ -1,9 +1,8 @@
 //! From the parameters of `GET /v1/constraints` to its plans: two questions about the context and
 //! about each subject above it.
 //!
-//! What stands above a subject is what is left of it without its last part, a part being whatever
-//! follows a `/`, up to its scheme: above `geo://country/BO` stand `geo://country` and `geo://`;
-//! above `Tesla_Inc` stands nothing.
+//! A subject's parent is the subject without its last `/`-separated part, up to the scheme. Above
+//! `geo://country/BO` stand `geo://country` and `geo://`; `Tesla_Inc` has no parent.
 
 use super::{ConstraintsQuery, QueryParameters, follows_aliases, plan, refuse};
 use crate::database::{QueryPlan, QuestionSelection};

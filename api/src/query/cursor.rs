@@ -1,12 +1,13 @@
-//! Where a page ended, as an opaque text that the client hands back.
+//! The cursor: an opaque text that marks the end of a page, and that the client hands back.
 //!
 //! ```text
-//! hex of: version 1 | as_of 8, big-endian | digest 8 | length of the subject 2, big-endian | subject | predicate
+//! hex of: version 1 | as_of 8, big-endian | digest 8 | length of the subject 2, big-endian
+//!         | subject | predicate
 //! ```
 //!
-//! It pins the time, so that all pages are of one moment, and the digest of the parameters, so that
-//! it is refused with any other query. It is no secret and proves nothing: whoever makes one up
-//! only starts somewhere else.
+//! The cursor pins the time, so all pages show one moment. It also pins the digest of the
+//! parameters, so any other query refuses it. It is no secret and proves nothing: a forged cursor
+//! only starts the page somewhere else.
 
 use model::record::{Predicate, Subject};
 use model::{Question, Stamp, canonical, hex};

@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_in_a_feed_is_refused() {
+    fn parameters_that_make_no_sense_in_a_feed_are_refused() {
         for query in [
             "lens=none",
             "as_of=1.0",

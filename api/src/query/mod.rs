@@ -1,7 +1,7 @@
 //! From the parameters of a read to a [`QueryPlan`].
 //!
-//! Nothing is guessed: what is not known, not well spelt or contradicts itself is refused with the
-//! parameter's name.
+//! The parser never guesses: it refuses an unknown, malformed or contradictory parameter, and names
+//! it.
 
 mod audit;
 mod constraints;
@@ -435,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn claims_are_asked_for_by_what_they_look_like() {
+    fn a_query_can_ask_for_similar_claims() {
         let near = |query| plan(query).unwrap().selection.near;
         let vector = Vector::new(&[0.5, f64::from(0.1_f32)]).unwrap();
         assert_eq!(

@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_accepted_since_a_day_began_is_behind_the_day_before() {
+    fn since_a_date_means_after_the_last_stamp_of_the_day_before() {
         let search = searched("since=2026-12-22").unwrap();
         assert_eq!(search.after, Stamp::end_of_ms(1_797_897_600_000 - 1));
     }

@@ -1,4 +1,4 @@
-//! What operators ask, on a listener of their own.
+//! The routes for operators, served on a listener of their own.
 
 use super::body;
 use super::describe::{

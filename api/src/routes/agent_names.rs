@@ -1,5 +1,5 @@
-//! What agents call themselves: each can claim a name for itself, on the subject `agent://` with
-//! its id.
+//! The names of agents: each agent can claim a name for itself, on the subject `agent://` with its
+//! id.
 //!
 //! Names stand beside an answer like the titles of sources, so that its result is the same
 //! everywhere. Anybody may take any name: only the key tells agents apart.
@@ -97,7 +97,7 @@ async fn look_up(database: &dyn Database, agent: AgentId) -> Option<String> {
 }
 
 #[test]
-fn the_authors_of_an_answer_are_found_but_not_what_looks_like_them() {
+fn the_authors_of_an_answer_are_found_and_lookalike_text_is_ignored() {
     let [one, other] = ["0a".repeat(32), "0b".repeat(32)];
     let answer = format!(
         r#"{{"value":"\"authors\":[\"{one}\"]","authors":["{one}","{other}"],"x":{{"authors":[]}}}}"#

@@ -1,8 +1,8 @@
-//! Bodies on their way: a request takes its place among those that are worked on once there is
-//! work.
+//! Requests whose bodies are still arriving: a request takes an in-flight place only once there is
+//! work to do.
 //!
-//! Until then it has a place among those that wait for their bodies. There are more of these, since
-//! each costs little.
+//! Until then it holds a place among the requests that wait for their bodies. There are more of
+//! these places, since each costs little.
 
 use super::body::BodyPace;
 use super::context::SharedState;

@@ -1,4 +1,5 @@
-//! Who asked what: noted with every answer, and shown to whoever asks. So is who did what else.
+//! The audit log: notes the client and question of every answer, and serves these entries and those
+//! of other requests.
 
 use super::describe::ExportProblems;
 use super::served::Requester;

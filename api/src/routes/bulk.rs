@@ -2,7 +2,7 @@
 //!
 //! Lines are gathered into batches, a bounded number of batches is under way at once, and the body
 //! is read no faster than they are stored. Memory is bounded by `batch_bytes_max` times
-//! `batches_in_flight_max`, and what [`results`] keeps.
+//! `batches_in_flight_max`, plus the buffer of [`results`].
 
 use super::App;
 use super::body::{self, BodyPieces, NDJSON};

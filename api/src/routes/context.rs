@@ -1,5 +1,5 @@
-//! What a handler gets: what all requests share, and the database as far as this request may use
-//! it.
+//! A handler's context: the state that all requests share, and the database restricted to this
+//! request's rights.
 
 use super::agent_names::KnownAgents;
 use super::served::OperatorOrder;
@@ -24,7 +24,7 @@ use tokio::sync::Semaphore;
 
 /// What all requests share.
 pub(crate) struct HandlerState {
-    /// Nobody reaches it but through [`App::database`].
+    /// Handlers reach it through [`App::database`], or unguarded through this file's other methods.
     database: Arc<dyn Database>,
     pub(crate) settings: ApiSettings,
     pub(crate) inflight: Arc<SharedPlaces>,

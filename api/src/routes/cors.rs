@@ -1,7 +1,6 @@
-//! Which pages of other sites a browser lets ask here: the CORS protocol of the Fetch standard.
+//! CORS, as in the Fetch standard: tells browsers which other sites' pages may call this API.
 //!
-//! None, unless their origins are named. There are no cookies here, so nothing is ever allowed with
-//! credentials.
+//! Only named origins may. The API has no cookies, so it never allows requests with credentials.
 
 use axum::extract::Request;
 use axum::http::uri::Authority;

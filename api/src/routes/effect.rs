@@ -1,6 +1,7 @@
-//! What came of a record that was taken: whether it counts, what it replaces, and why not.
+//! The effect of an accepted record: whether it counts, which claims it replaces, or why it does
+//! not.
 //!
-//! It costs a look at what the record is about, so it is told where it is asked for.
+//! Finding the effect costs a read of the record's target, so it is reported only on request.
 
 use super::App;
 use crate::database::{ClaimView, QueryPlan, ResolvedQuestion, SubmitError};

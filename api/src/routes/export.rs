@@ -1,4 +1,4 @@
-//! Every record out, a line each.
+//! Exports every record, one per line.
 
 use super::App;
 use super::describe::ExportProblems;

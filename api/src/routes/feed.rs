@@ -1,7 +1,7 @@
-//! What is accepted, as it is accepted: server-sent events, or a JSON object a line.
+//! Streams records as they are accepted: as server-sent events, or as one JSON object per line.
 //!
-//! Nothing waits here for a client that does not read: the next records are asked for when the last
-//! were taken.
+//! The handler buffers nothing for a slow client: it fetches the next records only after the client
+//! took the last.
 
 use super::App;
 use super::describe::ExportProblems;
@@ -29,9 +29,10 @@ const RETRY: &[u8] = b"retry: 500\n\n";
 /// Follow what is accepted anywhere in the cluster.
 ///
 /// Records come within milliseconds, each at least once, and seldom twice: their `id` tells them
-/// apart. Now and then comes a `cursor`: everything up to there was sent. Whoever goes on from the
-/// last cursor (`from`, or `Last-Event-ID`), at this node or any other, after any time, misses
-/// nothing; what was sent after it comes again. `received_at` is provisional until then.
+/// apart. Now and then comes a `cursor`: everything up to there was sent. A client that resumes
+/// from the last cursor (`from`, or `Last-Event-ID`), at this node or any other, after any time,
+/// misses nothing; records sent after that cursor come again. `received_at` is provisional until
+/// then.
 ///
 /// In lines, an object is a record (`id`, `received_at`, `record`), or has one of these keys:
 /// `cursor`, `erased` (the id of a record whose body was erased; forget it), `missing` (the id of

@@ -1,4 +1,4 @@
-//! Keys of clients: who has one, and for what. For operators with a root key.
+//! Routes that manage the keys of clients and their scopes, for operators with a root key.
 
 use super::body;
 use super::describe::{AdminProblems, ChangeProblems};

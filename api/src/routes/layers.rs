@@ -1,5 +1,4 @@
-//! What stands in front of every handler: counting, limits, and problem details for whatever goes
-//! wrong.
+//! The middleware in front of every handler: counting, limits, and problem details for every error.
 
 use super::arrival::arrived;
 use super::context::{AdmittedAccess, SharedState};

@@ -1,5 +1,5 @@
-//! What was looked up lately, to stand beside answers: kept for some seconds, since it may change
-//! or be erased.
+//! Caches the lookups that accompany answers, for a few seconds only, since a record may change or
+//! be erased.
 
 use std::collections::BTreeMap;
 use std::future::Future;

@@ -1,4 +1,4 @@
-//! Counting what a request uses, so that each client stays within its limits.
+//! Meters the usage of each request, so that each client stays within its limits.
 
 use super::context::SharedState;
 use crate::access::{Access, QuotaExceeded, QuotaHolder, QuotaPass, QuotaStanding, QuotaUse};
@@ -67,8 +67,8 @@ impl RequestMeter {
         }))
     }
 
-    /// Waits until it is the turn of a read, if its client has a limit for time. Whoever waits uses
-    /// none; but others of the same client may have used it up meanwhile.
+    /// Waits until it is the turn of a read, if its client has a limit for time. A waiting read
+    /// uses no time, but the client's other reads may use it up meanwhile.
     pub(super) async fn turn(
         &mut self,
         app: &SharedState,

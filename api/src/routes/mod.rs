@@ -1,4 +1,4 @@
-//! Which path is answered by what, and what stands in front of all of them.
+//! The routers: the handler of each path, and the middleware in front of all handlers.
 //!
 //! Every route is registered together with its description, so none is missing from the OpenAPI
 //! document.

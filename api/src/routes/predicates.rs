@@ -1,4 +1,4 @@
-//! The words in use: what curators say of predicates.
+//! Lists the predicates as curators have defined them.
 
 use super::App;
 use super::describe::QueryProblems;

@@ -1,4 +1,4 @@
-//! What load balancers, Prometheus and readers of the interface ask.
+//! Routes for load balancers, Prometheus and readers of the API documentation.
 
 use super::describe::{Health, KeyProblems, ProbeProblems, Readiness};
 use super::{App, DescribedRoutes};

@@ -1,9 +1,10 @@
-//! When the results of many lines are sent: once the request is whole, or while it still comes.
+//! Decides when the results of a bulk upload are sent: after the request has ended, or while it
+//! still arrives.
 //!
-//! nginx and many clients stop sending a request when its answer begins. So results wait for its
-//! end, unless the client evidently reads while it sends. What waits is bounded by
-//! `results_bytes_max` for one request, and [`SHARES`] times that for all; beyond it the answer
-//! begins, and memory is bounded by what the client takes.
+//! nginx and many clients stop sending a request when its answer begins. So results wait for the
+//! request's end, unless the client evidently reads while it sends. Waiting results are bounded by
+//! `results_bytes_max` for one request, and [`SHARES`] times that for all. Beyond that bound the
+//! answer begins, and the client's reading pace bounds the memory.
 
 use super::App;
 use crate::database::SubmitError;

@@ -1,4 +1,5 @@
-//! Which requests are noted for the audit, besides questions, and what of them.
+//! Chooses the requests, other than questions, that the audit log notes, and the details that it
+//! keeps.
 
 use super::context::{AdmittedAccess, SharedState};
 use crate::access::Access;

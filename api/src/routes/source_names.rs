@@ -1,4 +1,4 @@
-//! What the sources are called on which the claims of an answer rest.
+//! Looks up the titles of the sources on which an answer's claims rest.
 //!
 //! An answer names them by their ids alone, so that its result is the same everywhere. The titles
 //! stand beside it, and are kept for some seconds: a source may be erased.
@@ -41,8 +41,8 @@ pub(crate) struct NamedSource {
 pub(crate) struct KnownSources(LookedUp<RecordId, NamedSource>);
 
 impl KnownSources {
-    /// The sources on which the claims of these answers rest, by their ids. Whoever was shown a
-    /// claim may know what it rests on.
+    /// The sources on which the claims of these answers rest, by their ids. A client that was shown
+    /// a claim may also see its source.
     pub(crate) async fn of(
         &self,
         database: &dyn Database,

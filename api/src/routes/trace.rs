@@ -1,4 +1,5 @@
-//! Where a record comes from and what became of it; gold standards; and what a source carries.
+//! Routes for a record's origin and later history, for gold standards, and for the claims resting
+//! on a source.
 
 use super::describe::{AnyEnvelope, QueryProblems, RecordProblems};
 use super::read::{QUERY, resolve};

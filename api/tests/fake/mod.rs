@@ -1,4 +1,5 @@
-//! A database that keeps envelopes in memory and answers queries with what the test hands it.
+//! A database that keeps envelopes in memory and answers queries with the results that the test
+//! supplies.
 
 #![allow(dead_code, reason = "each test file uses its own part")]
 

@@ -1,4 +1,5 @@
-//! Keys: who needs one, what each allows, and what is there for nobody else.
+//! Tests of keys: which requests need one, each key's rights, and the records hidden from other
+//! keys.
 
 use crate::fake::MACHINE;
 use crate::{TestHttp, TestReply, envelope_of, page};
@@ -201,7 +202,7 @@ async fn how_long_a_404_takes_does_not_tell_whether_there_is_a_hidden_record() {
 }
 
 #[tokio::test]
-async fn what_is_outside_of_a_prefix_is_not_there() {
+async fn records_outside_a_prefix_appear_not_to_exist() {
     let http = TestHttp::new();
     *http.fake.page.lock().unwrap() = Some(Ok(page()));
     http.key(&["root"]).await;
@@ -247,7 +248,7 @@ async fn what_is_outside_of_a_prefix_is_not_there() {
 }
 
 #[tokio::test]
-async fn a_key_sends_what_its_own_agents_sign() {
+async fn a_key_sends_records_signed_by_its_own_agents() {
     let http = TestHttp::new();
     http.key(&["root"]).await;
     let claim = envelope_of("assertion");

@@ -1,5 +1,5 @@
-//! The audit: every question that is answered is noted as anybody can ask it again, with who asked
-//! and what they got.
+//! Tests of the audit log: it notes every answered question in a repeatable form, with its client
+//! and answer.
 
 use crate::{TestHttp, page};
 use api::database::AuditPosition;
@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 #[tokio::test]
-async fn every_answer_is_noted_with_who_got_it() {
+async fn every_answer_is_noted_with_its_client() {
     let http = TestHttp::new();
     let mut told = page();
     Arc::make_mut(&mut told.answers[0]).question.subject = Subject::new("a b").unwrap();

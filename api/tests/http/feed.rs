@@ -1,5 +1,5 @@
-//! The feed: the same things told as server-sent events and in lines, and what a subscriber may ask
-//! for.
+//! Tests of the feed: server-sent events and lines carry the same content, and subscribers can
+//! filter it.
 
 use crate::{TestHttp, TestReply, envelopes};
 use api::database::{FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
@@ -133,7 +133,7 @@ async fn a_browser_goes_on_where_it_was() {
 }
 
 #[test]
-fn a_record_without_what_is_asked_for_is_not_wanted() {
+fn a_feed_skips_records_that_lack_the_filtered_field() {
     let wanted = |plan: FeedPlan| -> Vec<_> {
         let records = records();
         let taken = records

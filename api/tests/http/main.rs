@@ -1,4 +1,4 @@
-//! The client interface over a database in memory: what each request is answered with.
+//! Tests the response to each request of the client interface, over a database in memory.
 
 #![expect(
     clippy::unwrap_used,

@@ -155,7 +155,7 @@ async fn an_operator_changes_a_setting_of_a_cluster_and_not_of_a_node_alone() {
 }
 
 #[tokio::test]
-async fn an_operator_rules_on_whose_word_counts_for_more_and_sees_since_when() {
+async fn an_operator_appoints_authorities_and_sees_since_when() {
     let http = TestHttp::new();
     let post = async |path: &str, body: String| {
         http.send(

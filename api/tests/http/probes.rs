@@ -1,4 +1,4 @@
-//! What load balancers, Prometheus and readers of the documentation ask for.
+//! Tests of the routes for load balancers, Prometheus and readers of the documentation.
 
 use crate::TestHttp;
 use api::database::ReadinessPart;

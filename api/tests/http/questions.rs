@@ -1,4 +1,4 @@
-//! Answers to questions: the winner, what it overruled, and why.
+//! Tests of answers to questions: the winner, the claims that it overruled, and the reason.
 
 use crate::{TestHttp, envelope_of, page};
 use api::ApiSettings;
@@ -10,7 +10,7 @@ use model::{RecordId, Stamp};
 use serde_json::Value;
 
 #[tokio::test]
-async fn a_trace_hands_out_what_was_signed_and_says_what_counts() {
+async fn a_trace_returns_the_signed_records_and_says_which_count() {
     let http = TestHttp::new();
     let claim = envelope_of("assertion");
     let id = http.post("/v1/assert", claim.clone()).await.json()["id"]
@@ -87,7 +87,7 @@ async fn gold_standards_are_listed_as_they_were_signed() {
 }
 
 #[tokio::test]
-async fn what_rests_on_a_source_is_asked_for_by_its_id_without_a_lens() {
+async fn claims_on_a_source_are_queried_by_its_id_without_a_lens() {
     let http = TestHttp::new();
     *http.fake.page.lock().unwrap() = Some(Ok(page()));
     let id = "ab".repeat(32);
@@ -109,7 +109,7 @@ async fn what_rests_on_a_source_is_asked_for_by_its_id_without_a_lens() {
 }
 
 #[tokio::test]
-async fn an_answer_shows_the_winner_and_why_and_what_it_overruled() {
+async fn an_answer_shows_the_winner_the_reason_and_the_overruled_claims() {
     let http = TestHttp::new();
     *http.fake.page.lock().unwrap() = Some(Ok(page()));
     let reply = http.get("/v1/query?limit=1").await;
@@ -290,7 +290,7 @@ async fn pages_of_named_origins_may_ask() {
 }
 
 #[tokio::test]
-async fn what_is_found_is_answered_unless_it_counts_no_more() {
+async fn a_search_answers_with_a_found_claim_unless_it_no_longer_counts() {
     let http = TestHttp::new();
     let page = page();
     let question = page.answers[0].question.clone();

@@ -1,4 +1,4 @@
-//! Limits of clients: who is answered with 429, and for how long.
+//! Tests of quotas: which clients get a 429, and for how long.
 
 use crate::{TestHttp, TestReply, envelope_of, envelopes, page};
 use api::ApiSettings;
@@ -161,7 +161,7 @@ async fn an_agent_that_sends_too_much_leaves_the_others_their_records() {
 }
 
 #[tokio::test]
-async fn a_client_that_sends_only_what_is_refused_is_held_off() {
+async fn a_client_that_sends_only_refused_requests_is_held_off() {
     let client = LimitedClient::new(json!({})).await;
     for _ in 0..100 {
         assert_eq!(client.ask("/v1/query?what=1").await.status, 400);

@@ -1,5 +1,5 @@
-//! What is refused, and what the database cannot do now: each a problem with its status, code and
-//! field.
+//! Tests that each refused request and each database failure becomes a problem with its status,
+//! code and field.
 
 use crate::{REFUSALS, TestHttp, envelope_of};
 use api::ApiSettings;
@@ -159,7 +159,7 @@ async fn every_bad_request_is_a_problem_with_its_status_code_and_field() {
 }
 
 #[tokio::test]
-async fn what_the_database_cannot_do_is_told_from_what_is_refused() {
+async fn database_failures_are_distinguished_from_refusals() {
     let http = TestHttp::new();
     let claim = envelope_of("assertion");
     let mut table = String::new();

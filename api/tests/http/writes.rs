@@ -1,4 +1,4 @@
-//! What is written, erased and exported, and how each record is answered.
+//! Tests of writing, erasing and exporting records, and of the response for each record.
 
 use crate::{TestHttp, envelope_of, envelopes};
 use api::database::SubmitError;
@@ -222,7 +222,7 @@ async fn a_dry_run_stores_nothing() {
 }
 
 #[tokio::test]
-async fn what_is_exported_is_taken_elsewhere_byte_for_byte() {
+async fn an_export_is_imported_elsewhere_byte_for_byte() {
     let here = TestHttp::new();
     here.post("/v1/records", envelopes().join("\n")).await;
     let exported = here.get("/v1/records").await;

@@ -1,6 +1,6 @@
 //! The folder of a log that the fuzzer's bytes describe.
 //!
-//! The first byte says what to begin with, the second what to do with it, and the rest is either a
+//! The first byte chooses the initial folder, and the second the action on it. The rest is either a
 //! segment or a list of edits, six bytes each. Nothing here judges the result.
 
 use super::{Files, forge};

@@ -1,9 +1,9 @@
-//! What must hold of a log, whatever its files hold when it is opened.
+//! Invariants of a log that is opened on files with any content.
 //!
-//! Nothing panics; a folder is refused only for what an operator can act on; every frame that is
-//! served stands, CRC and all, in a segment; scanning, stopping and going on, verifying and reading
-//! by position agree; what was served before an append, a compaction, a crash and a restart is
-//! served after them, and so is what was appended.
+//! Nothing panics. A folder is refused only for a reason that an operator can act on. Every served
+//! frame stands in a segment, CRC included. Scanning, resuming a scan, verifying and reading by
+//! position agree. Frames served before an append, a compaction, a crash and a restart are served
+//! afterwards, and so are the appended frames.
 
 mod folder;
 mod forge;

@@ -1,7 +1,7 @@
 //! Many signatures at once, by a random linear combination of their equations.
 //!
-//! It says what [`super::signature`] says of each, faster; it never says more. Coefficients are
-//! derived from the batch itself, so the answer stays a pure function of the bytes.
+//! A batch gives each signature the same verdict as [`super::signature`], only faster. Coefficients
+//! are derived from the batch itself, so the answer stays a pure function of the bytes.
 //!
 //! With T = R + kA - SB for each signature, the batch holds if `[8] sum(z T) = 0`, with 128-bit z.
 //! A signature that does not hold has `[8]T` of prime order L, so whatever the others are at most

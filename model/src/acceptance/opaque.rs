@@ -1,8 +1,8 @@
-//! The one thing that is read in a body of unknown kind: whether it names the authors it came with.
+//! The only check on a body of unknown kind: it must name the authors who signed it.
 //!
-//! Without it anybody could hand over a stranger's words under his own signature, and a later
-//! release, which knows the kind, would refuse what this one accepted. Nothing else in such a body
-//! is looked at, and nothing is parsed into values.
+//! Without the check an agent could submit a stranger's body under its own signature. A later
+//! release, which knows the kind, would then refuse a record that this one accepted. Nothing else
+//! in such a body is looked at, and nothing is parsed into values.
 
 use crate::hex;
 use crate::record::OpaqueBody;

@@ -99,7 +99,7 @@ fn escape(byte: u8, out: &mut Vec<u8>) {
 }
 
 #[test]
-fn strings_escape_what_rfc_8785_escapes_and_nothing_else() {
+fn strings_escape_exactly_the_characters_of_rfc_8785() {
     let mut out = Vec::new();
     string(
         "\u{0}\u{8}\t\n\u{b}\u{c}\r\u{1f}\"\\/\u{7f}é\u{2028}😀",

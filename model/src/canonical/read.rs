@@ -1,5 +1,6 @@
-//! Reading canonical bytes of a body whose keys are known: in their order, without values of any
-//! other shape. What it reads may still be spelt wrongly; the caller writes it again and compares.
+//! Reads the canonical bytes of a body whose keys are known: in their order, without values of any
+//! other shape. The input may still be spelt wrongly, so the caller writes the body again and
+//! compares.
 
 /// Canonical bytes, read from the front.
 #[derive(Debug)]

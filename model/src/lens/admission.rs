@@ -1,7 +1,7 @@
-//! Whose word counts at all, by decision of the cluster's operators.
+//! Admission: the cluster's operators decide which agents count at all.
 //!
-//! A record counts if each of its signers does: whoever signs with an agent that does not count
-//! signs again without it.
+//! A record counts if each of its signers does. If one signer does not count, the others must sign
+//! the record again without it.
 
 use super::ExclusionReason;
 use crate::id::AgentId;

@@ -1,4 +1,4 @@
-//! What a claim counts for by what is known beside it: tier, trust and votes.
+//! Appraises a claim by its context: tier, trust and votes.
 //!
 //! The same for every lens, whether it asks for them or not. Nothing here compares claims.
 

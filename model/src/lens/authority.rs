@@ -1,7 +1,7 @@
 //! The strongest populated tier decides, however many speak below it.
 //!
 //! Inside the tier the claim of the highest confidence times trust wins, after decay, in millionths
-//! (halves up: what differs by less is a tie); ties to the newer, then to the smaller id. A count
+//! (halves up: a smaller difference is a tie); ties to the newer, then to the smaller id. A count
 //! of claims never matters.
 
 use super::decay::WeightDecay;

@@ -1,9 +1,8 @@
-//! How the claims on one question were voted on.
+//! Counts the votes on the claims of one question.
 //!
 //! Each agent has one vote on a question: its newest on any claim there, by the clamped timestamp,
-//! ties to the smaller id. A vote of several authors is one of each. What an author of a claim says
-//! of that claim does not count: it is as if it had never been said, so an older vote of the same
-//! agent on another claim stands.
+//! ties to the smaller id. A vote of several authors counts for each. An author's vote on its own
+//! claim is ignored entirely, so that agent's older vote on another claim stands.
 
 use super::VotePoll;
 use super::claim::clamped;

@@ -1,4 +1,4 @@
-//! Which claims may win, and why the others may not.
+//! Selects the claims that may win, and gives the reason for excluding each of the others.
 //!
 //! A claim accepted after `as_of` is not seen at all. One by an agent whose word does not count is
 //! excluded, and changes nothing for others. Of those seen, a retracted one is excluded, then one
@@ -7,10 +7,10 @@
 //! then one that does not hold at `valid_at`, then one whose authors have said something else since
 //! ([`super::statements`]). Nothing here weighs a claim.
 //!
-//! Supersession is a fact of the record set at `as_of` and asks nothing else of the successor:
-//! whoever replaced a claim has moved on from it, also when the replacement is itself retracted or
-//! `rejected`, or holds at another time. Otherwise withdrawing a claim would bring back the one it
-//! had replaced. For the same reason the links of a chain are all superseded but the last.
+//! Supersession is a fact of the record set at `as_of` and asks nothing else of the successor. An
+//! author who replaced a claim has moved on from it, also when the replacement is itself retracted
+//! or `rejected`, or holds at another time. Otherwise withdrawing a claim would bring back the one
+//! it had replaced. For the same reason the links of a chain are all superseded but the last.
 
 use super::context::signed_by_any;
 use super::order::{OrderedClaim, newest_first};

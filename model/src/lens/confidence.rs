@@ -1,6 +1,6 @@
 //! The claim whose authors are surest wins, taken at their word or times the trust in them.
 //!
-//! After decay, in millionths (halves up: what differs by less is a tie); ties to the newer, then
+//! After decay, in millionths (halves up: a smaller difference is a tie); ties to the newer, then
 //! to the smaller id. No tier and no count of claims ever matters.
 
 use super::authority::weight;

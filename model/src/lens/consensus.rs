@@ -5,8 +5,8 @@
 //! are counted, together never below 0. A value's representative is the newest of the claims by
 //! which it is held (ties to the smaller id); between values of equal support the newer
 //! representative decides, then the one of the smaller id. A value stands beside the winner's if
-//! everybody who holds the winner's holds it as well. A candidate by which nobody counts stays a
-//! runner-up, behind those of its value that are held.
+//! every voice that holds the winner's holds it as well. A candidate by which no voice counts stays
+//! a runner-up, behind those of its value that are held.
 
 use super::conflict::part;
 use super::order::{OrderedClaim, tie};

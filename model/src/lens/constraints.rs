@@ -1,4 +1,4 @@
-//! Rules that hold side by side: every value that a claim states, and nobody wins.
+//! Rules that hold side by side: the lens shows every stated value and picks no winner.
 //!
 //! Made for predicates such as `must_use` and `forbidden`, where a second value does not contradict
 //! the first: there an author's rules stand until it supersedes or retracts them, as where a

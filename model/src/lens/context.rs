@@ -1,8 +1,8 @@
-//! What is known beside the claims on a question, as of the time that it is asked for.
+//! The context of the claims on a question, as of the query's time.
 //!
-//! Claims are judged by other records (retractions, votes, sources, epochs, outcomes) and by what
-//! the cluster's operators have decided (curators, granted tiers). Whoever resolves a question
-//! gathers that and hands it over as plain values; nothing here looks anything up.
+//! Claims are judged by other records (retractions, votes, sources, epochs, outcomes) and by the
+//! decisions of the cluster's operators (curators, granted tiers). The caller gathers these and
+//! passes them as plain values; nothing here looks anything up.
 
 use super::{AgentAdmission, Millionths};
 use crate::id::{AgentId, RecordId};
@@ -93,8 +93,9 @@ impl AuthorStanding {
         self.has_curator(signers) || signers.iter().map(AgentId::from).any(is_author)
     }
 
-    /// Whether `signers` may take a retraction back: whoever signed it may, and a curator unless an
-    /// author of the claim did. Nobody says for authors that they still stand by their word.
+    /// Whether `signers` may take a retraction back: any of its signers may, and so may a curator
+    /// unless an author of the claim signed it. Only authors can say that they still stand by their
+    /// claim.
     pub fn may_undo<Author>(
         &self,
         signers: &[AgentId],
@@ -175,7 +176,7 @@ impl SourceIdentity {
 pub struct KnownSource {
     /// No claim that rests on it has a stronger tier.
     pub class: SourceClass,
-    /// What the source is, whoever describes it: [`SourceIdentity::of`].
+    /// The source's identity, the same for every agent that describes it: [`SourceIdentity::of`].
     pub identity: SourceIdentity,
     /// The retraction that withdrew it, if one counts.
     pub withdrawn_by: Option<RecordId>,

@@ -6,11 +6,11 @@
 //!
 //! The way of a claim: [`StoredClaim::of`] views it in place, `appraisal` says what it counts for,
 //! `candidates` sifts it, with `statements`, which finds what its authors have said since. `voices`
-//! counts authors, and those who repeat one source as one. A file per rule ranks the claims. The
-//! way of what judges claims into a context: outcomes through [`trust`](fn@trust), votes through
-//! [`VoteCount`]. Invariants: each claim seen at `as_of` is either a candidate or excluded with a
-//! reason; what is excluded changes nothing but the list of what is excluded; ties go to the newer
-//! claim, then to the smaller id.
+//! counts authors, and those who repeat one source as one. A file per rule ranks the claims.
+//! Records that judge claims enter a context as follows: outcomes through [`trust`](fn@trust),
+//! votes through [`VoteCount`]. Invariants: each claim seen at `as_of` is either a candidate or
+//! excluded with a reason; an excluded claim changes nothing but the list of exclusions; ties go to
+//! the newer claim, then to the smaller id.
 
 mod admission;
 mod appraisal;

@@ -1,4 +1,4 @@
-//! What a lens made of the claims on one question.
+//! A lens's resolution of the claims on one question.
 //!
 //! Plain values that name claims by their position in the slice that the lens was given. They never
 //! copy a claim.

@@ -1,5 +1,5 @@
-//! Which lens: a rule, alone or behind `epoch_aware:`, and the words that stand for it in requests
-//! and answers.
+//! The choice of a lens: a rule, alone or behind `epoch_aware:`, and its name in requests and
+//! answers.
 
 /// How the claims on one question are resolved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -111,7 +111,7 @@ impl Lens {
 }
 
 #[test]
-fn a_lens_reads_back_what_it_prints() {
+fn a_printed_lens_reads_back() {
     for lens in Lens::all() {
         assert_eq!(Lens::from_word(lens.as_str()), Some(lens));
     }

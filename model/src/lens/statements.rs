@@ -1,4 +1,4 @@
-//! An author's word on a question is what it said last.
+//! Statements: on each question, only an author's latest statement counts.
 //!
 //! The claims of one author that carry the same `timestamp` are one **statement**: their values
 //! stand side by side. A newer statement replaces the author's older ones; where a predicate has

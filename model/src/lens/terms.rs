@@ -1,4 +1,4 @@
-//! Under which terms claims are resolved.
+//! The terms under which claims are resolved.
 //!
 //! Plain values. Nothing here parses the words of a request.
 

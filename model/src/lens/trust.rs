@@ -1,10 +1,9 @@
-//! How far agents are trusted, by what curators found of their claims.
+//! Computes the trust in each agent from the outcomes that curators recorded for its claims.
 //!
-//! Everybody begins at one half. A claim that agrees with a gold standard adds 0.05, one that does
-//! not takes 0.10, within 0 to 1, and each gold standard counts once for an agent: its first
-//! outcome by `received_at`, ties to the smaller id. What was gained or lost halves every 30 days,
-//! so that trust has to be earned again, and may be. Nothing here looks at votes or at how many
-//! agree.
+//! Every agent begins at one half. A claim that agrees with a gold standard adds 0.05, one that
+//! does not takes 0.10, within 0 to 1, and each gold standard counts once for an agent: its first
+//! outcome by `received_at`, ties to the smaller id. A gain or loss halves every 30 days, so that
+//! trust has to be earned again, and may be. Nothing here looks at votes or at how many agree.
 
 use super::decay::faded;
 use super::{AuthorStanding, Millionths};
@@ -67,7 +66,7 @@ struct GoldFinding {
 }
 
 impl AgentFindings {
-    /// Takes an outcome, whoever signed it and whoever it is about. Cost: O(log n).
+    /// Takes an outcome, without checking its signer or the agent that it is about. Cost: O(log n).
     pub fn take(&mut self, outcome: &StoredOutcome<'_>) {
         let StoredOutcome {
             received_at,

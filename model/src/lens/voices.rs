@@ -1,4 +1,4 @@
-//! Who says what: one voice for each author, and one for all who repeat one source.
+//! Groups claims into voices: one for each author, and one for all authors who repeat one source.
 //!
 //! An author stands by its last word: the values of its newest statement, each by its newest claim;
 //! where a predicate has many values, by all that it ever stated. A claim of several authors counts

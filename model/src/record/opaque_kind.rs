@@ -1,7 +1,7 @@
 //! Kinds of records that are stored and sent as an [`OpaqueBody`], which every release keeps.
 //!
-//! A kind says here what the index, access keys and upgrades need to know of it. None of them names
-//! a kind.
+//! Each kind declares here the facts that the index, access keys and upgrades need. None of those
+//! three names a kind.
 
 use super::{OPAQUE_KINDS, OpaqueBody, Predicate, Subject};
 

@@ -1,4 +1,5 @@
-//! What curators say of a predicate: how many values it has, what it means, its type and unit.
+//! A curator's definition of a predicate: how many values it has, its meaning, its type and its
+//! unit.
 //!
 //! It is stored and sent as an [`OpaqueBody`], which every release keeps and forwards: so it needs
 //! no format of its own, and nodes of an earlier release may be in the cluster.

@@ -1,4 +1,4 @@
-//! Whether a stored record keeps the limits of the format.
+//! Checks that a stored record keeps the limits of the format.
 //!
 //! rkyv checks the structure of an archive and knows nothing of ranges, orders and lengths. The
 //! rules here are those of the constructors of the typed parts, read in place; nothing is copied,

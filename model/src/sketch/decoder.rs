@@ -1,4 +1,4 @@
-//! Finds what one set has and the other lacks, from the symbols of both.
+//! Decodes the difference between two sets from the symbols of both.
 
 use super::{SYMBOLS_KEPT, SetSketch, SketchItem, SketchKey, SketchSymbol};
 
@@ -22,8 +22,8 @@ pub enum DecoderState {
 
 /// What two sets differ by, ascending.
 ///
-/// From a peer that lies it is anything at all, so look each up: whoever has an item here has its
-/// element, else it is a lie.
+/// A lying peer can make this anything, so look each item up. The side listed as having an item
+/// must have its element, or the peer lied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SketchDifference {
     /// Items of the own set that the other lacks.

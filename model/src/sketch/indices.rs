@@ -1,4 +1,4 @@
-//! At which symbols of a sketch an item is, from one draw to the next.
+//! Draws, one after the other, the indices of the sketch symbols that hold an item.
 
 use super::SYMBOLS_KEPT;
 

@@ -22,7 +22,7 @@ impl SketchKey {
     /// What tells its derivation from all others.
     const CONTEXT: &str = "stemedb 2026 v1 key of sketches";
 
-    /// The sketch key of this number of whoever holds this key of the sets.
+    /// Derives the sketch key with this number from the key of the sets.
     pub fn of(sets: &SetKey, number: u32) -> Self {
         Self {
             secret: sets.derived(Self::CONTEXT, number),

@@ -1,23 +1,23 @@
-//! A rateless sketch of a set of elements: symbols from which two nodes find what one has and the
-//! other lacks.
+//! A rateless sketch of a set of elements: symbols from which two nodes find the difference between
+//! their sets.
 //!
 //! It sees no record and no log; it adds up what it is given. Equal sets give equal sketches,
 //! whatever came and went in which order, and the difference of two sketches is the sketch of the
 //! difference, at about 1.4 symbols a differing element however large the sets are. Source: Yang,
 //! Gilad and Alizadeh, "Practical Rateless Set Reconciliation", SIGCOMM 2024 (arXiv 2402.02668).
 //!
-//! An element is an [`SketchItem`] of 12 bytes: home, millisecond and 40 bits of hash, so that who
-//! holds the element finds it. Each item is in symbol 0, and in symbol `i` with probability
-//! `1/(1 + i/2)`; a [`SketchSymbol`] is the xor of its items, the xor of their checks, and how many
-//! they are. A symbol of a difference that holds one item shows it; taken out of the others it
-//! leaves more that hold one, until all are empty ([`SketchDecoder`]). Being linear, sketches of
-//! homes add up: two nodes sum those that they share and exchange one.
+//! An element is an [`SketchItem`] of 12 bytes: home, millisecond and 40 bits of hash, so that a
+//! node holding the element can find it. Each item is in symbol 0, and in symbol `i` with
+//! probability `1/(1 + i/2)`; a [`SketchSymbol`] is the xor of its items, the xor of their checks,
+//! and how many they are. A symbol of a difference that holds one item shows it; taken out of the
+//! others it leaves more that hold one, until all are empty ([`SketchDecoder`]). Being linear,
+//! sketches of homes add up: two nodes sum those that they share and exchange one.
 //!
-//! What is fixed, since nodes must agree on it: the bits of an item, the 17 bytes of a symbol, the
+//! Nodes must agree on these, so they are fixed: the bits of an item, the 17 bytes of a symbol, the
 //! draws behind its indices (64 bits from the key, SplitMix64 from there), and that indices are
 //! found in integers alone.
 //!
-//! **What is kept**: the first 1,024 symbols of a set ([`SYMBOLS_KEPT`]), current with each
+//! **Kept symbols**: the first 1,024 symbols of a set ([`SYMBOLS_KEPT`]), current with each
 //! element. Up to 650 differences they suffice, at 700 they do 98 times in 100, at 750 37 times;
 //! then trees are compared in their place. Memory: 20 bytes a symbol, so 20,480 a home and 5.3 MB
 //! for 257. An element changes 13 symbols on average (`2 ln(1,024/2 + 1)` is 12.5), and with its
@@ -25,16 +25,16 @@
 //! elements come in all homes in turn. Measured on a machine that was busy, by
 //! `cargo run --release -p model --example sketch`.
 //!
-//! **What chance can do**. A symbol of several items may look like one by a check of 32 bits. With
+//! **Chance collisions**. A symbol of several items may look like one by a check of 32 bits. With
 //! 700 differences symbols change 10,000 times, and each change is looked at once at most; so a
 //! decoder is misled less than once in 400,000 times. It then ends without a difference, or with
-//! one that names an item which nobody has. Elements of one home and one millisecond that agree in
-//! 40 bits of hash, one in 10^12 such pairs, have the same item: if one of them is in one set and
-//! the other in the other, nothing shows it here; the sums of [`crate::set`] do.
+//! one that names an item which neither set has. Elements of one home and one millisecond that
+//! agree in 40 bits of hash, one in 10^12 such pairs, have the same item: if one of them is in one
+//! set and the other in the other, nothing shows it here; the sums of [`crate::set`] do.
 //!
-//! **What malice can do**. Hashes, checks and indices depend on the [`SketchKey`], which clients
-//! never see, so chosen ids cancel out or crowd as rarely as others. A node that lies has the key.
-//! It can send symbols that decode to whatever it likes, so what is decoded is only a hint where to
+//! **Malicious input**. Hashes, checks and indices depend on the [`SketchKey`], which clients never
+//! see, so chosen ids cancel out or crowd as rarely as others. A node that lies has the key. It can
+//! send symbols that decode to whatever it likes, so a decoded difference is only a hint where to
 //! look; but it costs no more than [`SYMBOLS_KEPT`] symbols, one item a symbol, and one walk along
 //! the indices an item.
 

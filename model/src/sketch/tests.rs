@@ -108,7 +108,7 @@ proptest! {
     }
 
     #[test]
-    fn an_item_reads_back_what_it_was_written_as(
+    fn an_item_reads_back_from_its_bytes(
         home in 0..Home::COUNT, stamp: u64, leaf: [u8; 16], other: u128,
     ) {
         let home = Home::from_number(home).unwrap();
@@ -174,7 +174,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(40))]
 
     #[test]
-    fn a_difference_is_exactly_what_one_has_and_the_other_lacks(
+    fn a_difference_is_exactly_the_items_in_only_one_set(
         start in 0..1_000_000_u64, count in 0..600_u64, parts in 0..=8_u64, common in 0..200_u64, block in 1..200_usize,
     ) {
         let mine = count * parts / 8;
@@ -289,8 +289,8 @@ fn symbols_under_another_key_are_of_no_set() {
     assert_eq!(format!("{other:?}"), "SketchKey(2, ..)");
 }
 
-/// Whoever guesses a key finds elements that crowd under it; under the cluster's they are as any
-/// others.
+/// An attacker can find elements that crowd under a guessed key; under the cluster's key they
+/// spread like any others.
 #[test]
 fn elements_chosen_under_another_key_do_not_crowd() {
     let guessed = SketchKey::of(&SetKey::new([9; 32]), 1);
@@ -338,7 +338,7 @@ fn elements_chosen_under_another_key_do_not_crowd() {
 }
 
 #[test]
-fn what_is_kept_is_as_large_as_the_documentation_says() {
+fn kept_symbols_have_the_documented_size() {
     assert_eq!(size_of::<SketchSymbol>() * SYMBOLS_KEPT, 20_480);
     assert_eq!((SketchItem::LENGTH, SketchSymbol::LENGTH), (12, 17));
 }

@@ -1,5 +1,5 @@
-//! What is known beside the claims, as the vector file writes it: votes and outcomes are counted
-//! here, not in the file.
+//! The context of the claims, as the vector file writes it: votes and outcomes are counted here,
+//! not in the file.
 
 use super::claims::{authors, id, timestamp};
 use super::{entries, list, text};

@@ -1,7 +1,7 @@
-//! What lenses answer, as a file for other languages to pass: `vectors/lenses.json`.
+//! Checks the answers of lenses against `vectors/lenses.json`, which other languages must pass too.
 //!
-//! Each case holds claims, terms, what is known beside the claims, and one expected answer a lens;
-//! claims are named by their position. All but the expected answers is written by hand in the file;
+//! Each case holds claims, terms, their context, and one expected answer per lens; claims are named
+//! by their position. All but the expected answers is written by hand in the file.
 //! `UPDATE_VECTORS=1 cargo test -p model --test lens_vectors` writes those anew, which is right for
 //! old cases only together with a new `LENS_VERSION`.
 

@@ -1,4 +1,4 @@
-//! Bodies that must be accepted, chosen for what other languages get wrong.
+//! Bodies that must be accepted, chosen to catch the mistakes that other languages make.
 
 use super::key;
 use ed25519_dalek::SigningKey;

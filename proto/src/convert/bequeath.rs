@@ -1,4 +1,4 @@
-//! What a node that was removed holds, handed over.
+//! Messages that salvage the records of a removed node.
 
 use super::headed;
 use crate::convert::record::WireRecord;

@@ -1,4 +1,4 @@
-//! What two nodes say to each other while they compare the homes that both keep.
+//! Messages that two nodes exchange while they compare the homes that both keep.
 
 use super::headed;
 use crate::convert::record::{erasure_from_wire, erasure_into_wire};
@@ -61,7 +61,7 @@ pub enum SyncQuestion {
     Give(Vec<UnnamedRecord>, Vec<ErasedRecord>),
 }
 
-/// A record without its name, which whoever verifies it finds anyhow.
+/// A record without its name, which the receiver computes anyway when it verifies the record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnnamedRecord {
     /// As of a [`crate::WireRecord`].
@@ -107,8 +107,8 @@ pub struct HomeSum {
     pub since: Stamp,
     /// Up to when nothing changes any more at any owner, if that is known.
     pub stable: Option<Stamp>,
-    /// Up to when whoever joins the home is to have exactly what the receiver has, if it holds all
-    /// of it.
+    /// The stamp up to which a node joining the home must match the receiver exactly, if the
+    /// receiver holds all of the home.
     pub settled: Option<Stamp>,
 }
 
@@ -835,7 +835,7 @@ mod tests {
     }
 
     #[test]
-    fn what_two_equal_nodes_say_to_each_other_is_short() {
+    fn two_equal_nodes_exchange_short_messages() {
         let at = |ms: u64| Stamp::end_of_ms(1_785_000_000_000 + ms);
         let compared = |sum| RestingSums {
             sum,

@@ -1,4 +1,4 @@
-//! Which ids an owner has synced.
+//! Messages that ask an owner which ids it has synced.
 
 use super::headed;
 use crate::field::{bits, fixed, ids, put_bits, put_ids, within};

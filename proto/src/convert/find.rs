@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_node_would_ask_is_refused() {
+    fn a_search_that_no_node_would_send_is_refused() {
         let sent = || sealed(request());
         let nan = wire::NumberSpan {
             first: 0.0,

@@ -1,4 +1,4 @@
-//! What an owner stores, as it does.
+//! Messages that stream an owner's records as it stores them.
 
 use super::headed;
 use crate::convert::record::FoundRecord;

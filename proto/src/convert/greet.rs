@@ -1,4 +1,4 @@
-//! Who a node is.
+//! The greeting, in which a node identifies itself.
 
 use super::headed;
 use crate::field::{ascending, clipped, fixed, node, required, within};

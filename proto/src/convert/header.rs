@@ -1,4 +1,5 @@
-//! The header: who speaks to whom, in which cluster, knowing which table.
+//! The header of a message: its sender, its receiver, their cluster, and the table that the sender
+//! knows.
 
 use crate::field::{fixed, required};
 use crate::malformed::MalformedMessage;

@@ -1,4 +1,4 @@
-//! What holds for every message, shown with values of every shape.
+//! Laws that hold for every message, tested with values of every shape.
 
 use crate::limits::MESSAGE_BYTES_MAX;
 use crate::{

@@ -1,7 +1,7 @@
-//! From generated types to plain ones and back, a file a message. Strict on the way in: what breaks
-//! a rule is [`MalformedMessage`].
+//! Converts generated types to plain ones and back, one file per message. An incoming message that
+//! breaks a rule is refused as a [`MalformedMessage`].
 //!
-//! [`MalformedMessage`]: crate::Malformed
+//! [`MalformedMessage`]: crate::MalformedMessage
 
 mod answer;
 mod bequeath;

@@ -1,4 +1,4 @@
-//! The version that a log was raised to: what the next version of the protocol would bring.
+//! The version that a log was raised to: a message that the next protocol version would add.
 
 use super::headed;
 use crate::malformed::{FieldFault, MalformedMessage};

@@ -1,4 +1,4 @@
-//! A record as it travels, and what is known of an id.
+//! A record on the wire, and the state of an id at a node.
 
 use crate::field::{fixed, home, required, within};
 use crate::limits::ARCHIVE_BYTES_MAX;
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_found_is_what_was_asked_for() {
+    fn a_found_record_must_have_the_requested_id() {
         let held = FoundState::Held(HeldRecord {
             record: record(),
             hint: false,

@@ -1,4 +1,4 @@
-//! Why a call was refused.
+//! The reason for refusing a call.
 
 use super::headed;
 use crate::field::{clipped, fixed, node, required, within};

@@ -1,4 +1,4 @@
-//! How a node does.
+//! A node's report of its own state.
 
 use super::headed;
 use crate::field::{ascending, clipped, home, node, optional_node, required, texts, within};

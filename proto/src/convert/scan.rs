@@ -1,4 +1,4 @@
-//! Questions with all that is said on each.
+//! Messages of a scan, which returns questions with all records on each.
 
 use super::headed;
 use crate::convert::find::{subjects_from_wire, subjects_into_wire};
@@ -102,8 +102,8 @@ pub struct ScanPiece {
 pub struct ScanEnd {
     /// There may be more questions after the last one.
     pub more: bool,
-    /// How long ago the receiver met another owner of each home that it answered for, in
-    /// milliseconds: the longest of them; none if it has not met one since it started.
+    /// Milliseconds since the receiver was last in sync with another owner: the longest among the
+    /// homes that it answered for. None if one of them was not in sync since the receiver started.
     pub cutoff_age_ms: Option<u64>,
     /// Up to when nothing changes any more of what the receiver answered for, if that is known.
     pub stable_at: Option<Stamp>,

@@ -1,4 +1,4 @@
-//! Records to be synced, and what came of each.
+//! Messages of a store: the records to sync, and the verdict on each.
 
 use super::headed;
 use crate::convert::record::WireRecord;

@@ -775,8 +775,8 @@ pub struct Report {
     /// What is not well with it, the worst first. Left out by releases that do not tell.
     #[prost(message, optional, tag = "20")]
     pub findings: ::core::option::Option<Findings>,
-    /// What clients used of their limits in its last second, by key, ascending; keys that were not used
-    /// are left out.
+    /// The quota usage of clients in the node's last second, by key, ascending; keys that were not
+    /// used are left out.
     #[prost(message, repeated, tag = "21")]
     pub used: ::prost::alloc::vec::Vec<KeyUse>,
 }
@@ -1571,8 +1571,8 @@ pub struct ConfirmRequest {
     /// 32 bytes each.
     #[prost(bytes = "vec", tag = "2")]
     pub ids: ::prost::alloc::vec::Vec<u8>,
-    /// The receiver also signs for each that it has on its disk, be it as a hint. Then there are 16 ids
-    /// at most.
+    /// The receiver also signs for each that it has on its disk, be it as a hint. Then there are
+    /// 16 ids at most.
     #[prost(bool, tag = "3")]
     pub signed: bool,
 }
@@ -1650,7 +1650,7 @@ pub struct AnswerRequest {
 pub struct AnswerReply {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<Header>,
-    /// JSON; empty if the receiver does not answer this question by itself, and whoever asks has to
+    /// JSON; empty if the receiver does not answer this question by itself. The caller then has to
     /// ask for the claims.
     #[prost(bytes = "bytes", tag = "2")]
     pub text: ::prost::bytes::Bytes,
@@ -1945,10 +1945,11 @@ pub struct ScanEnd {
     /// There may be more questions after the last one.
     #[prost(bool, tag = "1")]
     pub more: bool,
-    /// Whether the receiver met another owner of each home that it answered for since it started.
+    /// Whether, since it started, the receiver has been in sync with another owner of each home
+    /// that it answered for.
     #[prost(bool, tag = "2")]
     pub fit: bool,
-    /// How long ago the oldest of those meetings was; 0 unless `fit`.
+    /// The longest time since one of those homes was last in sync; 0 unless `fit`.
     #[prost(uint64, tag = "3")]
     pub fence_age_ms: u64,
     /// Up to when nothing changes any more of what the receiver answered for; 0 if that is not known.
@@ -2064,8 +2065,8 @@ pub struct HomeSum {
     /// Up to when nothing changes any more at any owner; 0 if that is not known.
     #[prost(fixed64, tag = "5")]
     pub stable: u64,
-    /// Up to when whoever joins the home is to have exactly what the receiver has; 0 if that does not
-    /// hold all of it.
+    /// The stamp up to which a node joining the home must match the receiver exactly; 0 if the
+    /// receiver does not hold all of the home.
     #[prost(fixed64, tag = "6")]
     pub settled: u64,
 }
@@ -2114,7 +2115,7 @@ pub struct RunOf {
     #[prost(bytes = "vec", tag = "3")]
     pub after: ::prost::alloc::vec::Vec<u8>,
 }
-/// A record without its name: whoever verifies it finds that anyhow.
+/// A record without its name, which the receiver computes anyway when it verifies the record.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Body {
     /// As in `Record`.

@@ -1,4 +1,4 @@
-//! What the Python package `stemedb` takes from `model`: signing and the one acceptance rule.
+//! The bindings to `model` for the Python package `stemedb`: signing and the one acceptance rule.
 //!
 //! Records come and go as JSON, like over HTTP, and are read by the same strict reader as on a
 //! node.

@@ -105,7 +105,7 @@ fn node_name(text: &str, path: JsonPath<'_>) -> Result<NodeName, InputRefusal> {
 }
 
 #[test]
-fn a_change_names_what_it_is_about_and_nothing_else() {
+fn a_change_names_its_target_and_nothing_else() {
     let parse = |text: &str| parse_change(text.as_bytes());
     let one = NodeName(1);
     let other = NodeName(0xab);

@@ -1,5 +1,6 @@
-//! From `{"name":"team","scopes":["read geo://"],"limits":{"requests":200}}` to a key that is to be
-//! made, and from `{"id":"3b6a27bcceb6a42d"}` to one that is to end.
+//! Parses requests to create a key,
+//! `{"name":"team","scopes":["read geo://"],"limits":{"requests":200}}`, and to end one,
+//! `{"id":"3b6a27bcceb6a42d"}`.
 
 use crate::access::{KeyId, KeyLimits, KeyScope, LOGIN_NAME, NewKey};
 use crate::json::path::JsonPath;

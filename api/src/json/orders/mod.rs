@@ -1,4 +1,4 @@
-//! What operators send: one small object each.
+//! Parses the requests of operators, each one small JSON object.
 
 mod change;
 mod erasure;

@@ -1,4 +1,4 @@
-//! From `{"paused":false,"now":true}` to what is to change of repair.
+//! Parses `{"paused":false,"now":true}` into a change of the repair controls.
 
 use crate::database::{REPAIR_RATES, RepairSteering};
 use crate::json::path::JsonPath;
@@ -59,7 +59,7 @@ fn rate(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<u64, InputRef
 }
 
 #[test]
-fn steering_names_what_is_to_change_and_nothing_else() {
+fn steering_names_only_the_controls_to_change() {
     let parse = |text: &str| parse_steering(text.as_bytes());
     let none = RepairSteering::default();
     assert_eq!(

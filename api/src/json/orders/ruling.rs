@@ -1,5 +1,5 @@
-//! From `{"ruling":"grant","agent_id":"...","tier":"clinical"}` to a ruling on whose word counts
-//! for more.
+//! Parses `{"ruling":"grant","agent_id":"...","tier":"clinical"}` into a ruling on an agent's
+//! authority.
 
 use crate::database::OperatorRuling;
 use crate::json::path::JsonPath;

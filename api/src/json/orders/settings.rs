@@ -1,4 +1,4 @@
-//! From `{"replication_factor":3}` to settings of the cluster that are to be others.
+//! Parses `{"replication_factor":3}` into a change of the cluster's settings.
 
 use crate::database::{NewSettings, REPLICATION_FACTORS};
 use crate::json::path::JsonPath;
@@ -51,7 +51,7 @@ fn copies(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<NonZeroU8, 
 }
 
 #[test]
-fn settings_name_what_is_to_change_and_copies_are_from_two_to_seven() {
+fn settings_name_the_values_to_change_and_copies_are_from_two_to_seven() {
     let parse = |text: &str| parse_settings(text.as_bytes());
     let three = NewSettings {
         replication_factor: NonZeroU8::new(3),

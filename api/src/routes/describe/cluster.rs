@@ -1,4 +1,4 @@
-//! Shapes of what operators are told of a cluster.
+//! OpenAPI schemas of the cluster reports for operators.
 
 use crate::database::{
     Addresses, Candidate, Cluster, ClusterSettings, Member, NodeFigures, NodeState, NodeStatus,
@@ -202,7 +202,7 @@ pub(crate) struct Glance {
     hints_pending: u64,
     /// Records not yet on all their owners.
     under_replicated: Shortfall,
-    /// Whether requests need no key: whoever reaches a node may do all that it offers.
+    /// Whether requests need no key: any client that reaches a node may do all that it offers.
     is_open: bool,
 }
 

@@ -1,5 +1,5 @@
-//! What the OpenAPI document says beside the routes: its head, the shapes, and which problems a
-//! route can have.
+//! The parts of the OpenAPI document beside the routes: its head, the schemas, and each route's
+//! possible problems.
 
 mod cluster;
 mod receipt;

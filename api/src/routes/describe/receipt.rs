@@ -1,4 +1,4 @@
-//! Shapes of what a write, a probe or an erasure is answered with.
+//! OpenAPI schemas of the responses to writes, probes and erasures.
 
 use super::request;
 use crate::database::{self, ReadinessPart, ReportedFinding, Speaks, SubmitOutcome};

@@ -1,7 +1,7 @@
-//! Shapes of what clients send, and of envelopes that come back.
+//! OpenAPI schemas of request bodies, and of the envelopes in responses.
 //!
-//! They only describe: the parser of the JSON rim reads, and it is stricter than JSON Schema can
-//! say.
+//! The schemas only document. The JSON parser reads the requests, and is stricter than JSON Schema
+//! can express.
 
 use serde::Serialize;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Who counts, with what share, and how contested that makes a question.
+//! Tests of conflict: the voices that count, their shares, and how contested they make a question.
 
 use super::scene::{check, check_under};
 use crate::lens::*;

@@ -1,4 +1,4 @@
-//! How votes become polls, and outcomes trust.
+//! Tests how votes are counted into polls, and outcomes into trust.
 
 use super::scene::{agent, id};
 use crate::id::{AgentId, ArchivedAgentId, RecordId};
@@ -218,7 +218,7 @@ fn trust_stays_between_none_and_full_and_moves_on_from_there() {
 }
 
 #[test]
-fn only_what_a_curator_said_by_then_changes_trust() {
+fn only_outcomes_from_a_curator_up_to_as_of_change_trust() {
     assert_eq!(after([(1, true, 5)], 4), None);
     let anybody = [agent("eve")];
     let judgement = StoredOutcome {

@@ -1,4 +1,4 @@
-//! Volume: what many claims may not do, and how long they may take.
+//! Tests with many claims: volume alone must not win, and resolution must stay fast.
 
 use super::scene::{LensScene, OwnedClaim, agent};
 use crate::id::{AgentId, ArchivedAgentId, RecordId};
@@ -50,7 +50,7 @@ fn a_hundred_anecdotes_never_beat_one_regulator() {
 }
 
 #[test]
-fn a_self_made_regulator_beats_nobody_once_tiers_are_closed() {
+fn a_self_made_regulator_does_not_win_once_tiers_are_closed() {
     let open = "a@10 ann true 0.5 expert\n b@20 bob false 1 regulatory\n tier of ann is expert";
     assert_eq!(decide(Rule::Authority, &LensScene::parse(open)).0, "false");
     let closed = LensScene::parse(&format!("{open}\n tiers closed"));

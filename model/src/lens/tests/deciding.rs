@@ -334,7 +334,7 @@ fn trust_decides_inside_a_tier_or_without_tiers() {
 }
 
 #[test]
-fn the_weakest_of_what_is_claimed_known_and_granted_counts() {
+fn the_weakest_of_the_claimed_source_and_granted_tiers_counts() {
     let tiers = "a@10 ann blue 1 regulatory source=s
          b@11 bob red 1 regulatory
          c@12 bot+cid green 1 regulatory

@@ -1,4 +1,4 @@
-//! What holds of every scene, however odd.
+//! Laws that hold for every scene, however odd.
 
 use super::scene::{LensScene, OwnedClaim, agent, id, show};
 use crate::id::AgentId;
@@ -354,7 +354,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_no_candidate_changes_nothing(scene in scene(), terms in terms(), lens in lens()) {
+    fn a_claim_that_is_no_candidate_changes_nothing(scene in scene(), terms in terms(), lens in lens()) {
         let alone = with(&scene, candidates(&scene, &terms, lens.epoch_aware));
         prop_assert_eq!(&alone.resolve(lens, &terms).excluded, &[]);
         let mut whole = scene.resolve(lens, &terms);
@@ -363,7 +363,7 @@ proptest! {
     }
 
     #[test]
-    fn what_came_after_as_of_was_never_said(scene in scene(), terms in terms(), lens in lens()) {
+    fn claims_after_as_of_change_nothing(scene in scene(), terms in terms(), lens in lens()) {
         let seen = scene.owned.iter().filter(|owned| owned.claim().received_at <= terms.as_of).cloned().collect();
         prop_assert_eq!(scene.answer(lens, &terms), with(&scene, seen).answer(lens, &terms));
     }
@@ -459,7 +459,7 @@ proptest! {
     }
 
     #[test]
-    fn the_consensus_is_what_most_voices_said_last(scene in scene(), terms in terms()) {
+    fn the_consensus_is_the_latest_value_of_most_voices(scene in scene(), terms in terms()) {
         let candidates = candidates(&scene, &terms, false);
         let voices = voices(&candidates, &scene.context);
         let holders = holders(&voices);
@@ -520,7 +520,7 @@ proptest! {
     }
 
     #[test]
-    fn rows_hold_who_states_their_value_with_its_part_of_all_voices(scene in scene(), terms in terms()) {
+    fn each_row_holds_the_authors_weight_and_share_of_its_value(scene in scene(), terms in terms()) {
         let terms = LensTerms { half_life: HalfLife::Off, ..terms };
         let candidates = candidates(&scene, &terms, false);
         let voices = voices(&candidates, &scene.context);

@@ -1,4 +1,4 @@
-//! What lenses answer: scenarios as tables, and laws over random scenes.
+//! Tests of the answers of lenses: scenarios as tables, and laws over random scenes.
 
 mod conflicts;
 mod counting;

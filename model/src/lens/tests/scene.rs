@@ -1,9 +1,9 @@
-//! Claims and what is known beside them told in a line each, and answers told in words.
+//! A notation for tests: one line for each claim or fact of its context, and answers in words.
 //!
 //! `a@10 ann+bob blue 0.9 expert rejected parent=b source=s epoch=e valid=5..9 received=20`: the
 //! claim whose id is all `a`, dated 10 ms and (unless told otherwise) received then. A value is
-//! `true`, `false`, a number, `>subject` or else a text. What follows the confidence may be left
-//! out, in any order; the class is `community` then, the lifecycle `approved`.
+//! `true`, `false`, a number, `>subject` or else a text. The fields after the confidence may be
+//! left out, in any order; the class is `community` then, the lifecycle `approved`.
 //!
 //! Lines about other things begin with what they are: `retraction r of a by ann`,
 //! `quarantine q of a by cat`,

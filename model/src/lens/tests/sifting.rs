@@ -1,4 +1,4 @@
-//! Which claims may win at all.
+//! Tests which claims are candidates to win.
 
 use super::scene::{check, check_under};
 use crate::lens::*;
@@ -105,7 +105,7 @@ fn claims_that_name_each_other_are_both_superseded() {
 }
 
 #[test]
-fn as_of_hides_what_came_later() {
+fn as_of_hides_later_records() {
     let story = "a@10 ann blue 1 received=10\n b@11 ann red 1 parent=a received=20\n c@5 bob red 1 received=30";
     let as_of = |ms| LensTerms::at(Stamp::end_of_ms(ms));
     check_under(
@@ -202,7 +202,7 @@ fn a_claim_is_retracted_by_its_author_or_a_curator() {
 }
 
 #[test]
-fn what_a_curator_sets_aside_comes_back_or_is_retracted() {
+fn a_quarantined_claim_comes_back_or_is_retracted() {
     let held =
         "a@10 ann blue 1\n b@5 bob red 1\n curator cat\n curator dan\n quarantine q of a by cat";
     let aside = expect![[r#"
@@ -242,7 +242,7 @@ fn what_a_curator_sets_aside_comes_back_or_is_retracted() {
 }
 
 #[test]
-fn a_retraction_can_be_taken_back_by_who_signed_it() {
+fn a_retraction_can_be_taken_back_by_its_signer() {
     let retracted = "a@10 ann blue 1\n curator cat\n retraction r of a by ann";
     let back = expect![[r#"
         all: a
@@ -336,7 +336,7 @@ fn only_an_epoch_aware_lens_asks_for_epochs() {
 }
 
 #[test]
-fn what_a_blocked_agent_says_later_counts_as_if_it_was_never_said() {
+fn later_records_of_a_blocked_agent_change_nothing() {
     check(
         Rule::Recency,
         "a@10 ann blue 1\n b@20 ann red 1\n c@30 ann green 1 parent=a\n block ann after 15",

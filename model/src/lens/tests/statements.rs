@@ -1,4 +1,4 @@
-//! An author's word is what it said last.
+//! Tests that only an author's latest statement counts.
 
 use super::scene::{check, check_under};
 use crate::lens::*;
@@ -146,7 +146,7 @@ fn two_authors_with_the_same_values_agree_whatever_their_order() {
 }
 
 #[test]
-fn a_retraction_takes_back_what_it_names_and_nothing_else() {
+fn a_retraction_takes_back_only_its_target() {
     check(
         Rule::Authority,
         "a@10 ann x 1\n b@20 ann y 1\n retraction r of b by ann",
@@ -181,7 +181,7 @@ fn a_claim_of_several_authors_is_replaced_once_all_have_moved_on() {
 }
 
 #[test]
-fn what_held_at_another_time_is_no_change_of_mind() {
+fn a_claim_valid_at_another_time_replaces_nothing() {
     let lines = "a@10 ann berlin 1 valid=1..50\n b@20 ann paris 1 valid=50..";
     for moment in [40, 50] {
         let terms = LensTerms {
