@@ -1,5 +1,5 @@
-//! Clients in a closed loop, the same for every store: each does one thing after the other, all on
-//! one thread.
+//! Closed-loop clients, the same for every store. Each sends one request at a time; all share one
+//! thread.
 
 use super::load::{now, rate};
 use futures_util::future::join_all;

@@ -155,7 +155,7 @@ impl Session {
     }
 }
 
-/// A claim is written by whoever has checked its signature.
+/// The client checks the signature of a claim, then writes it.
 impl Client<SignedClaim> for Session {
     async fn act(&mut self, claim: &SignedClaim) {
         let item = SignatureItem {

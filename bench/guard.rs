@@ -1,10 +1,10 @@
-//! Guards what was won: work that makes a node fast, beside well-known work of the same kind, in
+//! Guards against slowdowns: compares a node's hot paths with well-known work of the same kind, in
 //! one run.
 //!
-//! `cargo run --release -p bench`. Machines differ, and do other things besides; so nothing here is
-//! a time. Each figure is what our work costs over what the other costs right after it, in the
-//! middle one of many rounds. It fails if one has become a quarter worse than [`GUARDED`] says,
-//! three times in a row. Whoever makes something faster writes the new figure there.
+//! `cargo run --release -p bench`. Machines differ and have other load, so no figure is a time.
+//! Each is the cost of our work divided by that of the reference, run right after it: the median of
+//! many rounds. It fails if one has become a quarter worse than [`GUARDED`] says, three times in a
+//! row. After a speed-up, write the new figure there.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 

@@ -1,4 +1,4 @@
-//! What the machine can do at best: nothing that a database adds is in these.
+//! The limits of the machine itself, measured without a database.
 
 use super::load::{now, rate};
 use axum::body::Bytes;

@@ -1,7 +1,7 @@
 //! PostgreSQL from Debian's package: a primary with a synchronous standby, or one alone.
 //!
-//! Both end with the value that stands for them. Everything is synced to disk; what a commit waits
-//! for is said by each session.
+//! The servers stop when their handle is dropped. Everything is synced to disk; each session sets
+//! how long its commits wait.
 
 use super::drive::Client;
 use super::load::{now, sleep_until};
@@ -192,7 +192,7 @@ impl Postgres {
 
 impl Drop for Postgres {
     fn drop(&mut self) {
-        // The standby first: whoever waits for it is let go by the end of the primary.
+        // Stop the standby first: the primary's shutdown releases any commit that waits for it.
         for server in self.standby.iter_mut().chain([&mut self.primary]) {
             let pid = server.id().to_string();
             drop(Command::new("kill").args(["-INT", &pid]).status());
@@ -252,7 +252,7 @@ pub struct Session {
     statement: Statement,
 }
 
-/// A claim is written by whoever has checked its signature.
+/// The client checks the signature of a claim, then writes it.
 impl Client<Row> for Session {
     async fn act(&mut self, row: &Row) {
         let item = SignatureItem {

@@ -1,5 +1,4 @@
-//! Why not PostgreSQL, why not etcd: the same claims, the same machine, the same durability, in
-//! turn.
+//! Compares StemeDB with PostgreSQL and etcd, in turn: the same claims, machine and durability.
 //!
 //! `cargo bench -p stemedb --bench race -- --help` names the parts. PostgreSQL 15 and etcd are
 //! those of Debian: `apt-get install postgresql-15 etcd-server`. Everything listens on loopback, is
@@ -71,7 +70,7 @@ struct RaceArguments {
     /// One part; without it all but `memory`, which takes minutes
     #[arg(long)]
     only: Option<Part>,
-    /// How often everybody has a turn
+    /// The number of rounds; each store has one turn in a round
     #[arg(long, default_value_t = 5)]
     rounds: usize,
     /// Claims that each store is given in each round
@@ -92,10 +91,10 @@ enum Part {
     Copies,
     /// One node, one PostgreSQL, and a server that does nothing
     Alone,
-    /// `authority` and `skeptic` over 100 rivals, beside SQL that says the same: in brief answers,
-    /// and in full ones, which say more of each
+    /// `authority` and `skeptic` over 100 rival claims, beside equivalent SQL, with brief answers
+    /// and with full ones
     Questions,
-    /// What a node and PostgreSQL take with many records
+    /// The resources that a node and PostgreSQL use with many records
     Memory,
 }
 

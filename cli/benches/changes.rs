@@ -1,5 +1,5 @@
-//! A cluster of real processes that changes while a client goes on: how long a change takes, and
-//! what the client feels.
+//! Changes a cluster of real processes under load, and measures the duration and the effect on a
+//! client.
 //!
 //! `cargo bench -p stemedb --bench changes -- --help` names the changes. Clusters are processes of
 //! the built program on loopback, with certificates and TLS as everywhere. The client sends
@@ -63,7 +63,7 @@ const ADVISORIES: &str = concat!(
 const CHANGE_SECONDS_MAX: f64 = 30.0;
 const SLOWER_MAX: f64 = 1.5;
 
-/// Clusters that change while a client goes on: how long that takes, and what the client feels
+/// Changes clusters under load, and measures the duration and the effect on a client
 #[derive(Debug, Parser)]
 struct ChangesArguments {
     /// One change in place of all
@@ -75,14 +75,13 @@ struct ChangesArguments {
     /// Records of the clusters that do not hold the advisories
     #[arg(long, default_value_t = 100_000)]
     records: u64,
-    /// What the client sends a second
+    /// The client's requests per second
     #[arg(long, default_value_t = 500)]
     rate: u32,
     /// `repair.bytes_per_second` of all nodes
     #[arg(long, value_name = "BYTES")]
     pace: Option<String>,
-    /// Tell how slow the 50th and the 99th of a hundred requests were in each half second of a
-    /// change
+    /// Prints the 50th and 99th percentile of latency for each half second of a change
     #[arg(long)]
     timeline: bool,
     #[command(flatten)]
@@ -100,13 +99,14 @@ enum Part {
     Add,
     /// One of four hands over all that it has
     Drain,
-    /// One of four is dead, and the others make good what it had
+    /// One of four nodes is dead, and the others restore its copies
     Remove,
     /// One of three is away while a tenth of the records is written, and comes back
     Rejoin,
-    /// Three nodes copy all that they have to a folder; and then what is new, every five seconds
+    /// Three nodes back up all their records to a folder, then the new ones every five seconds
     Backup,
-    /// What certificates, TLS and sealed gossip cost, beside nodes in this process that do without
+    /// The cost of certificates, TLS and sealed gossip, beside nodes in this process that do
+    /// without
     Seal,
 }
 
@@ -460,7 +460,8 @@ fn fill(cluster: &ProcessCluster, held: &[SignedClaim]) {
         }
     });
     for admin in &cluster.admins {
-        drop(admin.post("/v1/admin/compact", &[], "application/json", b"")); // of one that is down there is none
+        // A node that is down gives no answer.
+        drop(admin.post("/v1/admin/compact", &[], "application/json", b""));
     }
 }
 

@@ -105,7 +105,8 @@ fn latencies(report: &mut BenchReport) {
         .collect();
     let mut line = Vec::new();
     for feed in &mut feeds {
-        feed.read_until(b'\n', &mut line).unwrap(); // the first cursor: from now on everything comes
+        // The first cursor: from now on every record arrives.
+        feed.read_until(b'\n', &mut line).unwrap();
     }
     let mut taken: Vec<Vec<f64>> = vec![Vec::new(); feeds.len()];
     for claim in &claims {
@@ -162,7 +163,8 @@ struct ReceivedCounts {
 }
 
 fn fail_over(report: &mut BenchReport, claims: &[SignedClaim], subscribers: usize) {
-    let mut cluster = ProcessCluster::start_with(3, &[("STEMEDB_INDEX_ENGINE", "fjall")]); // sled is for a million records at most
+    // sled is for a million records at most.
+    let mut cluster = ProcessCluster::start_with(3, &[("STEMEDB_INDEX_ENGINE", "fjall")]);
     let mut ids: Vec<_> = claims.iter().map(id_of).collect();
     ids.sort_unstable();
     let nodes = cluster.clients.clone();

@@ -1,8 +1,8 @@
-//! What a client can do to others: how long an ordinary client waits while another one does its
-//! worst with a limited key, beside how long it waits without that.
+//! Measures an ordinary client's latency with and without a noisy neighbour: a client that does its
+//! worst with a limited key.
 //!
 //! `cargo bench -p stemedb --bench neighbours -- --help`. Quiet and noisy spans take turns, so that
-//! whatever else the machine does is in both.
+//! other load on the machine affects both.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 #![allow(

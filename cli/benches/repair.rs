@@ -1,5 +1,5 @@
-//! What it costs two nodes to find out what one has and the other lacks: bytes on the wire, beside
-//! negentropy, the least that information theory allows, and the list of all ids.
+//! Measures the bytes that two nodes exchange to find the records that only one has. The baselines
+//! are negentropy, the information-theoretic minimum, and the list of all ids.
 //!
 //! `cargo bench -p stemedb --bench repair -- --help`. Two sets in memory, the session that nodes
 //! hold, and its messages as they travel, each framed by HTTP/2 and gRPC; bodies are counted apart,
@@ -45,7 +45,7 @@ const START_MS: u64 = 1_785_000_000_000;
 /// How many records are missing.
 const MISSING: [u64; 6] = [0, 1, 10, 100, 1_000, 10_000];
 
-/// What two nodes say until both have the same records
+/// Measures the bytes that two nodes exchange until both have the same records
 #[derive(Debug, Parser)]
 struct RepairArguments {
     /// The largest set

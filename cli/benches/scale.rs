@@ -1,10 +1,10 @@
-//! A node as it grows: memory, disk, restart, and what a write and a question cost, at 10K, 100K
+//! A node as it grows: memory, disk, restart, and the cost of a write and a question, at 10K, 100K
 //! and 1M records, with both engines.
 //!
 //! `cargo bench -p stemedb --bench scale -- --help`. Claims are signed a part at a time, beside the
 //! node, so rates here include nothing but sending, but the machine is warmer than in the other
-//! benchmark; only memory, disk and restarts are judged. What things cost is time on a core of the
-//! node's process: other processes matter little for it.
+//! benchmark; only memory, disk and restarts are judged. Cost is the CPU time of the node's
+//! process, which other processes hardly affect.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 #![allow(
@@ -44,7 +44,7 @@ const REST_WAIT_MAX: Duration = Duration::from_secs(120);
 /// The engines.
 const ENGINES: [IndexEngine; 2] = [IndexEngine::Sled, IndexEngine::Fjall];
 
-/// What a node takes as it grows: memory, disk, a restart, a write, a question
+/// Measures a node as it grows: memory, disk, a restart, a write, a question
 #[derive(Debug, Parser)]
 struct ScaleArguments {
     /// The largest size

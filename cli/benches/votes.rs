@@ -1,5 +1,5 @@
-//! A question on which 100,000 agents have voted, beside one on which nobody has: how long an
-//! answer takes that goes by votes.
+//! Times an answer that goes by votes, on a question with votes of 100,000 agents and on one
+//! without votes.
 //!
 //! `cargo bench -p stemedb --bench votes -- --help`. Each question is asked again at once, and
 //! after one more vote on it.
@@ -28,10 +28,10 @@ const ROUNDS: u64 = 50;
 /// How much longer an answer may take for all those votes: still of the same order.
 const LONGER_MAX: f64 = 10.0;
 
-/// How long a question takes on which many agents have voted, beside one on which nobody has
+/// Times a question on which many agents have voted, beside one without votes
 #[derive(Debug, Parser)]
 struct VotesArguments {
-    /// How many vote
+    /// How many agents vote
     #[arg(long, default_value_t = 100_000)]
     votes: u64,
     #[command(flatten)]

@@ -1,5 +1,5 @@
-//! The whole of it in one run: a node on a data folder, claims of four packages imported, and two
-//! questions answered.
+//! A whole example in one run: starts a node on a data folder, imports claims of four packages, and
+//! asks two questions.
 //!
 //! `cargo run --release --example countries`. The node listens on free ports of this machine only,
 //! and is stopped at the end; its data and the keys of the sources stay in `data/countries`, so a

@@ -1,7 +1,8 @@
-//! `stemedb key`: who may use a cluster, and for what; and the key that commands send.
+//! `stemedb key`: manages the access keys of a cluster and their rights. Also finds the key that
+//! commands send.
 //!
-//! On the machine of a node, whoever can read the node's key file needs no other key: so the first
-//! one is made, and so operators get in who have lost theirs.
+//! On a node's machine, a user who can read the node's key file needs no other key. Operators use
+//! this to make the first key, and to get in after losing theirs.
 
 use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};
@@ -70,7 +71,7 @@ impl AccessKey {
             let is_local = false;
             return Ok(Some(Self { token, is_local }));
         }
-        // Whoever runs no node here has no settings, and needs none.
+        // A machine without a node has no settings, and needs none.
         let loaded = is_here(url).then(|| super::settings::load(&GivenFlags::default()));
         let own = loaded.and_then(Result::ok);
         let own = own.and_then(|loaded| Self::of_machine(&loaded.settings.data_dir));
@@ -122,13 +123,13 @@ pub(super) fn is_here(url: &str) -> bool {
     host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }
 
-/// What there is to do with keys of clients.
+/// Commands for the access keys of clients.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum KeyCommand {
     /// Makes a key and prints it, once. From the first one on, the cluster takes no request without
     /// a key; make that with --root, on the machine of a node
     Create(Box<CreateKey>),
-    /// Shows all keys, and what each allows
+    /// Shows all keys and their rights
     List,
     /// Prints the key in a file, which only its owner can read: for images without a shell
     Show(ShowKey),
@@ -141,7 +142,7 @@ pub enum KeyCommand {
 /// A new key.
 #[derive(Clone, Debug, clap::Args)]
 pub struct CreateKey {
-    /// What to call it
+    /// The name of the key
     pub name: String,
     /// Lets it read about a subject and all below it, like geo://; `*` for every subject
     #[arg(long, value_name = "PREFIX", value_parser = prefix)]
@@ -152,16 +153,16 @@ pub struct CreateKey {
     /// Lets it send only what this agent signs, by its id; may be given several times
     #[arg(long, value_name = "AGENT", value_parser = agent)]
     pub sign: Vec<AgentId>,
-    /// Lets so many new agents sign under it: each belongs to the key from its first record on
+    /// Lets this many new agents sign under it; each belongs to the key from its first record on
     #[arg(long, value_name = "NUMBER")]
     pub enrol: Option<u32>,
-    /// Lets it follow what is accepted, as far as it may read it
+    /// Lets it follow the feed of accepted records, as far as it may read them
     #[arg(long)]
     pub feed: bool,
     /// Lets it export all that it may read
     #[arg(long)]
     pub export: bool,
-    /// Lets it see who asked what, as far as it may read it
+    /// Lets it see the audit log of questions, as far as it may read them
     #[arg(long)]
     pub audit: bool,
     /// Lets it read metrics
@@ -197,8 +198,8 @@ pub struct CreateKey {
     /// After how long it ends, like 90d or 12h [default: never]
     #[arg(long, value_name = "SPAN", value_parser = span_ms)]
     pub expires: Option<u64>,
-    /// Writes the key to this empty file. If the file is missing or has a key, or the cluster is
-    /// open and this is no key for root, it makes none: for scripts that run at each start
+    /// Writes the key to this empty file, for scripts that run at each start. Makes no key if the
+    /// file is missing or has one, or if the cluster is open and the key is not for root
     #[arg(long, value_name = "FILE", conflicts_with = "out")]
     pub fill: Option<PathBuf>,
     /// Where to write the key.
@@ -316,7 +317,8 @@ impl KeyCommand {
                     return Err(CommandFailure::Usage(what.to_owned()));
                 }
                 for warning in new.warnings() {
-                    writeln!(std::io::stderr(), "warning: {warning}").ok(); // the key is made anyway
+                    // The key is made anyway.
+                    writeln!(std::io::stderr(), "warning: {warning}").ok();
                 }
                 let mut body = json!({"name": new.name, "scopes": scopes});
                 if let Some(fields) = body.as_object_mut() {

@@ -1,5 +1,4 @@
-//! What can be typed: every command with its help. The settings of `serve` come from the table of
-//! settings.
+//! Every command with its help. The settings of `serve` come from the table of settings.
 
 use super::access::KeyCommand;
 use super::audit::AuditCommand;
@@ -64,7 +63,7 @@ pub struct CliArguments {
         hide_env_values = true
     )]
     pub key_dir: Option<PathBuf>,
-    /// What to do.
+    /// The command to run.
     #[command(subcommand)]
     pub command: CliCommand,
 }
@@ -109,7 +108,7 @@ pub struct NodeArguments {
     )]
     pub ca: Option<PathBuf>,
     /// The file with the access key to send, where the cluster has keys [default: the key in
-    /// STEMEDB_ACCESS_KEY; on the machine of a node, what its data folder gives]
+    /// STEMEDB_ACCESS_KEY; on the machine of a node, the key from its data folder]
     #[arg(
         long = "access-key",
         global = true,
@@ -120,17 +119,18 @@ pub struct NodeArguments {
     pub access_key_file: Option<PathBuf>,
 }
 
-/// What to do.
+/// The commands of `stemedb`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum CliCommand {
     /// Runs a node on a data folder; nothing else is needed
     Serve(GivenFlags),
     /// Makes the first node of a cluster that others join later; once, before its first start
     ///
-    /// Nodes that found a cluster together need none of it, nor does one that stays alone.
+    /// Nodes that found a cluster together do not need this command, nor does a node that stays
+    /// alone.
     Init(InitCommand),
-    /// Starts three nodes on this machine, kills one while claims are written, and reports what was
-    /// lost: nothing
+    /// Starts three nodes on this machine, kills one while claims are written, and shows that no
+    /// claim was lost
     Demo(DemoCommand),
     /// Prints every setting with its documentation, default and current value
     Config(ConfigCommand),
@@ -151,7 +151,7 @@ pub enum CliCommand {
     Epoch(EpochCommand),
     /// Signs that two subjects name one thing
     Alias(AliasCommand),
-    /// What predicates mean, and how many values they have
+    /// Defines and lists predicates: their meaning, and how many values they have
     #[command(subcommand)]
     Predicate(PredicateCommand),
     /// Known truth, and how claims measure up to it
@@ -160,70 +160,70 @@ pub enum CliCommand {
     /// Claims that a curator has set aside: they are shown, and do not count
     #[command(subcommand)]
     Quarantine(QuarantineCommand),
-    /// Shows where a claim comes from and what became of it, with proofs that can be checked
-    /// elsewhere
+    /// Shows the origin and the history of a claim, with proofs that can be checked elsewhere
     Trace(TraceCommand),
     /// Finds claims by their words, or by ranges of their values
     Search(SearchCommand),
     /// Lists the subjects, predicates, agents or sources in use, with the number of their claims
     List(ListCommand),
-    /// Shows what is claimed, resolved by a lens, and why it won
+    /// Shows the claim that wins under a lens, and why it won
     Query(QueryCommand),
-    /// Shows how contested a question is: every value, its share and who holds it
+    /// Shows how contested a question is: every value, its share and its supporters
     Skeptic(SkepticCommand),
     /// Lists the questions on which sources disagree, the most contested first
     Contested(ContestedCommand),
-    /// Writes what is claimed of a subject, with its sources, as a page in HTML or Markdown
+    /// Writes the claims on a subject, with their sources, as a page in HTML or Markdown
     Report(ReportCommand),
-    /// Shows what each tier of sources says
+    /// Shows the answer of each tier of sources
     Layered(LayeredCommand),
-    /// Shows what an agent that is about to act must use, and what it must not
+    /// Shows the rules for an agent that is about to act: the things it must and must not use
     Constraints(ConstraintsCommand),
-    /// Shows what is accepted anywhere in the cluster, as it is
+    /// Shows records as they are accepted anywhere in the cluster
     Feed(FeedCommand),
-    /// Shows who asked what, and which claims they were shown
+    /// Shows the questions that clients asked, and the claims that each was shown
     Audit(AuditCommand),
     /// Signs and sends claims from a file, or sends signed envelopes
     Import(ImportCommand),
-    /// What was imported with the keys of this machine, and how to take it back
+    /// Lists and undoes the imports made with the keys of this machine
     #[command(subcommand)]
     Imports(ImportsCommand),
-    /// Writes the records of one node, of a cluster its share, as signed envelopes that `import`
-    /// takes anywhere
+    /// Writes one node's records (in a cluster, its share) as signed envelopes that `import` takes
+    /// anywhere
     Export(ExportCommand),
     /// Serves agents over the Model Context Protocol: they remember, ask and search with tools
     Mcp(McpCommand),
-    /// Shows how the cluster and the node are, what is wrong first
+    /// Shows the state of the cluster and the node, problems first
     Status(StatusCommand),
-    /// Tells whether the cluster is fit for production: a score, and what to do about the rest
+    /// Tells whether the cluster is fit for production: a score, and a remedy for each problem
     Doctor(DoctorCommand),
     /// Shows the nodes of the cluster
     #[command(subcommand)]
     Node(NodeCommand),
-    /// Shows how far a node is with having the same records as others; pauses, limits or forces
-    /// that, on the admin listener
+    /// Shows how far a node is in sync with the others; pauses, limits or forces repair, on the
+    /// admin listener
     #[command(long_about = REPAIR_HELP)]
     Repair(RepairCommand),
-    /// Shows or changes what holds for the whole cluster, on the admin listener
+    /// Shows or changes the settings of the whole cluster, on the admin listener
     #[command(subcommand)]
     Settings(ClusterSettings),
-    /// Says who may use the cluster, and for what, on the admin listener
+    /// Manages the access keys of the cluster and their rights, on the admin listener
     #[command(subcommand)]
     Key(KeyCommand),
     /// Logs you in at the issuer of the cluster: for some hours, commands need no key of yours
     Login(LoginCommand),
-    /// Ends that
+    /// Ends your login
     Logout,
-    /// Says who may retract what others claim, and judge their claims, on the admin listener
+    /// Manages curators, the agents that may retract and judge the claims of others, on the admin
+    /// listener
     #[command(subcommand)]
     Curator(CuratorCommand),
     /// Says which agents' claims may have which tier, on the admin listener
     #[command(subcommand)]
     Tier(TierCommand),
-    /// Says whose records count at all: admits agents, or blocks them, on the admin listener
+    /// Admits or blocks agents, which decides whether their records count, on the admin listener
     #[command(subcommand)]
     Agent(AgentCommand),
-    /// Copies what is new on a node to where its backups are kept, on the admin listener
+    /// Copies a node's new data to its backups, on the admin listener
     Backup(BackupCommand),
     /// Makes a node from the backups of a cluster, up to any point in time; others join it as
     /// always

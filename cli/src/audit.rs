@@ -1,5 +1,5 @@
-//! `stemedb audit`: who asked what, and which claims they were shown, at every node of the cluster;
-//! and who did what else.
+//! `stemedb audit`: shows the questions that clients asked at every node, the claims they were
+//! shown, and their other actions.
 
 use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};
@@ -18,25 +18,25 @@ const PAGES_MAX: usize = 64;
 /// Which questions to show.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AuditCommand {
-    /// Only what was asked about this subject, like geo://country/BO
+    /// Only questions about this subject, like geo://country/BO
     pub subject: Option<String>,
-    /// Only by whoever calls itself so, in X-Agent or User-Agent
+    /// Only from clients that give this name in X-Agent or User-Agent
     #[arg(long, value_name = "NAME")]
     pub agent: Option<String>,
     /// Only with the access key of that name
     #[arg(long, value_name = "NAME")]
     pub key: Option<String>,
-    /// Shows all else that was done: writes, exports, feeds, records by id, changes by operators,
-    /// and what was refused for who sent it
+    /// Shows all other actions: writes, exports, feeds, records by id, changes by operators, and
+    /// requests refused because of their sender
     #[arg(long, conflicts_with_all = ["subject", "id", "check"])]
     pub requests: bool,
     /// Only where this claim was in the answer
     #[arg(long, value_name = "CLAIM")]
     pub id: Option<String>,
-    /// Only what was asked at that time or later
+    /// Only questions asked at that time or later
     #[arg(long, value_name = "TIME")]
     pub since: Option<String>,
-    /// Only what was asked before that time
+    /// Only questions asked before that time
     #[arg(long, value_name = "TIME")]
     pub until: Option<String>,
     /// The most questions to show

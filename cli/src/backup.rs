@@ -47,13 +47,13 @@ impl BackupCommand {
     }
 }
 
-/// What to restore.
+/// The options of a restore.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RestoreCommand {
     /// Where the backups are: a folder, or s3://bucket/folder with AWS_ACCESS_KEY_ID and its like
     #[arg(long, value_name = "ADDRESS")]
     pub from: String,
-    /// Leaves out what was received later: a time like 2026-12-17T09:30:00Z, a day, or a
+    /// Leaves out records received later: a time like 2026-12-17T09:30:00Z, a day, or a
     /// `received_at`
     #[arg(long, value_name = "TIME", value_parser = moment)]
     pub until: Option<Stamp>,

@@ -1,7 +1,8 @@
 //! A node as commands see it: requests over HTTP, answers told apart into taken, refused and
 //! failed.
 //!
-//! It retries only where a command asks for it: what may be sent again is for the command to know.
+//! It retries only where a command asks for it: the command knows which requests are safe to
+//! repeat.
 
 use super::access::{AccessKey, MACHINE_HINT};
 use super::failure::CommandFailure;

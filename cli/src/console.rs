@@ -1,4 +1,4 @@
-//! Where a command prints, and how: for a person at a terminal, or for whatever reads a pipe.
+//! Where a command prints, and how: for a person at a terminal, or for a program that reads a pipe.
 //!
 //! It never decides what is printed; ids are only ever shortened for a person who sees a table.
 

@@ -1,4 +1,4 @@
-//! `stemedb feed`: what is accepted anywhere in the cluster, as it is.
+//! `stemedb feed`: prints records as they are accepted anywhere in the cluster.
 //!
 //! It goes on when a node goes away: [`FeedStream`] sees to that.
 
@@ -17,11 +17,11 @@ use std::path::Path;
 /// Which records to show, and from where on.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct FeedCommand {
-    /// Only what is about this, like geo://country/BO
+    /// Only records about this subject, like geo://country/BO
     pub subject: Option<String>,
-    /// Only what is about this property, like capital
+    /// Only records about this property, like capital
     pub predicate: Option<String>,
-    /// Goes on with what comes, until Ctrl-C
+    /// Goes on with new records, until Ctrl-C
     #[arg(long, short)]
     pub follow: bool,
     /// Where to begin: now, start, a time, or the last cursor of another feed [default: now with

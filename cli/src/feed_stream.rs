@@ -1,6 +1,6 @@
 //! A feed that outlives its node: it goes on at another one, from the last cursor.
 //!
-//! What comes twice is handed over once, as far as it remembers.
+//! A record that arrives twice is handed over once, as long as the stream remembers its id.
 
 use super::client::NodeClient;
 use super::failure::CommandFailure;

@@ -20,42 +20,42 @@ const PAGE: &str = "100";
 /// Known truth, by which claims are measured
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum GoldCommand {
-    /// Signs what is true
+    /// Signs the true value for a question
     Add(AddGold),
-    /// Lists what curators know to be true
+    /// Lists the values that curators know to be true
     List,
-    /// Compares claims with it; with --sign a curator signs an outcome for each, which changes how
-    /// far their authors are trusted
+    /// Compares claims with the known truth; with --sign a curator signs an outcome for each, which
+    /// changes how far their authors are trusted
     Check(CheckGold),
 }
 
-/// What is true.
+/// A question and its true value.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AddGold {
-    /// What it is about, like geo://country/BO
+    /// The subject, like geo://country/BO
     pub subject: String,
     /// Which property, like capital
     pub predicate: String,
-    /// What it is, as in `assert`
+    /// The true value, as in `assert`
     #[arg(allow_hyphen_values = true)]
     pub value: String,
     /// Takes the value as this type
     #[arg(long = "type", value_name = "TYPE")]
     #[arg(value_parser = ["Text", "Number", "Boolean", "Reference"], ignore_case = true)]
     pub object_type: Option<String>,
-    /// Who signs, and when.
+    /// The signing key and the time.
     #[command(flatten)]
     pub signing: SigningOptions,
 }
 
-/// What to do with what is found.
+/// Whether to sign the outcomes of the comparison.
 #[derive(Clone, Debug, clap::Args)]
 pub struct CheckGold {
     /// Signs and sends an outcome for each claim and author; the same claim is judged once, however
     /// often this runs
     #[arg(long)]
     pub sign: bool,
-    /// Who signs: it counts if a curator does.
+    /// The signing key; an outcome counts if a curator signs it.
     #[command(flatten)]
     pub signing: SigningOptions,
 }

@@ -1,6 +1,6 @@
 //! Access keys in files, for scripts that run at each start of a cluster.
 //!
-//! Whoever prepares a new cluster puts an empty file where its key is to be. A cluster that began
+//! The operator of a new cluster creates an empty file to receive the key. A cluster that began
 //! without keys has no such file, and stays open.
 
 use super::console::CommandConsole;

@@ -1,4 +1,4 @@
-//! What a node knows that one agent claims on a question, whether it counts or not.
+//! Fetches one agent's claims on a question from a node, whether they count or not.
 
 use super::client::NodeClient;
 use super::failure::CommandFailure;
@@ -108,7 +108,7 @@ fn known_claim(claim: &Value, state: ClaimState) -> Option<KnownClaim> {
 }
 
 #[test]
-fn claims_are_read_with_what_became_of_them() {
+fn claims_are_read_with_their_states() {
     let a = "0a".repeat(32);
     let b = "0b".repeat(32);
     let c = "0c".repeat(32);

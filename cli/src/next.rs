@@ -1,5 +1,5 @@
-//! `stemedb` as the next version of the formats would make it, for tests of upgrades: the same
-//! program, which speaks one more.
+//! `stemedb` for tests of upgrades: the same program, which also speaks the next version of the
+//! formats.
 
 use cluster::control::{FormatVersion, VersionRange};
 use model::record::{Note, OpaqueKind as _};

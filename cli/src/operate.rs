@@ -1,4 +1,4 @@
-//! Commands for whoever runs a node: `verify`, `erase`, `completions`.
+//! Commands for the operator of a node: `verify`, `erase`, `completions`.
 
 use super::arguments::CliArguments;
 use super::backup::time;
@@ -22,8 +22,8 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(1);
 /// Makes the first node of a cluster.
 #[derive(Clone, Debug, clap::Args)]
 pub struct InitCommand {
-    /// Takes back that the node founded a cluster by itself, as one does that is started before it
-    /// is configured; only if it holds nothing
+    /// Undoes the cluster that a node founded by itself when it started unconfigured; only if the
+    /// node holds nothing
     #[arg(long)]
     pub undo: bool,
     /// The settings of the node; `--data-dir` and `--cluster-key-file` are enough
@@ -192,8 +192,8 @@ pub struct VerifyCommand {
     /// Checks the newest backups there, every byte of them, and no data folder
     #[arg(long, value_name = "ADDRESS")]
     pub backup: Option<String>,
-    /// Checks what `trace --out` or `assert --receipt` wrote, and no data folder: every signature,
-    /// without a node
+    /// Checks every signature in a file from `trace --out` or `assert --receipt`, without a node,
+    /// instead of a data folder
     #[arg(long, value_name = "FILE", conflicts_with = "backup")]
     pub bundle: Option<PathBuf>,
     /// The settings of the node that the folder belongs to; `--data-dir` is enough for most

@@ -1,7 +1,7 @@
-//! A file that a command writes: it has its name only once it is whole.
+//! A file that a command writes: it gets its name only once it is complete.
 //!
-//! Only a file is ever replaced, and the new one belongs to whom the old one did. A device or a
-//! pipe is written to, and a link goes on leading where it led.
+//! Only a regular file is ever replaced, and the new one keeps the owner of the old. A device or a
+//! pipe is written to, and a link keeps its target.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};

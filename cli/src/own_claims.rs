@@ -1,4 +1,4 @@
-//! Taking back what one said on a question: every claim of it, or those of one value.
+//! Retracts an agent's own claims on a question: all of them, or those with one value.
 
 use super::client::{NodeClient, describe};
 use super::console::CommandConsole;

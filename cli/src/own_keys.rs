@@ -21,23 +21,23 @@ const FILE_LINE: &str = "# file: ";
 /// The fewest digits of an agent's id that are taken for it.
 const DIGITS_MIN: usize = 4;
 
-/// What there is to do with the keys that sign on this machine.
+/// Commands for the keys that sign on this machine.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum KeysCommand {
-    /// Shows whom the keys sign for
+    /// Lists the keys and the agents that they sign for
     List,
     /// Shows one key, but for its secret
     Show {
         /// Its name, or the beginning of its agent's id
         key: String,
     },
-    /// Tells the cluster what an agent is called: the agent signs its name, which others then see
-    /// beside its key
+    /// Tells the cluster an agent's name: the agent signs it, and others then see it beside its key
     Publish {
         /// Its name, or the beginning of its id
         key: String,
     },
-    /// Writes keys into a file, for another machine or a backup. Whoever has it can sign as them
+    /// Writes keys into a file, for another machine or a backup. The file lets its holder sign as
+    /// these agents
     Export {
         /// Their names, or the beginnings of their agents' ids [default: all]
         keys: Vec<String>,
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_stays_in_the_folder_and_has_to_be_keys() {
+    fn take_writes_only_inside_the_folder_and_accepts_only_keys() {
         let place = tempfile::tempdir().unwrap();
         let file = place.path().join("odd.txt");
         let take = KeysCommand::Take { file: file.clone() };

@@ -1,4 +1,4 @@
-//! `stemedb predicate`: the words in use, and what curators say of them.
+//! `stemedb predicate`: the predicates in use, and their definitions by curators.
 
 use super::client::NodeClient;
 use super::console::CommandConsole;
@@ -12,27 +12,27 @@ use node::text_input::composed;
 use serde_json::Value;
 use std::path::Path;
 
-/// What predicates mean, and how many values they have
+/// Defines and lists predicates: their meaning, and how many values they have
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum PredicateCommand {
-    /// Signs what a predicate means; it counts if a curator does
+    /// Signs the definition of a predicate; it counts if a curator signs it
     Set(SetPredicate),
-    /// Lists what curators defined
+    /// Lists the curators' definitions
     List,
 }
 
-/// What a predicate means; what is not given stays as it is.
+/// The definition of a predicate; parts that are not given stay as they are.
 #[derive(Clone, Debug, clap::Args)]
 pub struct SetPredicate {
     /// The predicate, like capital
     pub predicate: String,
-    /// Has each value of an author stand until it is taken back
+    /// Keeps each value of an author until it is taken back
     #[arg(long)]
     pub many: bool,
-    /// Has an author's newer claim replace its older ones: the default
+    /// Lets an author's newer claim replace its older ones: the default
     #[arg(long, conflicts_with = "many")]
     pub one: bool,
-    /// What it means
+    /// The meaning of the predicate
     #[arg(long)]
     pub description: Option<String>,
     /// The type of its values
@@ -42,7 +42,7 @@ pub struct SetPredicate {
     /// The unit of its values, like mg
     #[arg(long)]
     pub unit: Option<String>,
-    /// Who signs, and when.
+    /// The signing key and the time.
     #[command(flatten)]
     pub signing: SigningOptions,
 }

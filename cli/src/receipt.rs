@@ -26,8 +26,8 @@ pub(super) fn is_one(document: &Value) -> bool {
     document.get(SIGNED_BY).is_some()
 }
 
-/// Checks each signature of a receipt. Also returns who signed: whoever reads it knows whether
-/// these are nodes of the cluster.
+/// Checks each signature of a receipt. Also returns the signers, so that the user can check that
+/// they are nodes of the cluster.
 pub(super) fn verify(receipt: &Value) -> (VerifyReport, Vec<String>) {
     let id = receipt.get("id").and_then(Value::as_str);
     let Some(id) = id.and_then(RecordId::from_hex) else {

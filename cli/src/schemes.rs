@@ -1,6 +1,7 @@
-//! What claims rest on where nobody says so: what the user decided for a scheme of subjects.
+//! The default class of a claim that names none, as the user chose it for the scheme of its
+//! subject.
 //!
-//! What a claim is about says nothing about who speaks, so there are no schemes of our own.
+//! A claim's subject says nothing about its source, so no scheme has a built-in class.
 
 use super::write::source_class;
 use model::record::SourceClass;

@@ -1,6 +1,6 @@
 //! Envelopes as commands make and send them.
 //!
-//! A command signs with one key; what several authors sign comes as envelopes made elsewhere.
+//! A command signs with one key; records with several authors come as envelopes made elsewhere.
 
 use super::failure::CommandFailure;
 use super::keys::NamedKey;

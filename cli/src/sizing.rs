@@ -1,4 +1,4 @@
-//! `stemedb sizing`: how much hardware a cluster takes, from what its work was measured to cost.
+//! `stemedb sizing`: how much hardware a cluster takes, from the measured costs of its work.
 //!
 //! [`WorkCosts`] are the measurements, [`needs`] the formulas; docs/sizing.md says how each was
 //! measured and a test keeps both alike. It never guesses what was not measured: it says up to
@@ -62,7 +62,7 @@ const MEASURED: WorkCosts = WorkCosts {
     wire_query: 900.0,
 };
 
-/// What the cluster is for.
+/// The workload of the cluster.
 #[derive(Clone, Debug, clap::Args)]
 pub struct SizingCommand {
     /// How many records there will be
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn twice_the_nodes_have_half_of_what_grows() {
+    fn doubling_the_nodes_halves_cores_network_and_growth_of_each() {
         let three = sizing(10_000_000, 3);
         let six = sizing(10_000_000, 6);
         for what in ["cores", "network", "growth"] {

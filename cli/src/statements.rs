@@ -1,5 +1,5 @@
-//! Commands that sign what is said about claims, and not about subjects: `retract`, `source`,
-//! `epoch`, `alias`.
+//! Commands that sign statements about claims rather than subjects: `retract`, `source`, `epoch`,
+//! `alias`.
 
 use super::client::NodeClient;
 use super::console::CommandConsole;
@@ -34,7 +34,7 @@ pub struct RetractCommand {
     /// Why
     #[arg(long, default_value = "")]
     pub reason: String,
-    /// Who signs, and when: an author of it, or a curator.
+    /// The signing key, of an author of the record or of a curator, and the time.
     #[command(flatten)]
     pub signing: SigningOptions,
 }
@@ -47,17 +47,16 @@ pub struct SourceCommand {
     /// Where it was found
     #[arg(long, default_value = "")]
     pub url: String,
-    /// The node to talk to, as --url is the source's here
+    /// The node to talk to; in this command --url is the address of the source
     #[arg(id = "node_url", long = "node", value_name = "URL")]
     pub node: Option<String>,
-    /// A file with what it says, at most 1 MiB of text
+    /// A file with the content of the source, at most 1 MiB of text
     #[arg(long, value_name = "FILE")]
     pub content: Option<PathBuf>,
-    /// What kind of source it is: regulatory, clinical, observational, expert, community or
-    /// anecdotal
+    /// The class of the source: regulatory, clinical, observational, expert, community or anecdotal
     #[arg(long = "class", value_name = "CLASS", default_value = CLASS_DEFAULT, value_parser = source_class)]
     pub source_class: SourceClass,
-    /// Who signs, and when.
+    /// The signing key and the time.
     #[command(flatten)]
     pub signing: SigningOptions,
 }
@@ -73,7 +72,7 @@ pub struct EpochCommand {
     /// How: it replaces, refines or corrects them
     #[arg(long, value_name = "HOW", default_value = "replaces", value_parser = supersession)]
     pub how: Supersession,
-    /// Who signs, and when.
+    /// The signing key and the time.
     #[command(flatten)]
     pub signing: SigningOptions,
 }
@@ -85,7 +84,7 @@ pub struct AliasCommand {
     pub from: String,
     /// The other
     pub to: String,
-    /// Who signs, and when: it counts if a curator does.
+    /// The signing key and the time; an alias counts if a curator signs it.
     #[command(flatten)]
     pub signing: SigningOptions,
 }

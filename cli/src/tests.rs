@@ -1,5 +1,5 @@
-//! The command line as a whole: help that stays in step with the code, and commands against a node
-//! that is played.
+//! The command line as a whole: help that stays in step with the code, and commands against a fake
+//! node.
 
 use super::*;
 use clap::CommandFactory as _;
@@ -22,8 +22,8 @@ fn help_lists_every_command_and_the_exit_codes() {
           serve        Runs a node on a data folder; nothing else is needed
           init         Makes the first node of a cluster that others join later; once, before its first
                        start
-          demo         Starts three nodes on this machine, kills one while claims are written, and reports
-                       what was lost: nothing
+          demo         Starts three nodes on this machine, kills one while claims are written, and shows
+                       that no claim was lost
           config       Prints every setting with its documentation, default and current value
           keygen       Makes a secret key and prints the agent it signs as
           keys         The secret keys that sign on this machine
@@ -33,43 +33,46 @@ fn help_lists_every_command_and_the_exit_codes() {
           source       Signs a source that claims can rest on
           epoch        Signs an epoch that claims can belong to
           alias        Signs that two subjects name one thing
-          predicate    What predicates mean, and how many values they have
+          predicate    Defines and lists predicates: their meaning, and how many values they have
           gold         Known truth, and how claims measure up to it
           quarantine   Claims that a curator has set aside: they are shown, and do not count
-          trace        Shows where a claim comes from and what became of it, with proofs that can be checked
+          trace        Shows the origin and the history of a claim, with proofs that can be checked
                        elsewhere
           search       Finds claims by their words, or by ranges of their values
           list         Lists the subjects, predicates, agents or sources in use, with the number of their
                        claims
-          query        Shows what is claimed, resolved by a lens, and why it won
-          skeptic      Shows how contested a question is: every value, its share and who holds it
+          query        Shows the claim that wins under a lens, and why it won
+          skeptic      Shows how contested a question is: every value, its share and its supporters
           contested    Lists the questions on which sources disagree, the most contested first
-          report       Writes what is claimed of a subject, with its sources, as a page in HTML or Markdown
-          layered      Shows what each tier of sources says
-          constraints  Shows what an agent that is about to act must use, and what it must not
-          feed         Shows what is accepted anywhere in the cluster, as it is
-          audit        Shows who asked what, and which claims they were shown
+          report       Writes the claims on a subject, with their sources, as a page in HTML or Markdown
+          layered      Shows the answer of each tier of sources
+          constraints  Shows the rules for an agent that is about to act: the things it must and must not
+                       use
+          feed         Shows records as they are accepted anywhere in the cluster
+          audit        Shows the questions that clients asked, and the claims that each was shown
           import       Signs and sends claims from a file, or sends signed envelopes
-          imports      What was imported with the keys of this machine, and how to take it back
-          export       Writes the records of one node, of a cluster its share, as signed envelopes that
-                       `import` takes anywhere
+          imports      Lists and undoes the imports made with the keys of this machine
+          export       Writes one node's records (in a cluster, its share) as signed envelopes that `import`
+                       takes anywhere
           mcp          Serves agents over the Model Context Protocol: they remember, ask and search with
                        tools
-          status       Shows how the cluster and the node are, what is wrong first
-          doctor       Tells whether the cluster is fit for production: a score, and what to do about the
-                       rest
+          status       Shows the state of the cluster and the node, problems first
+          doctor       Tells whether the cluster is fit for production: a score, and a remedy for each
+                       problem
           node         Shows the nodes of the cluster
-          repair       Shows how far a node is with having the same records as others; pauses, limits or
-                       forces that, on the admin listener
-          settings     Shows or changes what holds for the whole cluster, on the admin listener
-          key          Says who may use the cluster, and for what, on the admin listener
+          repair       Shows how far a node is in sync with the others; pauses, limits or forces repair, on
+                       the admin listener
+          settings     Shows or changes the settings of the whole cluster, on the admin listener
+          key          Manages the access keys of the cluster and their rights, on the admin listener
           login        Logs you in at the issuer of the cluster: for some hours, commands need no key of
                        yours
-          logout       Ends that
-          curator      Says who may retract what others claim, and judge their claims, on the admin listener
+          logout       Ends your login
+          curator      Manages curators, the agents that may retract and judge the claims of others, on the
+                       admin listener
           tier         Says which agents' claims may have which tier, on the admin listener
-          agent        Says whose records count at all: admits agents, or blocks them, on the admin listener
-          backup       Copies what is new on a node to where its backups are kept, on the admin listener
+          agent        Admits or blocks agents, which decides whether their records count, on the admin
+                       listener
+          backup       Copies a node's new data to its backups, on the admin listener
           restore      Makes a node from the backups of a cluster, up to any point in time; others join it
                        as always
           bench        Sends requests at a steady rate, and shows how long answers take; or finds the
@@ -90,8 +93,8 @@ fn help_lists_every_command_and_the_exit_codes() {
               --ca <FILE>          The authorities to trust with https://, as certificates in PEM [default:
                                    those that the system trusts] [env: STEMEDB_CA]
               --access-key <FILE>  The file with the access key to send, where the cluster has keys
-                                   [default: the key in STEMEDB_ACCESS_KEY; on the machine of a node, what
-                                   its data folder gives] [env: STEMEDB_ACCESS_KEY_FILE]
+                                   [default: the key in STEMEDB_ACCESS_KEY; on the machine of a node, the
+                                   key from its data folder] [env: STEMEDB_ACCESS_KEY_FILE]
               --json               Prints JSON, for programs
               --key-dir <DIR>      Where secret keys are kept, one per source [default:
                                    $XDG_DATA_HOME/stemedb/keys] [env: STEMEDB_KEY_DIR]

@@ -148,7 +148,8 @@ pub fn span(seconds: f64) -> String {
     }
 }
 
-/// Text without control characters, so that a claim cannot move the cursor of whoever reads it.
+/// Text without control characters, so that a claim cannot move the cursor in the reader's
+/// terminal.
 pub fn harmless(text: &str) -> String {
     text.chars()
         .map(|character| {

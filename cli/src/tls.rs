@@ -24,13 +24,13 @@ use ureq::unversioned::transport::{
 pub(super) struct TlsConnector(Option<Arc<ClientConfig>>);
 
 impl TlsConnector {
-    /// TLS to whoever has a certificate of the authorities in `file`, in PEM; without one, of those
-    /// that the system trusts.
+    /// TLS to a server with a certificate from the authorities in `file`, in PEM. Without a file,
+    /// the system's authorities are trusted.
     ///
     /// # Errors
     ///
     /// [`CommandFailure::Usage`] if the file cannot be read or has no certificate,
-    /// [`CommandFailure::Failed`] if the system trusts nobody.
+    /// [`CommandFailure::Failed`] if the system trusts no authority.
     pub(super) fn trusting(file: Option<&Path>) -> Result<Self, CommandFailure> {
         let provider: Arc<CryptoProvider> = Arc::new(ring::default_provider());
         let builder =

@@ -1,8 +1,8 @@
-//! `stemedb trace`: where a claim comes from and what became of it; and `verify --bundle`, which
-//! checks such an answer without a node.
+//! `stemedb trace`: the origin and the history of a claim; and `verify --bundle`, which checks such
+//! an answer without a node.
 //!
-//! A trace is its own proof: every record in it is there as it was signed. What cannot be proven is
-//! that nothing was left out, and who is a curator.
+//! A trace is its own proof: every record in it is there as it was signed. It cannot prove that it
+//! is complete, or which agents are curators.
 
 use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};

@@ -31,7 +31,7 @@ pub struct KeygenCommand {
     /// `vote` sign]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// What to call the agent on displays
+    /// The name of the agent on displays
     #[arg(long, default_value = "me")]
     pub name: String,
     /// Makes the key of a cluster in place of an agent's [default file: cluster.key in the working
@@ -47,12 +47,11 @@ pub struct KeygenCommand {
         conflicts_with = "out"
     )]
     pub rotate: Option<PathBuf>,
-    /// Has the secret change, too, that sums of sets are made under: for a file that leaked. Each
-    /// node makes its index anew then
+    /// Also changes the secret behind the checksums of sets, for a file that leaked. Each node then
+    /// rebuilds its index
     #[arg(long, requires = "rotate")]
     pub sets: bool,
-    /// Is content with a key of a cluster that is there already, and leaves it as it is: for
-    /// scripts that run again
+    /// Keeps an existing cluster key and succeeds, for scripts that run again
     #[arg(long, requires = "cluster", conflicts_with = "rotate")]
     pub keep: bool,
 }
@@ -134,7 +133,7 @@ fn rotate(
     ))?)
 }
 
-/// Who signs, and when.
+/// The signing key and the time.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct SigningOptions {
     /// The secret key to sign with [default: default.key in the key folder]
@@ -176,11 +175,11 @@ impl SigningOptions {
 /// Signs one claim.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AssertCommand {
-    /// What it is about, like geo://country/BO
+    /// The subject, like geo://country/BO
     pub subject: String,
     /// Which property, like capital
     pub predicate: String,
-    /// What it is: true and false are Boolean, a number that prints as it is typed is a Number (so
+    /// The value: true and false are Boolean, a number that prints as it is typed is a Number (so
     /// 1.1, but not 1.10), all else is Text
     #[arg(allow_hyphen_values = true)]
     pub value: String,
@@ -191,11 +190,11 @@ pub struct AssertCommand {
     /// How sure you are, 0 to 1
     #[arg(long, default_value_t = 0.5)]
     pub confidence: f64,
-    /// What it rests on: regulatory, clinical, observational, expert, community or anecdotal
+    /// The class of its source: regulatory, clinical, observational, expert, community or anecdotal
     /// [default: community]
     #[arg(long, value_name = "CLASS", value_parser = source_class)]
     pub source_class: Option<SourceClass>,
-    /// What it rests on otherwise.
+    /// The class by the subject's scheme, if none is given.
     #[command(flatten)]
     pub schemes: SchemeChoice,
     /// The source that it rests on
@@ -216,14 +215,14 @@ pub struct AssertCommand {
     /// Until when it holds
     #[arg(long, value_name = "TIME", value_parser = parse_moment)]
     pub valid_to: Option<Timestamp>,
-    /// Whatever else, as KEY=TEXT; may be repeated
+    /// Any other metadata, as KEY=TEXT; may be repeated
     #[arg(long, value_name = "KEY=TEXT", value_parser = pair)]
     pub meta: Vec<(String, String)>,
-    /// Writes a receipt to this file that the nodes sign which have the claim on disk; `verify
+    /// Writes a receipt to this file, signed by the nodes that have the claim on disk; `verify
     /// --bundle` checks it anywhere
     #[arg(long, value_name = "FILE")]
     pub receipt: Option<PathBuf>,
-    /// Who signs, and when.
+    /// The signing key and the time.
     #[command(flatten)]
     pub signing: SigningOptions,
 }
@@ -322,7 +321,7 @@ pub struct VoteCommand {
     /// The subject of the claim [default: asked of the node]
     #[arg(long)]
     pub subject: Option<String>,
-    /// Who signs, and when.
+    /// The signing key and the time.
     #[command(flatten)]
     pub signing: SigningOptions,
 }

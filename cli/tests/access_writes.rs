@@ -1,5 +1,5 @@
-//! What a key with prefixes learns by sending: nothing. A record that names a hidden one is answered
-//! like a record that names none, and no route of operators answers at all.
+//! A key with prefixes learns nothing by writing. A record that names a hidden one is answered like
+//! a record that names none, and no route of operators answers at all.
 
 use crate::access::{NODES, SECRET, make_key, operator, store};
 use crate::support::cluster::{ProcessCluster, until};

@@ -1,5 +1,4 @@
-//! Answers in ordinary use: what people import and say from the command line, and what they are
-//! told then.
+//! Answers in ordinary use: people import and assert claims from the command line, then query them.
 
 use crate::support::NodeServer;
 use serde_json::Value;
@@ -224,7 +223,7 @@ fn a_claim_is_known_again_by_what_it_says() {
 }
 
 #[test]
-fn a_source_has_one_voice_however_it_is_written_and_whoever_imports_it() {
+fn a_source_has_one_voice_across_spellings_and_importers() {
     let person = Person::new();
     let atlas = [
         "t://c|capital|\"A\"|Atlas",
@@ -250,7 +249,7 @@ fn a_source_has_one_voice_however_it_is_written_and_whoever_imports_it() {
 }
 
 #[test]
-fn what_a_claim_is_about_says_nothing_about_who_speaks() {
+fn the_subject_of_a_claim_says_nothing_about_its_source() {
     let person = Person::new();
     let claims = [
         "trial://1|nausea|90|Anonymous",
@@ -433,7 +432,7 @@ fn a_file_counts_whatever_was_said_and_taken_back_before() {
 }
 
 #[test]
-fn all_that_somebody_said_on_a_question_is_taken_back_however_much_it_is() {
+fn all_claims_of_an_author_on_a_question_are_retracted_however_many() {
     let person = Person::new();
     let readings: Vec<_> = (0..1200)
         .map(|number| {

@@ -1,5 +1,5 @@
-//! The audit of real nodes: whoever asks is noted, also through a kill, and every answer can be
-//! checked again.
+//! The audit of real nodes: every question is noted with its client, also across a kill, and every
+//! answer can be checked again.
 
 use crate::support::cluster::until;
 use crate::support::{NodeServer, claim, key};

@@ -1,5 +1,5 @@
-//! Real processes that operators tell whose word counts for more: all of them know it, also after a
-//! restart, and answers that were final before stay as they are.
+//! Operators rule which agents count for more. All nodes know the rulings, also after a restart,
+//! and answers that were final stay unchanged.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key, vote};
@@ -165,7 +165,7 @@ fn winner(cluster: &ProcessCluster, node: usize, parameters: &[(&str, &str)]) ->
 }
 
 #[test]
-fn what_a_leaked_key_said_later_does_not_count_on_any_node() {
+fn later_claims_of_a_leaked_key_count_on_no_node() {
     let cluster = ProcessCluster::start(NODES);
     let leaked = key(1);
     let other = key(2);

@@ -90,7 +90,7 @@ fn backups(of: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn every_disk_is_lost_and_what_was_acknowledged_comes_back_up_to_any_point_in_time() {
+fn acknowledged_records_are_restored_to_any_point_in_time_after_every_disk_is_lost() {
     let mut cluster = ProcessCluster::prepare(3);
     let kept = cluster.folder().join("backups");
     let address = kept.to_str().unwrap().to_owned();
@@ -220,7 +220,7 @@ fn every_disk_is_lost_and_what_was_acknowledged_comes_back_up_to_any_point_in_ti
 }
 
 #[test]
-fn what_was_erased_does_not_come_back_from_a_time_when_it_was_there() {
+fn a_restore_to_an_earlier_time_brings_no_erased_record_back() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
     let server = NodeServer::start(

@@ -1,5 +1,5 @@
-//! Three real processes that are one cluster: every one takes and gives claims, and what one of
-//! them missed it is given.
+//! A cluster of three real processes: each node accepts and serves claims, and receives those that
+//! it missed.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{alias, claim, key};
@@ -418,7 +418,7 @@ fn command(cluster: &ProcessCluster, node: usize, arguments: &[&str]) -> (bool, 
 }
 
 #[test]
-fn what_a_node_lacks_does_not_come_while_repair_is_paused_and_comes_when_it_goes_on() {
+fn missing_records_arrive_only_after_paused_repair_resumes() {
     let mut cluster = ProcessCluster::start(3);
     let backup = cluster.folder().join("backup");
     let data = cluster.data_dir(2);

@@ -1,5 +1,5 @@
-//! Commands as operators run them: what one writes another takes, and signals end them wherever
-//! they run.
+//! Commands as operators run them: one command reads another's output, and signals end them
+//! wherever they run.
 
 use crate::support::cluster::until;
 use crate::support::{NodeServer, claim, client, get, key, signal};
@@ -26,7 +26,7 @@ fn done(command: &mut Command) -> Output {
 }
 
 #[test]
-fn what_is_exported_is_imported_whole() {
+fn an_export_is_imported_whole() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
     let from = NodeServer::start(path("from").as_ref(), &[]);

@@ -1,5 +1,4 @@
-//! The feed of real nodes: everything that is asked for comes, wherever and however it is asked
-//! for.
+//! The feed of real nodes delivers every matching record, at every node and in every format.
 
 use crate::support::cluster::ProcessCluster;
 use crate::support::{NodeServer, alias, claim, key, vote};
@@ -99,7 +98,7 @@ fn ids<'a>(records: impl IntoIterator<Item = &'a Record>) -> Vec<String> {
 }
 
 #[test]
-fn everybody_hears_of_what_they_ask_for_and_of_nothing_else() {
+fn each_subscriber_gets_exactly_the_records_that_match_its_filter() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), &[]);
     let node = NodeClient::new(&server.url).unwrap();
@@ -139,8 +138,8 @@ fn everybody_hears_of_what_they_ask_for_and_of_nothing_else() {
             "{parameters:?}"
         );
     }
-    // The cursor passes what was told once it is stable, and whoever goes on from it hears nothing
-    // again.
+    // The cursor passes a delivered record once it is stable, so a subscriber that resumes there
+    // gets no repeats.
     let follower = &mut followers[0];
     let early = follower.cursor.clone();
     follower.until(|follower| follower.cursor != early);

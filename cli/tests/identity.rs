@@ -1,5 +1,5 @@
-//! Who is heard by real processes: members alone, each under its own key. Whoever else comes gets
-//! nothing and stops nothing. And how the cluster's key changes meanwhile.
+//! Real nodes listen only to members, each under its own key. A stranger gets nothing and stops
+//! nothing. Also tests changing the key of a running cluster.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key};
@@ -365,7 +365,7 @@ fn a_node_that_was_away_while_the_key_changed_is_kept_out_until_it_has_a_key_tha
     install(&cluster, 2, &file);
     until("it is in again", || cluster.whole());
 
-    // Whoever has the next key before it goes comes back while the others use it.
+    // A node that got the next key before it went down rejoins while the others use that key.
     rotate(&file);
     (0..3).for_each(|node| install(&cluster, node, &file));
     cluster.kill(2);

@@ -1,6 +1,6 @@
-//! Real processes that are told what claims are worth: what was retracted or withdrawn wins nowhere
-//! any more, what was so at an earlier moment is the same at every node, also after one was killed,
-//! and a trace is proof enough without any of them.
+//! Judgements of claims on real nodes. A retracted or withdrawn claim wins nowhere. An answer as of
+//! an earlier moment is the same at every node, also after one was killed. A trace can be verified
+//! without a node.
 
 use crate::support::cluster::{ProcessCluster, until};
 use model::lens::Lens;
@@ -99,7 +99,7 @@ fn start() -> JudgedCluster {
 }
 
 #[test]
-fn what_no_longer_stands_wins_nowhere_and_what_was_said_before_stays_said() {
+fn a_retracted_or_withdrawn_claim_wins_nowhere_and_earlier_answers_stay() {
     let mut world = start();
     let author = world.author.clone();
     let atlas = world.signs(0, &author, &["source", "An old atlas", "--class", "expert"]);
@@ -254,7 +254,7 @@ fn what_no_longer_stands_wins_nowhere_and_what_was_said_before_stays_said() {
 }
 
 #[test]
-fn a_regulator_by_its_own_word_beats_nobody_once_tiers_are_granted() {
+fn a_self_declared_regulator_outranks_no_agent_once_tiers_are_granted() {
     let world = start();
     let expert = world.curator.clone();
     let expert_id: Value =
@@ -414,7 +414,7 @@ fn a_curator_says_which_names_are_one_and_what_is_known_to_be_true() {
 }
 
 #[test]
-fn what_looks_alike_is_found_at_every_node_also_after_one_was_killed() {
+fn similar_claims_are_found_at_every_node_also_after_one_was_killed() {
     let mut world = start();
     let claims = [
         ("a", "[1, 0.125]", "00000000000000ff"),

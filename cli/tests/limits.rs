@@ -1,5 +1,4 @@
-//! What clients may write and read, on real nodes: it counts over all of them, and through their
-//! restarts.
+//! Limits on a client's writes and reads count over all nodes, and across their restarts.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, key};

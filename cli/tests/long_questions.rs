@@ -1,5 +1,5 @@
-//! A question on which more was said than a node holds in memory is answered from each author's
-//! last word, and stands in nobody's way.
+//! A question with more claims than a node holds in memory is answered from each author's last
+//! word, and blocks no other question.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post};

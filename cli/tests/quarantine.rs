@@ -1,4 +1,4 @@
-//! Claims that a curator sets aside: by hand, and by the program that reads what is claimed.
+//! Claims that a curator sets aside: by hand, and by the program that reads incoming claims.
 
 use crate::support::cluster::{ProcessCluster, until};
 use serde_json::Value;
@@ -90,7 +90,7 @@ impl ReviewedCluster {
 }
 
 #[test]
-fn what_a_curator_sets_aside_waits_for_a_person_on_every_node() {
+fn a_claim_set_aside_by_a_curator_waits_for_a_person_on_every_node() {
     let cluster = ReviewedCluster::start(&["ann", "bob", "cat", "dan"]);
     let id = cluster.say("ann", SUBJECT, "open", &[]);
     let key = cluster.key("cat");
@@ -135,7 +135,7 @@ fn what_a_curator_sets_aside_waits_for_a_person_on_every_node() {
 }
 
 #[test]
-fn a_watching_curator_sets_aside_copies_and_leaves_alone_what_was_released() {
+fn a_watching_curator_sets_aside_copies_and_leaves_released_claims_alone() {
     let cluster = ReviewedCluster::start(&["ann", "bob", "cat", "eve"]);
     cluster.appoint("cat");
     let key = cluster.key("cat");

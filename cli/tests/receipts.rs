@@ -1,4 +1,4 @@
-//! What a cluster signs for those who write to it, and what they are called for others.
+//! The receipts that a cluster signs for writers, and the names under which others see agents.
 
 use crate::support::cluster::{PATIENCE, ProcessCluster, until};
 use serde_json::Value;

@@ -1,6 +1,6 @@
-//! Settings that are wrong, with real processes: what is wrong in itself ends the start before a
-//! socket opens, and what only the cluster can tell keeps the node from being ready. Either way the
-//! setting is named, and once it is right all is well.
+//! Wrong settings, with real processes. A setting that is wrong in itself ends the start before a
+//! socket opens. One that only the cluster can detect keeps the node from being ready. Either way
+//! the node names the setting, and works once it is corrected.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::copy_folder;
@@ -28,8 +28,8 @@ fn until_not_ready(cluster: &ProcessCluster, node: usize, words: &[&str]) {
     });
 }
 
-/// Holds the ports of a node, so that whoever opens a socket there fails at that and at nothing
-/// else.
+/// Holds the ports of a node, so that a process that opens a socket there fails for that reason
+/// alone.
 fn hold_ports(cluster: &ProcessCluster, node: usize) -> Vec<TcpListener> {
     let addresses = [
         "STEMEDB_BIND_ADDR",
@@ -132,7 +132,7 @@ fn a_new_node_that_is_to_be_in_another_cluster_is_not_ready_and_names_the_settin
 }
 
 #[test]
-fn of_two_machines_with_one_id_the_copy_keeps_out_whoever_starts_first() {
+fn of_two_machines_with_one_id_the_copy_stays_out_in_either_start_order() {
     let mut cluster = ProcessCluster::start(3);
     cluster.kill(2);
     for order in [[1, 2], [2, 1]] {
@@ -157,7 +157,7 @@ fn of_two_machines_with_one_id_the_copy_keeps_out_whoever_starts_first() {
 }
 
 #[test]
-fn a_node_that_advertises_an_address_where_nobody_reaches_it_is_not_ready_and_names_the_setting() {
+fn a_node_that_advertises_an_unreachable_address_is_not_ready_and_names_the_setting() {
     let mut cluster = ProcessCluster::start(3);
     cluster.kill(2);
     cluster.set(2, ADVERTISE_HOST, "127.0.0.2"); // it listens on 127.0.0.1

@@ -1,4 +1,4 @@
-//! What an operator and an agent see of a real node: a stop in order, erasure, a change of engine,
+//! A real node as an operator and an agent see it: an orderly stop, erasure, a change of engine,
 //! export and import.
 
 use crate::support::{NodeServer, alias, claim, client, get, key, post, vote};
@@ -63,7 +63,7 @@ fn sigterm_lets_requests_in_flight_finish_and_the_node_exits_with_0() {
 }
 
 #[test]
-fn what_was_erased_is_gone_from_log_index_and_export_and_does_not_come_back() {
+fn an_erased_record_is_gone_from_log_index_and_export_and_does_not_come_back() {
     let folder = tempfile::tempdir().unwrap();
     let secret = "the words that a court wants gone";
     let victim = claim(&key(1), "erase://x", "says", secret, 1);
@@ -525,7 +525,7 @@ fn exchange(server: &NodeServer, head: &str, body: &[u8]) -> String {
 }
 
 #[test]
-fn a_client_that_sends_all_before_it_reads_reads_why_it_was_refused() {
+fn a_client_that_sends_its_whole_body_first_still_gets_the_refusal() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), SMALL);
     let body = vec![b' '; 30_000_000];
@@ -582,7 +582,7 @@ fn is_answered(stream: &mut TcpStream) -> bool {
 }
 
 #[test]
-fn where_there_is_no_room_the_quietest_connection_makes_some() {
+fn the_quietest_connection_is_closed_at_the_connection_limit() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(
         folder.path(),

@@ -1,6 +1,6 @@
-//! What those hear of a node who look after it. Systemd: that it is ready, that it lives, that it
-//! stops; a socket of the test stands in for it. A load balancer: that the node is about to stop,
-//! while it still serves.
+//! A node's signals to its supervisors. Systemd, played by a socket of the test, hears that the
+//! node is ready, lives and stops. A load balancer hears that the node is about to stop, while it
+//! still serves.
 
 use crate::support::cluster::until;
 use crate::support::{self, NodeServer};

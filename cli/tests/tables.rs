@@ -112,7 +112,7 @@ fn a_table_is_shown_before_it_is_imported_and_its_meaning_is_kept() {
 }
 
 #[test]
-fn an_import_is_taken_back_and_what_it_replaced_counts_again() {
+fn undoing_an_import_makes_the_replaced_claims_count_again() {
     let import = TableImport::start();
     let subject = ["--subject", "drug://{Name}", "--source", "Handbook"];
     let dose = || import.answer("drug://Semaglutide", "max_dose");
@@ -192,7 +192,7 @@ fn an_import_without_claims_is_no_success() {
 }
 
 #[test]
-fn what_is_wrong_with_a_table_is_told_with_its_line_or_its_column() {
+fn a_mistake_in_a_table_is_reported_with_its_line_or_column() {
     let import = TableImport::start();
     let file = import.file(
         "a.csv",
@@ -266,7 +266,7 @@ fn a_folder_and_an_address_are_imported() {
 }
 
 #[test]
-fn what_sources_disagree_on_is_listed_reported_and_taken_elsewhere() {
+fn contested_questions_are_listed_reported_and_exported() {
     let import = TableImport::start();
     let subject = ["--subject", "drug://{Name}"];
     let file = import.file("doses.csv", DOSES.as_bytes());

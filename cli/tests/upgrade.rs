@@ -1,9 +1,9 @@
 //! Real processes of two builds: the one that is shipped, and one that speaks the next version, on
 //! loopback.
 //!
-//! Both are built by the one command that runs all tests, with the feature `next`; what the shipped
-//! one speaks is what its `main` says. A client writes all the time, never twice, and not to the
-//! node that is being restarted, as a load balancer has it. Not one write may fail.
+//! Both are built by the one command that runs all tests, with the feature `next`; the shipped
+//! one's `main` sets the versions that it speaks. A client writes all the time, never twice, and
+//! not to the node that is being restarted, as a load balancer has it. Not one write may fail.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key};
@@ -106,7 +106,7 @@ pub(crate) fn write_during(
     cluster: &mut ProcessCluster,
     work: impl FnOnce(&mut ProcessCluster, &Mutex<usize>),
 ) -> Vec<Record> {
-    // Whoever is away is changed between two writes only.
+    // `away` changes only between two writes.
     let is_done = AtomicBool::new(false);
     let away = Mutex::new(NOBODY);
     let written = Mutex::new(Vec::new());

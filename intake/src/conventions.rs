@@ -1,6 +1,7 @@
 //! How a table writes numbers and days, as far as its first rows show it beyond doubt.
 //!
-//! Where they do not, a cell with two readings is refused: 1,250 may be a thousand times off.
+//! If the first rows leave doubt, a cell with two readings is refused: 1,250 may be a thousand
+//! times off.
 
 use crate::mapping::{Mapping, property, snake_case};
 use crate::table::Table;

@@ -1,4 +1,4 @@
-//! What a table seems to mean.
+//! Guesses the meaning of a table's columns.
 
 use crate::mapping::Mapping;
 use crate::table::{Row, Table};

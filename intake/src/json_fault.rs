@@ -31,7 +31,7 @@ pub fn json_fault(text: &[u8], error: &serde_json::Error) -> String {
 }
 
 #[test]
-fn what_people_take_for_json_is_told_its_cause() {
+fn text_that_resembles_json_is_refused_with_the_cause() {
     for (text, told) in [
         (
             "{\"a\":NaN}",

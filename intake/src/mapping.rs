@@ -1,4 +1,4 @@
-//! What the columns of a table mean: how a row becomes claims.
+//! The meaning of a table's columns: how a row becomes claims.
 
 use crate::table::{Row, is_empty};
 use crate::template::{Template, cell, plain};

@@ -1,7 +1,7 @@
 //! RDF: N-Triples, N-Quads, Turtle and TriG, and the nanopublications in it.
 //!
-//! Each statement is a claim. What a named graph holds rests on that graph; what a nanopublication
-//! asserts rests on what its provenance names.
+//! Each statement is a claim. A statement in a named graph rests on that graph. The assertions of a
+//! nanopublication rest on the source that its provenance names.
 
 use crate::lines::numbered;
 use crate::table::{Row, Table, TableError};

@@ -1,4 +1,4 @@
-//! Files as people keep them, and the claims that are made of them without a word.
+//! Files as people keep them, and the claims that are made of them without any options.
 
 use crate::{Mapping, Table, TableError, TableLayout};
 use serde_json::Value;
@@ -216,7 +216,7 @@ fn numbers_mean_what_was_typed() {
 }
 
 #[test]
-fn what_is_no_table_is_told() {
+fn a_file_that_is_no_table_is_reported() {
     let empty = read(Cursor::new(b"  \n")).unwrap_err();
     assert!(matches!(empty, TableError::Empty));
     let prose = read(Cursor::new(b"just some words\nand more\n")).unwrap_err();
@@ -227,7 +227,7 @@ fn what_is_no_table_is_told() {
 
 proptest::proptest! {
     #[test]
-    fn no_file_at_all_makes_it_panic(
+    fn no_input_makes_the_reader_panic(
         begin in proptest::sample::select(vec!["", "{", "[", "|a|b|\n|-|-|\n", "a;b\n", "PK\u{3}\u{4}", "\u{feff}"]),
         rest in proptest::collection::vec(
             proptest::prelude::prop_oneof![
@@ -287,7 +287,7 @@ fn statements_of_rdf_are_claims() {
 }
 
 #[test]
-fn what_a_nanopublication_asserts_rests_on_its_provenance() {
+fn assertions_of_a_nanopublication_rest_on_its_provenance() {
     let file = "@prefix : <http://x.org/np1#> .\n\
         @prefix np: <http://www.nanopub.org/nschema#> .\n\
         @prefix prov: <http://www.w3.org/ns/prov#> .\n\
@@ -517,7 +517,7 @@ fn long_numbers_keep_all_their_digits() {
 }
 
 #[test]
-fn what_is_too_deep_or_too_large_is_refused() {
+fn input_that_is_too_deep_or_too_large_is_refused() {
     let deep = read(Cursor::new("[".repeat(200))).unwrap_err();
     assert!(deep.to_string().contains("recursion limit"), "{deep}");
     let endless = std::io::Read::chain(&b"PAR1"[..], std::io::repeat(0));

@@ -1,4 +1,4 @@
-//! What a cell says: numbers and switches are told from texts, as `stemedb assert` does it.
+//! Reads the value of a cell: tells numbers and Booleans from texts, as `stemedb assert` does.
 
 use dates::{DateOrder, ReadDay, day};
 use serde_json::{Number, Value, json};

@@ -1,5 +1,5 @@
-//! What certificates, TLS and sealed gossip cost: three nodes in this process that do without, as
-//! in a simulation, beside three that do not, in turn.
+//! Measures the cost of certificates, TLS and sealed gossip. Two clusters of three nodes in this
+//! process take turns: one uses them, and one does without, as in a simulation.
 //!
 //! Both are the nodes that ship, with the machine's disk, clock and sockets; all that differs is
 //! whether their network says that others have access to it.

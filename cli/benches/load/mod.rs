@@ -1,5 +1,4 @@
-//! What the benchmarks of a node share: claims to send, clients that cost little, and what to read
-//! off a process.
+//! Shared parts of the node benchmarks: claims to send, cheap clients, and statistics of a process.
 //!
 //! Nothing here knows a target or prints; a benchmark decides what to measure and what it means.
 //! Clients talk to the built program over loopback, with bytes that were made before the clock
@@ -46,13 +45,13 @@ pub fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
 }
 
-/// What every benchmark can be told.
+/// The options of every benchmark.
 #[derive(Debug, clap::Args)]
 pub struct BenchForm {
     /// Print one JSON object, for programs
     #[arg(long)]
     pub json: bool,
-    /// What `cargo bench` says to all
+    /// The flag that `cargo bench` passes to every benchmark
     #[arg(long, hide = true)]
     bench: bool,
 }

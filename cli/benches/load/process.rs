@@ -1,4 +1,4 @@
-//! What the kernel says of a process: resident memory and time on a core. From `/proc`.
+//! Reads the resident memory and CPU time of a process from `/proc`.
 
 use std::time::Duration;
 

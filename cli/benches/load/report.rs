@@ -1,4 +1,4 @@
-//! Figures on their way to a reader: a table for people, or one JSON object for programs.
+//! Prints figures as a table for people, or as one JSON object for programs.
 
 use serde::Serialize;
 use std::fmt;

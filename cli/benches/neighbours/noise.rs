@@ -1,4 +1,4 @@
-//! What one client does to others, on purpose or not.
+//! The kinds of load by which one client slows others down, on purpose or not.
 
 use super::load::claims::{self, LoadQuestion, SignedClaim};
 use super::load::import::ImportRequests;
@@ -136,7 +136,7 @@ pub fn prepare(url: &str) {
     send(&retractions(0..RETRACTIONS));
 }
 
-/// Requests that were made beforehand: whoever makes them takes a processor from the node.
+/// Requests that were built beforehand, since building them would take a processor from the node.
 pub struct MadeRequests {
     all: Vec<Vec<u8>>,
     next: AtomicUsize,
@@ -232,7 +232,7 @@ impl NoisyClient {
             if held.len() < connections
                 && let Ok(mut stream) = self.connect()
             {
-                stream.write_all(request).ok(); // whoever is refused is gone
+                stream.write_all(request).ok(); // a refused connection is closed
                 held.push(stream);
             } else {
                 sleep_until(now() + PAUSE);

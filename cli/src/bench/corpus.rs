@@ -1,4 +1,4 @@
-//! Claims that are signed before the clock starts: made ones.
+//! Generated claims, signed before the clock starts.
 //!
 //! The same seed gives the same claims. Every agent, subject and value is made from it, so that two
 //! runs never meet.

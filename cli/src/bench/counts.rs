@@ -1,4 +1,4 @@
-//! What became of requests: how long each kind took, and why some failed.
+//! The outcomes of requests: how long each kind took, and why some failed.
 
 use hdrhistogram::Histogram;
 use std::collections::BTreeMap;

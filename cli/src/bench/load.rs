@@ -2,7 +2,7 @@
 //!
 //! Latency counts from when a request was due, so that a cluster that stalls is charged for
 //! everyone who would have waited (Tene, "How NOT to Measure Latency", 2013). One thread drives all
-//! connections, another says what is due; nothing is sent twice.
+//! connections, another schedules the requests; nothing is sent twice.
 
 use super::counts::RequestCounts;
 use super::subscribers::{BenchSubscribers, listen};
@@ -29,7 +29,7 @@ use tokio::time::timeout;
 
 /// How long an answer may take before it counts as failed.
 const ANSWER_MAX: Duration = Duration::from_secs(10);
-/// How often whoever watches is told.
+/// How often the caller is told of progress.
 const LOOK: Duration = Duration::from_millis(250);
 /// The most of an answer that is told of a failure, in characters.
 const REASON_MAX: usize = 120;
@@ -91,8 +91,8 @@ pub(super) struct LoadResult {
 }
 
 impl BenchClient<'_> {
-    /// Sends `requests` of so many `kinds`, `rate` a second, while `subscribers` follow the feed.
-    /// Whoever watches is told now and then for how long it has run, and says whether to go on.
+    /// Sends `requests` of so many `kinds`, `rate` a second, while `subscribers` follow the feed. A
+    /// callback gets the elapsed time now and then, and says whether to go on.
     ///
     /// # Errors
     ///
@@ -175,7 +175,7 @@ impl LoadRun<'_> {
                 break;
             }
         }
-        // Whoever gets one of these finds no request, and ends.
+        // A connection that gets one of these permits finds no request, and ends.
         self.due.add_permits(self.client.connections);
     }
 

@@ -1,4 +1,4 @@
-//! What is sent, and how much of each, as in `write=3,write:all=1,authority=6`.
+//! The kinds of requests to send and their weights, as in `write=3,write:all=1,authority=6`.
 
 use api::database::AckLevel;
 use model::lens::Lens;

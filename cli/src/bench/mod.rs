@@ -1,7 +1,7 @@
 //! `stemedb bench`: how much a cluster takes, and how long its answers take then.
 //!
 //! An open loop with everything signed beforehand, against any cluster. It judges nothing: figures
-//! of a machine that does other work besides say little, so whoever compares runs both in turn.
+//! of a machine that does other work besides say little, so run both sides of a comparison in turn.
 
 mod corpus;
 mod counts;
@@ -48,11 +48,11 @@ const HOPELESS: u64 = 4;
 /// Questions are asked in steps of a prime, so that neighbours are far apart.
 const STEP: u64 = 1_000_003;
 
-/// What to send, where, and for how long.
+/// The load to send, its target and its duration.
 #[derive(Clone, Debug, clap::Args)]
 pub struct BenchCommand {
-    /// What is sent, by weight: write, batch, both with :1 or :all for another acknowledgement, or
-    /// the name of a lens
+    /// The requests to send, by weight: write, batch, or the name of a lens. Add :1 or :all to
+    /// write or batch for another acknowledgement
     #[arg(
         long,
         value_name = "KIND=WEIGHT,...",
@@ -65,7 +65,7 @@ pub struct BenchCommand {
     /// For how long
     #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=86_400))]
     seconds: u32,
-    /// Finds the highest rate at which 99 of 100 answers take so long at most
+    /// Finds the highest rate at which 99 of 100 answers take at most this long
     #[arg(long, value_name = "MILLISECONDS", value_parser = clap::value_parser!(u32).range(1..))]
     ramp: Option<u32>,
     /// The nodes that requests are dealt out to [default: the one of --url]
@@ -74,7 +74,7 @@ pub struct BenchCommand {
     /// How many requests can be under way at once
     #[arg(long, value_name = "NUMBER", default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..))]
     connections: u16,
-    /// How many follow the feed meanwhile
+    /// How many subscribers follow the feed meanwhile
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     subscribers: u16,
     /// How many claims are written before anything is measured, if questions are asked
@@ -92,7 +92,7 @@ pub struct BenchCommand {
     /// Draws latency by percentile to an SVG
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
-    /// Makes the same claims as another run, which are there then if the database is the same
+    /// Makes the same claims as another run with this seed; the same database then has them already
     /// [default: new ones]
     #[arg(long, value_name = "NUMBER")]
     seed: Option<u64>,
@@ -136,7 +136,8 @@ impl BenchCommand {
         let mut drawn = [0; 8];
         getrandom::fill(&mut drawn)
             .map_err(|error| CommandFailure::of("the system gives no randomness", &error))?;
-        let seed = self.seed.unwrap_or(u64::from_le_bytes(drawn) >> 11); // exact in every JSON reader
+        // 53 bits are exact in every JSON reader.
+        let seed = self.seed.unwrap_or(u64::from_le_bytes(drawn) >> 11);
         let shape = ClaimShape {
             seed,
             rivals: self.rivals,

@@ -1,7 +1,7 @@
 //! Looking for the highest rate that a cluster keeps up with.
 //!
-//! [`RateRamp`] decides which rate is tried next, and nothing else: it doubles until one does not
-//! hold, then halves what lies between.
+//! [`RateRamp`] decides which rate is tried next, and nothing else: it doubles the rate until one
+//! fails, then bisects.
 
 /// How close the answer is: a rate that held, and one that did not, are apart by a twentieth at
 /// most.

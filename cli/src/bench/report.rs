@@ -1,4 +1,4 @@
-//! What runs came to: a table for people, JSON for programs.
+//! The results of runs: a table for people, JSON for programs.
 
 use super::load::LoadResult;
 use super::mix::RequestMix;

@@ -1,5 +1,5 @@
-//! Those who follow the feed while a cluster is written to: whether they hear everything, and how
-//! soon.
+//! Subscribers that follow the feed during the writes, and measure whether every record arrives,
+//! and how soon.
 
 use super::corpus::SCHEME;
 use super::counts::histogram;

@@ -1,4 +1,4 @@
-//! What the admin listener answers, as far as these commands show it. Fields of later releases are
+//! The admin listener's answers, as far as these commands show them. Fields of later releases are
 //! passed over.
 
 use crate::text::harmless;

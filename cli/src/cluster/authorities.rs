@@ -1,8 +1,8 @@
-//! `stemedb curator`, `stemedb tier` and `stemedb agent`: whose word counts, or counts for more,
-//! since when, and by which rulings.
+//! `stemedb curator`, `stemedb tier` and `stemedb agent`: make and show the rulings on which agents
+//! count, how much, and since when.
 //!
-//! An agent is named by its id, by a file with its key, or by what its key in the key folder is
-//! called.
+//! An agent is named by its id, by a file with its key, or by the name of its key in the key
+//! folder.
 
 use super::super::client::NodeClient;
 use super::super::console::{CommandConsole, TextTone};
@@ -21,52 +21,53 @@ use std::path::Path;
 
 const PATH: &str = "/v1/admin/authorities";
 
-/// What there is to do with curators.
+/// Commands for curators.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum CuratorCommand {
     /// Makes an agent a curator, from now on
     Add(AgentArgument),
-    /// Makes it one no longer; what it did as one stays as of the time that it did it
+    /// Ends an agent's role as curator; its earlier acts stay as of the time of each
     Remove(AgentArgument),
-    /// Shows who is a curator
+    /// Lists the curators
     List(HistoryArguments),
 }
 
-/// What there is to do with tiers.
+/// Commands for tiers.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum TierCommand {
     /// Lets an agent's claims have a tier and no stronger one, from now on
     Grant(TierGrant),
-    /// Takes back what was granted; the agent's claims have the tier of those without a grant, see
-    /// `settings set --tiers-open`
+    /// Takes back a grant; the agent's claims have the tier of those without a grant, see `settings
+    /// set --tiers-open`
     Revoke(AgentArgument),
-    /// Shows who was granted which tier
+    /// Lists the agents with their granted tiers
     List(HistoryArguments),
 }
 
-/// What there is to do with agents.
+/// Commands for agents.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum AgentCommand {
     /// Admits an agent: its records count where `settings set --agents-open false` holds
     Admit(AgentArgument),
-    /// Takes that back
+    /// Takes back an agent's admission
     Expel(AgentArgument),
-    /// Has nothing count that an agent sends from now on, or since another time: for a key that
-    /// leaked. Answers as of earlier times stay as they were
+    /// Blocks an agent whose key leaked: its records from now on, or since another time, do not
+    /// count. Answers as of earlier times stay as they were
     Block(BlockedAgent),
-    /// Takes that back
+    /// Lifts the block on an agent
     Unblock(AgentArgument),
-    /// Shows who is admitted, and who is blocked
+    /// Lists the admitted and the blocked agents
     List(HistoryArguments),
 }
 
 /// An agent, and since when it is blocked.
 #[derive(Clone, Debug, clap::Args)]
 pub struct BlockedAgent {
-    /// Who.
+    /// The agent.
     #[command(flatten)]
     pub agent: AgentArgument,
-    /// What nodes accepted after this time does not count, like 2027-01-15T12:00:00Z [default: now]
+    /// Records that nodes accepted after this time do not count, like 2027-01-15T12:00:00Z
+    /// [default: now]
     #[arg(long, value_name = "TIME")]
     pub since: Option<String>,
 }
@@ -82,7 +83,7 @@ pub struct AgentArgument {
 /// An agent and its tier.
 #[derive(Clone, Debug, clap::Args)]
 pub struct TierGrant {
-    /// Who.
+    /// The agent.
     #[command(flatten)]
     pub agent: AgentArgument,
     /// regulatory, clinical, observational, expert, community or anecdotal, from the strongest to
@@ -91,7 +92,7 @@ pub struct TierGrant {
     pub tier: SourceClass,
 }
 
-/// What is shown.
+/// The rulings to show.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct HistoryArguments {
     /// Shows every ruling there ever was, also those that were taken back

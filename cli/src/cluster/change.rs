@@ -1,8 +1,8 @@
 //! `stemedb node join|drain|keep|remove|replace|pause|resume`: changes of the cluster, shown before
 //! they are made and watched until they are done.
 //!
-//! The cluster does the work by itself: whoever stops watching stops nothing, and asking again goes
-//! on watching.
+//! The cluster does the work by itself. A change goes on if the command is stopped, and the same
+//! command resumes watching.
 
 use super::super::client::NodeClient;
 use super::super::console::{CommandConsole, TextTone};
@@ -64,10 +64,10 @@ pub struct Removal {
 /// The version that is to be active.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct ActivateVersion {
-    /// The version after the one that is active: no node that does not speak it is let in again
+    /// The version after the active one; nodes that do not speak it are never let in again
     #[arg(value_name = "VERSION")]
     pub version: u16,
-    /// Shows who speaks what, and changes nothing
+    /// Shows the versions that each node speaks, and changes nothing
     #[arg(long)]
     pub plan: bool,
 }
@@ -75,7 +75,7 @@ pub struct ActivateVersion {
 /// How a change is made.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct ChangeOptions {
-    /// Shows what would move, and changes nothing
+    /// Shows the data that would move, and changes nothing
     #[arg(long)]
     pub plan: bool,
     /// Returns as soon as it is decided; the cluster goes on by itself
@@ -391,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_nobody_watches_any_more_is_not_done() {
+    fn a_change_is_not_reported_as_done_when_watching_stops() {
         for (cluster, left) in [
             (cluster(108, false, true), "108 homes are still to move"),
             (cluster(1, false, false), "1 home is still to move"),

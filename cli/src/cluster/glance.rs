@@ -1,4 +1,4 @@
-//! A cluster and a node at a glance: what is wrong first.
+//! A cluster and a node at a glance, problems first.
 
 use super::answers::{
     ClusterGlance, NodeRow, ReadyAnswer, ShownFinding, ShownService, StatusAnswer,

@@ -40,7 +40,7 @@ use std::collections::BTreeSet;
 /// It ends with 0 if the node that was asked is ready for traffic, whatever is wrong with others.
 #[derive(Clone, Debug, clap::Args)]
 pub struct StatusCommand {
-    /// Only asks the node at --url whether it is ready for traffic, and nobody else: for health
+    /// Only asks whether the node at --url is ready for traffic, and asks no other node: for health
     /// checks
     #[arg(long, conflicts_with = "watch")]
     pub ready: bool,
@@ -186,23 +186,23 @@ impl NodeAnswers {
     }
 }
 
-/// What there is to do with the nodes of a cluster.
+/// Commands for the nodes of a cluster.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum NodeCommand {
-    /// Shows every node of the cluster: whether it lives, what it holds, how far it is behind; and
-    /// who waits to join
+    /// Shows every node of the cluster: whether it lives, the data it holds, and its lag. Also
+    /// shows nodes that wait to join
     List(ListNodes),
-    /// Makes a node that waits a member; it takes its share of the data
+    /// Makes a waiting node a member; it takes its share of the data
     Join(OneNode),
     /// Has a member give all that it holds to the others, and then removes it
     Drain(OneNode),
     /// Stops a drain; the member takes its share again
     Keep(OneNode),
-    /// Removes a dead member for ever; others make the copies anew that it had
+    /// Removes a dead member for ever; the other nodes restore its copies
     Remove(Removal),
     /// Removes a dead member, and has a node that waits take its place
     Replace(TwoNodes),
-    /// Lets nothing further move; what is under way arrives
+    /// Starts no more transfers of data; those under way finish
     Pause,
     /// Lets data move again
     Resume,
@@ -299,7 +299,7 @@ fn whole_name(beginning: &str, cluster: &Value) -> Result<String, CommandFailure
     }
 }
 
-/// Every node, and whoever waits to be one.
+/// Every node, including those that wait to join.
 fn list(
     admin: &NodeClient,
     json: bool,

@@ -1,5 +1,5 @@
-//! `stemedb repair`: how far a node is with having the same records as others, and what it is told
-//! about that.
+//! `stemedb repair`: shows how far a node is in sync with the others, and pauses, limits or forces
+//! its repair.
 
 use super::super::client::NodeClient;
 use super::super::console::{CommandConsole, TextTone};
@@ -29,12 +29,12 @@ const NONE: &str = "–";
 
 /// The long help of the command.
 pub const REPAIR_HELP: &str = "\
-Shows how far the node at --admin-url is with having the same records as each other node that keeps copies of them
+Shows how far the node at --admin-url is in sync with each other node that keeps copies of its records
 
-Nodes compare what they share every second or two, and send each other what is missing: nobody has to start that. What is \
-changed here holds for the one node that is asked, until it stops.
+Nodes compare their shared records every second or two, and send each other the missing ones automatically. A change \
+made here holds for the one node that is asked, until it stops.
 
-A node does not become the same: look at State. `unknown` means that the two do not reach each other; see `stemedb node list`. \
+A node stays out of sync: look at State. `unknown` means that the two do not reach each other; see `stemedb node list`. \
 `differs` for more than a few seconds means that repair is paused at one of them, or that records are refused: the log of the \
 node that lacks them says why.
 
@@ -45,21 +45,21 @@ what it missed.
 After an outage, or before another node is stopped: `--now` ends well only once each other node that lives has all that this one \
 had when it was typed, and the other way round, and no home is to move any more.";
 
-/// What to show or to change.
+/// The options of `repair`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RepairCommand {
     /// Compares with every other node at once, and waits until nothing differs
     #[arg(long, conflicts_with_all = ["pause", "watch"])]
     pub now: bool,
-    /// Has no records travel by comparisons until --resume; what others kept for this node still
-    /// comes
+    /// Pauses repair by comparison until --resume; records that other nodes kept for this one still
+    /// arrive
     #[arg(long, conflicts_with = "resume")]
     pub pause: bool,
-    /// Has records travel again
+    /// Resumes repair
     #[arg(long)]
     pub resume: bool,
-    /// How much this node takes over a second at most, until it stops; `repair.bytes_per_second` is
-    /// what it starts with
+    /// The most bytes a second that this node takes over, until it stops; it starts with
+    /// `repair.bytes_per_second`
     #[arg(long, value_name = "SIZE", value_parser = |text: &str| REPAIR_RATE.number(text))]
     pub limit: Option<u64>,
     /// Whether to look again.
@@ -412,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn what_travels_is_shown_with_its_rate_and_what_is_left() {
+    fn a_transfer_is_shown_with_its_rate_and_remainder() {
         let mut gone = peer(2, "unknown", 4_000.0);
         gone["is_up"] = false.into();
         let all = told(false, &[peer(0, "same", 2.5), travelling(1), gone]);

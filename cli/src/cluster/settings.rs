@@ -1,4 +1,4 @@
-//! `stemedb settings`: what holds for the whole cluster.
+//! `stemedb settings`: shows and changes the settings of the whole cluster.
 
 use super::super::client::NodeClient;
 use super::super::console::CommandConsole;
@@ -10,12 +10,11 @@ use serde_json::{Map, Value, json};
 pub enum SettingsCommand {
     /// Shows every setting of the cluster
     Show,
-    /// Changes settings of the cluster; what follows from them is done by itself, reads and writes
-    /// go on
+    /// Changes settings of the cluster, which adapts by itself while reads and writes go on
     Set(SetSettings),
 }
 
-/// What to change.
+/// The settings to change.
 #[derive(Clone, Debug, clap::Args)]
 #[group(required = true, multiple = true)]
 pub struct SetSettings {

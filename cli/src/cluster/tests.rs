@@ -1,4 +1,4 @@
-//! What an operator sees of four clusters: healthy, a node down, no leader, one node.
+//! The output that an operator sees for four clusters: healthy, a node down, no leader, one node.
 
 use super::*;
 use model::Timestamp;

@@ -1,7 +1,7 @@
-//! `--watch`: the same again and again, in the same place.
+//! `--watch`: redraws a command's output in place, at an interval.
 //!
-//! What goes wrong while watching is shown like any other news and never ends it: a node that
-//! restarts comes back.
+//! An error is shown like any other output and never ends the watch, since a node that restarts
+//! comes back.
 
 use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;

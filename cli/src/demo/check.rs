@@ -1,4 +1,4 @@
-//! Whether everything that was acknowledged is there, by public reads alone.
+//! Checks by public reads alone that every acknowledged claim is there.
 //!
 //! Every claim is read by its id, and its id is computed anew from what was read; nothing is taken
 //! on trust.

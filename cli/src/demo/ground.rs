@@ -1,7 +1,6 @@
 //! Where the nodes of a demo live: folders, ports, the key of their cluster.
 //!
-//! It starts nothing. What it makes in the system's folder for temporary files it removes again, if
-//! it is told to.
+//! It starts nothing. On request it removes the temporary folder that it made.
 
 use crate::failure::CommandFailure;
 use crate::keys::write_cluster_key;
@@ -17,7 +16,7 @@ const PORTS_APART: u16 = 10;
 const PORTS: u16 = 4;
 /// Free ports are looked for from here,
 const FREE_FROM: u16 = 20_000;
-/// to here: below what Linux hands out to whoever asks for any port.
+/// to here: below what Linux hands out to a program that asks for any port.
 const FREE_TO: u16 = 32_000;
 /// How often they are looked for.
 const TRIES_MAX: u32 = 64;
@@ -231,7 +230,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     #[test]
-    fn three_nodes_know_each_other_and_nobody_else() {
+    fn three_nodes_know_only_each_other() {
         let folder = tempfile::tempdir().unwrap();
         let ground = DemoGround::prepare(Some(&folder.path().join("new")), Some(18180), 3).unwrap();
         let told = |number: usize| {
@@ -281,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn free_ports_are_such_that_nobody_is_given_by_the_system() {
+    fn free_ports_lie_below_the_ephemeral_range() {
         let ports = free_ports(3).unwrap();
         assert_eq!(ports.len(), 3);
         assert!(

@@ -1,5 +1,4 @@
-//! What there is to try on a cluster that runs: commands that can be pasted into a shell as they
-//! stand.
+//! Commands to try on the running cluster, ready to paste into a shell.
 
 use super::ground::DemoNodePlace;
 use std::path::{Path, PathBuf};

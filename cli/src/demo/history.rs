@@ -1,4 +1,5 @@
-//! What writers saw: what was acknowledged, which attempts failed, and for how long.
+//! The writers' history: the acknowledged claims, the failed attempts, and how long failures
+//! lasted.
 
 use model::RecordId;
 use std::time::Duration;
@@ -123,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_acknowledged_before_the_kill_does_not_count_as_acknowledged_after_it() {
+    fn an_acknowledgement_before_the_kill_does_not_count_as_one_after_it() {
         let ms = Duration::from_millis;
         let claim = |at, took| AcknowledgedClaim {
             id: RecordId([1; 32]),

@@ -1,9 +1,8 @@
-//! `stemedb demo`: a cluster on this machine from one command, and what becomes of it when a node
-//! is killed.
+//! `stemedb demo`: starts a cluster on this machine, and shows how it behaves when a node is
+//! killed.
 //!
-//! Nothing is played: the nodes are processes of this program with files of their own, they are
-//! reached over HTTP like any others, the kill is a SIGKILL, and what is reported was measured from
-//! outside.
+//! Nothing is simulated. The nodes are processes of this program with their own files, reached over
+//! HTTP. The kill is a SIGKILL, and the report's figures are measured from outside.
 
 mod check;
 mod ground;
@@ -50,7 +49,7 @@ pub struct DemoCommand {
     /// For how long claims are written after the kill
     #[arg(long, value_name = "SECONDS", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=600))]
     pub seconds: u32,
-    /// Ends with the report, in place of leaving the cluster running until Ctrl-C
+    /// Ends after the report, instead of leaving the cluster running until Ctrl-C
     #[arg(long)]
     pub exit: bool,
 }

@@ -1,7 +1,6 @@
 //! A node as a process of its own: started, killed, stopped, by its number.
 //!
-//! A process ends with the value that stands for it, whatever happens in between; none is ever left
-//! behind.
+//! The process ends when its handle is dropped, so none is ever left behind.
 
 use super::ground::DemoNodePlace;
 use crate::failure::CommandFailure;
@@ -147,7 +146,7 @@ impl Drop for NodeProcess {
     }
 }
 
-/// The last lines of a log, for whoever has to find out why a node ended.
+/// The last lines of a log, which help to find out why a node ended.
 pub(super) fn tail(log: &Path) -> String {
     let text = std::fs::read_to_string(log).unwrap_or_default();
     let lines: Vec<_> = text.lines().collect();

@@ -1,4 +1,4 @@
-//! What happened in a demo: for a person in sentences, for a program as JSON.
+//! The report of a demo: sentences for a person, JSON for a program.
 
 use crate::console::{CommandConsole, TextTone};
 use crate::text::{grouped, span};
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_acknowledged_is_not_nothing_lost() {
+    fn a_demo_without_acknowledged_claims_is_no_success() {
         assert_eq!(report().trouble(), None);
         let silent = DemoReport {
             acknowledged: 0,

@@ -1,5 +1,5 @@
-//! What is left running at the end: told with its addresses and what to try, and kept running until
-//! it is asked to stop.
+//! The end of a demo: prints the cluster's addresses and commands to try, and keeps it running
+//! until asked to stop.
 
 use super::ground::DemoNodePlace;
 use super::hints::{CommandHints, typed};

@@ -1,4 +1,5 @@
-//! What happens in a demo, step by step: found, import, ask, write and kill, read back, bring back.
+//! The steps of a demo: found the cluster, import, ask, write and kill a node, read back, restart
+//! the node.
 
 use super::check::most_shown;
 use super::ground::{DemoGround, DemoNodePlace};

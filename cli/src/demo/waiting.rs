@@ -1,4 +1,4 @@
-//! Waiting for a cluster to be as it should, with something to look at meanwhile.
+//! Waits for a cluster to reach a state, and shows progress meanwhile.
 
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;

@@ -1,7 +1,7 @@
-//! `stemedb export`: every record that one node holds as signed envelopes, one a line. Of a cluster
+//! `stemedb export`: writes every record of one node as a signed envelope, one a line. In a cluster
 //! that is the node's share.
 //!
-//! What is written is what was signed, byte for byte, so `stemedb import` takes it on any node.
+//! The export holds the signed bytes unchanged, so `stemedb import` takes it on any node.
 
 mod part;
 
@@ -16,7 +16,7 @@ use part::ExportPart;
 use std::io::{self, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
-/// What to export, and where to.
+/// The records to export, and their destination.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ExportCommand {
     /// Where to write it; a name that ends in .gz is compressed [default: the standard output]

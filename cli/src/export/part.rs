@@ -16,7 +16,7 @@ use std::io::{BufRead as _, BufReader, Read, Write};
 /// votes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
 pub(super) struct ExportPart {
-    /// Only what is said of subjects that begin so
+    /// Only records on subjects with this prefix
     #[arg(long)]
     prefix: Option<String>,
     /// Only claims with this predicate

@@ -1,4 +1,4 @@
-//! What an import created, under a name, so that it can be undone.
+//! The journal of an import: the records that it created, under a name, so that it can be undone.
 //!
 //! Each import has a text file in the folder `imports` beside the keys: where it came from and
 //! went, then every record that it signed and the node did not have, and at last whether it is
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_noted_is_read_again_but_for_a_torn_line() {
+    fn a_journal_is_read_back_except_for_a_torn_line() {
         let keys = tempfile::tempdir().unwrap();
         let at = |ms| Timestamp::from_ms(ms).unwrap();
         let source = Path::new("/somewhere/my doses.v2.csv");

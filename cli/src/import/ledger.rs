@@ -1,9 +1,9 @@
 //! When a claim without a date was first imported, so that importing it again creates nothing.
 //!
 //! An append-only file of `<BLAKE3 of what is said> <ms>` lines, the last of which counts. Older
-//! ledgers hash the agent and the bytes of a line; such entries are found, too. What was not synced
-//! counts as never written: entries are synced before the claims they date are sent, so a claim
-//! that a node has is always in the ledger.
+//! ledgers hash the agent and the bytes of a line; such entries are found, too. An entry that was
+//! not synced counts as never written: entries are synced before the claims they date are sent, so
+//! a claim that a node has is always in the ledger.
 
 use super::ledger_index::LedgerIndex;
 use crate::failure::CommandFailure;
@@ -151,7 +151,8 @@ impl ImportLedger {
                 self.set_time(&saying, time);
                 Ok(time)
             }
-            // Whoever says it again in this import gets the same time, so memory need not have it.
+            // A repeat of the claim in this import gets the same time, so it need not be kept in
+            // memory.
             None => {
                 self.set_time(&saying, now);
                 Ok(now)

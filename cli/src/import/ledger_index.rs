@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Numbers are big-endian. Keys are hashes already, and collisions go to the next slot. The ledger
-//! alone says what is true: each hit is read there, and an index that does not fit it is made anew.
+//! alone is authoritative: each hit is read there, and an index that does not fit it is made anew.
 //! Slots are synced before the header that covers them, so a crash only repeats work.
 
 use model::{Timestamp, hex};

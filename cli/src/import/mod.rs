@@ -55,34 +55,34 @@ pub use undo::ImportsCommand;
 /// A batch is sent once it has this many lines.
 const BATCH_LINES_MAX: usize = 1024;
 
-/// What to import.
+/// The input and the options of an import.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ImportCommand {
-    /// A table (CSV, xlsx, ods, Parquet, JSON, Markdown), RDF, or NDJSON: claims to sign, or what
-    /// `export` and `feed --json` write. A file, a folder, a zip archive or an http(s) address; `-`
-    /// reads the standard input
+    /// A table (CSV, xlsx, ods, Parquet, JSON, Markdown), RDF, or NDJSON: claims to sign, or the
+    /// output of `export` and `feed --json`. A file, a folder, a zip archive or an http(s) address;
+    /// `-` reads the standard input
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// A sources table in TOML: address, class, confidence, lifecycle and date by the name of the
     /// source
     #[arg(long, value_name = "FILE")]
     pub sources: Option<PathBuf>,
-    /// When claims were made whose line and source give no date, as in 2026-07-14T23:44:10Z
+    /// The time of claims whose line and source give no date, as in 2026-07-14T23:44:10Z
     #[arg(long, value_name = "TIME", value_parser = super::text::parse_moment)]
     pub timestamp: Option<Timestamp>,
-    /// What claims rest on whose line and source do not say.
+    /// The class of claims whose line and source name none.
     #[command(flatten)]
     pub schemes: SchemeChoice,
-    /// Leaves what the sources said before beside what the file says
+    /// Keeps the sources' earlier claims beside those of the file
     ///
-    /// Without it the file replaces what its sources said on the questions that it names.
+    /// Without it the file replaces its sources' earlier claims on the questions that it names.
     #[arg(long)]
     pub add: bool,
-    /// Checks everything, has the node check it and shows what would be replaced, but stores
+    /// Checks everything, here and at the node, and shows the claims that would be replaced. Stores
     /// nothing and creates no key
     #[arg(long)]
     pub dry_run: bool,
-    /// What the columns of a table mean.
+    /// The meaning of a table's columns.
     #[command(flatten)]
     pub table: TableOptions,
 }

@@ -1,6 +1,6 @@
 //! Where an import comes from: a file, a folder, a zip archive, an address, or the standard input.
 //!
-//! What is fetched or unpacked lies in a folder of its own until the import is done.
+//! Fetched or unpacked files stay in a folder of their own until the import is done.
 
 use super::input::ImportInput;
 use crate::failure::CommandFailure;
@@ -231,7 +231,7 @@ fn is_archive(path: &Path) -> io::Result<bool> {
         return Ok(false);
     }
     let Ok(archive) = zip::ZipArchive::new(File::open(path)?) else {
-        return Ok(false); // whoever reads it says what is wrong
+        return Ok(false); // reading it later reports the error
     };
     let has = |name| archive.index_for_name(name).is_some();
     let is_workbook = has("[Content_Types].xml") || has("mimetype");

@@ -1,4 +1,4 @@
-//! What became of the lines of an import: counted, and every refusal kept until it is printed.
+//! Counts the outcomes of an import's lines, and keeps every refusal until it is printed.
 
 use crate::text::harmless;
 use intake::RowRefusal;

@@ -1,8 +1,8 @@
 //! Sending a batch of an import until every line of it has an outcome.
 //!
-//! What a node could not take now is sent again, waiting longer each time; that is always safe,
-//! since the same claim is the same record. Nothing is sent again for ever: after [`ATTEMPTS_MAX`]
-//! fruitless attempts the import fails.
+//! Lines that a node could not take yet are sent again, after a longer wait each time; that is
+//! always safe, since the same claim is the same record. Nothing is sent again for ever: after
+//! [`ATTEMPTS_MAX`] fruitless attempts the import fails.
 
 use super::journal::{ImportJournal, OwnRecord};
 use super::lock;

@@ -1,5 +1,5 @@
-//! Has the word of a file count, once all of it is sent: asks the node what it knows on each
-//! question, and sends what [`StatedAnswer`] says is to be done.
+//! Makes a file's claims count once all are sent. Asks the node for its claims on each question,
+//! and sends the corrections that [`StatedAnswer`] computes.
 
 use super::journal::OwnRecord;
 use super::ledger::ImportLedger;

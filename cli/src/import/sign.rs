@@ -1,5 +1,5 @@
-//! What is sent for a line: the claim that it makes, with the time, the class and the key that it
-//! leaves open.
+//! Turns a line into the claim to send, and fills in the time, class and key that the line leaves
+//! open.
 
 use super::claim::{self, ImportLine};
 use super::ledger::ImportLedger;

@@ -1,9 +1,9 @@
-//! What a file says on each question, and what follows for what its sources said there before.
+//! A file's claims on each question, and their effect on its sources' earlier claims there.
 //!
-//! After an import, of all that a source claims on a question of the file, that counts which the
-//! file says. Mostly the node sees to it, since an author's newer word replaces its older ones. The
-//! rest is reckoned here from what the node knows: claims of the same date are taken back, and
-//! what the file says again is said anew.
+//! After an import, a source's claims on a question of the file count only if the file has them.
+//! Mostly the node ensures this, since an author's newer claim replaces its older ones. This module
+//! computes the rest from the node's claims: it retracts claims of the same date, and signs anew
+//! those that the file repeats.
 
 use crate::known_claims::{ClaimState, KnownClaim};
 use model::{AgentId, RecordId, Timestamp};
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_file_does_not_say_is_taken_back_whatever_its_date() {
+    fn a_claim_missing_from_the_file_is_retracted_whatever_its_date() {
         use ClaimState::Counts;
         let said = [
             known(1, 5000, Counts),
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn one_value_more_has_all_said_anew_with_it() {
+    fn adding_a_value_signs_all_values_anew() {
         use ClaimState::{Counts, Outdated};
         let said = [known(1, 5000, Outdated(id(2))), known(2, NOW, Counts)];
         let settled = settled(&file(&[(1, 5000, false), (2, NOW, false)]), &said, &[]);
@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_curator_took_back_does_not_return_with_one_value_more() {
+    fn a_claim_retracted_by_a_curator_does_not_return_when_a_value_is_added() {
         use ClaimState::{Counts, Outdated, Retracted};
         let said = [
             known(1, 5000, Retracted(id(9))),
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn what_its_source_took_back_is_said_a_moment_later() {
+    fn a_claim_retracted_by_its_source_is_signed_anew_a_moment_later() {
         use ClaimState::{Counts, Retracted};
         let said = [known(1, 5000, Retracted(id(9))), known(2, 5000, Counts)];
         let dated = file(&[(1, 5000, true)]);
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn beside_what_was_said_last_is_said_anew_once() {
+    fn adding_beside_earlier_claims_signs_the_latest_anew_once() {
         use ClaimState::{Counts, Outdated};
         let said = [
             known(1, 4000, Outdated(id(3))),

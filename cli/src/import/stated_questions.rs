@@ -1,4 +1,4 @@
-//! What a file says, gathered by question in whatever order its lines come.
+//! Groups a file's claims by question, in whatever order its lines come.
 
 use super::sorter::{EntrySorter, SortedEntries};
 use super::stated::{Saying, SourceQuestion, StatedAnswer, StatedClaim};

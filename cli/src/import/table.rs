@@ -1,4 +1,4 @@
-//! Tables for `stemedb import`: what their columns mean, shown before anything is stored.
+//! Tables for `stemedb import`: shows the meaning of their columns before anything is stored.
 
 use super::input::{ImportInput, InputLine};
 use super::report::RefusedLine;
@@ -24,16 +24,16 @@ const VALUE_CHARS_MAX: usize = 40;
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Tables")]
 pub struct TableOptions {
-    /// What a row is about, like 'drug://{Name}'
+    /// The subject of a row, like 'drug://{Name}'
     #[arg(long, value_name = "TEXT", value_parser = template)]
     pub subject: Option<Template>,
-    /// Of a table with a row for each claim: which property, like '{property}'
+    /// In a table with a row for each claim: the property, like '{property}'
     #[arg(long, value_name = "TEXT", value_parser = template, requires = "value")]
     pub predicate: Option<Template>,
-    /// Of such a table: the column with the value
+    /// In a table with a row for each claim: the column with the value
     #[arg(long, value_name = "COLUMN", requires = "predicate")]
     pub value: Option<String>,
-    /// Who says so, like 'Handbook' or '{Source}' [default: the name of the file]
+    /// The source of the claims, like 'Handbook' or '{Source}' [default: the name of the file]
     #[arg(long, value_name = "TEXT", value_parser = template)]
     pub source: Option<Template>,
     /// When it was published, like '{Updated}' or 2026-12-22
@@ -51,16 +51,16 @@ pub struct TableOptions {
     /// The line with the names of the columns [default: the first that names most of them]
     #[arg(long, value_name = "LINE")]
     pub header: Option<u64>,
-    /// What parts the cells [default: a comma, a semicolon, a tab or a bar]
+    /// The separator between cells [default: a comma, a semicolon, a tab or a bar]
     #[arg(long, value_name = "CHARACTER", value_parser = separator)]
     pub separator: Option<u8>,
-    /// What a column is called as a property, like 'Max dose (mg)=max_dose'; may be repeated
+    /// The property name for a column, like 'Max dose (mg)=max_dose'; may be repeated
     #[arg(long, value_name = "COLUMN=NAME", value_parser = pair)]
     pub column: Vec<(String, String)>,
-    /// What parts several values in a cell, like 'Class=/'; may be repeated
+    /// The separator between several values in a cell, like 'Class=/'; may be repeated
     #[arg(long, value_name = "COLUMN=TEXT", value_parser = pair)]
     pub list: Vec<(String, String)>,
-    /// A column that says nothing; may be repeated
+    /// A column to ignore; may be repeated
     #[arg(long, value_name = "COLUMN")]
     pub skip: Vec<String>,
     /// Which sheet of a workbook [default: the first one with content], or which list of a JSON
@@ -70,10 +70,10 @@ pub struct TableOptions {
     /// All of this from a file, as --save-mapping writes it
     #[arg(long, value_name = "FILE")]
     pub mapping: Option<PathBuf>,
-    /// Keeps what the columns mean for the next time
+    /// Saves the meaning of the columns for the next import
     #[arg(long, value_name = "FILE")]
     pub save_mapping: Option<PathBuf>,
-    /// Imports as the columns seem to mean
+    /// Imports with the guessed meaning of the columns
     #[arg(long)]
     pub yes: bool,
 }

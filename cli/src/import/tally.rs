@@ -1,4 +1,4 @@
-//! What an import says at its end: whose claims they were, and refusals that were not printed one
+//! The summary of an import: the sources of its claims, and the refusals that were not printed one
 //! by one.
 
 use super::report::RefusedLine;

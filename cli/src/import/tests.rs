@@ -1,5 +1,4 @@
-//! Imports into a node that is played: it names lines by their bytes, refuses and fails as it is
-//! told.
+//! Imports into a fake node, which names lines by their bytes, and refuses or fails on request.
 
 use super::*;
 use axum::Router;
@@ -208,7 +207,7 @@ fn every_refused_line_is_reported_with_its_number_and_reason() {
 }
 
 #[test]
-fn what_a_node_cannot_take_now_is_sent_again() {
+fn lines_that_a_node_cannot_take_now_are_sent_again() {
     let node = FakeNode::start(PlayedNode {
         unavailable: 2,
         broken: 1,
@@ -253,7 +252,7 @@ fn a_dry_run_makes_no_key_and_no_ledger() {
 }
 
 #[test]
-fn what_is_signed_verifies() {
+fn signed_claims_verify() {
     let node = FakeNode::start(PlayedNode::default());
     let folder = tempfile::tempdir().unwrap();
     node.import(folder.path(), &claim("a", ",\"note\":\"é\""), 1000, &[])

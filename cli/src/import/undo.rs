@@ -1,4 +1,4 @@
-//! `stemedb imports`: what was imported with the keys of this machine, and how to take it back.
+//! `stemedb imports`: lists and undoes the imports made with the keys of this machine.
 
 use super::journal::{OwnRecord, PastImport};
 use super::report::ImportReport;
@@ -20,12 +20,12 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
-/// What there is to do with imports that ended.
+/// Commands for imports that ended.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum ImportsCommand {
     /// Shows the imports that created anything, the latest first
     List,
-    /// Retracts what an import created; what it replaced counts again
+    /// Retracts the records that an import created; the claims that it replaced count again
     Undo {
         /// The import, as `imports list` names it
         name: String,

@@ -50,7 +50,7 @@ pub struct McpCommand {
     /// output
     #[arg(long, value_name = "ADDRESS")]
     pub http: Option<SocketAddr>,
-    /// What the agent is called. It signs with the key of that name, which is made on first use
+    /// The name of the agent. It signs with the key of that name, which is made on first use
     #[arg(long, default_value = "agent")]
     pub name: String,
     /// Over HTTP, also takes requests to this host, like those that a proxy passes on

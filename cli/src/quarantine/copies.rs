@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn what_anybody_may_say_alike_is_not_compared() {
+    fn short_texts_are_not_compared() {
         for short in [
             "La Paz",
             "The capital of Bolivia is Sucre, and its government sits in La Paz",

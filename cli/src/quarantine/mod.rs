@@ -24,7 +24,7 @@ const PAGE: &str = "100";
 /// The most characters of a value that a table shows.
 const VALUE_CHARS_MAX: usize = 80;
 
-/// What there is to do with claims that are set aside.
+/// Commands for claims that are set aside.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum QuarantineCommand {
     /// Shows the claims that are set aside, and why
@@ -35,14 +35,14 @@ pub enum QuarantineCommand {
     Release(ReviewedClaims),
     /// Takes claims back for good
     Reject(ReviewedClaims),
-    /// Reads what is claimed, and sets aside copies, empty texts and bold newcomers
+    /// Reads incoming claims, and sets aside copies, empty texts and bold newcomers
     Watch(WatchCommand),
 }
 
 /// Which of them.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ListArguments {
-    /// Only what is about subjects that begin so
+    /// Only claims on subjects with this prefix
     #[arg(long)]
     pub prefix: Option<String>,
 }
@@ -56,7 +56,7 @@ pub struct ReviewedClaims {
     /// Why
     #[arg(long, default_value = "")]
     pub reason: String,
-    /// Who signs, and when: a curator.
+    /// The signing key, which is a curator's, and the time.
     #[command(flatten)]
     pub signing: SigningOptions,
 }

@@ -1,7 +1,7 @@
-//! What is odd enough in a claim for a curator to look at it before it counts.
+//! Rules that find claims odd enough for a curator to look at before they count.
 //!
-//! Every rule errs on the side of letting a claim pass: whoever means well and is set aside waits
-//! for a person.
+//! Every rule errs on the side of letting a claim pass: an honest claim that is set aside has to
+//! wait for a person.
 
 use super::copies::{KnownTexts, TextSketch};
 use model::{RecordId, Stamp};
@@ -215,7 +215,7 @@ impl ContentRules {
             }
             return odd;
         }
-        // Who said it first may say it again, whoever copied it.
+        // The first author of a text may repeat it, even if others copied it.
         let repeated = match alike.first() {
             Some(first) if !is_own(&first) => Some(OddClaim::Copy),
             Some(_) | None => (subjects.len() > OWN_COPIES_MAX).then_some(OddClaim::Flood),
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn what_says_nothing_is_odd_in_any_script_and_what_is_short_is_not() {
+    fn a_meaningless_text_is_odd_in_any_script_and_a_short_one_is_not() {
         let mut rules = ContentRules::default();
         for (value, expected) in [
             ("undefined", Some(OddClaim::Empty)),

@@ -1,7 +1,7 @@
-//! `stemedb quarantine watch`: a curator that reads what is claimed, and sets aside what is odd.
+//! `stemedb quarantine watch`: a curator that reads incoming claims, and sets aside the odd ones.
 //!
 //! It keeps no file. After a start it reads the last days again and comes to the same marks, which
-//! are the same records; what it marked before, and somebody released, it leaves alone.
+//! are the same records. It leaves alone a claim that it marked before and that was then released.
 
 use super::mark::{Curator, Mark};
 use super::rules::{ContentRules, FedClaim, OddClaim};
@@ -23,16 +23,16 @@ const DAY_MS: u64 = 24 * 3600 * 1000;
 /// The most characters of a value that a line shows.
 const VALUE_CHARS_MAX: usize = 60;
 
-/// What to look at.
+/// The claims to look at.
 #[derive(Clone, Debug, clap::Args)]
 pub struct WatchCommand {
-    /// What came since then is looked at, too [default: 30 days ago]
+    /// Also looks at claims that arrived since this time [default: 30 days ago]
     #[arg(long, value_name = "TIME", value_parser = parse_moment)]
     pub since: Option<Timestamp>,
-    /// Ends after that, and does not wait for what comes
+    /// Ends after the existing claims, and does not wait for new ones
     #[arg(long)]
     pub once: bool,
-    /// Shows what it would set aside, and signs nothing
+    /// Shows the claims that it would set aside, and signs nothing
     #[arg(long)]
     pub dry_run: bool,
     /// The secret key of a curator [default: default.key in the key folder]

@@ -42,7 +42,7 @@ pub struct ContestedCommand {
     /// How many questions, the most contested first
     #[arg(long, value_name = "NUMBER", default_value_t = 20)]
     pub limit: usize,
-    /// Goes on behind a page, as of the time of the first one
+    /// Continues after an earlier page, as of the time of the first page
     #[arg(long, value_parser = ContestedCursor::parse)]
     pub cursor: Option<ContestedCursor>,
 }

@@ -42,7 +42,7 @@ pub struct ClaimTerms {
     /// Only values up to this one
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     pub max: Option<String>,
-    /// Only what was accepted since then
+    /// Only claims accepted since then
     #[arg(long, value_name = "TIME", value_parser = parse_moment)]
     pub since: Option<Timestamp>,
 }
@@ -81,7 +81,7 @@ pub struct SearchCommand {
     /// How to resolve claims that contradict each other, as in `query`
     #[arg(long, default_value = "authority")]
     pub lens: String,
-    /// Answers with what was known then: a time, or the `as_of` of another answer
+    /// Answers as of this moment: a time, or the `as_of` of another answer
     #[arg(long, value_name = "TIME")]
     pub as_of: Option<String>,
     /// The most questions, up to 100 [default: 10]
@@ -229,13 +229,13 @@ fn claims(outcome: &OutcomeReply) -> Vec<&ClaimReply> {
 /// By what claims are counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ListedNames {
-    /// What claims are about
+    /// The subjects of claims
     Subjects,
     /// The properties in use
     Predicates,
-    /// Who speaks
+    /// The agents that sign claims
     Agents,
-    /// What claims rest on
+    /// The sources that claims rest on
     Sources,
 }
 

@@ -1,7 +1,7 @@
 //! Commands that ask: `query`, `skeptic`, `layered` and `constraints`.
 //!
 //! They hand their parameters to the node as they were typed, so that a node never gets another
-//! question than the user asked; the node says what is wrong with them.
+//! question than the user asked; the node reports any mistake in them.
 
 mod contested;
 mod found;
@@ -40,7 +40,7 @@ const METHOD_NOT_ALLOWED: u16 = 405;
 /// Which questions, and under which terms they are resolved.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ReadTerms {
-    /// What it is about, like geo://country/BO
+    /// The subject, like geo://country/BO
     pub subject: Option<String>,
     /// Which property, like capital
     pub predicate: Option<String>,
@@ -54,7 +54,7 @@ pub struct ReadTerms {
         conflicts_with = "predicate"
     )]
     pub any_predicate: Option<String>,
-    /// Also what is said of its other names, as curators stated them
+    /// Also claims on the subject's other names, as curators stated them
     #[arg(long, requires = "subject")]
     pub aliases: bool,
     /// Only claims of this agent
@@ -92,7 +92,7 @@ pub struct ReadTerms {
     /// As it was known then: a time, or the `as_of` of another answer
     #[arg(long, value_name = "TIME")]
     pub as_of: Option<String>,
-    /// Only what holds at that time, or `any` [default: the time asked about, so now]
+    /// Only claims that hold at that time, or `any` [default: the time asked about, so now]
     #[arg(long, value_name = "TIME")]
     pub valid_at: Option<String>,
     /// How fast old claims lose weight: `class`, or a duration like 90d
@@ -168,7 +168,7 @@ fn followed(aliases: bool) -> Option<(&'static str, String)> {
 /// Resolves claims by a lens.
 #[derive(Clone, Debug, clap::Args)]
 pub struct QueryCommand {
-    /// What to ask.
+    /// The question.
     #[command(flatten)]
     pub terms: ReadTerms,
     /// The lens, as the node reads it.
@@ -203,7 +203,7 @@ impl QueryCommand {
 /// Shows how contested a question is.
 #[derive(Clone, Debug, clap::Args)]
 pub struct SkepticCommand {
-    /// What to ask.
+    /// The question.
     #[command(flatten)]
     pub terms: ReadTerms,
     /// How much of the answer, and how.
@@ -233,7 +233,7 @@ impl SkepticCommand {
 /// Shows what each tier says.
 #[derive(Clone, Debug, clap::Args)]
 pub struct LayeredCommand {
-    /// What to ask.
+    /// The question.
     #[command(flatten)]
     pub terms: ReadTerms,
     /// How much of the answer, and how.

@@ -1,4 +1,4 @@
-//! `report`: what is claimed of a subject, with its sources, as a page for others.
+//! `report`: writes the claims on a subject, with their sources, as a page for others.
 
 use super::shape::{AnswerReply, ClaimReply, ConflictReply, OutcomeReply, QueryReply};
 use super::show::ShowOptions;
@@ -25,7 +25,7 @@ table{border-collapse:collapse;width:100%}td,th{border-bottom:1px solid #ccc;pad
 /// Writes what is claimed of a subject, with its sources.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ReportCommand {
-    /// What it is about, like geo://country/BO
+    /// The subject, like geo://country/BO
     pub subject: String,
     /// Only this property
     pub predicate: Option<String>,
@@ -231,7 +231,7 @@ fn escaped(text: &str) -> String {
 }
 
 #[test]
-fn what_is_claimed_is_no_markup() {
+fn markup_in_claims_is_escaped() {
     let sections = [ReportSection {
         predicate: "is".to_owned(),
         verdict: "contested".to_owned(),

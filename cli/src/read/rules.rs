@@ -1,4 +1,5 @@
-//! `constraints`: what an agent that is about to act must use, and what it must not.
+//! `constraints`: the rules for an agent that is about to act, with the things it must and must not
+//! use.
 
 use super::shape::{BindingReply, ClaimReply, ConstraintReply, ConstraintsReply};
 use super::show::{ReadableAnswer, ShowOptions, alignment, show_column, tier};
@@ -13,7 +14,7 @@ use std::path::Path;
 /// Shows what must and what must not be used where somebody is about to act.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ConstraintsCommand {
-    /// What to act on, like code://api/login; rules on code://api and on code:// count, too
+    /// The subject to act on, like code://api/login; rules on code://api and on code:// count, too
     pub subject: String,
     /// Also rules on its other names, as curators stated them
     #[arg(long)]
@@ -21,7 +22,7 @@ pub struct ConstraintsCommand {
     /// As it was known then: a time, or the `as_of` of another answer
     #[arg(long, value_name = "TIME")]
     pub as_of: Option<String>,
-    /// Only what holds at that time, or `any` [default: the time asked about, so now]
+    /// Only rules that hold at that time, or `any` [default: the time asked about, so now]
     #[arg(long, value_name = "TIME")]
     pub valid_at: Option<String>,
     /// How many owners must be heard: one or all

@@ -1,7 +1,7 @@
 //! Answers as tables that a person reads at a glance.
 //!
-//! For a person ids are shortened, unless there is room, and long texts cut; whatever reads a pipe
-//! gets them whole.
+//! For a person ids are shortened, unless there is room, and long texts cut; a program that reads a
+//! pipe gets them whole.
 
 use super::rules::RuleRow;
 use super::shape::{

@@ -121,7 +121,7 @@ fn trust_votes_and_tiers_that_are_not_granted_are_told() {
 }
 
 #[test]
-fn rules_show_what_they_are_said_of_and_where_they_contradict_each_other() {
+fn rules_show_their_subjects_and_their_contradictions() {
     let rule = |value: &str, agents: &[&str], more: &str| {
         let object = format!(r#"{{"type":"Text","value":"{value}"}}"#);
         let claims: Vec<_> = agents
@@ -251,7 +251,7 @@ fn an_answer_of_unknown_age_comes_with_a_warning() {
 }
 
 #[test]
-fn nothing_is_told_as_such() {
+fn an_empty_answer_says_that_there_are_no_claims() {
     let empty = r#"{"result":{"answers":[]},"meta":{"lens":"authority","as_of":"1.0","freshness_ms":2100,"cursor":null}}"#;
     assert_eq!(shown(empty, true), "Nobody claims anything on that.\n");
 }

@@ -1,8 +1,7 @@
-//! What the doctor looks at, what it makes of it, and what to do about it. Pure: from answers to
-//! checks.
+//! The doctor's checks, each with its verdict and remedy. Pure: from answers to checks.
 //!
-//! A check is worth points: all of them if it is good, half if it is fair. What cannot be told is
-//! left out of the score.
+//! A check is worth points: all of them if it is good, half if it is fair. A check without a
+//! verdict is left out of the score.
 
 use super::super::answers::{ClusterGlance, NodeRow, ShownFinding};
 use super::scrape::ScrapedMetrics;

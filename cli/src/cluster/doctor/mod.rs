@@ -1,8 +1,8 @@
-//! `stemedb doctor`: whether a cluster is fit for production, as a score, with a remedy for
-//! whatever is not.
+//! `stemedb doctor`: whether a cluster is fit for production, as a score, with a remedy for each
+//! problem.
 //!
-//! It asks one node for the cluster, every node for its metrics, and Prometheus for what fires. It
-//! changes nothing.
+//! It asks one node for the cluster, every node for its metrics, and Prometheus for the alerts that
+//! fire. It changes nothing.
 
 mod checks;
 mod scrape;
@@ -32,7 +32,7 @@ pub struct DoctorCommand {
     /// A Prometheus that watches the cluster: which alerts fire, and when certificates expire
     #[arg(long, value_name = "URL")]
     pub prometheus: Option<String>,
-    /// Shows what is good as well
+    /// Also shows the checks that are good
     #[arg(long)]
     pub all: bool,
 }
@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_told_with_its_remedy() {
+    fn each_problem_is_shown_with_its_remedy() {
         let full = WELL
             .replace("{part=\"log\"} 50", "{part=\"log\"} 5")
             .replace("_age_seconds 4", "_age_seconds 400");

@@ -1,4 +1,4 @@
-//! What a node exposes at `/metrics`, as far as questions to it need the text format.
+//! Parses a node's `/metrics`: as much of the text format as the doctor needs.
 
 /// The series of one node.
 #[derive(Clone, Debug, Default)]

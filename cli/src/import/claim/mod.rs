@@ -1,8 +1,8 @@
 //! One line of an import: a claim without a signature, or an envelope that is sent as it stands.
 //!
-//! Fields are checked by the constructors of `model`, so what is refused here is what a node would
-//! refuse. Numbers are read from their literals, never through a lossy type; text is signed with
-//! its letters composed.
+//! Fields are checked by the constructors of `model`, so the import refuses the same fields as a
+//! node. Numbers are read from their literals, never through a lossy type; text is signed with its
+//! letters composed.
 
 use super::sources::{LineDefaults, words};
 use crate::signing::sole_author;
@@ -321,7 +321,8 @@ fn text(field: &str, raw: &RawValue) -> Result<String, InputRefusal> {
     string(field, raw).map(|text| composed(&text))
 }
 
-/// The name of whoever says so. A key without a name would sign for nobody.
+/// The name of the claim's source. It must not be blank, since its key would then stand for no
+/// source.
 fn source(raw: &RawValue) -> Result<String, InputRefusal> {
     let name = string("source", raw)?;
     if name.trim().is_empty() {

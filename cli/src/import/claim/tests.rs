@@ -30,13 +30,13 @@ fn line(more: &str) -> String {
 }
 
 #[test]
-fn what_a_line_leaves_out_is_filled_in() {
+fn missing_fields_of_a_line_are_filled_in() {
     expect_test::expect![[r#"{"authors":["AGENT"],"confidence":0.5,"kind":"assertion","lifecycle":"proposed","object":{"type":"Number","value":1000},"predicate":"p","source_class":"community","subject":"s","timestamp":1,"v":1}"#]]
         .assert_eq(&canonical_of(&line("")).unwrap());
 }
 
 #[test]
-fn what_feed_writes_is_taken() {
+fn the_output_of_feed_is_accepted() {
     for (line, expected) in [
         (
             r#"{"id":"00","received_at":"1.0","record":{"v":1, "signatures":[]}}"#,

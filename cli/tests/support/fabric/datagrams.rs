@@ -1,5 +1,5 @@
-//! Datagrams between hosts: taken in place of the host that was spoken to, and said to it as if by
-//! the speaker.
+//! Relays datagrams between hosts: receives each in place of its target, and forwards it from the
+//! sender's address.
 
 use super::way::{DelayPipe, FabricLink};
 use std::net::SocketAddr;

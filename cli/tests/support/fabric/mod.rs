@@ -1,14 +1,14 @@
 //! A network of hosts for tests, each with an address of its own, and faults between them.
 //!
-//! A host is a network namespace of this machine with nothing in it but its loopback: whatever one
-//! host says to another, by TCP or UDP, goes through this process, which passes it on, late, slowly
-//! or not at all. In the namespace of each host the addresses of the others are this process's, and
-//! what it takes there it hands on to the real ones from the address of whoever spoke. So nodes
-//! need no setting to be led through it, and nothing leaves the namespaces.
+//! A host is a network namespace of this machine with nothing in it but its loopback: all traffic
+//! between hosts, TCP or UDP, goes through this process, which passes it on, late, slowly or not at
+//! all. In the namespace of each host the addresses of the others are this process's, and it
+//! forwards their traffic to the real hosts from the sender's address. So nodes need no setting to
+//! be led through it, and nothing leaves the namespaces.
 //!
 //! Namespaces end with the last thread, process and socket in them: there is nothing to remove.
-//! They take root, or the right to administer the system. What a fault is and is not is told at
-//! [`FabricLink`].
+//! They take root, or the right to administer the system. [`FabricLink`] describes the faults and
+//! their limits.
 
 mod datagrams;
 mod namespace;

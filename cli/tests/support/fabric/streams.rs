@@ -1,4 +1,5 @@
-//! Streams between hosts: taken in place of the host that was called, and opened to it anew.
+//! Relays streams between hosts: accepts each in place of its target, and opens a new one to that
+//! host.
 
 use super::namespace::NetworkNamespace;
 use super::way::{DelayPipe, FabricLink, cut, pass};

@@ -1,4 +1,4 @@
-//! What becomes of what one host says to another.
+//! The fate of traffic from one host to another.
 
 use std::time::Duration;
 use tokio::sync::watch;
