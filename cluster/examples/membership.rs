@@ -77,7 +77,7 @@ fn number<T: std::str::FromStr>(name: &str, value: &str) -> Result<T, String> {
         .map_err(|_wrong| format!("{name} takes a number"))
 }
 
-/// Nobody crashes: whoever is called down is called so falsely.
+/// No machine crashes, so every verdict that a machine is down is false.
 fn undisturbed(simulation: &mut GossipSimulation, plan: &Plan) {
     simulation.measures = simulation::GossipMeasures::default();
     while simulation.measures.node_hours() < plan.node_hours {

@@ -1,5 +1,5 @@
-//! Fifty machines that come and go, with the membership, the planner and the steps that ship: a
-//! bounded part of what `cargo run --release -p cluster --example churn` measures.
+//! Tests fifty machines that come and go, with the real membership, planner and steps. This is a
+//! short part of `cargo run --release -p cluster --example churn`.
 
 #[expect(
     dead_code,
@@ -12,7 +12,7 @@ use simulation::churn::ChurningCluster;
 use simulation::{SECOND, SimulationShape, percentile};
 
 #[test]
-fn fifty_machines_come_and_go_and_only_what_must_move_moves() {
+fn fifty_machines_come_and_go_and_no_home_moves_needlessly() {
     let mut churn = ChurningCluster::start(SimulationShape {
         machines: 50,
         ..SimulationShape::three(1)

@@ -1,5 +1,5 @@
-//! Two sets in memory, compared and repaired by the session that nodes hold: what it finds, what it
-//! sends, and what it costs.
+//! Runs the real anti-entropy session on two sets in memory, and checks its findings, its transfers
+//! and its cost.
 
 #![allow(
     clippy::unwrap_used,
@@ -137,7 +137,7 @@ fn a_few_differences_anywhere_are_found_by_sketches_and_many_in_one_piece_by_the
 }
 
 #[test]
-fn sketches_that_are_not_at_hand_cost_more_and_nothing_else() {
+fn repair_succeeds_without_prepared_sketches() {
     for (mine, theirs) in [(true, false), (false, true), (false, false)] {
         let mut a = held(0..3_000);
         let mut b = held((0..3_000).filter(|number| number % 50 != 7));
@@ -164,7 +164,7 @@ fn more_than_sketches_hold_is_found_by_the_trees_of_single_homes() {
 }
 
 #[test]
-fn an_empty_replica_gets_everything_and_names_nothing() {
+fn an_empty_replica_gets_every_record_in_a_few_requests() {
     let mut a = HeldRecords::default();
     let mut b = held(0..5_000);
     let mut wants = Vec::new();
@@ -186,7 +186,7 @@ fn an_empty_replica_gets_everything_and_names_nothing() {
 }
 
 #[test]
-fn what_was_lost_comes_back() {
+fn lost_records_come_back() {
     let mut a = held(0..2_000);
     let mut b = held(0..2_000);
     for number in [7, 700, 1_999] {
@@ -197,7 +197,7 @@ fn what_was_lost_comes_back() {
 }
 
 #[test]
-fn what_is_stamped_after_the_cutoff_is_left_alone() {
+fn records_stamped_after_the_cutoff_are_ignored() {
     let mut a = held((0..100).chain(200..300));
     let mut b = held((0..100).chain(300..350));
     let ended = run(
@@ -211,7 +211,7 @@ fn what_is_stamped_after_the_cutoff_is_left_alone() {
 }
 
 #[test]
-fn what_does_not_arrive_is_missing_and_its_home_is_not_met() {
+fn a_record_that_does_not_arrive_is_missing_and_its_home_is_not_in_sync() {
     let mut a = held(0..100);
     let mut b = held((0..90).chain(200..210));
     let not_here = record(203);
@@ -331,7 +331,7 @@ fn a_comparison_alone_tells_how_much_each_home_differs_and_sends_nothing() {
 }
 
 #[test]
-fn failure_ends_a_session_and_so_does_what_no_node_says() {
+fn a_failure_or_an_impossible_answer_ends_a_session() {
     let children = |count| {
         Input::Peer(SetAnswer::Children(vec![
             [SpanDigest::NOTHING;
@@ -473,8 +473,8 @@ fn a_peer_that_lies_costs_a_bounded_number_of_questions() {
     }
 }
 
-/// Whoever chooses ids chooses nothing of where they stand: stamps are the nodes' own, and all
-/// hashes have a secret.
+/// A client that chooses ids cannot choose their places in the tree: stamps are the nodes' own, and
+/// all hashes have a secret.
 #[test]
 fn chosen_ids_make_no_tree_deep_and_cancel_out_nowhere() {
     let alike = |number: u64| {
@@ -509,7 +509,7 @@ fn chosen_ids_make_no_tree_deep_and_cancel_out_nowhere() {
 }
 
 #[test]
-fn an_item_is_found_where_it_says() {
+fn a_sketch_item_locates_its_record() {
     let (home, id) = record(3);
     let item = SketchItem::of(
         &sketch_key(),

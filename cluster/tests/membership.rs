@@ -1,4 +1,5 @@
-//! Membership among simulated machines: who crashes is found, who does not is left alone.
+//! Membership among simulated machines: a crashed machine is detected, and a live one is not
+//! accused.
 //!
 //! A bounded part of what `cargo run --release -p cluster --example membership` measures in full.
 
@@ -67,7 +68,7 @@ fn a_crash_is_known_to_all_survivors_within_three_seconds_and_a_restart_at_once(
 }
 
 #[test]
-fn a_machine_that_stood_still_accuses_nobody_and_is_back_at_once() {
+fn a_stalled_machine_accuses_no_peer_and_is_back_at_once() {
     let mut simulation = whole(SimulationShape::three(3));
     for round in 0..40 {
         let still = simulation.chance().between(SECOND, 5 * SECOND);
@@ -104,7 +105,7 @@ fn a_short_stall_goes_unnoticed() {
 }
 
 #[test]
-fn a_deaf_machine_accuses_nobody_to_the_others() {
+fn a_deaf_machine_spreads_no_suspicion() {
     let mut simulation = whole(SimulationShape::three(5));
     simulation.set_deaf(2, true);
     simulation.run_for(60 * SECOND);

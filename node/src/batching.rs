@@ -1,8 +1,8 @@
-//! How batches grow: work that is about to start first lets the tasks run that may add to it.
+//! Lets batches grow: before a batch starts, it yields to the tasks that may add to it.
 //!
-//! Three places form batches so, and each says how often others run: the verifier before it takes a
-//! write for a single one, messages with stores to a peer, and `rpc::corked`, which is polled and
-//! counts its turns itself.
+//! Three places form batches this way, and each sets how often it yields: the verifier, before it
+//! treats a write as a single one; the batcher of stores to a peer; and `rpc::corked`, which is
+//! polled and counts its turns itself.
 
 /// Lets all other tasks that are ready run so many times. Under load they add to the batch; at rest
 /// this takes microseconds.

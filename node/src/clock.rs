@@ -36,7 +36,8 @@ impl SystemClock {
 }
 
 fn steady() -> Duration {
-    Duration::try_from(clock_gettime(STEADY)).unwrap_or_default() // the time since the machine was booted is never negative
+    // The time since the machine was booted is never negative.
+    Duration::try_from(clock_gettime(STEADY)).unwrap_or_default()
 }
 
 impl NodeClock for SystemClock {

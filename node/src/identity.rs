@@ -138,8 +138,8 @@ impl NodeSecret {
         blake3::derive_key(context, self.key.as_bytes())
     }
 
-    /// The secret by which the node knows operators on its own machine: whoever can read the key
-    /// file has it.
+    /// The secret by which the node knows operators on its own machine: any user who can read the
+    /// key file has it.
     pub fn machine_secret(&self) -> [u8; 32] {
         self.derived_key(MACHINE_SECRET)
     }

@@ -1,4 +1,4 @@
-//! The metrics of access keys: what each has used at this node.
+//! Metrics of the usage of each access key at this node.
 
 use crate::lock;
 use api::access::KeyTotals;

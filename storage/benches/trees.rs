@@ -1,13 +1,12 @@
-//! What trees and sketches cost, and what they save.
+//! Measures the costs and the savings of trees and sketches.
 //!
 //! `cargo bench -p storage --bench trees -- [--records 100000,1000000] [--engine sled,fjall]`. For
 //! each engine and size: an insert, the part of it that makes elements into sums and sketches,
-//! memory, making the sketches after a start, and what a comparison asks beside one reading of all
-//! elements. It ends with a table.
+//! memory, making the sketches after a start, and the questions of a comparison against one reading
+//! of all elements. It ends with a table.
 //!
-//! What is "on a processor" is timed by how long its thread had one, so that what else runs on the
-//! machine counts little; what it waits for a disk is not in it. The rest is the median of
-//! [`ROUNDS`] rounds.
+//! Figures "on a processor" are the CPU time of their thread: other load on the machine counts
+//! little, and waits for the disk do not count. The rest is the median of [`ROUNDS`] rounds.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 #![expect(clippy::print_stdout, reason = "a benchmark reports to a person")]

@@ -1,11 +1,11 @@
-//! The claim log and the index rebuilt from it: what one node keeps on disk.
+//! The claim log and the index rebuilt from it: the data that one node keeps on disk.
 //!
 //! Synchronous, behind the traits [`disk::Disk`] and [`index::Index`]. Nothing here knows a
-//! network, reads a clock, spawns a thread or decides who may write: time, disk and settings come
-//! in as arguments.
+//! network, reads a clock, spawns a thread or checks permissions: time, disk and settings come in
+//! as arguments.
 //!
-//! [`store::Store`] is what the rest of the node uses; [`log`] is the truth below it,
-//! [`index`] what finds things in it, [`stored`] a record as it is read in place.
+//! The rest of the node uses [`store::Store`]. Below it, [`log`] is the source of truth, [`index`]
+//! finds records in the log, and [`stored`] reads a record in place.
 
 pub mod control;
 pub mod disk;

@@ -1,14 +1,15 @@
-//! What a record refers to beside the question it answers: how retractions, votes, outcomes and the
-//! like are found.
+//! The references of a record, apart from its question. Retractions, votes, outcomes and the like
+//! are found by them.
 //!
 //! Everything that can be referred to has an **anchor** of 32 bytes: a record its id, an agent its
 //! key, a subject or a question the BLAKE3 of its text. The index files a record under the anchors
-//! that it refers to, and whoever keeps something that was computed from records knows by them when
-//! it is out of date.
+//! that it refers to. A cache of values computed from records uses the anchors to detect that a
+//! value is out of date.
 //!
-//! What is said of a source, an epoch, an agent or a subject mostly counts by who says it, and so
-//! does what takes a claim back or follows it. So these records are filed under who signed them as
-//! well ([`ReferenceAnchor::by_agent`]): what strangers say, in any number, is in nobody's way.
+//! A statement on a source, an epoch, an agent or a subject mostly counts only from certain
+//! authors. So does a record that retracts or follows a claim. These records are therefore also
+//! filed under their signers ([`ReferenceAnchor::by_agent`]), so no number of records by strangers
+//! can crowd them out.
 
 use crate::log::ArchiveKind;
 use crate::stored::StoredRecord;

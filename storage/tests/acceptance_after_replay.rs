@@ -1,5 +1,5 @@
-//! The acceptance rule after replay: what was accepted is found again byte for byte and accepted
-//! again, alone and in any batch, and what was refused is still refused.
+//! The acceptance rule after replay: an accepted record is found again byte for byte and accepted
+//! again, alone and in any batch, and a refused record is still refused.
 //!
 //! The signatures are those on which implementations differ: R, the key, or both with a torsion
 //! component of every order.
@@ -384,7 +384,7 @@ fn check_after_replay(world: &ReplayWorld<'_>, engines: [IndexEngine; 2], crash:
 }
 
 #[test]
-fn on_a_disk_that_loses_what_was_not_synced_the_verdicts_are_the_same_after_replay() {
+fn verdicts_are_the_same_after_replay_on_a_disk_that_loses_unsynced_data() {
     let dir = tempfile::tempdir().unwrap();
     let disk = MemoryDisk::new();
     let world = ReplayWorld {

@@ -1,7 +1,7 @@
 //! Disks that lie: blocks of the log that are whole and old, or in another place, or gone. Every
 //! checksum in them may be right.
 //!
-//! What was acknowledged is served as it was, or it is known as damaged and can be healed, or
+//! An acknowledged record is served as it was, or it is known as damaged and can be healed, or
 //! opening the log says that a part of it is gone. It is never passed over, and nothing is served
 //! in its place. On the disk in memory and in real folders.
 
@@ -422,7 +422,7 @@ fn misplaced_blocks_hide_no_whole_record_from_a_compaction() {
 }
 
 #[test]
-fn every_node_loses_other_blocks_and_what_one_of_them_has_heals_all() {
+fn nodes_that_lose_different_blocks_heal_each_other() {
     for nodes in [2, 3] {
         let mut worlds: Vec<BlockWorld> = (0..nodes)
             .flat_map(|_| BlockWorld::on_each_disk())

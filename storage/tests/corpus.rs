@@ -1,5 +1,4 @@
-//! Everything that fuzzing found interesting about records and segments, checked again on every
-//! run.
+//! Checks the fuzzing corpus of records and segments again on every run.
 
 #[path = "../../fuzz/checks/corpus.rs"]
 mod corpus;

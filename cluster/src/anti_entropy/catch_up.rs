@@ -216,7 +216,8 @@ mod tests {
         catch_up.retable(&table);
         for peer in [A, B] {
             catch_up.reported(peer, at(100), [(home(), at(1))].into());
-            catch_up.reported(peer, at(200), [(home(), at(1))].into()); // only the first report counts
+            // Only the first report counts.
+            catch_up.reported(peer, at(200), [(home(), at(1))].into());
             catch_up.same(peer, [home()], at(99), at(150)); // not compared up to there
             catch_up.same(peer, [home()], at(150), at(99)); // not closed up to there
         }

@@ -1,5 +1,7 @@
 //! Tracks which homes this node may serve reads for: those in which it was in sync with another
-//! reader since it last started or stalled.
+//! reader since it last started or stalled. There are two exceptions. The only reader of a home
+//! serves it at once. A node that reaches no other reader serves it 3 s after the start or stall
+//! ([`Settings::alone_after`]).
 //!
 //! It reads no clock and runs no session itself; it evaluates the results of sessions.
 

@@ -233,7 +233,7 @@ impl AuthorityRuling {
         }
     }
 
-    /// Whether `later`, on the same matter, changes nothing: whoever is blocked stays so since the
+    /// Whether `later`, on the same matter, changes nothing: a blocked agent stays blocked from the
     /// earlier time.
     fn implies(&self, later: &Self) -> bool {
         match (self, later) {

@@ -87,8 +87,8 @@ pub enum ControlCommand {
     /// Sets a time mark: no later ruling counts at or before this time. The leader marks the time
     /// that it has closed.
     Mark(#[serde(with = "forms::stamp")] Stamp),
-    /// Changes a named entry, see [`super::ENTRIES_SINCE`]. `None` stands for no entry. Whoever
-    /// asks for it has seen `before`: if another change came first, this one is refused.
+    /// Changes a named entry, see [`super::ENTRIES_SINCE`]. `None` stands for no entry. The
+    /// proposer has seen `before`: if another change came first, this one is refused.
     SetEntry {
         /// The name of the entry.
         name: String,

@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_room_is_refused_and_can_be_removed() {
+    fn an_entry_without_room_is_refused_and_removals_still_work() {
         let mut entries = Entries::default();
         let half = vec![0; ENTRIES_BYTES_MAX / 2];
         entries.set("a", (None, Some(&half))).unwrap();

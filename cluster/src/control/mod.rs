@@ -10,7 +10,7 @@
 //! So a change of the cluster is a series of small commands, and continues where it stopped if a
 //! node dies.
 //!
-//! What operators decide besides is kept in named **entries**: the keys of clients, for one. This
+//! Other decisions of operators, such as the keys of clients, are kept in named **entries**. This
 //! module does not read their values, so that a new kind of decision needs no new command.
 //!
 //! Operators also decide which agents are curators and which tiers agents may use. Each ruling is

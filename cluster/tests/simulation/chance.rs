@@ -1,4 +1,4 @@
-//! The chance of a simulation: SplitMix64 (Steele, Lea and Flood, 2014). Not for secrets.
+//! The random numbers of a simulation: SplitMix64 (Steele, Lea and Flood, 2014). Not for secrets.
 
 /// A stream of numbers from a seed.
 pub(crate) struct ChanceStream(pub(crate) u64);

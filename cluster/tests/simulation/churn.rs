@@ -1,6 +1,6 @@
-//! A cluster of many machines that come and go: who is there, by membership; who owns what, by the
-//! control state, its planner and its steps. No records: a home is taken by whoever joins it once a
-//! step's time is over and all who take part are up.
+//! Simulates many machines that come and go. Membership tracks the live ones; the control state,
+//! its planner and its steps assign the homes. There are no records: a joining node has received a
+//! home once a step's time is over and all nodes of the move are up.
 
 use super::{GossipSimulation, SECOND, SimulationShape, index, node};
 use cluster::control::{

@@ -1,4 +1,4 @@
-//! What a run is judged by.
+//! The measurements by which a simulated run is judged.
 
 /// A machine told that another is down.
 #[derive(Clone, Copy, Debug)]

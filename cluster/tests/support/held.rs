@@ -1,4 +1,5 @@
-//! A set of elements in memory, all that a node answers about it, and a session of two of them.
+//! A set of elements in memory that answers a session's questions like a node, and a session
+//! between two such sets.
 //!
 //! No records: a body is its element.
 

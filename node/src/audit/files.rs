@@ -9,10 +9,10 @@
 //! within the size limit; a file that is older than the retention time and an eighth of it is
 //! removed by the next write or sweep.
 //!
-//! Where the size limit is reached, keys with more than their [share](super::shares) lose their
-//! oldest entries. What is left of a file then takes its place, or joins the file before. A crash
-//! in between leaves some entries twice, and so may somebody see them who pages through the log
-//! meanwhile.
+//! When the size limit is reached, keys with more than their [share](super::shares) lose their
+//! oldest entries. The rest of a file then replaces it, or joins the file before. A crash in
+//! between leaves some entries twice. A client that pages through the log meanwhile may also see
+//! some twice.
 
 use crate::audit::AuditLimits;
 use crate::audit::search::contents;

@@ -1,6 +1,6 @@
-//! The audit log: which client sent which query to this node, and which answer it got; and in files
-//! of their own the other requests, those of a second that are alike as one. The keys of clients
-//! [share](shares) the space.
+//! The audit log: which client sent which query to this node, and which answer it got. Other
+//! requests go to separate files, where alike requests of one second share an entry. The keys of
+//! clients [share](shares) the space.
 //!
 //! No answer waits for it: entries that do not fit in its queue are counted and dropped. It is not
 //! part of the claim log and is never synced explicitly. A power failure loses the entries that the

@@ -1,5 +1,5 @@
-//! How keys share the space of the audit log: each has as much as any other, and what it leaves
-//! free the others may use. Only decides; [`super::files`] carries it out.
+//! Divides the space of the audit log among keys: each key gets an equal share, and the others may
+//! use its unused part. This module only decides; [`super::files`] removes the entries.
 
 use serde::Deserialize;
 use std::borrow::Cow;
@@ -87,7 +87,7 @@ fn a_key_that_wants_little_gets_it_and_the_others_share_the_rest() {
 }
 
 #[test]
-fn only_the_oldest_lines_of_who_has_too_much_go() {
+fn only_the_oldest_lines_of_a_key_over_its_share_are_removed() {
     let line = |key: &str, number: u64| format!("{{\"at\":{number},\"key\":\"{key}\"}}\n");
     let own = |key: &str| (0..4).map(|number| line(key, number)).collect::<String>();
     let lines = format!("{}{}{{\"at\":1", own("a"), line("b", 9));

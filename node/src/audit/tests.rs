@@ -243,7 +243,7 @@ async fn entries_beyond_the_queue_are_dropped_and_counted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_of_a_second_that_are_alike_are_one() {
+async fn alike_requests_of_one_second_share_an_entry() {
     let disk = MemoryDisk::new();
     let world = World {
         disk: Arc::new(disk.clone()),
@@ -286,7 +286,7 @@ async fn requests_of_a_second_that_are_alike_are_one() {
 }
 
 #[test]
-fn a_key_that_asks_a_lot_pushes_nobody_else_out() {
+fn a_busy_key_does_not_push_out_the_entries_of_other_keys() {
     let disk = MemoryDisk::new();
     let mut audit_files = audit_files(&disk);
     let key_of = |number| match number {

@@ -92,7 +92,7 @@ pub(crate) async fn run(archive: NodeBackups, mut orders: mpsc::Receiver<BackupO
             );
             chain(&error)
         });
-        // Whoever asked may have gone.
+        // The requester may have gone.
         match order {
             None => {}
             Some(BackupOrder::Copy(reply)) => drop(reply.send(done)),

@@ -1,8 +1,8 @@
 //! Erasing records in the backups of a node.
 //!
-//! Every snapshot stays, and holds the same segments as before. New pieces take the place of those
-//! that a body lies in, then the snapshots name them, and at last the old pieces go. So a crash at
-//! any step leaves every backup whole, and to do it again ends the work.
+//! Every snapshot stays, and holds the same segments as before. First new pieces replace those that
+//! hold an erased body, then the snapshots name them, and at last the old pieces are deleted. So a
+//! crash at any step leaves every backup whole, and a second run finishes the work.
 
 use super::repository::snapshots;
 use super::{BackupRepository, RepositoryError, SnapshotFile, SnapshotPiece};

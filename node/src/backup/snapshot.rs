@@ -1,4 +1,5 @@
-//! The snapshot of one node's log in a repository, and the choice of what is still to be copied.
+//! The snapshot of one node's log in a repository, and the choice of the parts that are still to be
+//! copied.
 //!
 //! This module copies nothing itself.
 

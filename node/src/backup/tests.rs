@@ -1,4 +1,4 @@
-//! Erasing records in backups: nothing else is lost, wherever it breaks off.
+//! Erasing records in backups loses no other record, at whichever step it is interrupted.
 
 use super::archive::sweep;
 use super::erasure::{BackupErasure, ErasedFrames};

@@ -1,4 +1,4 @@
-//! With which keys an issuer signs: asked of it, and kept for an hour.
+//! Fetches the signing keys of an issuer, and caches them for an hour.
 
 use api::database::LoginError;
 use jsonwebtoken::jwk::{Jwk, JwkSet};

@@ -1,7 +1,7 @@
-//! People who log in: an `OpenID` Connect issuer vouches for them, and they get a key for some
+//! Login for people: an `OpenID` Connect issuer vouches for a person, who then gets a key for some
 //! hours.
 //!
-//! A token is looked at once. From then on the person has a key like any other: every node knows
+//! A token is checked only once. From then on the person has a key like any other: every node knows
 //! it, and it can be revoked.
 
 mod issuer_keys;

@@ -1,4 +1,4 @@
-//! How tokens are signed: with what rustls has the node carry anyway.
+//! Verifies the signatures of tokens with `ring`, which the node already links for rustls.
 
 use jsonwebtoken::crypto::{CryptoProvider, JwkUtils, JwtVerifier};
 use jsonwebtoken::errors::ErrorKind;
@@ -26,7 +26,7 @@ pub(super) fn provide() {
     PROVIDER.install_default().ok();
 }
 
-/// Whether whoever checks a signature could not make it, too.
+/// Whether the algorithm uses a public key, so that a verifier cannot also sign.
 pub(super) fn is_public(algorithm: Algorithm) -> bool {
     method(algorithm).is_some()
 }

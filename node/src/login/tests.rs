@@ -1,4 +1,4 @@
-//! Tokens that are good, and all the others.
+//! Tests that valid tokens are accepted and all others are refused.
 
 use super::*;
 use base64::Engine as _;
@@ -55,7 +55,7 @@ async fn admit(token: &str) -> Result<NewKey, LoginError> {
 }
 
 #[tokio::test]
-async fn for_whom_the_issuer_vouches_there_is_a_key_with_what_is_granted() {
+async fn a_valid_token_gets_a_key_with_the_granted_rights() {
     let header = json!({"alg": "EdDSA", "kid": "one"});
     let of = async |changes| admit(&signed(&header, &claims(changes), &key(1))).await;
     let key = of(json!({})).await.unwrap();
@@ -81,7 +81,7 @@ async fn for_whom_the_issuer_vouches_there_is_a_key_with_what_is_granted() {
 }
 
 #[tokio::test]
-async fn whatever_else_comes_is_refused_and_told_why() {
+async fn an_invalid_token_is_refused_with_the_reason() {
     let header = json!({"alg": "EdDSA", "kid": "one"});
     let refused = async |header: &Value, changes: Value, signer: u8| {
         let token = signed(header, &claims(changes), &key(signer));

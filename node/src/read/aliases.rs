@@ -1,5 +1,5 @@
-//! The names of one thing: as curators have stated them, and as Unicode writes one word in two
-//! ways.
+//! Finds the other names of a subject: aliases that curators have stated, and the other Unicode
+//! spelling of the same word.
 
 use crate::read::QueryCoordinator;
 use crate::read::curated::{said_by, upheld, whole};

@@ -1,4 +1,5 @@
-//! Reads of every owner and of all hints (`consistency=all`), with the repair of what owners lack.
+//! Reads from every owner and from all hints (`consistency=all`), and sends owners the records that
+//! they lack.
 
 use crate::read::QueryCoordinator;
 use crate::read::ask::{AskError, ScanAnswer};
@@ -19,7 +20,7 @@ use std::sync::Arc;
 use storage::stored::StoredRecord;
 
 impl QueryCoordinator {
-    /// From every owner and whoever may hold a hint, what they do not agree on repaired.
+    /// Reads from every owner and every node that may hold a hint, and repairs their differences.
     pub(super) async fn from_all(
         self: &Arc<Self>,
         home: Option<Home>,

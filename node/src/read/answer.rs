@@ -1,7 +1,7 @@
-//! From claims to answers: what a lens makes of the claims on one question, whoever sent them.
+//! Applies a lens to the claims on one question, from whichever nodes they came.
 //!
-//! The one place where the `result` of a query is made. Claims are resolved where they lie, in
-//! their archives; only what an answer shows is decoded.
+//! Only this module makes the `result` of a query. It resolves claims in place, in their archives,
+//! and decodes only the parts that an answer shows.
 
 use crate::read::lens_context::{ClaimContext, ContextError};
 use crate::read::scan::ScannedQuestion;

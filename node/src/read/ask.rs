@@ -1,6 +1,6 @@
-//! Asking one node, this one or another, in the same words.
+//! Sends a read request to one node, through the same interface for this node and for a peer.
 //!
-//! It decides nothing: whom to ask, and what a failure leads to, is up to the caller.
+//! It decides nothing: the caller chooses the node and handles failures.
 
 use crate::read::QueryCoordinator;
 use crate::read::error::to_client_error;
@@ -43,8 +43,8 @@ impl AskError {
 #[derive(Clone, Debug)]
 pub(crate) struct ScanAnswer {
     pub(crate) scanned: ScanResult,
-    /// How long ago the node met another owner of what it answered for, in milliseconds; none if
-    /// not since its start, or if it did not come to say so.
+    /// Milliseconds since the node was last in sync with another owner of the homes that it
+    /// answered for. `None` if it was not in sync since its start, or did not get to report it.
     pub(crate) cutoff_age_ms: Option<u64>,
     /// Up to when nothing changes any more of what the node answered for, if it knows.
     pub(crate) stable_at: Option<Stamp>,

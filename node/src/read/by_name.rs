@@ -1,4 +1,5 @@
-//! Claims on one thing under each of its names, as if all was said under the first.
+//! Gathers the claims under each name of a subject, and treats them all as claims on the first
+//! name.
 
 use crate::read::QueryCoordinator;
 use crate::read::merge::UnitedAnswers;

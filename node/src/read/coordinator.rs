@@ -1,7 +1,7 @@
-//! Queries: whom to ask for which claims, and one result from what they answer.
+//! Coordinates a query: asks nodes for claims, and makes one result from their answers.
 //!
-//! It carries out what [`cluster::replication::read`] decides. Claims come from owners; what a lens
-//! makes of them is decided here, in one place, whoever sent them.
+//! It carries out the decisions of [`cluster::replication::read`]. Claims come from owners. Lenses
+//! are decided in `read::answer`, either on this node or on the owner that relays its answer.
 
 use crate::read::answer::{ResolvedHere, is_answered, resolve, selector};
 use crate::read::answer_cache::CacheableAnswer;

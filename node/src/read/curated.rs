@@ -1,7 +1,8 @@
-//! What is said of sources, epochs, agents and subjects by those whose word counts: from this
-//! node's own copy of the global home.
+//! Reads the statements that count on sources, epochs, agents and subjects, from this node's own
+//! copy of the global home.
 //!
-//! Each is looked up by who said it, so that what strangers say, in any number, is in nobody's way.
+//! Statements are looked up by their author, so no number of statements by strangers can crowd them
+//! out.
 
 use crate::read::error::to_client_error;
 use crate::read::incremental_cache::{IncrementalCache, IncrementalValue};
@@ -229,7 +230,7 @@ mod tests {
     const STRANGERS: usize = 10_001;
 
     #[test]
-    fn a_word_that_counts_is_found_among_any_number_that_do_not() {
+    fn a_statement_that_counts_is_found_among_any_number_of_others() {
         let (mut appender, reader) = open();
         let stranger = 0;
         let curator = 1;

@@ -1,4 +1,4 @@
-//! What a client is told of a read that failed.
+//! Converts the error of a failed read into an error for the client.
 
 use api::database::ReadError;
 use std::error::Error;

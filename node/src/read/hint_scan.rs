@@ -1,9 +1,9 @@
-//! What a node keeps of some questions for other nodes: hints that no owner may have yet.
+//! Scans this node's hints for records on some questions, since no owner may have those records
+//! yet.
 //!
-//! No index knows their questions, so all hints of the homes that are asked for are gone over, up
-//! to a limit. Whoever reads with `consistency=all` asks for them before it asks the owners: a hint
-//! is given up only once every owner has the record, so what is a hint no more is at the owners
-//! already.
+//! Hints are not indexed by question, so the scan reads all hints of the requested homes, up to a
+//! limit. A read with `consistency=all` asks for hints before it asks the owners. A hint is
+//! discharged only once every owner has the record, so the read finds it in one of the two places.
 
 use crate::read::scan::{SCAN_BYTES_MAX, ScanError, ScanResult, ScannedQuestion, ScannedRecord};
 use model::record::{Predicate, Subject};
@@ -25,8 +25,8 @@ const HINTS_A_PAGE: usize = 1_024;
 
 /// Scans the hints of this node. `abandoned` is looked at between pages.
 ///
-/// Of an agent all questions are found, whoever made the claims: an answer needs the claims of
-/// others too.
+/// Of an agent all questions are found, whichever agents made the claims: an answer needs the
+/// claims of others too.
 pub(crate) fn scan_hints(
     reader: &StoreReader,
     request: &ScanRequest,

@@ -1,9 +1,9 @@
-//! What was made of many records is kept: when somebody asks again, only records that are new are
-//! read.
+//! Caches values that were computed from many records, so that a repeated query reads only the new
+//! records.
 //!
-//! Beside each value stands up to where in the log it has read. The store says whether anything but
-//! new records has come since ([`storage::store::ReadWatch`]); then all is counted anew. Whoever
-//! asks while another one counts waits for that.
+//! Each value notes the log position up to which it has read. The store reports any change other
+//! than new records ([`storage::store::ReadWatch`]); the value is then computed anew. A query waits
+//! while another query computes the same value.
 
 use lru::LruCache;
 use std::collections::hash_map::DefaultHasher;

@@ -1,8 +1,8 @@
-//! What is known beside the claims on a question, as a lens wants it: from this node's own copy of
-//! the global home.
+//! Loads the context that a lens needs beside the claims on a question, from this node's own copy
+//! of the global home.
 //!
-//! It looks up, and judges nothing but whose word counts; what follows from it is the lens's
-//! business. What one page of answers needs twice is looked up once.
+//! It decides only which authors count; the lens draws the conclusions. Each fact is looked up once
+//! per page of answers.
 
 use crate::read::curated::{said_by, withdrawals};
 use crate::read::error::to_client_error;

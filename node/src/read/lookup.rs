@@ -1,6 +1,6 @@
-//! Reads by id alone: from the owners if the subject is known, else from everybody.
+//! Reads by id alone: from the owners if the subject is known, else from every node.
 //!
-//! "There is none" is said only if everybody who may own the record, or hold a hint of it, has
+//! A record is reported as absent only if every node that may own it, or hold a hint of it, has
 //! answered.
 
 use crate::read::QueryCoordinator;

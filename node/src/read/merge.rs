@@ -1,7 +1,8 @@
-//! What several nodes know of some questions, as one: each claim once, in the form that counts.
+//! Merges the records that several nodes hold on some questions: each claim appears once, in the
+//! form that counts.
 //!
-//! It asks nobody. Of one id the smaller stamp counts and the bytewise smaller list of signatures,
-//! as in every store.
+//! It calls no node. For each id it keeps the smaller stamp and the bytewise smaller list of
+//! signatures, as every store does.
 
 use crate::read::scan::{ScanResult, ScannedQuestion, ScannedRecord};
 use ::cluster::NodeId;
@@ -117,7 +118,8 @@ pub(crate) fn unite(
                 continue; // not everybody looked so far
             }
             let gathered = questions.entry(question).or_default();
-            gathered.claims.entry(node).or_default().extend(claims); // a node is heard of its hints and of what it owns
+            // A node answers both for its hints and for its own homes.
+            gathered.claims.entry(node).or_default().extend(claims);
             damaged.map(|position| gathered.damaged.insert(node, position));
             gathered.polls.extend(polls);
             gathered.left_out = gathered.left_out.max(left_out);
@@ -157,7 +159,7 @@ impl UnitedAnswers {
         if left_out == 0 {
             self.repair(&claims, owners);
         }
-        // Whoever is whole speaks for those that are not.
+        // One owner without damage makes up for the damaged ones.
         let is_whole = owners
             .iter()
             .any(|owner| claims.contains_key(owner) && !damaged.contains_key(owner));
@@ -318,7 +320,7 @@ mod tests {
 
     fn received(node: NodeId, records: Vec<StoredRecord>) -> NodeAnswer {
         let hint = node == OTHER;
-        // Whoever keeps a vote for others does not know what it is about.
+        // A node that holds a vote as a hint does not know its question.
         let (claims, loose) = records
             .into_iter()
             .partition(|record| !hint || record.assertion().is_some());

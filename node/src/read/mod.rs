@@ -1,5 +1,5 @@
-//! Queries: the coordinator, what each owner scans, how answers are united, what a lens has to know
-//! besides, and caches.
+//! Queries: the coordinator, the scan on each owner, the merge of answers, the context of lenses,
+//! and caches.
 
 pub(crate) mod aliases;
 pub(crate) mod all_owners;

@@ -1,4 +1,4 @@
-//! Answers by likeness: the questions with the nearest claims first.
+//! Answers similarity queries: the questions with the nearest claims come first.
 
 use crate::read::QueryCoordinator;
 use crate::read::coordinator::WantedClaims;

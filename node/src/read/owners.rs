@@ -1,6 +1,6 @@
-//! Claims from the owners of homes: whom to ask, and one result from what they answer.
+//! Gathers claims from the owners of homes: chooses the nodes to ask, and merges their answers.
 //!
-//! It carries out what [`cluster::replication::read`] decides.
+//! It carries out the decisions of [`cluster::replication::read`].
 
 use crate::read::QueryCoordinator;
 use crate::read::ask::{AskError, ScanAnswer};
@@ -21,8 +21,8 @@ use proto::{HomeSet, ScanRequest, ValidMoments, VoteForm};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// How often owners are chosen anew, since some of them did not answer, have met nobody, or the
-/// table is another, before a read gives up.
+/// How often a read chooses owners anew before it gives up. It does so if an owner did not answer
+/// or is not in sync, or if the table has changed.
 pub(super) const ATTEMPTS_MAX: usize = 6;
 
 /// What was heard, and of how much weight it is.
@@ -30,7 +30,7 @@ pub(super) struct GatheredAnswers {
     pub(super) united: UnitedAnswers,
     pub(super) copies: u16,
     /// How old it may be, in milliseconds: the age of the oldest cutoff behind an answer; none if
-    /// one of them met nobody since its start.
+    /// one of them has not been in sync since its start.
     pub(super) freshness_ms: Option<u64>,
     /// Up to when nothing of it changes any more, if everybody knows.
     pub(super) stable_at: Option<Stamp>,
@@ -184,7 +184,7 @@ impl QueryCoordinator {
     ) -> Result<GatheredAnswers, ReadError> {
         let mut failed = BTreeSet::new();
         let mut answers = Vec::new();
-        // Answers of nodes that have met nobody, each with its homes: taken only for want of
+        // Answers of nodes that are not in sync, each with its homes: taken only for want of
         // others.
         let mut not_in_sync: BTreeMap<NodeId, (BTreeSet<Home>, ScanAnswer)> = BTreeMap::new();
         let mut left: BTreeSet<Home> = homes().collect();

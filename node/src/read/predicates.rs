@@ -1,4 +1,4 @@
-//! What curators say of predicates: how many values they have, their meaning, type and unit.
+//! Reads curators' descriptions of predicates: their number of values, meaning, type and unit.
 
 use crate::read::QueryCoordinator;
 use crate::read::curated::{said_by, upheld, whole, withdrawals};

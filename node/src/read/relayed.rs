@@ -1,4 +1,5 @@
-//! Answers that nodes give each other: what is said on a question need not travel then.
+//! Relayed answers: an owner resolves a question and sends only the answer, so the claims stay on
+//! that owner.
 
 use crate::read::QueryCoordinator;
 use crate::read::aliases::has_other_names;
@@ -38,7 +39,7 @@ impl QueryCoordinator {
             detail: plan.detail,
             ..QueryPlan::about(question.clone(), lens)
         };
-        // Whoever wants rules goes on with the claims behind them.
+        // A caller that asks for constraints also needs the claims behind them.
         if self.node.is_alone()
             || lens.rule == Rule::Constraints
             || plain != *plan

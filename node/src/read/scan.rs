@@ -1,7 +1,7 @@
-//! What one node knows of some questions: its claims on each, read from the log and not resolved.
+//! Scans one node's log for its claims on some questions, without resolving them.
 //!
-//! Whoever coordinates a query asks nodes for this, itself among them, and resolves what comes
-//! back. Nothing here knows which node ought to be asked.
+//! The coordinator of a query requests scans from nodes, itself included, and resolves the results.
+//! This module does not choose the nodes.
 
 use crate::read::curated::{CuratedOutcomes, RETRACTIONS_MAX, said_by};
 use crate::read::error::to_client_error;
@@ -40,8 +40,8 @@ const SCAN_LOOKS_MAX: usize = 20_000;
 /// How many votes are read where only the newest are wanted.
 pub(crate) const VOTES_NEWEST: usize = 100;
 
-/// How much a scan takes. Of a question on which more is said the newest claims count, if whoever
-/// asks takes that; else it is an error.
+/// How much a scan takes. If a question exceeds the limits, its newest claims count if the caller
+/// accepts that; otherwise the scan fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ScanLimits {
     /// The most claims on a question that count.
@@ -166,7 +166,7 @@ pub(crate) enum ScanError {
 }
 
 impl ScanError {
-    /// What whoever asked is told.
+    /// The error that the client gets.
     pub(crate) fn to_read_error(&self) -> ReadError {
         let not_ready = |what: String| ReadError::NotReady { what };
         match self {

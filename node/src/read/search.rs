@@ -1,4 +1,4 @@
-//! Searches: each owner has a text index of its claims, and the coordinator unites what they find.
+//! Searches: each owner has a text index of its claims, and the coordinator merges their hits.
 
 use crate::read::QueryCoordinator;
 use crate::read::owners::ATTEMPTS_MAX;
@@ -175,7 +175,7 @@ impl QueryCoordinator {
     }
 }
 
-/// The order of what is found, the same whoever found it.
+/// The order of hits, which does not depend on the node that found them.
 fn best_first(found: &FoundClaim) -> impl Ord + use<'_> {
     // Scores are finite and not below zero: their bits have the same order.
     let fit = (found.is_whole, found.score.max(0.0).to_bits());

@@ -1,5 +1,5 @@
-//! Claims that look alike: by the cosine of their vectors, and by how few bits of their images'
-//! hashes differ.
+//! Finds similar claims: by the cosine of their vectors, and by the number of bits in which their
+//! images' hashes differ.
 //!
 //! A node keeps a small copy of each vector in memory, a byte an element, and compares a search
 //! with all of them: 100,000 vectors of 768 elements take some 80 MB and a few hundredths of a
@@ -7,7 +7,8 @@
 //! exactly ([`SimilarityQuery::likeness`]).
 //!
 //! The copies follow the log in the background ([`QueryCoordinator::follow_log`]); a search reads
-//! what came since. It never waits until all are made: after a start it is refused meanwhile.
+//! the records that came since. After a start, a search does not wait for the copies: it is refused
+//! until they are made.
 
 use crate::read::QueryCoordinator;
 use crate::read::scan::ScanError;
@@ -154,7 +155,7 @@ impl std::fmt::Debug for SimilarClaims {
 }
 
 impl SimilarClaims {
-    /// Whoever is to look next waits for this, and holds it meanwhile.
+    /// Waits for a turn to search. The caller holds the permit while it searches.
     pub(crate) async fn turn(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.turns).acquire_owned().await.ok()
     }
@@ -507,7 +508,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_less_alike_is_left_out() {
+    fn less_similar_vectors_are_left_out() {
         let kept = kept([0, 10, 90, 180].into_iter());
         assert_eq!(nearest(&kept, 0, 10), ["s0000", "s0010"]);
     }

@@ -1,7 +1,7 @@
-//! Which claims stand whatever else is said: with one of these in an author's newest statement,
-//! what it said before is replaced, and need not be read.
+//! Finds claims that stand regardless of other records. If an author's newest statement has such a
+//! claim, its earlier statements are replaced and need not be read.
 //!
-//! It errs on one side only: a claim that it does not know to stand may stand all the same.
+//! It errs on one side only: it may miss a claim that stands.
 
 use crate::read::curated::said_by;
 use model::lens::{AuthorStanding, StoredClaim};

@@ -1,7 +1,7 @@
-//! Where a record comes from and what became of it: put together from the owners of its home and
-//! this node's copy of the global one.
+//! Traces the origin and the later history of a record, from the owners of its home and this node's
+//! copy of the global home.
 //!
-//! It judges nothing but whose word counts.
+//! It decides only which authors count.
 
 use crate::read::QueryCoordinator;
 use crate::read::curated::{said_by, upheld, whole, withdrawals};

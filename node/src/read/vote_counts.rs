@@ -1,5 +1,5 @@
-//! Votes that were counted already: where many have voted, only new votes are read when somebody
-//! asks again.
+//! Caches the counts of votes where many agents have voted, so that a repeated query reads only the
+//! new votes.
 
 use crate::read::incremental_cache::{IncrementalCache, IncrementalValue};
 use crate::read::scan::take;

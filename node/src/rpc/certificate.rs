@@ -111,12 +111,12 @@ impl NodeCertificate {
     pub(super) fn client(
         &self,
         to: Option<NodeId>,
-        roster: watch::Receiver<Arc<MemberKeys>>,
+        member_keys: watch::Receiver<Arc<MemberKeys>>,
         shown: ShownKey,
     ) -> Arc<ClientConfig> {
         let verifier = CalleeVerifier {
             to,
-            roster,
+            member_keys,
             shown,
             algorithms: self.algorithms,
         };
@@ -188,10 +188,10 @@ fn client(
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ClientConfig, rustls::Error> {
-    let (_, roster) = watch::channel(Arc::default());
+    let (_, member_keys) = watch::channel(Arc::default());
     let nobody = CalleeVerifier {
         to: None,
-        roster,
+        member_keys,
         shown: ShownKey::default(),
         algorithms,
     };
@@ -271,7 +271,7 @@ impl ClientCertVerifier for CallerVerifier {
 #[derive(Debug)]
 struct CalleeVerifier {
     to: Option<NodeId>,
-    roster: watch::Receiver<Arc<MemberKeys>>,
+    member_keys: watch::Receiver<Arc<MemberKeys>>,
     shown: ShownKey,
     algorithms: WebPkiSupportedAlgorithms,
 }
@@ -287,7 +287,7 @@ impl ServerCertVerifier for CalleeVerifier {
     ) -> Result<ServerCertVerified, rustls::Error> {
         let key = key_of(certificate, others)?;
         if let Some(wanted) = self.to
-            && !self.roster.borrow().may_be(wanted, key)
+            && !self.member_keys.borrow().may_be(wanted, key)
         {
             return Err(unfit(UnfitCertificate::Node {
                 wanted,
@@ -398,11 +398,11 @@ mod tests {
         );
     }
 
-    fn callee(to: Option<NodeId>, roster: MemberKeys) -> CalleeVerifier {
-        let (_, roster) = watch::channel(Arc::new(roster));
+    fn callee(to: Option<NodeId>, member_keys: MemberKeys) -> CalleeVerifier {
+        let (_, member_keys) = watch::channel(Arc::new(member_keys));
         CalleeVerifier {
             to,
-            roster,
+            member_keys,
             shown: ShownKey::default(),
             algorithms: ring::default_provider().signature_verification_algorithms,
         }
@@ -434,14 +434,14 @@ mod tests {
                     .into(),
             )
         };
-        for (to, roster, taken) in [
+        for (to, member_keys, taken) in [
             (None, MemberKeys::Nobody, true),
             (Some(key.node()), MemberKeys::Nobody, true),
             (Some(key.node()), known_as(key), true),
             (Some(key.node()), known_as(same_id), false),
             (Some(NodeId(1)), MemberKeys::Nobody, false),
         ] {
-            let callee = callee(to, roster);
+            let callee = callee(to, member_keys);
             assert_eq!(
                 callee.judge(&certificate_of_node).is_ok(),
                 taken,

@@ -37,7 +37,7 @@ pub struct Credentials {
     speaks: VersionRange,
     /// The active version, as far as this node knows; 0 before there is one.
     active: AtomicU16,
-    roster: watch::Sender<Arc<MemberKeys>>,
+    member_keys: watch::Sender<Arc<MemberKeys>>,
     /// The nodes that were removed from the cluster. They never become members again.
     removed: RwLock<BTreeSet<NodeId>>,
     certificate: Option<NodeCertificate>,
@@ -67,7 +67,7 @@ impl Credentials {
     pub fn new(node: NodeId, keys: impl Into<ClusterKeys>, cluster: Option<ClusterId>) -> Self {
         let proofs = RwLock::new(ProofKeys::with(&keys.into()));
         let cluster = cluster.map(OnceLock::from).unwrap_or_default();
-        let (roster, _) = watch::channel(Arc::default());
+        let (member_keys, _) = watch::channel(Arc::default());
         Self {
             node,
             proofs,
@@ -77,7 +77,7 @@ impl Credentials {
             epoch: AtomicU64::new(0),
             speaks: VersionRange::SHIPPED,
             active: AtomicU16::new(0),
-            roster,
+            member_keys,
             removed: RwLock::default(),
             certificate: None,
         }
@@ -179,7 +179,7 @@ impl Credentials {
     /// Names the founders of the cluster. They count as members until a control state lists the
     /// members.
     pub fn introduce(&self, founders: impl IntoIterator<Item = NodeId>) {
-        self.roster.send_if_modified(|known| {
+        self.member_keys.send_if_modified(|known| {
             let is_new = matches!(**known, MemberKeys::Nobody);
             if is_new {
                 *known = Arc::new(MemberKeys::Founders(founders.into_iter().collect()));
@@ -192,7 +192,7 @@ impl Credentials {
     /// node is one.
     pub fn set_members(&self, members: BTreeMap<NodeId, NodeKey>) {
         let now = MemberKeys::Members(members);
-        self.roster.send_if_modified(|known| {
+        self.member_keys.send_if_modified(|known| {
             let is_new = **known != now;
             if is_new {
                 *known = Arc::new(now);
@@ -215,8 +215,8 @@ impl Credentials {
     }
 
     /// The members of the cluster, now and as they change.
-    pub(super) fn roster(&self) -> watch::Receiver<Arc<MemberKeys>> {
-        self.roster.subscribe()
+    pub(super) fn member_keys(&self) -> watch::Receiver<Arc<MemberKeys>> {
+        self.member_keys.subscribe()
     }
 
     /// Whether a node is a member of the cluster, under the key that it showed.
@@ -225,7 +225,7 @@ impl Credentials {
         if planted::is(planted::PlantedBug::RemovedNodeAccepted) && self.was_removed(node) {
             return true;
         }
-        self.roster.borrow().has(node, key)
+        self.member_keys.borrow().has(node, key)
     }
 
     /// The certificate of this node, where nodes show one.
@@ -238,7 +238,7 @@ impl Credentials {
     pub(super) fn seal(&self, to: Option<NodeId>, shown: ShownKey) -> Option<Arc<ClientConfig>> {
         self.certificate
             .as_ref()
-            .map(|certificate| certificate.client(to, self.roster(), shown))
+            .map(|certificate| certificate.client(to, self.member_keys(), shown))
     }
 
     /// The header of a message to `to`, or to any node at an address if that is not known.

@@ -166,16 +166,16 @@ fn until_it_belongs_no_more(
     key: NodeKey,
     stays: Duration,
 ) -> impl Future<Output = ()> + use<> {
-    let mut roster = credentials.roster();
+    let mut member_keys = credentials.member_keys();
     async move {
         loop {
-            if !roster.borrow_and_update().has(key.node(), Some(key)) {
+            if !member_keys.borrow_and_update().has(key.node(), Some(key)) {
                 sleep(stays).await;
-                if !roster.borrow_and_update().has(key.node(), Some(key)) {
+                if !member_keys.borrow_and_update().has(key.node(), Some(key)) {
                     return;
                 }
             }
-            if roster.changed().await.is_err() {
+            if member_keys.changed().await.is_err() {
                 pending::<()>().await; // the node has stopped, and its connections with it
             }
         }

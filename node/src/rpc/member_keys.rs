@@ -58,7 +58,7 @@ mod tests {
         let other = key(2, 7);
         let founders = MemberKeys::Founders([node].into());
         let members = MemberKeys::Members([(node, own)].into());
-        for (roster, key, belongs) in [
+        for (member_keys, key, belongs) in [
             (&MemberKeys::Nobody, Some(own), false),
             (&founders, Some(own), true),
             (&founders, Some(same_id), true),
@@ -68,7 +68,11 @@ mod tests {
             (&members, Some(same_id), false),
             (&members, Some(other), false),
         ] {
-            assert_eq!(roster.has(node, key), belongs, "{roster:?} {key:?}");
+            assert_eq!(
+                member_keys.has(node, key),
+                belongs,
+                "{member_keys:?} {key:?}"
+            );
         }
         assert!(!members.has(NodeId(2), Some(other)) && members.may_be(NodeId(2), other));
         assert!(!members.may_be(node, same_id) && founders.may_be(node, same_id));

@@ -1,4 +1,4 @@
-//! What a node does when another node calls it.
+//! The service that answers the calls of other nodes.
 
 use super::sink::PageSink;
 use cluster::{NodeId, NodeKey, TableEpoch};

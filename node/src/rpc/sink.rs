@@ -1,5 +1,5 @@
-//! Takes what a service streams: it groups items into pages, and makes the service wait while the
-//! reader is slow.
+//! Groups the items that a service streams into pages, and makes the service wait while the reader
+//! is slow.
 
 use super::refusal;
 use cluster::NodeId;

@@ -268,8 +268,8 @@ settings! {
     login_issuer: String = "", "login.issuer", SettingKind::Issuer;
     /// What the cluster is called there: its client id.
     login_client_id: String = "stemedb", "login.client_id", SettingKind::Text;
-    /// The secret that some issuers want even from programs on people's own machines. Whoever asks
-    /// a node how to log in is told it.
+    /// The secret that some issuers want even from programs on people's own machines. A node gives
+    /// it to every client that asks how to log in.
     login_client_secret: String = "", "login.client_secret", SettingKind::Text;
     /// What people may do who log in, by what the issuer says of them. The scopes are those of
     /// keys: `groups=dba: root; email=ann@example.com: read geo://, feed`.

@@ -1,6 +1,6 @@
 //! Settings as people and programs read them: a commented TOML file, JSON, an `.env` file.
 //!
-//! What is printed always reads back as the same settings.
+//! The printed text always reads back as the same settings.
 
 use super::{ALL, LoadedSettings, SettingOrigin, SettingRow};
 use std::fmt::Write as _;

@@ -223,7 +223,8 @@ impl LocalStore {
             );
             // Check now: the report is about the clock that they saw, not about one that jumps a
             // moment later.
-            self.writer.try_send(WriterJob::CheckClock).ok(); // full: the writer looks at the clock by itself
+            // Full: the writer looks at the clock by itself.
+            self.writer.try_send(WriterJob::CheckClock).ok();
         }
     }
 

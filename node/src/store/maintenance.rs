@@ -152,7 +152,8 @@ impl MaintenanceWorker {
 
     fn round(&mut self, period: u64) {
         if let Some(writer) = self.writer.upgrade() {
-            writer.try_send(WriterJob::CheckClock).ok(); // full: the writer looks at the clock by itself
+            // Full: the writer looks at the clock by itself.
+            writer.try_send(WriterJob::CheckClock).ok();
         }
         if period.is_multiple_of(PERIODS_A_ROUND) {
             let now = self.state.clock.monotonic();

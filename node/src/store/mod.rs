@@ -1,5 +1,5 @@
 //! This node's own store behind its queues: signatures are verified, one writer changes the store,
-//! reads that may block are limited, and maintenance does what is due.
+//! reads that may block are limited, and maintenance runs the tasks that are due.
 //!
 //! It knows no other node.
 

@@ -1,4 +1,4 @@
-//! How long a rebuild of the index still takes, by how fast it was so far.
+//! Estimates the time that a rebuild of the index still needs, from its speed so far.
 
 use std::time::Duration;
 use storage::store::RebuildProgress;
@@ -34,7 +34,7 @@ impl RebuildPace {
 }
 
 #[test]
-fn what_is_left_takes_as_long_as_the_same_before() {
+fn time_left_is_estimated_from_the_speed_so_far() {
     let mut pace = RebuildPace::default();
     let mut left = |done, seconds| {
         let progress = RebuildProgress {

@@ -41,7 +41,7 @@ pub(crate) struct NodeState {
     pub(crate) clock: Arc<dyn NodeClock>,
     pub(crate) metrics: NodeMetrics,
     pub(crate) damaged: DamagedParts,
-    /// Wakes whoever compacts the log.
+    /// Wakes the task that compacts the log.
     pub(crate) compaction_due: Notify,
     clock_trouble: Mutex<Option<String>>,
     clock_word: Mutex<ClockReport>,

@@ -2,7 +2,7 @@
 //! behind, and is made anew at each start.
 //!
 //! Nothing else depends on it: while it is being made, or if it fails, only searches are refused.
-//! What is erased leaves it, too, and [`TextIndex::has_swept`] says when.
+//! Erased records leave it, too, and [`TextIndex::has_swept`] says when.
 
 use crate::clock::NodeClock;
 use ::cluster::anti_entropy::pace::BackgroundWork;
@@ -153,7 +153,7 @@ impl TextIndexWorker {
     /// Works until the node stops.
     pub(crate) async fn work(mut self) {
         if let Err(error) = rustix::process::setpriority_process(None, NICENESS) {
-            tracing::debug!(%error, "the text index has the priority of everything else");
+            tracing::debug!(%error, "cannot lower the priority of the text index thread");
         }
         std::fs::remove_dir_all(&self.folder).ok(); // that of the last start, if there is one
         let mut indexes = FollowedIndexes::default();

@@ -185,7 +185,8 @@ impl StoreWriterTask {
                     let raised = self.appender.raise_version(version);
                     self.note(raised.as_ref().err());
                     self.workers.settle().await;
-                    reply.send(raised.map_err(|error| refused(&error))).ok(); // it is requested again
+                    // It is requested again.
+                    reply.send(raised.map_err(|error| refused(&error))).ok();
                 }
                 WriterJob::Erase { id, reply } => {
                     self.commit(&mut waiting).await;

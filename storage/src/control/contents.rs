@@ -1,4 +1,4 @@
-//! What the frames of a control log come to. It knows no disk.
+//! The state that results from the frames of a control log. This module does not use the disk.
 
 use super::ControlLogError;
 use super::frame::ControlFrame;

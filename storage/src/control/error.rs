@@ -1,4 +1,4 @@
-//! What can go wrong with the control log, and what to do then.
+//! The errors of the control log, each with its remedy.
 
 use crate::disk::is_full;
 use std::io;

@@ -1,6 +1,6 @@
 //! The file of the control log: made whole under another name, then filled.
 //!
-//! It knows what fits and what is durable, not what the frames mean.
+//! It tracks the room that is left and the bytes that are durable. It does not interpret frames.
 
 use super::contents::ControlContents;
 use super::frame::FramePlace;

@@ -1,7 +1,6 @@
 //! The frames of the control log, as bytes. The byte diagram is in `docs/formats.md`.
 //!
-//! It knows no file: it writes into a buffer and reads from a slice, and never panics on what it
-//! reads.
+//! It knows no file: it writes into a buffer and reads from a slice, and never panics on any input.
 
 /// What the log is made of.
 #[derive(Clone, Debug, PartialEq, Eq)]

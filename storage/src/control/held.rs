@@ -1,4 +1,4 @@
-//! What a control log says, whether it is open or only looked at.
+//! The contents of a control log, whether it is open or only inspected.
 
 use super::contents::ControlContents;
 use super::recovery::LOG;

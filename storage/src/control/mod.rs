@@ -1,17 +1,17 @@
 //! The control plane's log on disk: this node's vote, its entries, and a snapshot. Consensus stands
 //! on it.
 //!
-//! It never loses what it acknowledged, and never goes on if it might have: a node that forgot its
+//! It never loses an acknowledged write, and never goes on if it might have: a node that forgot its
 //! vote can help to elect two leaders. It knows nothing of consensus: votes, ids and entries are
 //! bytes.
 //!
 //! - A folder with `LOG`, `SNAPSHOT` and `LOCK`. Each call is one write and one sync into zeros
 //!   that are there already, and durable when it returns. After a failed one every other is
 //!   refused: open the log anew.
-//! - Opening reads everything and writes it into a new file, so that what was recovered is durable
+//! - Opening reads everything and writes it into a new file, so that the recovered data is durable
 //!   whatever a page cache claimed, and a torn end is gone. So does a call that finds the file
 //!   full; the garbage is then left out.
-//! - Entries and snapshot are also in memory: the caller purges what a snapshot holds.
+//! - Entries and snapshot are also in memory: the caller purges the entries that a snapshot covers.
 
 mod contents;
 mod error;

@@ -1,9 +1,8 @@
-//! Reading the control log after whatever happened.
+//! Recovers the control log when it is opened, after a clean stop or a crash.
 //!
-//! What ends in a write that was torn is cut there: nothing of that write was acknowledged.
-//! Anything else that is not in order is an error: a vote or an entry that was acknowledged may be
-//! lost, and a node that forgot a vote can help to elect a second leader. So it never guesses in
-//! favour of going on.
+//! A torn write at the end is cut off, since none of it was acknowledged. Any other damage is an
+//! error: an acknowledged vote or entry may be lost, and a node that forgot a vote can help to
+//! elect a second leader. So recovery fails when in doubt.
 
 use super::ControlLogError;
 use super::contents::ControlContents;

@@ -1,6 +1,6 @@
 //! A snapshot of the control plane's state, in a file of its own, replaced whole.
 //!
-//! It never reads what is inside. The byte diagram is in `docs/formats.md`.
+//! This module never interprets the state. The byte diagram is in `docs/formats.md`.
 
 use super::{ControlLogError, SNAPSHOT_BYTES_MAX};
 use crate::disk::Disk;

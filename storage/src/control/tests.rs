@@ -231,7 +231,7 @@ fn a_call_is_one_write_and_one_sync() {
 }
 
 #[test]
-fn whatever_fails_and_however_the_power_goes_nothing_acknowledged_is_lost() {
+fn no_failure_or_power_loss_loses_an_acknowledged_write() {
     let calls = {
         let disk = MemoryDisk::new();
         work(&disk, &script());
@@ -349,7 +349,7 @@ fn damage_before_the_end_is_never_taken_for_a_torn_end() {
 }
 
 #[test]
-fn a_torn_end_is_cut_and_told() {
+fn a_torn_end_is_cut_and_reported() {
     let disk = MemoryDisk::new();
     let (certain, _) = work(&disk, &[ControlCall::Vote(1), ControlCall::Append(2, 40)]);
     let (mut log, _) = open(&disk).unwrap();
@@ -369,7 +369,7 @@ fn a_torn_end_is_cut_and_told() {
 }
 
 #[test]
-fn a_full_disk_is_told_as_such_and_loses_nothing() {
+fn a_full_disk_is_reported_as_full_and_loses_nothing() {
     let disk = MemoryDisk::new();
     let (certain, _) = work(&disk, &[ControlCall::Vote(1), ControlCall::Append(2, 40)]);
     let (mut log, _) = open(&disk).unwrap();
@@ -388,7 +388,7 @@ fn a_full_disk_is_told_as_such_and_loses_nothing() {
 }
 
 #[test]
-fn a_file_that_is_gone_is_missed() {
+fn a_missing_file_is_an_error() {
     let before = MemoryDisk::new();
     work(
         &before,
@@ -409,7 +409,7 @@ fn a_file_that_is_gone_is_missed() {
 }
 
 #[test]
-fn what_is_newer_asks_for_an_upgrade() {
+fn a_newer_format_asks_for_an_upgrade() {
     let disk = MemoryDisk::new();
     work(&disk, &[ControlCall::Vote(1)]);
     let mut head = LogFileHead {

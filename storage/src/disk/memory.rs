@@ -1,7 +1,7 @@
 //! A disk in memory that crashes, fills up, fails and flips bits on request.
 //!
-//! It is as unkind as a real disk may be and no kinder: what was not synced may vanish, stay, or
-//! stay in part. The same calls and the same seed give the same bytes. It never fails by itself.
+//! It models the worst that a real disk may do: unsynced data may vanish, stay, or stay in part.
+//! The same calls and the same seed give the same bytes. It never fails by itself.
 //!
 //! After a failed sync the pages count as clean although they are not on the disk, as in Linux: a
 //! second sync succeeds and makes nothing durable.

@@ -94,7 +94,7 @@ pub trait Disk: Debug + Send + Sync {
     ///
     /// # Errors
     ///
-    /// As [`Disk::read_secret`], whoever may read it.
+    /// As [`Disk::read_secret`], except that the file's permissions are not checked.
     fn read_small(&self, path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
         let file = self.open(path)?;
         let length = file.length()?;

@@ -37,7 +37,8 @@ impl Disk for StdDisk {
             .truncate(true)
             .mode(0o600)
             .open(path)?;
-        file.set_permissions(fs::Permissions::from_mode(0o600))?; // a file that was there keeps its mode otherwise
+        // A file that was there keeps its mode otherwise.
+        file.set_permissions(fs::Permissions::from_mode(0o600))?;
         Ok(Box::new(StdFile(file)))
     }
 

@@ -1,4 +1,4 @@
-//! What every disk must do, checked on both, and what only the one in memory does.
+//! Conformance tests for both disks, and tests of the faults that only the disk in memory has.
 
 use super::*;
 use std::os::unix::fs::PermissionsExt;
@@ -91,7 +91,7 @@ fn the_disk_of_the_machine_conforms() {
 }
 
 #[test]
-fn a_secret_is_for_its_owner_even_if_a_file_of_that_name_was_for_all() {
+fn a_secret_file_is_private_even_if_it_replaces_a_public_one() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("key");
     let mode = || std::fs::metadata(&path).unwrap().permissions().mode() & 0o777;
@@ -217,7 +217,7 @@ fn faults_hit_the_call_they_were_asked_for() {
 }
 
 #[test]
-fn what_means_that_there_is_no_room_is_told_wherever_it_is_wrapped() {
+fn a_full_disk_error_is_recognised_however_it_is_wrapped() {
     // ENOSPC, EDQUOT and EFBIG, as the system numbers them, and two that are something else.
     for (number, full) in [(28, true), (122, true), (27, true), (5, false), (13, false)] {
         let error = || io::Error::from_raw_os_error(number);

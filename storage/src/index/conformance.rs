@@ -1,4 +1,4 @@
-//! What every engine must do, run on all of them.
+//! Conformance tests that run on every index engine.
 
 use super::{Index, IndexBatch, IndexEngine, IndexSettings};
 use proptest::prelude::*;
@@ -52,7 +52,7 @@ fn everything(index: &dyn Index) -> ModelIndex {
 }
 
 #[test]
-fn a_key_holds_what_was_put_there_last() {
+fn a_key_holds_its_last_value() {
     on_every_engine(|engine, folder| {
         let index = engine.open(folder, &SMALL).unwrap();
         index
@@ -103,7 +103,7 @@ fn a_scan_stays_in_its_prefix_starts_where_it_is_told_and_stops_when_it_is_told(
 }
 
 #[test]
-fn what_was_flushed_is_there_after_the_folder_was_copied_under_a_running_engine() {
+fn flushed_entries_are_in_a_copy_of_a_running_engines_folder() {
     for engine in [IndexEngine::Sled, IndexEngine::Fjall] {
         let dir = tempfile::tempdir().unwrap();
         let live = dir.path().join("live");

@@ -1,6 +1,6 @@
-//! Which engines there are, and how they are tuned.
+//! The list of index engines, and their settings.
 //!
-//! Nothing here touches an entry; what is stored is the same under every engine.
+//! Nothing here touches an entry; every engine stores the same entries.
 
 use super::{Index, IndexError, fjall, memory, sled};
 use std::fmt;

@@ -1,7 +1,8 @@
 //! The index on fjall 3: one keyspace.
 //!
 //! Its memory stays within the cache setting. It writes to the operating system with each batch and
-//! to disk on [`Index::flush`], never in between: what a crash loses is replayed from the log.
+//! to disk on [`Index::flush`], never in between: entries lost in a crash are replayed from the
+//! log.
 
 use super::guard::guarded;
 use super::{EntryVisitor, Index, IndexBatch, IndexEngine, IndexError, IndexSettings, scan_start};
@@ -119,7 +120,7 @@ impl Drop for FjallIndex {
         if let Err(error) = closed {
             tracing::warn!(
                 error = &error as &dyn std::error::Error,
-                "the index is not closed in order"
+                "the index was not closed cleanly"
             );
         }
     }

@@ -1,10 +1,9 @@
-//! The folder in which an engine keeps the index: where it is, what is in it, and how it is given
-//! up.
+//! Locates the folder in which an engine keeps the index, lists its contents, and sets it aside.
 //!
 //! Nothing here opens an engine. The index of a store is in `index-N` below the folder it was
 //! given; a rebuild takes the next N, so that an engine which still holds the old files open is
-//! never in the way. What is given up is kept as `set-aside-N` for whoever wants to know what
-//! happened, the newest one only.
+//! never in the way. The newest abandoned folder is kept as `set-aside-N`, so that operators can
+//! examine it.
 
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
@@ -60,7 +59,8 @@ pub fn set_aside_all(dir: &Path) -> io::Result<u32> {
 
 /// Removes what a process left below `dir` that was killed while it looked for room.
 pub fn remove_leftovers(dir: &Path) {
-    std::fs::remove_file(dir.join(ROOM)).ok(); // there is none, mostly; one that stays is written over
+    // There is none, mostly; one that stays is written over.
+    std::fs::remove_file(dir.join(ROOM)).ok();
 }
 
 /// Whether a file of 16 MiB fits beside the indexes below `dir`. Leaves nothing behind. Cost:
@@ -129,7 +129,7 @@ fn collect(root: &Path, dir: &Path, paths: &mut Vec<String>) -> io::Result<()> {
 }
 
 #[test]
-fn what_is_set_aside_is_kept_once_and_its_number_is_not_used_again() {
+fn only_one_folder_is_kept_aside_and_its_number_is_not_reused() {
     let dir = tempfile::tempdir().unwrap();
     let names = || {
         let mut names = Vec::new();

@@ -1,10 +1,10 @@
 //! The index: small entries in key order, all of them rebuilt from the claim log at will.
 //!
-//! Nothing that exists only here may ever be needed: an index that fails, panics or disagrees is
+//! The index must never hold the only copy of any data: an index that fails, panics or disagrees is
 //! set aside and rebuilt.
 //!
-//! [`Index`] is what the store asks of an engine. [`IndexEngine`] names the three there are;
-//! [`entry`] is the only place that knows what keys and values look like. The engines do their own
+//! [`Index`] is the store's interface to an engine. [`IndexEngine`] names the three there are;
+//! [`entry`] is the only place that knows the layout of keys and values. The engines do their own
 //! file I/O, on real folders: in a simulation the index is [`IndexEngine::Memory`].
 
 mod engine;

@@ -1,8 +1,8 @@
-//! The index on sled 0.34: a tree of entries, and one of what was changed last.
+//! The index on sled 0.34: a tree of entries, and a tree with the last batch of changes.
 //!
 //! sled keeps every key in memory, so a store of many millions of records wants fjall instead. It
-//! writes to disk on [`Index::flush`] and each `sled_flush_ms`, never on each batch: what a crash
-//! loses is replayed from the log.
+//! writes to disk on [`Index::flush`] and each `sled_flush_ms`, never on each batch: entries lost
+//! in a crash are replayed from the log.
 //!
 //! sled has atomic batches, but each makes it write its buffer out, twice, and wakes all of its
 //! threads for it. So a small batch is first stored whole, as one value, which is atomic, and then
@@ -167,7 +167,7 @@ impl Index for SledIndex {
 }
 
 #[test]
-fn what_is_closed_can_be_opened_again_at_once() {
+fn a_closed_index_can_be_opened_again_at_once() {
     let dir = tempfile::tempdir().unwrap();
     let settings = IndexSettings {
         sled_flush_ms: Some(1),
@@ -182,7 +182,7 @@ fn what_is_closed_can_be_opened_again_at_once() {
 }
 
 #[test]
-fn what_a_kill_leaves_is_whole_batches_small_and_large() {
+fn a_kill_leaves_only_whole_batches_small_and_large() {
     let dir = tempfile::tempdir().unwrap();
     let live = dir.path().join("live");
     let index = SledIndex::open(&live, &super::conformance::SMALL).unwrap();

@@ -1,4 +1,4 @@
-//! Batches: what one sync makes durable.
+//! Batches: the frames that one sync makes durable.
 //!
 //! A header proves that the batch belongs to this store, this segment and this place. It never
 //! covers the frames' own CRCs: a batch may be damaged and most of its frames whole.

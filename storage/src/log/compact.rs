@@ -1,4 +1,4 @@
-//! Compaction: rewriting a sealed segment without what is no longer needed.
+//! Compaction: rewrites a sealed segment without the frames that are no longer needed.
 //!
 //! The new generation is complete and durable before the manifest names it, and the old one is
 //! there until then, so a crash at any step leaves one of them whole. Frames are copied as they

@@ -1,8 +1,8 @@
 //! Erasing records in a copy of a segment, such as a backup has.
 //!
 //! An `erased` frame takes the place of each body, and zeros fill up the rest. The copy keeps its
-//! length and every other frame its place, so it is a segment as before, and whoever opens it knows
-//! that the records were erased. The log itself is never touched: compaction does that there.
+//! length and every other frame its place, so it is a segment as before, and a reader sees that the
+//! records were erased. The log itself is never touched: compaction does that there.
 
 use super::batch::{BATCH_HEADER, BATCH_MAGIC, BatchHeader, BatchOwner};
 use super::bytes::{align, narrow, wide};

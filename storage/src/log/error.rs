@@ -1,4 +1,4 @@
-//! What can go wrong with the log, and what to do then.
+//! The errors of the log, each with its remedy.
 
 use super::frame::FrameError;
 use super::position::LogPosition;

@@ -1,8 +1,8 @@
-//! What a copy of the log takes: the durable bytes of every segment, as they are.
+//! Lists the bytes that a copy of the log needs: the durable part of every segment, unchanged.
 //!
-//! Segments name themselves and recovery cuts what is torn, so the files of [`LogReader::extents`]
-//! taken at one time are a log: that of a store that lost its power then. Nothing is written here,
-//! and nobody waits.
+//! Segments name themselves, and recovery cuts a torn end. So the files of one call of
+//! [`LogReader::extents`] form a valid log, as if the store had lost power at that time. This
+//! module writes nothing and blocks no writer.
 
 use super::error::FrameReadError;
 use super::position::LogPosition;

@@ -1,8 +1,8 @@
 //! Frames: the typed entries of the log.
 //!
 //! Encoding appends to a buffer and decoding borrows from one: nothing here allocates. A frame is
-//! decoded only after its CRC was found right, so what is wrong after that is a release that is too
-//! old, never the disk.
+//! decoded only after its CRC was found right. So a decoding error means that this release is too
+//! old, never that the disk is damaged.
 
 use super::bytes::{array, narrow, u16_at, u32_at, u64_at, wide};
 use super::position::LogPosition;
@@ -719,7 +719,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_newer_release_wrote_asks_for_an_upgrade() {
+    fn a_frame_of_a_newer_release_asks_for_an_upgrade() {
         let changed = |at: usize, value: u8| {
             let mut bytes = Vec::new();
             Frame::HomeDropped {

@@ -1,8 +1,8 @@
 //! The manifest: which segments make up the log, and how they are chained.
 //!
 //! A text file that people can read and that ends with its own CRC. It is replaced whole or not at
-//! all, and it is never the only place where something stands: segments name themselves, so a lost
-//! manifest is made anew from them.
+//! all, and it never holds the only copy of a fact: segments name themselves, so a lost manifest is
+//! made anew from them.
 
 use super::FIRST_VERSION as FIRST;
 use super::error::LogError;
@@ -60,7 +60,7 @@ impl ManifestEntry {
 /// The whole of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LogManifest {
-    /// The version of the formats that whoever reads the log must speak.
+    /// The version of the formats that a reader of the log must speak.
     pub(super) version: u16,
     /// The store's id.
     pub(super) store: [u8; 16],

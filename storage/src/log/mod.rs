@@ -5,8 +5,8 @@
 //! `docs/formats.md`.
 //!
 //! Invariants:
-//! - What [`LogWriter::append`] returned for is found by every later open, whatever crashed, filled
-//!   up or failed in between.
+//! - Every later open finds the frames that [`LogWriter::append`] acknowledged, despite crashes,
+//!   full disks and failures in between.
 //! - One batch is in flight at a time, so only the last one can be torn; damage before it is damage
 //!   and is reported.
 //! - A position never changes and never names two frames.

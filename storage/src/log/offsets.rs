@@ -1,8 +1,8 @@
-//! Where a compacted segment keeps its frames, by the offsets they once had.
+//! Maps the original offsets of frames to their places in a compacted segment.
 //!
 //! Memory holds every 256th pair; the rest is read from the segment's own table when it is needed.
-//! A wrong table never makes a wrong answer: it is checked when it is read, and whoever looks up
-//! checks the frame. If the table is damaged, the frames are walked instead.
+//! A wrong table never makes a wrong answer: it is checked when it is read, and the caller checks
+//! the frame. If the table is damaged, the frames are walked instead.
 
 use super::bytes::{narrow, u32_at, wide};
 use super::frame::{CheckedFrame, Frame, PAIR};

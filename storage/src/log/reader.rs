@@ -1,8 +1,8 @@
 //! Reading the log: one frame by its position, or everything in order.
 //!
 //! Every frame is checked against its CRC every time it is read. A reader never waits for the
-//! writer, never sees what is not durable, and never returns a frame that is not the one that was
-//! written there.
+//! writer, never sees a frame that is not durable, and never returns a frame that is not the one
+//! that was written there.
 
 use super::bytes::{narrow, wide};
 use super::error::FrameReadError;

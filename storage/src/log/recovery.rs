@@ -1,13 +1,12 @@
 //! Opening a log: finding its segments, and mending the end of the last one.
 //!
 //! Nothing that was acknowledged is dropped, and nothing is cut before a copy of it is durable in
-//! `damaged/`. Only the open segment is read; what is wrong in sealed ones is found by scrubbing.
+//! `damaged/`. Only the open segment is read; scrubbing finds damage in sealed ones.
 //!
-//! What is cut from the end is replaced by zeros, and the log goes on behind it: a position never
-//! names two frames. Frames that are whole among what is cut are appended again before it is cut,
-//! in one batch or in a new segment, so a crash in the middle leaves one or the other. Source for
-//! rewriting what is kept: Rebello et al., "Can applications recover from fsync failures?", USENIX
-//! ATC 2020.
+//! A damaged end is cut off and replaced by zeros, and the log goes on behind it: a position never
+//! names two frames. Whole frames in that end are appended again before the cut, in one batch or in
+//! a new segment, so a crash in the middle leaves one or the other. Source for rewriting the kept
+//! frames: Rebello et al., "Can applications recover from fsync failures?", USENIX ATC 2020.
 
 use super::LogSettings;
 use super::batch::BatchOwner;

@@ -1,5 +1,5 @@
-//! What the log found wrong, and what opening it found at all: values for programs, sentences for
-//! people.
+//! Reports of damage in the log and of the results of opening it, as values for programs and as
+//! sentences for people.
 
 use super::position::LogPosition;
 use super::shared::SharedSegment;

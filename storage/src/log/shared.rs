@@ -1,4 +1,4 @@
-//! What the writer, the readers and the compactor of one log share.
+//! The state that the writer, the readers and the compactor of one log share.
 //!
 //! The table of segments changes only by putting in a segment that is complete on the disk; readers
 //! hold the old one as long as they need it. Locks are held for a look or a swap, never across a

@@ -20,7 +20,8 @@ pub(super) const NEXT: &str = "next.tmp";
 /// How much may be written beside the appends before it is synced, in bytes: a sync of a whole
 /// segment holds up theirs.
 pub(super) const CHUNK: u32 = 1 << 20;
-/// The same of what there is time for: whoever writes meanwhile waits for no more than this.
+/// The same limit for work that is not urgent: a concurrent append waits for at most this many
+/// bytes.
 pub(super) const PIECE: u32 = 256 << 10;
 
 /// The preparing of the next segment, to be run outside the append path.

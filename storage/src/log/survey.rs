@@ -1,4 +1,4 @@
-//! A survey of one segment: what recovery must know of it before it may go on.
+//! Surveys one segment, and collects the facts that recovery needs before it may go on.
 //!
 //! Reads all of the segment and changes nothing.
 

@@ -1,7 +1,7 @@
-//! What is appended to a log, read as it comes.
+//! Reads frames as they are appended to a log.
 //!
-//! It never waits and never reads a batch twice. Cost of a look: nothing if there is nothing new,
-//! else that of what is new.
+//! It never waits and never reads a batch twice. A poll costs only the reading of the new frames,
+//! and nothing if there are none.
 
 use super::error::FrameReadError;
 use super::position::LogPosition;

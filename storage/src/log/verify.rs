@@ -1,4 +1,4 @@
-//! Re-reading the log, to find damage before somebody needs what is damaged.
+//! Re-reads the log to find damage before a reader needs the damaged frames.
 //!
 //! Checks every CRC, the chain of batches in each segment and the chain of segments through the
 //! manifest. It never checks ids or signatures, which is the caller's work for the frames it is
@@ -77,7 +77,7 @@ impl LogScrubber {
         for segment in shared.segments_from(self.segment) {
             for missing in self.segment.max(1)..segment.number() {
                 visit(ScanItem::Damage(LogDamage::missing(missing)));
-                self.last_number = None; // of the batches that were in it, nobody knows how many they were
+                self.last_number = None; // the number of batches in the missing segment is unknown
             }
             let entry = shared.manifest().segments.get(&segment.number()).copied();
             bytes += self.step_segment(&segment, entry, bytes_max.saturating_sub(bytes), visit)?;

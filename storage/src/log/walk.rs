@@ -1,13 +1,13 @@
-//! Walking through a segment, batch by batch, past whatever is damaged.
+//! Walking through a segment, batch by batch, past any damage.
 //!
 //! The one reader of segments: recovery, scans, verification and compaction all walk. It never
 //! decides what to do about damage, never writes, and never takes a byte for a frame unless the
 //! frame's CRC, and in a segment that was not compacted its own offset, say so.
 //!
 //! A batch is in order if it states the number after that of the batch before it and the place
-//! where that one ended. What lies between two batches in order is no part of the log. Where a
-//! batch is not in order, batches between are lost, and the frames among their remains are looked
-//! for one by one.
+//! where that one ended. Bytes between two batches in order are no part of the log. Where a batch
+//! is not in order, batches between are lost, and the frames among their remains are looked for one
+//! by one.
 
 use super::batch::{BATCH_HEADER, BATCH_MAGIC, BatchHeader, BatchOwner};
 use super::bytes::{align, is_zero, narrow, wide};
@@ -109,7 +109,8 @@ impl ReadAhead {
                 Ok(())
             }
             None => {
-                self.bytes.clear(); // a bad sector further on is no reason to miss what lies before it
+                // A bad sector further on is no reason to miss what lies before it.
+                self.bytes.clear();
                 file.read_exact_at(wanted, u64::from(from))
             }
         }
@@ -531,8 +532,8 @@ pub(super) fn is_whole(bytes: &[u8], base: u32, compacted: bool) -> bool {
 }
 
 /// Hands the whole frames among `bytes`, which were written at offset `at` of a segment that was
-/// never compacted, to `visit`. Whether they are part of a log is not looked at: for whoever
-/// watches what a log writes.
+/// never compacted, to `visit`. It does not check that they are part of a log; it serves callers
+/// that observe a log's writes.
 pub fn frames_written(bytes: &[u8], at: u32, visit: &mut dyn FnMut(Frame<'_>)) {
     pieces(bytes, at, false, &mut |piece| {
         if let BatchPiece::Frame(_, frame) = piece

@@ -2,8 +2,8 @@
 //!
 //! One batch is in flight at a time: one write and one sync each, so that only the last batch can
 //! ever be torn. Nothing is acknowledged before its sync has returned. After a failed write or sync
-//! nothing is appended any more, because what the disk holds is unknown; a full disk is no such
-//! failure.
+//! nothing is appended any more, because the contents of the disk are unknown; a full disk is no
+//! such failure.
 
 use super::LogSettings;
 use super::batch::{BATCH_HEADER, BatchHeader};
@@ -190,7 +190,7 @@ impl LogWriter {
         Ok(LogDamage::missing(missing))
     }
 
-    /// The version of the formats that whoever opens the log must speak.
+    /// The version of the formats that a release must speak to open the log.
     pub fn version(&self) -> u16 {
         self.shared.manifest().version
     }

@@ -1,15 +1,15 @@
 //! Reading the index ahead after a start, so that writes and questions do not wait for its pages
 //! one by one.
 //!
-//! Opening does not wait for it: a node that comes back is there half a second sooner, and what it
-//! reads ahead others hardly feel.
+//! Opening does not wait for it, so a restarted node is back half a second sooner. The reading
+//! hardly slows other work.
 
 use super::error::ReadError;
 use super::shared::{SharedStore, StoreState};
 use std::ops::ControlFlow;
 
-/// How many entries are read in one step: half a millisecond, since whoever wakes up meanwhile may
-/// wait for it.
+/// How many entries are read in one step: half a millisecond, since a thread that wakes up
+/// meanwhile may wait for it.
 pub(super) const STEP: usize = if cfg!(test) { 8 } else { 512 };
 /// How many entries are read ahead at most: half a second of work. Of a larger index the first are
 /// none better than any others.

@@ -1,8 +1,8 @@
 //! Writing: the one appender of a store.
 //!
 //! A call is one batch in the log with one sync, then one batch in the index, and only then an
-//! answer: what is answered is durable and visible. It never writes what is known already, and
-//! never brings back what was erased.
+//! answer: acknowledged records are durable and visible. It never writes a known record again, and
+//! never brings back an erased one.
 
 use super::StoreReader;
 use super::change::IndexChanges;

@@ -1,14 +1,14 @@
-//! From frames to entries: what one stretch of the log changes in the index.
+//! Derives the changes to the index from the frames of one stretch of the log.
 //!
-//! The only place that decides it; appending, erasing, replay after a crash and rebuild all come
+//! Only this module decides them: appending, erasing, replay after a crash and rebuild all come
 //! through here, so that they end in the same index. Nothing here writes: it reads the index below
 //! and collects a batch on top of it. Postings, elements of sets and hints have a file each:
 //! [`super::filing`], [`super::elements`], [`super::hint_entries`].
 //!
-//! A rebuild goes twice over the log. [`IndexChanges::note`] settles where each id is and what was
-//! erased; then [`IndexChanges::post`] files what is still there. [`IndexChanges::take`] does both
-//! for one frame, and takes back what an earlier frame filed. Invariant: a record is filed under
-//! its position exactly if its `i` entry names that position.
+//! A rebuild goes twice over the log. [`IndexChanges::note`] settles where each id is and which ids
+//! were erased; then [`IndexChanges::post`] files the remaining records. [`IndexChanges::take`]
+//! does both for one frame, and removes the entries of an earlier frame. Invariant: a record is
+//! filed under its position exactly if its `i` entry names that position.
 
 use super::elements::{UNREADABLE, digest_of};
 use super::error::ReadError;

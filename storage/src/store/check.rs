@@ -1,9 +1,9 @@
 //! Comparing the index with the log: after an unclean stop, and from time to time.
 //!
-//! Both ways: every record in the log has its entries, here; and every entry points to what it
-//! says, and the sums of the sets are those of their elements, in [`super::check_entries`]. It
-//! repairs nothing: one disagreement is reason enough to rebuild. In steps, each of which keeps
-//! writes out while it runs.
+//! This module checks that every record in the log has its entries. [`super::check_entries`] checks
+//! that every entry matches its frame, and that the sums of the sets match their elements. The
+//! check repairs nothing: one disagreement is reason enough to rebuild. It works in steps, each of
+//! which keeps writes out while it runs.
 
 use super::change::{disagrees, frame_length, unreadable};
 use super::dropped::{DroppedHome, dropped_in};

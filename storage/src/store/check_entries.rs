@@ -1,4 +1,5 @@
-//! Whether each entry of the index says what the log says: the way back of [`super::check`].
+//! Checks that each entry of the index agrees with the log: the reverse direction of
+//! [`super::check`].
 //!
 //! It looks at one entry at a time and knows nothing of those that are missing.
 

@@ -1,13 +1,13 @@
-//! The closed time: at or below it this store takes nothing more from anyone but another owner.
+//! The closed time: at or below it, this store accepts records only from other owners.
 //!
-//! It costs no write. What is closed never lies above the durable ceiling of the clock, and a store
-//! that is opened has closed everything up to the ceiling that it finds: so it has closed whatever
-//! it ever said it had, and a little more, which does no harm but that a record on its way is
-//! stamped anew. It never says what is equal elsewhere.
+//! Closing costs no write. The closed time never exceeds the durable ceiling of the clock, and
+//! opening a store closes everything up to that ceiling. So a restarted store has closed every time
+//! that it ever reported, and a little more. The only cost is that a record in flight gets a new
+//! stamp. The closed time does not say that other nodes hold the same records.
 //!
 //! Invariants: the closed time only rises, also across a crash; once [`StoreReader::close`] has
-//! returned F, the elements at or below F change only by what [`super::StoreWriter::merge`] takes
-//! from owners; nothing is stamped at or below it.
+//! returned F, the elements at or below F change only by records that [`super::StoreWriter::merge`]
+//! takes from owners; nothing is stamped at or below it.
 
 use super::StoreReader;
 use super::shared::SharedStore;

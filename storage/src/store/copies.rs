@@ -1,7 +1,7 @@
 //! The second copy of an erasure, for when the first is damaged.
 //!
-//! An erasure is written twice, in two batches, one after the other. It never looks far: nothing
-//! but a seal and a few frames of the log's own can come to lie in between.
+//! An erasure is written twice, in two batches, one after the other. The search for the other copy
+//! is short: only a seal and a few of the log's own frames can lie in between.
 
 use super::error::ReadError;
 use super::read::IdLookup;

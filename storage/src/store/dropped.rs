@@ -1,13 +1,12 @@
-//! Homes that moved away: what was held of them as an owner goes out of the index, a bounded step
-//! at a time.
+//! Removes the records of homes that moved away from the index, a bounded step at a time.
 //!
-//! From the `home dropped` frame on, whatever lies before it is no record of this store any more,
-//! whether or not the steps got to it: reads by id, sets and writes go by [`DroppedHome::before`].
-//! What is appended later is new, under a frame of its own, and stays. It never takes out a hint,
-//! which is a duty of its own, nor an erased id, which is final: that keeps its `i` entry and its
-//! element, so that no sum of a home changes when it comes back.
+//! Once the `home dropped` frame is written, the home's earlier records no longer belong to this
+//! store, even before a step removes them. Reads by id, sets and writes go by
+//! [`DroppedHome::before`]. A record that is appended later is new, has its own frame, and stays.
+//! Hints stay, since they must still be delivered. Erased ids are final and keep their `i` entry
+//! and their element, so that no sum changes when the home comes back.
 //!
-//! How far the steps are is nowhere but in the index: a rebuild begins them anew and ends with the
+//! Only the index records the progress of the steps. A rebuild starts them again and ends with the
 //! same entries.
 
 use super::append::StoreWriter;
@@ -145,8 +144,8 @@ impl StoreWriter {
     /// Gives up what this store holds of a home as an owner, by the placement table of `epoch`:
     /// other nodes have all of it.
     ///
-    /// Only if the set of the home has exactly the sum `held`, so that nothing goes that came after
-    /// whoever decides this looked; and never of [`Home::GLOBAL`], which every node keeps. When
+    /// Only if the set of the home has exactly the sum `held`, so that no record is dropped that
+    /// arrived after the caller looked; and never of [`Home::GLOBAL`], which every node keeps. When
     /// this returns `true`, no record of the home that this store holds as its own is found by id,
     /// or is in the home's set, erased ids apart; the queries and the counts follow by and by, with
     /// [`super::StoreMaintenance::step`], and then the bodies leave the log as other garbage does.
@@ -521,7 +520,7 @@ pub(super) fn page(
 }
 
 #[test]
-fn what_the_index_says_of_a_dropped_home_reads_back() {
+fn the_entry_of_a_dropped_home_reads_back() {
     let out = LogPosition { segment: 1, at: 2 };
     let before = LogPosition {
         segment: 3,

@@ -1,4 +1,4 @@
-//! What can go wrong with the store, and what to do then.
+//! The errors of the store, each with its remedy.
 
 use crate::index::IndexError;
 use crate::log::{self, LogError, LogPosition};

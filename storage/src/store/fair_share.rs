@@ -1,4 +1,5 @@
-//! Which claims count on a question that has more than an answer takes: max-min fairness by author.
+//! Chooses the claims that count when a question has more than an answer can take: max-min fairness
+//! by author.
 //!
 //! The authors with the most bytes lose their oldest claims first. So no author pushes out one who
 //! says less. The choice never depends on positions in the log, so every owner makes the same.

@@ -1,4 +1,4 @@
-//! From records to postings: what a record is filed under, a part of [`IndexChanges`].
+//! Derives the postings under which a record is filed: a part of [`IndexChanges`].
 //!
 //! Nothing here decides which frame of a record counts; it files the one that does, and takes back
 //! the one that did.

@@ -3,8 +3,8 @@
 //!
 //! An hour is a stretch of time of depth [`TimeSpan::HOUR_DEPTH`]. Nothing here knows an element,
 //! and nothing is added up anew: a change adds a difference to what is there. The hour in which a
-//! home's newest elements are stands in its `t` entry, which every change writes anyway; only when
-//! that moves on, or something older comes or goes, is there a `u` entry to be written.
+//! home's newest elements are stands in its `t` entry, which every change writes anyway; a `u`
+//! entry is written only when a new hour begins, or an older element is added or removed.
 
 use super::change::unreadable;
 use crate::index::entry::IndexTable;

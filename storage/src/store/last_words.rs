@@ -1,7 +1,7 @@
-//! What each author said last on a question, without what it said before: so an answer costs what
-//! its voices cost, however much was ever said.
+//! Reads each author's latest statement on a question, and skips its earlier ones. So the cost of
+//! an answer grows with the number of authors, not of claims.
 //!
-//! Whether a statement stands is for the caller to say; nothing here knows what a claim counts for.
+//! The caller decides whether a statement stands; this module does not weigh claims.
 
 use super::change::unreadable;
 use super::error::ReadError;

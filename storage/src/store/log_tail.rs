@@ -1,8 +1,8 @@
-//! What a store takes from some moment on, in the order of its log.
+//! Reads the records that a store accepts from some moment on, in the order of its log.
 //!
-//! The log is the buffer: whoever reads slowly holds up nobody, and whoever reads on finds
-//! everything. It reads only what the index reflects, so what it hands out is found by every other
-//! read too. It never waits: who writes rings a bell elsewhere.
+//! The log is the buffer: a slow reader blocks no other task, and finds every record if it reads
+//! on. The tail returns only records that the index reflects, so every other read finds them too.
+//! It never waits: the writer wakes readers by other means.
 //!
 //! Invariant: every record that comes to the store as its own after [`StoreReader::log_tail`], in
 //! whatever way, is handed out once it is behind [`StoreTail::end`], at least once, or

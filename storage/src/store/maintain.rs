@@ -1,7 +1,7 @@
-//! What is done beside reading and writing: rebuilding, checking, compacting, scrubbing.
+//! The maintenance of a store: rebuilding, checking, compacting and scrubbing.
 //!
-//! It decides what is due and never when: a thread of the node's calls it, in a simulation the test
-//! does.
+//! It decides which work is due, but not when to run it. A thread of the node calls it, or the test
+//! in a simulation.
 
 use super::ahead::IndexReadAhead;
 use super::check::CheckProgress;
@@ -71,7 +71,8 @@ impl StoreMaintenance {
     /// again later.
     pub fn step(&mut self) -> Result<bool, StoreError> {
         if let Some(ahead) = self.ahead.take_if(|_| self.shared.may_read_ahead()) {
-            self.ahead = self.shared.read_ahead(ahead).unwrap_or_default(); // what it met, the next step sees to
+            // The next step handles any error that this one met.
+            self.ahead = self.shared.read_ahead(ahead).unwrap_or_default();
             return Ok(true);
         }
         let mut writer = self.shared.writer();
@@ -137,7 +138,7 @@ impl StoreMaintenance {
                 self.shared
                     .compactor
                     .close_gap(segment, self.shared.stamp())?;
-                tracing::info!(segment, "all that was in a missing segment is here again");
+                tracing::info!(segment, "all records of a missing segment are restored");
             } else {
                 all = false;
             }

@@ -1,8 +1,8 @@
-//! Taking over records that were stamped elsewhere, and keeping some for others.
+//! Merges records that other nodes stamped, and stores hints for other nodes.
 //!
-//! The same rule on every node: whatever comes, in whatever order and however often, two stores
-//! that were given the same end with the same sets. It never takes a stamp that lies too far ahead,
-//! and never brings back what was erased.
+//! Every node follows the same rule: two stores that get the same records end with the same sets,
+//! in any order and with any repeats. A merge never accepts a stamp that lies too far ahead, and
+//! never brings back an erased record.
 
 use super::append::StoreWriter;
 use super::error::AppendError;

@@ -1,10 +1,9 @@
-//! What was in segments of the log that are missing: it leaves the sets of the homes, and stays
-//! known.
+//! Handles the records of missing log segments: they leave the sets of their homes, but their ids
+//! stay known.
 //!
-//! A set tells other nodes what this store holds. An element without its record would tell them
-//! that all is well here, and nobody would bring the record back. Its `i` entry and its postings
-//! stay: whoever asks for it hears that it is damaged, and no answer is shorter for want of it.
-//! Once it is written anew, it is like any other.
+//! A set tells other nodes which records this store holds. If a lost record kept its element, no
+//! node would send it back. Its `i` entry and its postings stay, so a read reports it as damaged
+//! and no answer silently omits it. Once the record is written again, it is like any other.
 
 use super::change::IndexChanges;
 use super::error::ReadError;

@@ -1,15 +1,15 @@
 //! The store: the claim log and the index over it, as one.
 //!
-//! What it answers is what the log says; the index only finds it. It never reads a clock, never
-//! spawns a thread and never trusts an index that might be wrong.
+//! Every answer comes from the log; the index only locates the records. The store never reads a
+//! clock, never spawns a thread and never trusts an index that might be wrong.
 //!
 //! [`Store::open`] gives two halves: one [`StoreWriter`], which writes, and any number of
-//! [`StoreReader`]s. [`StoreMaintenance`] is what a third thread does meanwhile: rebuilding and
-//! checking the index, compacting the log, scrubbing it.
+//! [`StoreReader`]s. A third thread runs [`StoreMaintenance`] meanwhile: it rebuilds and checks the
+//! index, and compacts and scrubs the log.
 //!
-//! Invariants: what [`StoreWriter::append`] acknowledged is in the log, synced, and found by every
-//! reader from then on; what was erased is found by none, ever again; the index can be deleted at
-//! any time and costs a rebuild, never a record.
+//! Invariants: a record that [`StoreWriter::append`] acknowledged is in the log, synced, and found
+//! by every reader from then on; no reader ever finds an erased record again; the index can be
+//! deleted at any time and costs a rebuild, never a record.
 
 mod ahead;
 mod append;

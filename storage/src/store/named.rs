@@ -1,8 +1,8 @@
-//! Which records were seen to hash to their ids.
+//! Remembers the records that were verified to hash to their ids.
 //!
-//! A checksum tells that bytes are what was written, not that what was written was right. So
-//! whoever reads a record to serve it has it hashed first, once in the life of the store: a
-//! position never names two frames, and its checksum is looked at each time.
+//! A checksum shows that bytes are unchanged, not that they were right when written. So a record is
+//! hashed before it is first served, once in the life of the store. Once is enough: a position
+//! never names two frames, and every read verifies the checksum.
 
 use super::shared::SharedStore;
 use crate::log::LogPosition;
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_remembered_is_bounded() {
+    fn the_number_of_remembered_records_is_bounded() {
         let named = NamedRecords::default();
         let segments = u32::try_from(STRETCHES_MAX).unwrap() + 1;
         (1..=segments).for_each(|segment| named.insert(LogPosition { segment, at: 0 }));

@@ -1,7 +1,7 @@
 //! The note on the index folder: the file `INDEX` beside the log's manifest.
 //!
-//! It says which folder holds the index and, after a clean stop, what every file in it contains, so
-//! that a flipped byte is found before an engine sees it. The list of contents is gone, durably,
+//! It says which folder holds the index and, after a clean stop, the contents of every file in it,
+//! so that a flipped byte is found before an engine sees it. The list of contents is gone, durably,
 //! before the index is opened for writing. The note is only ever a reason to rebuild, never a
 //! source of anything.
 //!

@@ -1,10 +1,10 @@
-//! Opening and closing: whether the index is fit to be used, and the note that says so the next
-//! time.
+//! Opens and closes a store: decides whether the index can be used, and writes the note for the
+//! next start.
 //!
 //! The index is derived and never trusted blindly. After a clean stop its folder must hold, byte
-//! for byte, what the note lists. After any other it is opened with panics caught, brought up to
-//! the end of the log, and compared with it. In every other case it is set aside and rebuilt. No
-//! path here can lose a record: the log is opened first, and alone.
+//! for byte, the files that the note lists. After any other it is opened with panics caught,
+//! brought up to the end of the log, and compared with it. In every other case it is set aside and
+//! rebuilt. No path here can lose a record: the log is opened first, and alone.
 
 use super::append::StoreWriter;
 use super::check::CheckProgress;

@@ -1,7 +1,7 @@
-//! What one call is going to write: the decision on each record, before anything is written.
+//! Plans the writes of one call: decides on each record before anything is written.
 //!
-//! It reads what is known of an id and gives no stamp; the frames follow from it. Of one id at most
-//! one frame comes for each role, however often the call names it.
+//! It looks up each id and assigns no stamp; the frames follow from the plan. An id gets at most
+//! one frame for each role, however often the call names it.
 //!
 //! The rule, in both roles: the smaller stamp and the bytewise smaller signatures stay, in whatever
 //! order they come, as far as the [`MergeTerms`] allow. Only an erased id takes nothing.

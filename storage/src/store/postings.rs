@@ -1,8 +1,8 @@
-//! Reading records by what they are filed under: claims by their question, others by what they
-//! refer to.
+//! Reads records through their postings: claims by their question, other records by their
+//! references.
 //!
-//! A posting says where a record is and when it was accepted, so what is too late or too much is
-//! known before the log is read.
+//! A posting says where a record is and when it was accepted, so records that are too late or
+//! beyond a limit are known before the log is read.
 
 use super::change::unreadable;
 use super::error::ReadError;

@@ -1,4 +1,4 @@
-//! Which questions there are: by subject, prefix, predicate or agent, in pages.
+//! Lists questions by subject, prefix, predicate or agent, in pages.
 //!
 //! No claim is read for it.
 

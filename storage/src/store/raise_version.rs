@@ -1,8 +1,7 @@
-//! The version of the formats that the log is of: raised when a cluster activates one, and never
-//! lowered.
+//! Raises the format version of the log when a cluster activates a version. It is never lowered.
 //!
-//! What a version brought is written only after this, so a log that a release opens holds nothing
-//! that it does not know.
+//! The formats of a version are written only after the raise. So a release that can open a log
+//! knows every format in it.
 
 use super::StoreWriter;
 use super::error::AppendError;

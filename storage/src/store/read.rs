@@ -1,7 +1,7 @@
 //! Reading: by id, by question, by target, and everything.
 //!
 //! A reader never changes anything and never waits for a sync. A record is served only from a frame
-//! whose checksum holds and which is what the index said it is.
+//! whose checksum holds and which matches its index entry.
 
 use super::change::{disagrees, unreadable};
 use super::error::ReadError;
@@ -63,8 +63,8 @@ impl StoreReader {
     }
 
     /// The same reader, and a watch over all that is read with it from now on by
-    /// [`StoreReader::get`], [`StoreReader::claims`] and [`StoreReader::referring`]. Whoever
-    /// watched this one watches that one too.
+    /// [`StoreReader::get`], [`StoreReader::claims`] and [`StoreReader::referring`]. The watches of
+    /// this reader cover the new one, too.
     pub fn watched(&self) -> (Self, Arc<ReadWatch>) {
         let mut reader = self.clone();
         let watch = Arc::new(ReadWatch::new(Arc::clone(&self.shared)));

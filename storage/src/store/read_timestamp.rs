@@ -1,10 +1,10 @@
-//! The time of a query as a moment: everything stamped at or before it is visible, and nothing is
-//! stamped so later.
+//! Chooses the time of a query, a *moment*: every record stamped at or before it is visible, and no
+//! later write gets such a stamp.
 //!
 //! A stamp is given before its record is encoded, synced and indexed. So a time taken from the wall
 //! clock, or from the last stamp, may lie above a record that cannot be seen yet; the next page of
-//! the same query would show it. [`ReadTimestamp`] hands out times below what is being written, and
-//! the appender stamps above what was handed out. It reads no clock.
+//! the same query would show it. [`ReadTimestamp`] hands out times below the stamps in flight, and
+//! the appender stamps above those times. It reads no clock.
 //!
 //! Invariants: while stamps are in flight, no time above [`PendingStamps::base`] is handed out that
 //! was not already, and all of them lie above it; no time is handed out above the durable ceiling,
@@ -12,13 +12,12 @@
 //! restart. An idle node's time would therefore stand still a little after its last write; the
 //! appender's `keep_time` lets it go on, at most [`BEHIND_MS_MAX`] behind.
 //!
-//! What this does not cover: an erasure takes a record out of the past, and sending a damaged
-//! record again brings it back there, under its old stamp. And records that were stamped elsewhere,
-//! or by a [`super::Stamper`], come when they come: a merge may add at or below a time that was
-//! handed out, and may move a record there. What holds of a merge: once it returned, its stamps
-//! that were not ahead of the wall clock lie at or below every time handed out after it; those
-//! ahead of it come to lie there as the wall clock passes them, and never push the time ahead of
-//! the wall clock.
+//! There are exceptions. An erasure takes a record out of the past, and sending a damaged record
+//! again brings it back there, under its old stamp. And records that were stamped elsewhere, or by
+//! a [`super::Stamper`], arrive at any time: a merge may add at or below a time that was handed
+//! out, and may move a record there. Once a merge has returned, its stamps that were not ahead of
+//! the wall clock lie at or below every time handed out after it; those ahead of it come to lie
+//! there as the wall clock passes them, and never push the time ahead of the wall clock.
 
 use model::Stamp;
 
@@ -26,7 +25,7 @@ use model::Stamp;
 /// in milliseconds.
 pub(super) const BEHIND_MS_MAX: u64 = 60_000;
 
-/// Which times are moments. A value: whoever shares it locks it.
+/// Which times are moments. A plain value: callers that share it must lock it.
 #[derive(Debug)]
 pub(super) struct ReadTimestamp {
     /// The last stamp given in a batch that is visible now.
@@ -305,7 +304,7 @@ mod tests {
         }
 
     #[test]
-    fn stamps_that_the_log_did_not_take_are_no_moments() {
+    fn stamps_of_a_failed_write_do_not_advance_the_query_time() {
         let stamp = |ms| Stamp::new(ms, 0).unwrap();
         let mut moment = ReadTimestamp::new(stamp(START_MS));
         moment.begin(stamp(START_MS), START_MS + 5);
@@ -317,7 +316,8 @@ mod tests {
             "the ceiling above them was not written either"
         );
         moment.begin(stamp(START_MS + 5), START_MS + 6);
-        moment.stamped(stamp(START_MS + 5), stamp(START_MS)); // a batch without new stamps: a record that is healed
+        // A batch without new stamps: a record that is healed.
+        moment.stamped(stamp(START_MS + 5), stamp(START_MS));
         moment.written();
         moment.publish();
         assert_eq!(moment.now(START_MS + 9), stamp(START_MS));

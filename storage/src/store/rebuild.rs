@@ -172,7 +172,7 @@ impl SharedStore {
                     failed = take(&mut changes, position, &frame).err();
                 }
                 ScanItem::Damage(damage) => {
-                    tracing::error!(%damage, "the log is damaged; what was there is not indexed")
+                    tracing::error!(%damage, "the log is damaged; the damaged part is not indexed")
                 }
             }
             if failed.is_some() || frames == STEP_FRAMES {

@@ -94,9 +94,9 @@ impl StoreReader {
             .collect())
     }
 
-    /// The homes that were dropped and are not out of the index yet. What came since, and what was
-    /// erased, is found among their elements at the cost of a look at each; so whoever can, waits
-    /// until they are out. Cost: none to speak of.
+    /// The homes that were dropped and are not out of the index yet. Records that came since, and
+    /// erased ids, are found among their elements at the cost of a look at each. So a caller should
+    /// wait until they are out, if it can. Cost: none to speak of.
     pub fn going(&self) -> BTreeSet<Home> {
         let sums = self.shared.sums();
         sums.all_dropped()

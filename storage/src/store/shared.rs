@@ -1,9 +1,9 @@
-//! What appender, readers and maintenance share: the log's reader, the index in use, and how far it
-//! is.
+//! The state that appender, readers and maintenance share: the log's reader, the index in use, and
+//! its progress.
 //!
 //! Locks are taken in one order: the writer's, then the index's, then the sums', then the published
 //! state's, then the clock's, then the moment's; none of them is held while a caller's code runs.
-//! An index that fails is given up here, at once, and nobody calls it again.
+//! An index that fails is given up here, at once, and is never called again.
 
 use super::StoreSettings;
 use super::check::CheckProgress;
@@ -389,7 +389,7 @@ impl SharedStore {
         };
     }
 
-    /// Says how many seconds the rebuild still takes, by whoever has a clock.
+    /// Records how many seconds the rebuild still takes, as estimated by a caller with a clock.
     pub(super) fn expect_rebuilt_in(&self, seconds: Option<u64>) {
         let seconds = seconds.map_or(0, |seconds| seconds.saturating_add(1));
         self.seconds_left.store(seconds, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! Stamps from the appender's clock for others than the appender, and the ceiling below which they
+//! Gives stamps from the appender's clock to other callers, and tracks the ceiling below which they
 //! are given.
 //!
 //! A [`Stamper`] never writes and never waits for a sync. A ceiling is logged ahead of the stamps;

@@ -1,5 +1,4 @@
-//! The sums of the stretches of 16 s in some hours of some homes, in memory: in those about which
-//! comparisons ask.
+//! Caches the sums of 16 s stretches, for the hours and homes that comparisons ask about.
 //!
 //! An hour comes in by one reading of its elements, and every change is added to it from then on.
 //! So a comparison that goes on while records travel does not read the hour again for each

@@ -1,5 +1,4 @@
-//! What the index says of itself: which store and format it is of, how far it reflects the log, and
-//! counts.
+//! The metadata of the index: its store, its format, how far it reflects the log, and counts.
 //!
 //! These are the `m` entries. They are written in the batch of the entries they speak of, never
 //! apart from them.
@@ -288,7 +287,7 @@ pub(super) fn meta_key(name: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn what_the_index_says_of_itself_reads_back() {
+fn the_summary_of_the_index_reads_back() {
     let summary = IndexSummary {
         ids: LogPosition { segment: 3, at: 64 },
         postings: LogPosition {

@@ -1,15 +1,16 @@
 //! The sums of the homes' sets and their sketches, in memory, so that neither a write nor a
 //! comparison with another node reads them.
 //!
-//! What a batch of the index changes is collected in a [`SetChange`] and taken up once that batch
-//! is applied. The sums by second of the last [`WINDOW_SECONDS`] tell what a set was at a recent
+//! The changes of an index batch are collected in a [`SetChange`] and taken up once that batch is
+//! applied. The sums by second of the last [`WINDOW_SECONDS`] give the sum of a set at a recent
 //! cutoff.
 //!
-//! It also keeps which homes were dropped, since what is held of a home is told by both, and how
-//! many hints there are for the owners of each.
+//! It also tracks the dropped homes, since they affect which records of a home are held, and counts
+//! the hints for the owners of each home.
 //!
-//! Invariants: the hours of a home are those of its `t` and `u` entries; what is kept of a second
-//! is the sum of all elements with stamps in it, for each second from [`SetSums::from_second`] on.
+//! Invariants: the hours of a home are those of its `t` and `u` entries; the value kept for a
+//! second is the sum of all elements with stamps in it, for each second from
+//! [`SetSums::from_second`] on.
 
 use super::dropped::{DroppedHome, DroppedHomes};
 use super::hours::{HomeHours, hour_of};

@@ -1,8 +1,8 @@
 //! Reading the trees of the homes' sets: sums of stretches of time, and the elements in one.
 //!
-//! It compares nothing and knows no other node; no record is read for it. What is in which stretch
-//! says [`model::tree`]. Stretches longer than an hour are added up from the hours, those down to
-//! 16 s from what is kept of an hour that was asked about ([`super::stretches`]), shorter ones from
+//! It compares nothing and knows no other node; no record is read for it. [`model::tree`] defines
+//! the stretches. Stretches longer than an hour are added up from the hours, those down to 16 s
+//! from the cached sums of an hour that was asked about ([`super::stretches`]), shorter ones from
 //! the elements in them.
 
 use super::dropped::behind;

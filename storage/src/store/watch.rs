@@ -1,9 +1,9 @@
-//! Whether what was read still stands: for whoever keeps what it computed from records.
+//! Tells a cache whether the records behind a computed value have changed.
 //!
-//! All that a reader finds, it finds under prefixes of the index. A [`ReadWatch`] notes them before
-//! they are scanned; a change of any entry under one of them makes it stale, and nothing else does.
-//! It never says what changed, but it tells records that were added at the end of the log from all
-//! other changes.
+//! Every read scans prefixes of the index. A [`ReadWatch`] notes them before they are scanned; a
+//! change of any entry under one of them makes it stale, and nothing else does. It never names the
+//! changed entry, but it tells records that were added at the end of the log from all other
+//! changes.
 
 use super::shared::SharedStore;
 use crate::index::IndexBatch;
@@ -15,8 +15,8 @@ use std::mem;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The most prefixes that one watch notes; whoever reads under more has read what changes too often
-/// to be kept.
+/// The most prefixes that one watch notes. A read under more prefixes changes too often to be
+/// cached.
 const PREFIXES_MAX: usize = 16_384;
 /// How many bytes of a posting's key are its position.
 const POSITION: usize = 8;
@@ -49,8 +49,8 @@ impl PrefixHash {
 struct WatchedPrefix {
     /// By prefix: how each watch over it stands.
     by_prefix: BTreeMap<PrefixHash, Vec<Arc<AtomicU8>>>,
-    /// Whether a batch is on its way whose keys nobody wanted to know. Whoever begins to watch
-    /// meanwhile may read what was before it.
+    /// Whether a batch is on its way whose keys no watch needed. A watch that begins meanwhile may
+    /// read the state before that batch.
     is_blind: bool,
 }
 

@@ -1,10 +1,8 @@
-//! Answers that are kept: of questions that are asked again and again, as long as nothing came that
-//! could change them.
+//! Caches the answers to repeated questions until a record arrives that could change them.
 //!
-//! What an answer rests on is watched by the store while it is made
-//! ([`storage::store::ReadWatch`]), so it goes with the first record that is filed under anything
-//! that was read for it, and with no other. Only answers from this node's own store are kept, and
-//! only where the passing of time changes nothing in them.
+//! The store watches the reads behind an answer ([`storage::store::ReadWatch`]). The first record
+//! that is filed under one of those reads evicts the answer; no other record does. An answer is
+//! cached only if it comes from this node's own store and does not change as time passes.
 
 use crate::read::aliases::has_other_names;
 use crate::read::answer::{ResolvedHere, resolve};

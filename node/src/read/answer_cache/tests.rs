@@ -1,4 +1,4 @@
-//! Answers that are kept against answers made anew, after every record of many kinds.
+//! Compares cached answers with fresh ones after each record, for records of many kinds.
 
 use crate::read::answer_cache::*;
 use crate::read::coordinator::request;
@@ -349,7 +349,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_kept_answer_is_the_one_that_would_be_made_now(all in proptest::collection::vec(written(), 1..40)) {
+    fn a_cached_answer_equals_a_fresh_one(all in proptest::collection::vec(written(), 1..40)) {
         let (mut appender, reader) = open();
         let views = AnswerCache::default();
         let mut claims = Vec::new();
@@ -433,7 +433,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_large_question_has_the_answer_of_all_that_was_said(all in proptest::collection::vec(written(), 1..40)) {
+    fn a_large_question_gets_the_same_answer_as_from_all_its_claims(all in proptest::collection::vec(written(), 1..40)) {
         let (mut appender, reader) = open();
         let mut claims = Vec::new();
         let mut standing = AuthorStanding::default();
@@ -474,7 +474,7 @@ proptest! {
 }
 
 #[test]
-fn an_answer_goes_with_what_can_change_it_and_with_nothing_else() {
+fn only_a_record_that_can_change_an_answer_evicts_it() {
     let (mut appender, reader) = open();
     let views = AnswerCache::default();
     let standing = Arc::<AuthorStanding>::default();

@@ -1,5 +1,5 @@
-//! The entries of hints, one of each a hint: `h`, where it is; `j`, in which home the hint of an id
-//! is.
+//! The two index entries of each hint: `h` gives its position, and `j` gives the home of the hint
+//! for an id.
 
 use super::{IndexTable, joined, position, take};
 use crate::log::LogPosition;

@@ -1,4 +1,4 @@
-//! What the entries of the index look like: their keys and values, byte by byte.
+//! The byte layout of the keys and values of index entries.
 //!
 //! Nothing else in the workspace builds or takes apart a key. The tables are in `docs/formats.md`,
 //! "The index". Numbers in keys are big-endian, so that they sort; numbers in values are
@@ -104,7 +104,10 @@ impl IndexTable {
 /// | 8 | 4 | length of the whole frame |
 /// | 12 | 2 | home |
 /// | 14 | 8 | stamp |
-/// | 22 | 1 | flags: bit 0 = erased (then the position is that of the `erased` frame); the others: the kind's number, 0 for opaque |
+/// | 22 | 1 | flags |
+///
+/// Bit 0 of the flags means erased; the position is then that of the `erased` frame. The other bits
+/// are the kind's number, 0 for opaque.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct IdEntry {
     /// Where the frame is.
@@ -478,7 +481,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn keys_sort_as_what_they_stand_for(
+        fn keys_sort_like_their_fields(
             a in questions(),
             b in questions(),
             (at, or) in (positions(), positions()),
@@ -507,7 +510,7 @@ mod tests {
         }
 
         #[test]
-        fn keys_read_back_what_they_were_made_of(question in questions(), at in positions(), stamp in any::<u64>()) {
+        fn keys_decode_to_their_fields(question in questions(), at in positions(), stamp in any::<u64>()) {
             let posting = Posting { position: at, length: 77, stamp: Stamp::from_bits(stamp) };
             let statement = StatementKey::new(&AgentId([7; 32]), Timestamp::from_ms(9).unwrap());
             let key = Posting::claim_key(&question, (&statement, at.segment % 2 == 0), at);

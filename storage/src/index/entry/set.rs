@@ -1,9 +1,9 @@
-//! The entries of the homes' sets: `s`, one an element, `t`, one a home, and `u`, one an hour that
-//! is over.
+//! The index entries of the homes' sets: one `s` per element, one `t` per home, and one `u` per
+//! past hour.
 //!
-//! An element's key begins with its stamp, so that what lies above a cutoff is one stretch of keys.
-//! An hour is a [`TimeSpan`] of depth [`TimeSpan::HOUR_DEPTH`], and in keys and values its number,
-//! counted from the Unix epoch.
+//! An element's key begins with its stamp, so that the elements above a cutoff are one range of
+//! keys. An hour is a [`TimeSpan`] of depth [`TimeSpan::HOUR_DEPTH`], and in keys and values its
+//! number, counted from the Unix epoch.
 
 use super::{IndexTable, joined, take};
 use model::set::{SetLeaf, SetSum};

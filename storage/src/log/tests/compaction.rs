@@ -18,7 +18,7 @@ fn drop_even(_: LogPosition, frame: &Frame<'_>) -> bool {
 }
 
 #[test]
-fn old_positions_find_what_was_kept_and_only_that() {
+fn old_positions_find_the_kept_frames_and_no_others() {
     let disk = MemoryDisk::new();
     let (log, expected) = filled(&disk);
     let before = disk.used();

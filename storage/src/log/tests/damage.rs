@@ -146,7 +146,7 @@ fn a_flip_in_a_live_log_is_never_served() {
 }
 
 #[test]
-fn the_last_acknowledged_batch_damaged_is_copied_aside_and_what_is_whole_in_it_is_kept() {
+fn a_damaged_last_batch_is_copied_aside_and_its_whole_frames_are_kept() {
     let disk = MemoryDisk::new();
     let (mut log, _) = open(&disk).unwrap();
     append(&mut log, 0..2).unwrap();

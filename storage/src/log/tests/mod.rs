@@ -1,4 +1,4 @@
-//! The rules of the log, on a disk that is as unkind as one may be.
+//! Tests the rules of the log on a disk that does the worst that a real one may do.
 
 mod compaction;
 mod crash;
@@ -124,7 +124,7 @@ fn check_all(log: &LogWriter, expected: &BTreeMap<u64, LogPosition>) {
 }
 
 #[test]
-fn what_was_appended_is_read_and_scanned_in_order() {
+fn appended_frames_are_read_and_scanned_in_order() {
     let disk = MemoryDisk::new();
     let (mut log, recovery) = open(&disk).unwrap();
     assert!(recovery.created && recovery.clean && recovery.damages.is_empty());
@@ -249,7 +249,7 @@ fn a_prepared_segment_is_adopted_and_the_append_path_writes_no_zeros() {
 }
 
 #[test]
-fn what_does_not_fit_in_a_segment_is_refused_and_nothing_is_written() {
+fn a_frame_too_large_for_a_segment_is_refused_and_nothing_is_written() {
     let disk = MemoryDisk::new();
     let (mut log, _) = open(&disk).unwrap();
     let long = vec![1; 4000];

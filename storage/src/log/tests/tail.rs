@@ -18,7 +18,7 @@ fn read_on(tail: &mut LogTail, until: LogPosition) -> (Vec<u64>, usize) {
 }
 
 #[test]
-fn what_is_appended_comes_once_through_new_segments_compactions_and_restarts() {
+fn each_frame_comes_once_through_new_segments_compactions_and_restarts() {
     for stride in [1, 3, 7, 20] {
         let disk = MemoryDisk::new();
         let (mut log, _) = open(&disk).unwrap();

@@ -1,5 +1,5 @@
-//! A log that was raised to a later version is opened by who speaks that, and not touched by
-//! anybody else.
+//! A log that was raised to a later version opens only in releases that speak it; other releases
+//! leave it untouched.
 
 use super::*;
 
@@ -43,7 +43,7 @@ fn raised(disk: &MemoryDisk) {
 }
 
 #[test]
-fn a_raised_log_stays_so_and_is_refused_untouched_by_who_does_not_speak_its_version() {
+fn a_raised_log_stays_raised_and_an_older_release_refuses_it_untouched() {
     for crash in [DiskCrash::KeepAll, DiskCrash::DropUnsynced] {
         let disk = MemoryDisk::new();
         raised(&disk);

@@ -1,5 +1,5 @@
-//! The closed time: what lies at or below it changes only by what other owners hold, whatever
-//! comes, crashes and fails.
+//! Tests the closed time: only records from other owners change the set at or below it, despite
+//! crashes and failures.
 
 use super::super::{
     IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreError, StoreReader, StoreState,
@@ -272,7 +272,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn what_two_owners_have_closed_and_hold_alike_never_changes_again_at_either(moves in moves()) {
+    fn a_closed_set_that_two_owners_share_never_changes_at_either(moves in moves()) {
         let mut pair = StorePair::new();
         for step in moves {
             match step {
@@ -365,7 +365,7 @@ fn run_script(world: &TestStore, told: &mut ClosedTime) -> Result<(), StoreError
 }
 
 #[test]
-fn what_was_said_to_be_closed_is_closed_and_as_it_was_after_a_failure_at_any_call() {
+fn a_reported_closed_time_and_its_set_survive_a_failure_at_any_call() {
     let calls = {
         let world = TestStore::new();
         let mut told = ClosedTime::new();
@@ -400,7 +400,7 @@ fn what_was_said_to_be_closed_is_closed_and_as_it_was_after_a_failure_at_any_cal
 }
 
 #[test]
-fn a_record_older_than_what_is_closed_is_stamped_anew_and_another_owners_is_not() {
+fn a_record_below_the_closed_time_is_stamped_anew_unless_from_an_owner() {
     let world = TestStore::new();
     let (mut appender, reader, _) = world.open();
     appender
@@ -518,7 +518,7 @@ struct HalfwayIndex {
 impl Index for HalfwayIndex {
     fn apply(&self, batch: IndexBatch) -> Result<(), IndexError> {
         if self.begin.send(()).is_ok() {
-            // Whoever does not wait is done by then.
+            // A close that did not wait for the merge would be done by then.
             let closed = self
                 .closed
                 .lock()
@@ -551,7 +551,7 @@ impl Index for HalfwayIndex {
 }
 
 #[test]
-fn closing_waits_for_a_merge_under_way_so_the_sum_that_is_told_has_it() {
+fn closing_waits_for_a_running_merge_so_the_reported_sum_includes_it() {
     let world = TestStore::new();
     let (mut appender, reader, _) = world.open();
     appender.append(vec![record(0)], world.wall_ms).unwrap();

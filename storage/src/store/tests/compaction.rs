@@ -19,7 +19,8 @@ fn compaction_beside_appends_and_erasures_loses_nothing() {
             let compacting = scope.spawn(|| {
                 let mut compacted = 0;
                 loop {
-                    let is_last = done.load(Ordering::Relaxed); // on a busy machine it may be the only one
+                    // On a busy machine it may be the only one.
+                    let is_last = done.load(Ordering::Relaxed);
                     compacted += usize::from(maintenance.compact().unwrap().is_some());
                     if is_last {
                         return compacted;

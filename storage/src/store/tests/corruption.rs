@@ -341,7 +341,7 @@ fn a_check_that_is_not_finished_before_the_stop_is_done_at_the_next_start() {
 }
 
 #[test]
-fn whichever_entry_is_lost_while_a_store_runs_the_next_comparison_ends_in_a_correct_index() {
+fn the_next_check_restores_any_entry_lost_while_a_store_runs() {
     let world = TestStore::new().filled(0..FEWER);
     let (appender, reader, _) = world.open();
     let mut maintenance = appender.maintenance();

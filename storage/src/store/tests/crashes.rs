@@ -43,7 +43,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(cases()))]
 
     #[test]
-    fn whatever_happens_the_store_is_the_map_it_should_be(steps in prop::collection::vec(step(), 1..40)) {
+    fn the_store_matches_its_model_after_any_history(steps in prop::collection::vec(step(), 1..40)) {
         let mut world = TestStore::new();
         let mut expected = ExpectedStore::default();
         let (mut appender, mut reader, _) = world.open();

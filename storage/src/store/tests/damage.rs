@@ -405,7 +405,7 @@ fn damage_hint(world: &TestStore, reader: &StoreReader, n: usize) {
 }
 
 #[test]
-fn a_damaged_hint_is_told_of_and_can_be_healed_delivered_and_erased() {
+fn a_damaged_hint_is_reported_and_can_be_healed_delivered_and_erased() {
     for compact_first in [false, true] {
         let world = TestStore::new();
         let (mut appender, reader, _) = world.open();
@@ -477,7 +477,7 @@ fn a_damaged_hint_is_told_of_and_can_be_healed_delivered_and_erased() {
 /// In segments so short that a rebuild reads the log once: a `lost` frame there tells of a body
 /// that is gone.
 #[test]
-fn an_erased_body_that_was_damaged_and_compacted_is_no_stumbling_block_for_a_rebuild_in_one_pass() {
+fn a_rebuild_in_one_pass_handles_a_damaged_erased_and_compacted_body() {
     let mut world = TestStore::new();
     world.settings.log.segment_bytes_max = SEGMENT_BYTES_LEAST;
     let (mut appender, reader, _) = world.open();

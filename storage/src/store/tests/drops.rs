@@ -157,7 +157,7 @@ fn a_drop_goes_on_after_a_crash_between_any_two_steps() {
 }
 
 #[test]
-fn what_comes_back_while_its_home_is_being_dropped_is_new_and_stays() {
+fn a_record_that_returns_while_its_home_is_being_dropped_is_new_and_stays() {
     for steps in 0..of_first_home().len().div_ceil(STEP) + 1 {
         let world = TestStore::new().filled(0..RECORDS);
         let (mut appender, reader, _) = world.open();
@@ -201,7 +201,7 @@ fn what_comes_back_while_its_home_is_being_dropped_is_new_and_stays() {
 }
 
 #[test]
-fn a_home_of_which_something_came_since_and_the_global_one_are_not_dropped() {
+fn a_home_with_newer_records_and_the_global_home_are_not_dropped() {
     let world = TestStore::new().filled(0..RECORDS - 1);
     let (mut appender, reader, _) = world.open();
     let expected = ExpectedStore::found(&reader);

@@ -1,4 +1,4 @@
-//! What was erased is gone, everywhere and for ever; its id and stamp remain.
+//! An erased body is gone, everywhere and for ever; its id and stamp remain.
 
 use super::super::{AppendOutcome, EraseError, IdLookup};
 use super::world::{ExpectedStore, RECORDS, TestStore, agent, record, records};

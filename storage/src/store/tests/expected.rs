@@ -1,4 +1,4 @@
-//! What must be in a store, as a map, and the comparison of every way of reading with it.
+//! A map of the records that a store must hold, and a check of every kind of read against it.
 
 use super::records::{
     CLAIMS, RECORDS, SOURCE, VARIANTS, VOTES_END, agent, question, record, smaller, variant,

@@ -1,5 +1,5 @@
-//! An index that fails at one of the entries that a question goes over, whichever: an error, or all
-//! of the answer.
+//! If the index fails at any entry that a query reads, the query returns an error or the whole
+//! answer.
 
 use super::super::{PostingsEnd, ReadError, StoreReader};
 use super::merges::incoming;

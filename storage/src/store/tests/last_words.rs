@@ -1,4 +1,4 @@
-//! Each author's last words, beside what the whole question says.
+//! Compares each author's latest statement with a read of the whole question.
 
 use super::super::{Coverage, LastWords, ReadError, StoreReader};
 use super::records::{RECORDS, question};
@@ -20,7 +20,7 @@ fn heard(reader: &StoreReader, n: usize, as_of: Stamp, cover: Coverage) -> LastW
 }
 
 #[test]
-fn of_each_author_the_newest_statement_is_heard_and_the_older_ones_if_it_does_not_stand() {
+fn older_statements_of_an_author_are_read_only_if_the_newest_does_not_stand() {
     let world = TestStore::new().filled(0..RECORDS);
     let (_appender, reader, _) = world.open();
     let mut replaced = 0;
@@ -60,7 +60,7 @@ fn of_each_author_the_newest_statement_is_heard_and_the_older_ones_if_it_does_no
 }
 
 #[test]
-fn a_limit_is_told() {
+fn a_read_that_reaches_its_limit_is_marked_as_cut() {
     let world = TestStore::new().filled(0..RECORDS);
     let (_appender, reader, _) = world.open();
     let cover = |_: &[StoredRecord]| Ok::<_, ReadError>(Coverage::NONE);

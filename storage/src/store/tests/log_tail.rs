@@ -1,5 +1,5 @@
-//! What is new: whoever began with all that a store held, and reads on, knows all that it holds, or
-//! is told that it does not.
+//! A reader that starts with all records of a store and follows the tail knows every record, or is
+//! told that it missed some.
 
 use super::super::{EraseError, StoreChange, StoreReader, StoreTail, TailError};
 use super::merges::{MergeEntry, drop_home, entry, incoming};
@@ -97,7 +97,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn a_reader_of_the_tail_knows_what_the_store_holds(steps in prop::collection::vec(step(), 1..60)) {
+    fn a_reader_of_the_tail_knows_every_record_of_the_store(steps in prop::collection::vec(step(), 1..60)) {
         let mut world = TestStore::new();
         let (mut appender, reader, _) = world.open();
         let mut follower = TailFollower::begin(&reader);
@@ -135,7 +135,7 @@ proptest! {
 }
 
 #[test]
-fn a_home_that_nobody_wants_costs_no_look_at_its_records() {
+fn records_of_an_unwanted_home_are_not_read() {
     let world = TestStore::new();
     let (mut appender, reader, _) = world.open();
     let mut log_tail = reader.log_tail().unwrap();

@@ -1,5 +1,5 @@
-//! Records from elsewhere, and records kept for others: whatever comes in whatever order ends in
-//! the same sets, and nothing acknowledged is lost.
+//! Merged records and hints: every order of arrival ends in the same sets, and no acknowledged
+//! record is lost.
 
 use super::super::{
     EraseError, IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreError, StoreReader,
@@ -146,7 +146,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(cases()))]
 
     #[test]
-    fn whatever_is_merged_hinted_discharged_dropped_and_erased_the_store_is_the_map_it_should_be(
+    fn the_store_matches_its_model_after_merges_hints_drops_and_erasures(
         steps in prop::collection::vec(step(), 1..40),
     ) {
         let mut world = TestStore::new();
@@ -466,7 +466,7 @@ fn an_erasure_reaches_every_body_that_was_ever_kept_for_others() {
 /// What comes ahead of the wall clock is found once the clock has passed it, and moves no time
 /// ahead of the wall clock.
 #[test]
-fn the_time_of_queries_covers_what_was_merged_and_stays_behind_the_wall_clock() {
+fn the_query_time_covers_merged_records_and_stays_behind_the_wall_clock() {
     let world = TestStore::new();
     let (mut appender, reader, _) = world.open();
     let now = |reader: &StoreReader, ms: u64| reader.now(START_MS + ms);

@@ -1,5 +1,5 @@
-//! Parts of the log are gone, whichever: a start notices, the sets tell it to others, and what they
-//! bring makes the store whole.
+//! Any part of the log goes missing: a start notices it, the sets show it to other nodes, and their
+//! records restore the store.
 
 use super::super::{IdLookup, IncomingRecord, RecordSource, StoreReader};
 use super::world::{CLAIMS, TestStore, record, settle};
@@ -205,7 +205,7 @@ fn check(engine: IndexEngine, gone: MissingPart) {
 }
 
 #[test]
-fn whatever_is_gone_of_a_log_is_noticed_told_to_others_and_made_whole_by_them() {
+fn any_loss_in_a_log_is_noticed_shown_to_peers_and_repaired_by_them() {
     for gone in MissingPart::ALL {
         check(IndexEngine::Sled, gone);
     }
@@ -214,7 +214,7 @@ fn whatever_is_gone_of_a_log_is_noticed_told_to_others_and_made_whole_by_them() 
 }
 
 #[test]
-fn gaps_are_not_closed_while_a_record_is_lost_that_nobody_has_brought() {
+fn gaps_stay_open_until_every_lost_record_is_back() {
     let dir = tempfile::tempdir().unwrap();
     let world = TestStore::on(IndexEngine::Sled, dir.path()).filled(0..CLAIMS);
     MissingPart::MiddleSegment.remove(&world);
@@ -235,7 +235,7 @@ fn gaps_are_not_closed_while_a_record_is_lost_that_nobody_has_brought() {
 }
 
 #[test]
-fn what_was_closed_before_the_end_of_the_log_was_lost_stays_closed() {
+fn a_closed_time_stays_closed_after_the_end_of_the_log_is_lost() {
     let dir = tempfile::tempdir().unwrap();
     let mut world = TestStore::on(IndexEngine::Sled, dir.path()).filled(0..CLAIMS);
     world.wall_ms += 60_000;

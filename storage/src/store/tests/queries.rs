@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 #[test]
-fn what_is_appended_is_found_by_every_way_of_reading() {
+fn appended_records_are_found_by_every_kind_of_read() {
     for engine in IndexEngine::ALL {
         let dir = tempfile::tempdir().unwrap();
         let world = TestStore::on(*engine, dir.path());

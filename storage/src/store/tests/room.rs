@@ -97,7 +97,7 @@ fn a_store_opens_on_a_full_disk_and_goes_on_when_there_is_room() {
 }
 
 #[test]
-fn a_kill_while_a_file_is_about_to_be_replaced_leaves_what_the_next_start_can_do_without() {
+fn a_kill_while_a_file_is_replaced_leaves_nothing_that_the_next_start_needs() {
     let calls = |world: &TestStore| world.disk.calls();
     let script = |world: &TestStore| {
         let Ok((mut appender, reader, _)) = world.try_open() else {

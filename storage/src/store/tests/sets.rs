@@ -46,7 +46,7 @@ fn an_erasure_changes_no_root() {
 }
 
 #[test]
-fn an_ordered_erasure_leaves_the_same_in_every_store_of_an_owner() {
+fn an_ordered_erasure_leaves_the_same_state_on_every_owner() {
     let mut left = Vec::new();
     let mut ordered = None;
     for (appended_at, is_owned) in [
@@ -293,7 +293,7 @@ fn a_check_finds_every_wrong_entry_of_a_set_or_a_hint() {
 }
 
 #[test]
-fn only_what_is_there_is_found_and_the_elements_of_a_stretch_are_those_stamped_in_it() {
+fn only_present_elements_are_found_and_a_stretch_has_those_stamped_in_it() {
     let mut world = TestStore::new();
     let (mut appender, reader, _) = world.open();
     for n in 0..RECORDS {

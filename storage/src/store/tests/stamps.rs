@@ -1,5 +1,5 @@
-//! Stamps: none is given twice, none at or below one given before, whoever gives it and whenever
-//! the node was killed.
+//! Stamps: none is given twice, none at or below one given before, by any stamper and across kills
+//! at any time.
 
 use super::super::{AppendOutcome, IncomingRecord, RecordSource, StampError, Stamper};
 use super::records::variant;
@@ -147,7 +147,7 @@ fn many_stampers_beside_the_appender_give_every_stamp_once() {
 }
 
 #[test]
-fn a_ceiling_reserved_in_time_lets_nobody_wait_and_costs_two_syncs_a_second() {
+fn a_ceiling_reserved_in_time_blocks_no_stamper_and_costs_two_syncs_a_second() {
     let world = TestStore::new();
     let (mut appender, _, _) = world.open();
     let stamper = appender.stamper();

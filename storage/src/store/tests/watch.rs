@@ -1,4 +1,4 @@
-//! Watched reads: a watch is stale exactly if what was read has changed.
+//! Watched reads: a watch is stale exactly if the data that was read has changed.
 
 use super::super::{ReadWatch, StoreReader};
 use super::world::{RECORDS, TestStore, agent, question, record};
@@ -50,7 +50,7 @@ fn watched(reader: &StoreReader, asked: &WatchedRead) -> (String, Arc<ReadWatch>
 }
 
 #[test]
-fn a_watch_is_stale_exactly_if_what_was_read_has_changed() {
+fn a_watch_is_stale_exactly_if_the_data_read_has_changed() {
     let world = TestStore::new();
     let (mut appender, reader, _) = world.open();
     let ids = (0..RECORDS).map(|n| record(n).id());

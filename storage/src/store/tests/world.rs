@@ -1,5 +1,5 @@
-//! What the scenarios share: a store on a disk in memory. What is written to it is in
-//! [`super::records`], what must be in it then in [`super::expected`].
+//! The fixture of the scenarios: a store on a disk in memory. [`super::records`] has the records to
+//! write, and [`super::expected`] the expected contents.
 
 pub(super) use super::expected::{ExpectedStore, check_sets};
 pub(super) use super::records::{CLAIMS, RECORDS, agent, key, question, record, records};
