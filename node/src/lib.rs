@@ -19,12 +19,14 @@ pub mod text_input;
 pub mod world;
 
 mod accept;
+mod access;
 mod anti_entropy;
 mod audit;
 mod backup;
 mod batching;
 mod connections;
 mod crashes;
+mod erasure;
 mod feed;
 mod founding_file;
 mod http_preface;

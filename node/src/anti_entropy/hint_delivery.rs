@@ -3,7 +3,7 @@
 //! [`cluster::replication::hint_delivery`] decides; this module carries it out. A hint is forgotten
 //! only when that says so.
 
-use crate::anti_entropy::AntiEntropy;
+use crate::anti_entropy::{AntiEntropy, broken};
 use crate::rpc::{CallError, encoding};
 use ::cluster::anti_entropy::pace::BackgroundWork;
 use ::cluster::replication::hint_delivery::{HintDelivery, HintPlace, Input, Output, Settings};
@@ -223,14 +223,6 @@ impl AntiEntropy {
     }
 }
 
-impl AntiEntropy {
-    /// Rests after the step that began at `began`, so that clients get their turn.
-    pub(crate) async fn rest(&self, work: BackgroundWork, began: Duration) {
-        let took = self.node.clock.monotonic().saturating_sub(began);
-        tokio::time::sleep(work.rest_after(took)).await;
-    }
-}
-
 /// Which of these records this node has synced as an owner, or knows to be erased.
 pub(crate) fn synced(reader: &StoreReader, ids: &[RecordId]) -> Result<Vec<bool>, ReadError> {
     let has = |id| {
@@ -240,8 +232,4 @@ pub(crate) fn synced(reader: &StoreReader, ids: &[RecordId]) -> Result<Vec<bool>
         ))
     };
     ids.iter().map(has).collect()
-}
-
-pub(crate) fn broken(error: impl std::fmt::Display) -> CallError {
-    CallError::Refused(error.to_string())
 }

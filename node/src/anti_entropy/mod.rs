@@ -15,7 +15,10 @@ pub(crate) mod transfer;
 
 use crate::anti_entropy::sessions::SyncSessions;
 use crate::membership::LocalNode;
+use crate::rpc::CallError;
+use ::cluster::anti_entropy::pace::BackgroundWork;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Keeps this node's copies equal to those of the other owners.
 #[derive(Debug)]
@@ -32,4 +35,15 @@ impl AntiEntropy {
             sessions: SyncSessions::new(bytes_per_second),
         }
     }
+
+    /// Rests after the step that began at `began`, so that clients get their turn.
+    async fn rest(&self, work: BackgroundWork, began: Duration) {
+        let took = self.node.clock.monotonic().saturating_sub(began);
+        tokio::time::sleep(work.rest_after(took)).await;
+    }
+}
+
+/// Converts a failure on this node to the error of a call.
+fn broken(error: impl std::fmt::Display) -> CallError {
+    CallError::Refused(error.to_string())
 }

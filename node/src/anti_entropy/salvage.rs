@@ -5,8 +5,7 @@
 //! to a removed node. That node names the records that it holds, and sends those that not every
 //! owner has. It deletes none of them.
 
-use crate::anti_entropy::AntiEntropy;
-use crate::anti_entropy::hint_delivery::broken;
+use crate::anti_entropy::{AntiEntropy, broken};
 use crate::membership::removal::SalvageState;
 use crate::rpc::{CallError, encoding};
 use ::cluster::anti_entropy::salvage::{Input, Output, Salvage, Settings};

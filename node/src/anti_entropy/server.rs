@@ -4,10 +4,9 @@
 //! An answer covers what lies up to a cutoff, and no state is kept from one answer to the next. If
 //! the sums are equal, both sides learn from that; for the node that was asked, it is noted here.
 
-use crate::anti_entropy::AntiEntropy;
-use crate::anti_entropy::hint_delivery::broken;
 use crate::anti_entropy::steering::PAUSED;
 use crate::anti_entropy::transfer::{RUN_BYTES, load_of};
+use crate::anti_entropy::{AntiEntropy, broken};
 use crate::lock;
 use crate::rpc::{CallError, CallingNode};
 use ::cluster::anti_entropy::pace::BackgroundWork;
@@ -165,7 +164,7 @@ impl AntiEntropy {
         let roots = roots
             .ok_or_else(|| CallRefusal::Refused("its homes cannot be summed now".to_owned()))?;
         // A caller with another table counts other owners: equal sums would mean nothing to it.
-        self.node.must_go_by(caller.epoch)?;
+        self.node.must_match_epoch(caller.epoch)?;
         if !rest.iter().all(|home| roots.sums.contains_key(home)) {
             return Err(CallRefusal::Refused(
                 "not all of its homes can be summed now".to_owned(),

@@ -5,11 +5,10 @@
 //! follow one another over a stream that stays open. A former owner hands its records over in
 //! sessions of the same kind ([`crate::anti_entropy::handover`]).
 
-use crate::anti_entropy::AntiEntropy;
-use crate::anti_entropy::hint_delivery::broken;
 use crate::anti_entropy::server::{compared, items, received};
 use crate::anti_entropy::steering::RepairOrders;
 use crate::anti_entropy::transfer::{TransferTopic, no_answer};
+use crate::anti_entropy::{AntiEntropy, broken};
 use crate::lock::lock;
 use crate::membership::stable_time::CUTOFF_BACK_MS;
 use crate::rpc::{CallError, SyncStream};

@@ -1,5 +1,5 @@
-//! What operators see of anti-entropy, and the orders that they can give: pause it, slow it down,
-//! or start it at once.
+//! Shows operators the state of anti-entropy, and takes their orders: pause it, slow it down, or
+//! start it at once.
 //!
 //! An order counts for this node until it stops. It never prevents comparisons, since reads and the
 //! frontier rest on them.

@@ -3,9 +3,8 @@
 //!
 //! The receiver sets the pace, and the sender waits for it. No more than one page is in flight.
 
-use crate::anti_entropy::AntiEntropy;
-use crate::anti_entropy::hint_delivery::broken;
 use crate::anti_entropy::steering::PAUSED;
+use crate::anti_entropy::{AntiEntropy, broken};
 use crate::lock;
 use crate::membership::replica::own_refusal;
 use crate::rpc::{CallError, SyncStream};
@@ -199,7 +198,7 @@ impl AntiEntropy {
         if erased.is_empty() {
             return Ok(0);
         }
-        let _under_way = self.node.must_go_by(epoch)?;
+        let _under_way = self.node.must_match_epoch(epoch)?;
         let latest = self.node.ahead_of(self.node.stamp_now());
         let is_ours =
             |erasure: &&ErasedRecord| self.node.keeps(erasure.home) && erasure.stamp <= latest;

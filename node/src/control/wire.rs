@@ -1,5 +1,5 @@
-//! The encoding of what Raft stores and sends: a version, then postcard. Decoding never skips what
-//! it does not understand.
+//! The encoding of Raft's entries and messages: a version, then postcard. Decoding never skips
+//! unknown data.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

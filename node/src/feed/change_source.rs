@@ -8,7 +8,7 @@
 use crate::feed::backlog::{FeedBacklog, QueuePortion};
 use crate::feed::{from_wire, to_wire};
 use crate::rpc::{PageSink, ReaderGone, encoding};
-use crate::services::ClusterNode;
+use crate::services::NodeServices;
 use crate::world::BrokenWork;
 use ::cluster::feed::FeedMarks;
 use model::{Home, Stamp};
@@ -76,7 +76,7 @@ impl From<ReadError> for FeedEnd {
 ///
 /// [`FeedEnd`], always: it never returns `Ok`.
 pub(crate) async fn send_changes(
-    cluster: &ClusterNode,
+    cluster: &NodeServices,
     request: FollowRequest,
     to: impl FeedListener,
 ) -> Result<(), FeedEnd> {
@@ -95,7 +95,7 @@ pub(crate) async fn send_changes(
 }
 
 struct ChangeSource<'a, L> {
-    cluster: &'a ClusterNode,
+    cluster: &'a NodeServices,
     homes: BTreeSet<Home>,
     /// The marks up to which everything was sent.
     reached: FeedMarks,

@@ -8,7 +8,7 @@ use crate::feed::change_source::{FeedListener, SILENCE_MAX, send_changes};
 use crate::membership::reachability::MembershipView;
 use crate::read::lookup::KnownRecord;
 use crate::rpc::{CallError, ReaderGone, encoding};
-use crate::services::ClusterNode;
+use crate::services::NodeServices;
 use ::cluster::NodeId;
 use ::cluster::control::ControlState;
 use ::cluster::feed::{FeedMarks, FeedWindow, MARKS_BYTES, Output, OwnerFollower};
@@ -93,7 +93,7 @@ impl OwnerRelay {
 
 /// Follows owners for a relay, until it ends.
 pub(super) struct RelayRun {
-    pub(super) cluster: ClusterNode,
+    pub(super) cluster: NodeServices,
     pub(super) relay: Arc<OwnerRelay>,
     following: OwnerFollower,
     followed: BTreeMap<u64, JoinSet<()>>,
@@ -110,7 +110,7 @@ pub(super) struct RelayRun {
 }
 
 impl RelayRun {
-    pub(super) fn new(cluster: ClusterNode, relay: Arc<OwnerRelay>) -> Self {
+    pub(super) fn new(cluster: NodeServices, relay: Arc<OwnerRelay>) -> Self {
         let following = OwnerFollower::new(relay.homes.clone(), &relay.held().reached);
         let (said, pages) = mpsc::channel(PAGES_WAITING_MAX);
         let newest = cluster.node.control_states();
@@ -354,7 +354,7 @@ impl FeedListener for RelayInput {
 
 /// Follows one node until its stream ends.
 async fn follow(
-    cluster: ClusterNode,
+    cluster: NodeServices,
     node: NodeId,
     request: FollowRequest,
     (number, said): (u64, mpsc::Sender<(u64, Option<FollowPage>)>),
@@ -376,7 +376,7 @@ async fn follow(
 }
 
 async fn follow_there(
-    cluster: &ClusterNode,
+    cluster: &NodeServices,
     node: NodeId,
     request: FollowRequest,
     to: &mut RelayInput,

@@ -7,7 +7,7 @@
 use super::reader::FeedReader;
 use super::relay::{OwnerRelay, RelayRun};
 use crate::feed::subscriber_slots::SubscriberSlots;
-use crate::services::ClusterNode;
+use crate::services::NodeServices;
 use ::cluster::feed::{FeedMarks, WindowReader, cursor};
 use ::cluster::placement::homes;
 use api::database::{
@@ -44,7 +44,7 @@ pub(crate) struct FeedRelays(Arc<SharedRelays>);
 
 #[derive(Debug)]
 struct SharedRelays {
-    cluster: ClusterNode,
+    cluster: NodeServices,
     subscriber_slots: Arc<SubscriberSlots>,
     stop: watch::Receiver<bool>,
     open: Mutex<OpenRelay>,
@@ -70,7 +70,7 @@ pub(super) struct RelayPlace {
 impl FeedRelays {
     /// Begins without relays. At most `readers_max` subscribers read at once; `stop` ends the feed.
     pub(crate) fn new(
-        cluster: ClusterNode,
+        cluster: NodeServices,
         readers_max: usize,
         stop: watch::Receiver<bool>,
     ) -> Self {

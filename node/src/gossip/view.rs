@@ -1,4 +1,4 @@
-//! What gossip knows, as a value, and its problems in words.
+//! A snapshot of gossip's state, and its problems in words.
 
 use crate::settings::SeedAddresses;
 use cluster::membership::{DropReason, DroppedPackets, MemberIdentity, Membership};

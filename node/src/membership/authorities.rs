@@ -104,7 +104,7 @@ impl LocalNode {
         }
         let decided = asked_for(ruling, asked);
         if decided.is_on_admission() {
-            self.go_by_entries().await?;
+            self.activate_entries().await?;
         }
         let command = ControlCommand::Rule {
             ruling: decided,

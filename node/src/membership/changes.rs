@@ -117,7 +117,7 @@ impl LocalNode {
         Ok(match change {
             MembershipChange::Join(node) => ControlCommand::Admit {
                 node: id(node),
-                member: self.who_comes(node).await?,
+                member: self.joining_member(node).await?,
             },
             MembershipChange::Drain(node) => ControlCommand::Drain {
                 node: id(node),
@@ -131,7 +131,7 @@ impl LocalNode {
             MembershipChange::Replace { old, new } => ControlCommand::Replace {
                 old: id(old),
                 node: id(new),
-                member: self.who_comes(new).await?,
+                member: self.joining_member(new).await?,
             },
             MembershipChange::Pause => ControlCommand::Pause(true),
             MembershipChange::Resume => ControlCommand::Pause(false),
@@ -141,7 +141,7 @@ impl LocalNode {
 
     /// The member data of a node that is to join, or is a member already. Waits until this node has
     /// heard of it.
-    async fn who_comes(&self, name: NodeName) -> Result<ClusterMember, ChangeError> {
+    async fn joining_member(&self, name: NodeName) -> Result<ClusterMember, ChangeError> {
         let node = NodeId(name.0);
         let looked = || {
             let state = self.control_state();

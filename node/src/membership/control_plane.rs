@@ -1,5 +1,5 @@
-//! This node's part in the control plane: it takes part in Raft, and publishes what the cluster has
-//! decided.
+//! This node's part in the control plane: it takes part in Raft, and publishes the cluster's
+//! decisions.
 //!
 //! Reads and writes never wait for the control plane: they use the newest placement table that this
 //! node knows. The leader proposes the founding, the tables that follow from the settings, and time
@@ -214,7 +214,7 @@ impl LocalNode {
             let sees_quorum = self.sees_quorum(&raft, founding.map(|(founders, _)| founders));
             control.allow_elections(sees_quorum);
             if sees_quorum {
-                self.client_keys.see_quorum(self.now(), raft.is_leader);
+                self.leader_contact.see_quorum(self.now(), raft.is_leader);
             }
             let command = match state.members() {
                 None => founding
@@ -401,7 +401,7 @@ impl LocalNode {
         let is_of_a_leader = request.kind == RaftKind::Append;
         let answer = control.handle_raft(request.kind, &request.payload).await;
         if is_of_a_leader && answer.is_ok() {
-            self.client_keys.hear_leader(self.now());
+            self.leader_contact.hear_leader(self.now());
         }
         let payload = answer
             .map_err(|error| CallRefusal::Refused(error.to_string()))?

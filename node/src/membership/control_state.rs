@@ -37,8 +37,7 @@ impl LocalNode {
             self.store.note_clock_word(ClockReport::Alone);
         }
         let newest = self.control_state();
-        self.client_keys.learn(&newest);
-        self.hear_of_storage(&newest);
+        self.observer.learn(&newest);
         if let Some(table) = newest.table() {
             self.health.retable(table, self.id, &self.member_ids());
         }

@@ -25,7 +25,7 @@ impl LocalNode {
     /// # Errors
     ///
     /// [`ChangeError`], for one if a member does not speak it.
-    pub(crate) async fn go_by_entries(&self) -> Result<(), ChangeError> {
+    pub(crate) async fn activate_entries(&self) -> Result<(), ChangeError> {
         if self.control_state().active_version() < Some(ENTRIES_SINCE) {
             let activate = MembershipChange::Activate(ENTRIES_SINCE.0);
             Box::pin(self.change(activate, false)).await?;
@@ -47,7 +47,7 @@ impl LocalNode {
         before: Option<Vec<u8>>,
         value: Option<Vec<u8>>,
     ) -> Result<EntryChange, ChangeError> {
-        self.go_by_entries().await?;
+        self.activate_entries().await?;
         let command = ControlCommand::SetEntry {
             name,
             before,

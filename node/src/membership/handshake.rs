@@ -1,4 +1,4 @@
-//! Greetings: what this node tells others about itself, and what it learns from theirs.
+//! Greetings: nodes exchange their addresses, versions, clocks and founding states.
 //!
 //! It judges nothing. The founding decides what a node's state leads to, and the findings what a
 //! clock or an address means.

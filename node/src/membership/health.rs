@@ -1,9 +1,9 @@
-//! The health of this node as a replica: which homes it may answer for, what keeps it from serving,
-//! and which copies are missing where.
+//! The health of this node as a replica: the homes that it may answer for, the obstacles to
+//! serving, and the copies that are missing.
 //!
 //! It keeps the state. The rules are those of [`cluster::anti_entropy::read_eligibility`], and two
 //! more: [`LocalNode::eligible_homes`] names no home while live members do not call this node, and
-//! [`LocalNode::is_eligible`] goes by what other nodes last reported about themselves.
+//! [`LocalNode::is_eligible`] uses the last reports of other nodes about themselves.
 
 use crate::membership::LocalNode;
 use crate::membership::removal::SalvageState;

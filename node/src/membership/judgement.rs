@@ -16,7 +16,7 @@ use std::sync::Mutex;
 
 /// How long the report of a member counts. Members are asked every second, and may be slow under
 /// load.
-const SAID_LASTS: Millis = Millis(5_000);
+const REPORT_LASTS: Millis = Millis(5_000);
 
 /// The last report of each member, and when it came.
 #[derive(Debug, Default)]
@@ -33,7 +33,7 @@ impl MemberReports {
         let reports = lock(&self.0);
         let recent = reports
             .iter()
-            .filter(|(_, (at, _))| now - *at <= SAID_LASTS);
+            .filter(|(_, (at, _))| now - *at <= REPORT_LASTS);
         recent
             .map(|(node, (_, report))| (*node, report.clone()))
             .collect()
@@ -198,7 +198,7 @@ fn reported_findings(node: NodeId, report: &NodeReport) -> Option<Vec<Finding>> 
 }
 
 /// Converts a finding of this node for another node.
-pub(crate) fn to_tell(finding: Finding) -> proto::WireFinding {
+pub(crate) fn to_wire_finding(finding: Finding) -> proto::WireFinding {
     let Finding {
         code,
         severity,

@@ -94,7 +94,7 @@ impl ClusterLife {
             tokio::select! {
                 biased;
                 () = this.until_removed() => {}
-                ((), ()) = async { tokio::join!(biased; ask_how_all_do(&this), follows) } => {}
+                ((), ()) = async { tokio::join!(biased; collect_reports(&this), follows) } => {}
             }
         };
         tokio::join!(biased; takes_part, watches, as_member, meet_the_cluster(&this));
@@ -206,7 +206,7 @@ pub(crate) async fn handshake_all(this: Arc<LocalNode>) {
 
 /// Asks every member for its report. The hints in it count among the records that lack a copy. Also
 /// updates the metrics of this node's copies.
-async fn ask_how_all_do(this: &Arc<LocalNode>) {
+async fn collect_reports(this: &Arc<LocalNode>) {
     let mut leader = None;
     loop {
         let before = std::mem::replace(&mut leader, this.leader());
@@ -228,7 +228,7 @@ async fn ask_how_all_do(this: &Arc<LocalNode>) {
             .member_ids()
             .into_iter()
             .filter(|node| *node != this.id);
-        this.meter().set_nodes(this.member_ids().len());
+        this.observer.note_member_count(this.member_ids().len());
         let ask = others.map(|node| async move {
             let answers = this.peers.answers(node);
             let report = this.peers.report(node, REPORT_DEADLINE).await;
@@ -239,7 +239,7 @@ async fn ask_how_all_do(this: &Arc<LocalNode>) {
             if let Ok(report) = report {
                 this.note_hints(node, &report.hints, at);
                 this.progress.note(node, &report);
-                this.hear_of_use(node, &report.used);
+                this.observer.note_key_use(node, &report.used, this.now());
                 this.reports.note(node, report, this.now());
             }
         }

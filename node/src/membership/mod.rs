@@ -1,53 +1,45 @@
 //! This node as a member of its cluster: the other members, the health of all, the changes that
-//! operators make, and what this node stores and answers as a replica.
+//! operators make, and this node's work as a replica.
 //!
-//! [`crate::anti_entropy`], [`crate::read`] and [`crate::write`] are built on [`LocalNode`]. It
-//! knows none of them.
+//! The other [services](crate::services) are built on [`LocalNode`]. It knows none of them.
 
 pub(crate) mod authorities;
-pub(crate) mod backup_erasures;
 pub(crate) mod changes;
-pub(crate) mod client_keys;
 pub(crate) mod clocks;
 pub(crate) mod control_plane;
 pub(crate) mod control_state;
 pub(crate) mod disk_copies;
 pub(crate) mod entries;
-pub(crate) mod erasures;
 pub(crate) mod founder;
 pub(crate) mod handshake;
 pub(crate) mod health;
 pub(crate) mod high_water;
 pub(crate) mod judgement;
+pub(crate) mod leader_contact;
 pub(crate) mod lifecycle;
 pub(crate) mod misconfiguration;
 pub(crate) mod progress;
-pub(crate) mod quotas;
 pub(crate) mod reachability;
 pub(crate) mod readiness;
-pub(crate) mod receipts;
 pub(crate) mod removal;
 pub(crate) mod replica;
 pub(crate) mod report;
 pub(crate) mod shortfalls;
 pub(crate) mod stable_time;
-pub(crate) mod stored_bytes;
 pub(crate) mod sync_progress;
 pub(crate) mod versions;
 
 use crate::clock::NodeClock;
 use crate::control::ControlPlane;
-use crate::identity::NodeSecret;
 use crate::membership::authorities::CachedStandings;
-use crate::membership::client_keys::ClientKeys;
 use crate::membership::control_plane::SupersededNode;
 use crate::membership::disk_copies::FormerAddress;
 use crate::membership::handshake::{NodeInfo, ReceivedGreeting};
 use crate::membership::health::ReplicaHealth;
 use crate::membership::judgement::MemberReports;
+use crate::membership::leader_contact::LeaderContact;
 use crate::membership::progress::MemberProgress;
 use crate::membership::reachability::MembershipView;
-use crate::membership::stored_bytes::StorageTelling;
 use crate::membership::sync_progress::SyncProgress;
 use crate::rpc::{Credentials, RpcPeers};
 use crate::store::local::LocalStore;
@@ -55,9 +47,8 @@ use ::cluster::control::{ControlState, HighWaters, VersionRange};
 use ::cluster::founding::FoundingState;
 use ::cluster::membership::Reachability;
 use ::cluster::{ClusterId, Millis, NodeGeneration, NodeId, NodeKey};
-use api::access::{MachineToken, QuotaMeter};
 use model::Stamp;
-use proto::NodeGreeting;
+use proto::{KeyUse, NodeGreeting};
 use std::collections::BTreeMap;
 use std::num::NonZeroU8;
 use std::sync::atomic::AtomicU16;
@@ -108,10 +99,24 @@ pub(crate) struct NodeComponents {
     pub(crate) has_key: bool,
     /// The secret that seals the high-water mark of this node's control log.
     pub(crate) high_water_secret: [u8; 32],
-    /// Signs receipts.
-    pub(crate) secret: NodeSecret,
-    /// By which this node knows operators on its own machine.
-    pub(crate) machine_token: MachineToken,
+}
+
+/// Follows the control state and the reports of members, on behalf of [`crate::access`].
+///
+/// [`LocalNode`] calls it directly, not through a channel: a revoked key must be refused as soon
+/// as this node has learned of it.
+pub(crate) trait MembershipObserver: std::fmt::Debug + Send + Sync {
+    /// Takes the newest control state, which may be the same as last time.
+    fn learn(&self, state: &ControlState);
+
+    /// Takes the number of members, before each round of reports.
+    fn note_member_count(&self, members: usize);
+
+    /// Takes the use of quotas from another member's report.
+    fn note_key_use(&self, node: NodeId, used: &[KeyUse], now: Millis);
+
+    /// The use of quotas for this node's own report.
+    fn own_key_use(&self, now: Millis) -> Vec<KeyUse>;
 }
 
 /// This node as a member of its cluster.
@@ -138,7 +143,7 @@ pub(crate) struct LocalNode {
     pub(crate) speaks: VersionRange,
     /// The version that this node uses: it is active, and the log was raised to it. 0 before there
     /// is one.
-    goes_by: AtomicU16,
+    version_in_use: AtomicU16,
     /// Which members can be reached, judged by the calls between them and this node.
     reach: watch::Sender<Reachability>,
     former_place: FormerAddress,
@@ -150,13 +155,11 @@ pub(crate) struct LocalNode {
     /// The high-water marks of other nodes' control logs, kept on their behalf.
     high_waters: Mutex<HighWaters>,
     high_water_secret: [u8; 32],
-    secret: NodeSecret,
     /// Set once this node can never take part in the control plane again.
     superseded: OnceLock<SupersededNode>,
     standings: CachedStandings,
-    client_keys: ClientKeys,
-    meter: Arc<QuotaMeter>,
-    storage_telling: StorageTelling,
+    pub(crate) leader_contact: LeaderContact,
+    observer: Arc<dyn MembershipObserver>,
     /// The last greeting of each node.
     greetings: Mutex<BTreeMap<NodeId, NodeGreeting>>,
     progress: MemberProgress,
@@ -166,7 +169,7 @@ pub(crate) struct LocalNode {
 
 impl LocalNode {
     /// A node that has just started and knows no cluster yet.
-    pub(crate) fn new(components: NodeComponents) -> Self {
+    pub(crate) fn new(components: NodeComponents, observer: Arc<dyn MembershipObserver>) -> Self {
         let NodeComponents {
             key,
             speaks,
@@ -180,8 +183,6 @@ impl LocalNode {
             received,
             has_key,
             high_water_secret,
-            secret,
-            machine_token,
         } = components;
         let id = key.node();
         let now = Millis::from(clock.monotonic());
@@ -203,10 +204,9 @@ impl LocalNode {
             received,
             has_key,
             high_water_secret,
-            secret,
             sync_progress: SyncProgress::default(),
             newest: watch::Sender::default(),
-            goes_by: AtomicU16::default(),
+            version_in_use: AtomicU16::default(),
             reach: watch::Sender::default(),
             former_place: FormerAddress::default(),
             founding: watch::Sender::new(FoundingState::Fresh { expect: 1 }),
@@ -214,9 +214,8 @@ impl LocalNode {
             high_waters: Mutex::default(),
             superseded: OnceLock::new(),
             standings: CachedStandings::default(),
-            client_keys: ClientKeys::new(machine_token, now),
-            meter: Arc::default(),
-            storage_telling: StorageTelling::default(),
+            leader_contact: LeaderContact::new(now),
+            observer,
             greetings: Mutex::default(),
             progress: MemberProgress::default(),
             reports: MemberReports::default(),

@@ -18,10 +18,10 @@ use storage::store::{ReadError, StoreReader};
 
 /// The last progress that each member reported.
 #[derive(Debug, Default)]
-pub(crate) struct MemberProgress(Mutex<BTreeMap<NodeId, ToldProgress>>);
+pub(crate) struct MemberProgress(Mutex<BTreeMap<NodeId, ReportedProgress>>);
 
 #[derive(Debug)]
-struct ToldProgress {
+struct ReportedProgress {
     epoch: TableEpoch,
     taken: BTreeSet<Home>,
     can_leave: bool,
@@ -30,31 +30,32 @@ struct ToldProgress {
 impl MemberProgress {
     /// Keeps the progress in a member's report.
     pub(crate) fn note(&self, node: NodeId, report: &NodeReport) {
-        let said = ToldProgress {
+        let reported = ReportedProgress {
             epoch: TableEpoch(report.epoch),
             taken: report.taken.clone(),
             can_leave: report.can_leave,
         };
-        self.insert(node, said);
+        self.insert(node, reported);
     }
 
-    fn insert(&self, node: NodeId, said: ToldProgress) {
+    fn insert(&self, node: NodeId, reported: ReportedProgress) {
         self.0
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .insert(node, said);
+            .insert(node, reported);
     }
 
     /// The homes in transit that each of their owners has copied from every node that holds them,
     /// under the table of `state`.
     pub(crate) fn taken(&self, state: &ControlState) -> BTreeSet<Home> {
-        let said = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let reported = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(table) = state.table() else {
             return BTreeSet::new();
         };
         let has = |home: &Home, node: &NodeId| {
-            said.get(node)
-                .is_some_and(|said| said.epoch == table.epoch() && said.taken.contains(home))
+            reported.get(node).is_some_and(|reported| {
+                reported.epoch == table.epoch() && reported.taken.contains(home)
+            })
         };
         let is_taken = |home: &&Home| table.owners(**home).iter().all(|owner| has(home, owner));
         table.moves().keys().filter(is_taken).copied().collect()
@@ -67,15 +68,19 @@ impl MemberProgress {
 
     /// Those of them that hold no records for others, and take none any more.
     pub(crate) fn empty(&self, state: &ControlState) -> BTreeSet<NodeId> {
-        self.of(state, |said| said.can_leave)
+        self.of(state, |reported| reported.can_leave)
     }
 
-    fn of(&self, state: &ControlState, holds: impl Fn(&ToldProgress) -> bool) -> BTreeSet<NodeId> {
-        let said = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+    fn of(
+        &self,
+        state: &ControlState,
+        holds: impl Fn(&ReportedProgress) -> bool,
+    ) -> BTreeSet<NodeId> {
+        let reported = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let epoch = state.table().map(PlacementTable::epoch);
-        let current = said
+        let current = reported
             .iter()
-            .filter(|(_, said)| Some(said.epoch) == epoch && holds(said));
+            .filter(|(_, reported)| Some(reported.epoch) == epoch && holds(reported));
         current.map(|(node, _)| *node).collect()
     }
 }
@@ -125,12 +130,12 @@ impl LocalNode {
         let drain_state = self
             .health
             .note_drain(is_spare, is_spare && holds_none() && has_none(hints));
-        let said = ToldProgress {
+        let reported = ReportedProgress {
             epoch: self.epoch(),
             taken: self.taken(),
             can_leave: drain_state == DrainState::Ready,
         };
-        self.progress.insert(self.id, said);
+        self.progress.insert(self.id, reported);
     }
 }
 

@@ -1,5 +1,5 @@
-//! Which members this node can reach, by gossip and by calls, and what follows if one of the two
-//! paths is blocked.
+//! Tracks which members this node can reach, by gossip and by calls, and notices when one of the
+//! two paths is blocked.
 //!
 //! The rules are those of [`cluster::membership::Reachability`]. This module makes no calls:
 //! members ask each other for reports every second, and it notes the outcome.
@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 /// For how long a path must be blocked before the log says so: a node that starts gossips before it
 /// answers calls.
-const TOLD_AFTER: Millis = Millis(3_000);
+const WARN_AFTER: Millis = Millis(3_000);
 /// How long a node that is back is asked last, unless it is in sync earlier.
 const BACK_MAX: Millis = Millis(4_000);
 
@@ -160,9 +160,9 @@ impl LocalNode {
     /// The blocked path to each live member, for operators.
     pub(crate) fn closed_ways(&self) -> Vec<(NodeId, String)> {
         let view = self.view.borrow();
-        let told = view.closed.iter().filter_map(|(node, closed)| {
+        let problems = view.closed.iter().filter_map(|(node, closed)| {
             let name = self.called_at(*node);
-            let told = match closed {
+            let problem = match closed {
                 BlockedPath::Nothing | BlockedPath::Everything => return None,
                 BlockedPath::Gossip => {
                     format!("{name} answers calls, and its gossip does not arrive: let UDP pass between the gossip_addr of both")
@@ -172,9 +172,9 @@ impl LocalNode {
                     format!("{name} answers calls, and none of its own arrives at {}: let TCP pass to it", self.info.rpc())
                 }
             };
-            Some((*node, told))
+            Some((*node, problem))
         });
-        told.collect()
+        problems.collect()
     }
 
     fn called_at(&self, node: NodeId) -> String {
@@ -244,14 +244,14 @@ impl LocalNode {
 
 /// Keeps the view of the cluster and the addresses of peers up to date, by gossip and by the
 /// outcome of calls.
-pub(crate) async fn watch_who_is_there(
+pub(crate) async fn detect_failures(
     this: Arc<LocalNode>,
     mut gossip: watch::Receiver<gossip::GossipView>,
     view: watch::Sender<Arc<MembershipView>>,
 ) {
     let mut called = this.reach.subscribe();
     let mut seen = BTreeMap::new();
-    let mut told = BTreeMap::new();
+    let mut warned = BTreeMap::new();
     let mut since = this.now();
     loop {
         let now = {
@@ -272,11 +272,11 @@ pub(crate) async fn watch_who_is_there(
         let closed = view.borrow().closed.clone();
         if closed != seen {
             (seen, since) = (closed, this.now());
-        } else if closed != told && this.now() - since >= TOLD_AFTER {
-            told = closed;
+        } else if closed != warned && this.now() - since >= WARN_AFTER {
+            warned = closed;
             this.closed_ways()
                 .iter()
-                .for_each(|(_, told)| tracing::warn!("{told}"));
+                .for_each(|(_, problem)| tracing::warn!("{problem}"));
         }
         tokio::select! {
             biased;

@@ -31,7 +31,7 @@ impl LocalNode {
                 .await
                 .map(|stored| stored.verdicts);
         }
-        let _under_way = self.must_go_by(epoch).map_err(own_refusal)?;
+        let _under_way = self.must_match_epoch(epoch).map_err(own_refusal)?;
         self.must_take(role).map_err(own_refusal)?;
         if role == model::StoreRole::Owned {
             self.changed(batch.records().iter().map(|stamped| stamped.record.home()));
@@ -87,7 +87,10 @@ impl LocalNode {
     /// # Errors
     ///
     /// [`proto::CallRefusal::StaleEpoch`] or [`proto::CallRefusal::BehindEpoch`].
-    pub(crate) fn must_go_by(&self, epoch: TableEpoch) -> Result<InflightWrites, CallRefusal> {
+    pub(crate) fn must_match_epoch(
+        &self,
+        epoch: TableEpoch,
+    ) -> Result<InflightWrites, CallRefusal> {
         let under_way = self.health.under_way();
         if let Some(why) = self.out_of_service() {
             return Err(CallRefusal::Refused(why));
@@ -104,7 +107,7 @@ impl LocalNode {
 
     /// Checks that records may be stored here in a role: a node that is about to leave keeps
     /// nothing for others any more. Call it while you hold the guard from
-    /// [`LocalNode::must_go_by`].
+    /// [`LocalNode::must_match_epoch`].
     ///
     /// # Errors
     ///
@@ -179,7 +182,7 @@ impl LocalNode {
                 Err(refusal) => *slot = Some(StoreVerdict::Refused(refusal.to_string())),
             }
         }
-        let _under_way = self.must_go_by(epoch)?;
+        let _under_way = self.must_match_epoch(epoch)?;
         self.must_take(role)?;
         if role == model::StoreRole::Owned {
             let home_of = |place: &usize| records.get(*place).map(|record| record.home);

@@ -4,7 +4,7 @@
 
 use crate::control::ControlPlane;
 use crate::membership::LocalNode;
-use crate::membership::judgement::to_tell;
+use crate::membership::judgement::to_wire_finding;
 use crate::membership::reachability::MembershipView;
 use crate::metrics::CopyFigures;
 use ::cluster::anti_entropy::drain_state::DrainState;
@@ -64,8 +64,13 @@ impl LocalNode {
             taken: self.taken(),
             homes_stray: self.count_former_homes(),
             can_leave: self.health.drain_state() == DrainState::Ready,
-            findings: Some(self.own_findings().into_iter().map(to_tell).collect()),
-            used: self.used_keys(),
+            findings: Some(
+                self.own_findings()
+                    .into_iter()
+                    .map(to_wire_finding)
+                    .collect(),
+            ),
+            used: self.observer.own_key_use(self.now()),
         }
     }
 

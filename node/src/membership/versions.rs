@@ -18,7 +18,7 @@ use std::time::Duration;
 const RAISE_EVERY: Duration = Duration::from_millis(200);
 
 /// Uses every version as it becomes active, until the node stops.
-pub(crate) async fn go_by_the_active(this: Arc<LocalNode>) {
+pub(crate) async fn follow_active_version(this: Arc<LocalNode>) {
     let mut newest = this.newest.subscribe();
     loop {
         let active = newest.borrow_and_update().active_version();
@@ -30,7 +30,7 @@ pub(crate) async fn go_by_the_active(this: Arc<LocalNode>) {
                 tracing::warn!(%version, ?error, "log cannot be raised to the active version yet");
                 tokio::time::sleep(RAISE_EVERY).await;
             }
-            this.goes_by.store(version.0, Ordering::Release);
+            this.version_in_use.store(version.0, Ordering::Release);
             tracing::info!(%version, "this node uses the active version now");
         }
         if newest.changed().await.is_err() {
@@ -42,7 +42,8 @@ pub(crate) async fn go_by_the_active(this: Arc<LocalNode>) {
 impl LocalNode {
     /// The version that this node uses; none before there is a cluster.
     pub(crate) fn version(&self) -> Option<FormatVersion> {
-        Some(FormatVersion(self.goes_by.load(Ordering::Acquire))).filter(|version| version.0 > 0)
+        Some(FormatVersion(self.version_in_use.load(Ordering::Acquire)))
+            .filter(|version| version.0 > 0)
     }
 
     /// Whether this node may send what a version introduced.

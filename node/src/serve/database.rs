@@ -1,7 +1,5 @@
-//! The database that the HTTP interface asks: the cluster for claims, this node's own store for
-//! what is its own.
-//!
-//! It holds no rule of its own.
+//! The [`Database`] behind the HTTP interface. It passes requests to the node's services, or to its
+//! own store.
 
 use crate::audit::{AuditEntry, AuditSender, search};
 use crate::backup::BackupOrder;
@@ -9,7 +7,7 @@ use crate::feed::FeedRelays;
 use crate::login::PeopleLogin;
 use crate::membership::judgement::finding;
 use crate::read::error::to_client_error;
-use crate::services::ClusterNode;
+use crate::services::NodeServices;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::local::stopping;
 use crate::store::state::NodeState;
@@ -48,7 +46,7 @@ use tokio::sync::{mpsc, oneshot};
 pub(super) struct NodeDatabase {
     pub(super) identity: NodeIdentity,
     pub(super) engine: &'static str,
-    pub(super) cluster: ClusterNode,
+    pub(super) services: NodeServices,
     pub(super) relays: FeedRelays,
     pub(super) audit: AuditSender,
     pub(super) reader: StoreReader,
@@ -57,7 +55,7 @@ pub(super) struct NodeDatabase {
     pub(super) blocking_pool: BlockingPool,
     /// One place, apart from those of clients.
     pub(super) compactions: BlockingPool,
-    /// Who makes backups; nobody where none are kept.
+    /// `None` if this node keeps no backups.
     pub(super) backups: Option<KeptBackups>,
     pub(super) state: Arc<NodeState>,
     pub(super) write_deadline: Duration,
@@ -93,9 +91,9 @@ impl Database for SharedDatabase {
             let begun = self.monotonic();
             // A write answers by its deadline; what stands in the way of even that, a stuck disk
             // for one, is cut off here.
-            let deadline = self.0.write_deadline + self.0.cluster.node.settings.owner_deadline;
+            let deadline = self.0.write_deadline + self.0.services.node.settings.owner_deadline;
             let submitted =
-                tokio::time::timeout(deadline, self.0.cluster.writes.submit(envelopes, terms))
+                tokio::time::timeout(deadline, self.0.services.writes.submit(envelopes, terms))
                     .await;
             self.0
                 .state
@@ -106,23 +104,23 @@ impl Database for SharedDatabase {
     }
 
     fn proofs(&self, id: RecordId, home: Home) -> DatabaseFuture<'_, Vec<StorageProof>> {
-        Box::pin(self.0.cluster.writes.proofs(id, home))
+        Box::pin(self.0.services.writes.proofs(id, home))
     }
 
     fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>> {
-        Box::pin(self.0.cluster.queries.search(plan))
+        Box::pin(self.0.services.queries.search(plan))
     }
 
     fn count_claims(
         &self,
         plan: CountPlan,
     ) -> DatabaseFuture<'_, Result<Vec<(String, u64)>, ReadError>> {
-        Box::pin(self.0.cluster.queries.count_claims(plan))
+        Box::pin(self.0.services.queries.count_claims(plan))
     }
 
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>> {
         Box::pin(async move {
-            let page = self.0.cluster.queries.query(plan).await?;
+            let page = self.0.services.queries.query(plan).await?;
             match page.damaged.first() {
                 Some(damaged) if page.answers.is_empty() && page.next.is_none() => {
                     Err(ReadError::NotReady {
@@ -142,11 +140,11 @@ impl Database for SharedDatabase {
         id: RecordId,
         subject: Option<Subject>,
     ) -> DatabaseFuture<'_, Result<StoredEnvelope, RecordError>> {
-        Box::pin(async move { self.0.cluster.queries.record(id, subject).await })
+        Box::pin(async move { self.0.services.queries.record(id, subject).await })
     }
 
     fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>> {
-        Box::pin(self.0.cluster.queries.source(id))
+        Box::pin(self.0.services.queries.source(id))
     }
 
     fn trace(
@@ -154,7 +152,7 @@ impl Database for SharedDatabase {
         id: RecordId,
         subject: Option<Subject>,
     ) -> DatabaseFuture<'_, Result<RecordTrace, RecordError>> {
-        Box::pin(async move { self.0.cluster.queries.trace(id, subject).await })
+        Box::pin(async move { self.0.services.queries.trace(id, subject).await })
     }
 
     fn gold_standards(
@@ -162,11 +160,11 @@ impl Database for SharedDatabase {
         after: Stamp,
         limit: usize,
     ) -> DatabaseFuture<'_, Result<GoldPage, ReadError>> {
-        Box::pin(self.0.cluster.queries.gold_standards(after, limit))
+        Box::pin(self.0.services.queries.gold_standards(after, limit))
     }
 
     fn predicates(&self) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
-        Box::pin(self.0.cluster.queries.predicates())
+        Box::pin(self.0.services.queries.predicates())
     }
 
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
@@ -206,8 +204,8 @@ impl Database for SharedDatabase {
 
     fn erase(&self, id: RecordId) -> DatabaseFuture<'_, Result<ErasureReceipt, EraseError>> {
         Box::pin(async move {
-            if !self.0.cluster.node.is_alone() {
-                return self.0.cluster.node.erase_everywhere(id).await;
+            if !self.0.services.node.is_alone() {
+                return self.0.services.erasures.erase_everywhere(id).await;
             }
             let (reply, answer) = oneshot::channel();
             let stopping = |_| EraseError::Submit(stopping());
@@ -225,12 +223,12 @@ impl Database for SharedDatabase {
         order: ErasureOrder,
     ) -> DatabaseFuture<'_, Result<BackupCopies, EraseError>> {
         Box::pin(async move {
-            let node = &self.0.cluster.node;
+            let erasures = &self.0.services.erasures;
             let mut copies = BackupCopies::default();
             if order.backups {
-                copies.nodes = node.erase_in_backups(order.id).await?;
+                copies.nodes = erasures.erase_in_backups(order.id).await?;
             } else if let Some(backups) = &self.0.backups {
-                copies.until_ms = node.in_backups_until(order.id, backups.keep_days).await;
+                copies.until_ms = erasures.in_backups_until(order.id, backups.keep_days).await;
             }
             Ok(copies)
         })
@@ -283,14 +281,14 @@ impl Database for SharedDatabase {
     }
 
     fn cluster(&self) -> DatabaseFuture<'_, Result<api::database::Cluster, ReadError>> {
-        Box::pin(async { Ok(self.0.cluster.node.described()) })
+        Box::pin(async { Ok(self.0.services.node.described()) })
     }
 
     fn set_replication_factor(
         &self,
         copies: NonZeroU8,
     ) -> DatabaseFuture<'_, Result<(), ReadError>> {
-        Box::pin(self.0.cluster.node.set_replication_factor(copies))
+        Box::pin(self.0.services.node.set_replication_factor(copies))
     }
 
     fn change(
@@ -298,35 +296,35 @@ impl Database for SharedDatabase {
         change: MembershipChange,
         plan_only: bool,
     ) -> DatabaseFuture<'_, Result<ChangeReceipt, ChangeError>> {
-        Box::pin(self.0.cluster.node.change(change, plan_only))
+        Box::pin(self.0.services.node.change(change, plan_only))
     }
 
     fn authorities(&self) -> CurrentAuthorities {
-        self.0.cluster.node.authorities()
+        self.0.services.node.authorities()
     }
 
     fn rule(&self, ruling: OperatorRuling) -> DatabaseFuture<'_, Result<DatedRuling, ChangeError>> {
-        Box::pin(self.0.cluster.node.rule(ruling))
+        Box::pin(self.0.services.node.rule(ruling))
     }
 
     fn key_ring(&self) -> Arc<KeyRing> {
-        self.0.cluster.node.key_ring()
+        self.0.services.access.key_ring()
     }
 
     fn meter(&self) -> Arc<QuotaMeter> {
-        self.0.cluster.node.meter()
+        self.0.services.access.meter()
     }
 
     fn knows_keys(&self) -> bool {
-        self.0.cluster.node.table().is_some()
+        self.0.services.node.table().is_some()
     }
 
     fn hears_of_keys(&self) -> bool {
-        self.0.cluster.node.hears_of_keys()
+        self.0.services.access.hears_of_keys()
     }
 
     fn keys(&self) -> Vec<ClientKey> {
-        self.0.cluster.node.client_keys()
+        self.0.services.access.client_keys()
     }
 
     fn issue_key(&self, new: NewKey) -> DatabaseFuture<'_, Result<IssuedKey, ChangeError>> {
@@ -346,7 +344,11 @@ impl Database for SharedDatabase {
                 let first = self.query(QueryPlan::every(Rule::None.into())).await;
                 first.map_err(ChangeError::Read)?.answers.is_empty()
             };
-            self.0.cluster.node.issue_key(new, secret, is_empty).await
+            self.0
+                .services
+                .access
+                .issue_key(new, secret, is_empty)
+                .await
         })
     }
 
@@ -359,7 +361,7 @@ impl Database for SharedDatabase {
             let nobody = LoginError::Refused("nobody logs in here");
             let login = self.0.login.as_ref().ok_or(nobody)?;
             let new = login.admit(&token, self.wall_ms()).await?;
-            tracing::info!(name = new.name, "somebody logs in");
+            tracing::info!(name = new.name, "login token accepted");
             self.issue_key(new).await.map_err(LoginError::Change)
         })
     }
@@ -369,7 +371,7 @@ impl Database for SharedDatabase {
         id: KeyId,
         at: Option<u64>,
     ) -> DatabaseFuture<'_, Result<Option<ClientKey>, ChangeError>> {
-        Box::pin(self.0.cluster.node.end_key(id, at))
+        Box::pin(self.0.services.access.end_key(id, at))
     }
 
     fn enrol(
@@ -378,19 +380,19 @@ impl Database for SharedDatabase {
         agent: AgentId,
         max: u32,
     ) -> DatabaseFuture<'_, Result<bool, ChangeError>> {
-        Box::pin(self.0.cluster.node.enrol(key, agent, max))
+        Box::pin(self.0.services.access.enrol(key, agent, max))
     }
 
     fn nodes(&self) -> DatabaseFuture<'_, Result<Vec<NodeView>, ReadError>> {
-        Box::pin(async { Ok(self.0.cluster.node.nodes().await) })
+        Box::pin(async { Ok(self.0.services.node.nodes().await) })
     }
 
     fn repair(&self) -> RepairStatus {
-        self.0.cluster.repair.repair_now()
+        self.0.services.repair.repair_now()
     }
 
     fn steer_repair(&self, steering: RepairSteering) {
-        self.0.cluster.repair.steer_repair(steering);
+        self.0.services.repair.steer_repair(steering);
     }
 
     fn identity(&self) -> NodeIdentity {
@@ -398,13 +400,13 @@ impl Database for SharedDatabase {
     }
 
     fn versions(&self) -> Versions {
-        let speaks = self.0.cluster.node.speaks;
+        let speaks = self.0.services.node.speaks;
         Versions {
             speaks: Speaks {
                 min: speaks.min.0,
                 max: speaks.max.0,
             },
-            active: self.0.cluster.node.version().map(|version| version.0),
+            active: self.0.services.node.version().map(|version| version.0),
         }
     }
 
@@ -414,7 +416,7 @@ impl Database for SharedDatabase {
 
     fn findings(&self) -> Vec<ReportedFinding> {
         self.0
-            .cluster
+            .services
             .node
             .own_findings()
             .into_iter()
@@ -423,7 +425,7 @@ impl Database for SharedDatabase {
     }
 
     fn judgement(&self) -> NodeJudgement {
-        self.0.cluster.node.judged()
+        self.0.services.node.judged()
     }
 
     fn metrics(&self) -> String {
@@ -435,13 +437,13 @@ impl Database for SharedDatabase {
         self.0
             .state
             .metrics
-            .set_findings(&self.0.cluster.node.judged_for_metrics().findings);
+            .set_findings(&self.0.services.node.judged_for_metrics().findings);
         self.0.state.metrics.set_repair(&self.repair());
         self.0
             .state
             .metrics
             .keys
-            .set(self.0.cluster.node.meter().totals());
+            .set(self.0.services.access.meter().totals());
         self.0
             .state
             .metrics
@@ -572,7 +574,7 @@ impl NodeDatabase {
             findings::NodePart::Cluster,
         ];
         let mut failing: BTreeMap<findings::NodePart, Vec<String>> = BTreeMap::new();
-        for finding in self.cluster.node.own_findings() {
+        for finding in self.services.node.own_findings() {
             if let Some(part) = finding
                 .part()
                 .filter(|_| finding.severity == findings::FindingSeverity::RefusesTraffic)
@@ -601,7 +603,7 @@ impl NodeDatabase {
             .filter(|part| !ALWAYS.contains(part))
             .copied()
             .collect();
-        let told = |part: findings::NodePart| {
+        let describe = |part: findings::NodePart| {
             let why = failing.get(&part).map(|why| why.join("; "));
             ReadinessPart {
                 name: part.as_str().to_owned(),
@@ -609,7 +611,7 @@ impl NodeDatabase {
                 detail: why.unwrap_or_else(|| well(part).to_owned()),
             }
         };
-        ALWAYS.into_iter().chain(others).map(told).collect()
+        ALWAYS.into_iter().chain(others).map(describe).collect()
     }
 
     fn status(&self) -> NodeStatus {

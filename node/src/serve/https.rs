@@ -1,7 +1,7 @@
 //! TLS on the listeners for clients and operators: one certificate for both, read from its files at
 //! the start and at each SIGHUP.
 //!
-//! Clients show no certificate. What they may ask is not decided here.
+//! Clients show no certificate. Their access keys decide their rights.
 
 use crate::accept::{ConnectionFilter, TakenConnection};
 use crate::settings::Settings;

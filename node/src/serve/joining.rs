@@ -5,33 +5,31 @@
 //! plane is that of any cluster, so its decisions remain valid when it gets a key and others join.
 
 use super::StartError;
+use crate::access::stored_bytes;
 use crate::advertise::{AdvertisedAddresses, Advertiser};
 use crate::anti_entropy::{corruption_repair, handover, hint_delivery, salvage, sessions};
 use crate::cluster_key::ClusterKeyFile;
+use crate::erasure;
 use crate::founding_file;
 use crate::gossip::{GossipHandle, GossipWatch};
 use crate::identity::NodeSecret;
-use crate::membership::erasures::carry_out;
 use crate::membership::founder::{self, ClusterBelonging};
 use crate::membership::handshake::{NodeInfo, ReceivedGreeting};
 use crate::membership::lifecycle::ClusterLife;
-use crate::membership::reachability::{MembershipView, watch_who_is_there};
-use crate::membership::versions::go_by_the_active;
-use crate::membership::{
-    CoordinatorSettings, LocalNode, NodeComponents, stable_time, stored_bytes,
-};
+use crate::membership::reachability::{MembershipView, detect_failures};
+use crate::membership::versions::follow_active_version;
+use crate::membership::{CoordinatorSettings, LocalNode, NodeComponents, stable_time};
 use crate::metrics::NodeMetrics;
 use crate::rpc::{Credentials, NodeCertificate, RpcPeers, RpcServer};
 use crate::serve::key_reload::KeyReload;
-use crate::serve::peer_service::ClusterService;
-use crate::services::ClusterNode;
+use crate::serve::peer_service::PeerService;
+use crate::services::NodeServices;
 use crate::settings::Settings;
 use crate::store::local::LocalStore;
 use crate::world::{DatagramSocket, World};
 use ::cluster::ClusterId;
 use ::cluster::founding::{FoundingList, FoundingPromise, FoundingState};
 use ::cluster::membership::{self, ClusterKey, Membership};
-use api::access::MachineToken;
 use std::io;
 use std::net::SocketAddr;
 use std::num::NonZeroU8;
@@ -70,7 +68,7 @@ pub(super) struct ClusterListeners {
 /// A node's part in its cluster, with its tasks. Dropping it ends them.
 #[derive(Debug)]
 pub(super) struct ClusterHandle {
-    pub(super) cluster: ClusterNode,
+    pub(super) services: NodeServices,
     pub(super) tasks: JoinSet<()>,
     /// Reloads the cluster key; `None` for a node that has none.
     pub(super) lock: Option<KeyReload>,
@@ -197,7 +195,7 @@ impl ClusterListeners {
         let (received, greetings) = mpsc::channel(GREETINGS_MAX);
         let peers = RpcPeers::new(world, Arc::clone(&credentials));
         let server_credentials = Arc::clone(&credentials);
-        let cluster = assemble(
+        let services = assemble(
             NodeParts {
                 settings,
                 world,
@@ -214,7 +212,7 @@ impl ClusterListeners {
         world.entropy.fill(&mut seed).map_err(randomness)?;
         let own = membership::MemberIdentity {
             id: me,
-            generation: cluster.node.generation(),
+            generation: services.node.generation(),
             gossip: addresses.gossip,
             rpc: addresses.rpc,
             api: addresses.clients,
@@ -225,14 +223,14 @@ impl ClusterListeners {
             &keys,
             founded,
             &seed,
-            cluster.node.now(),
+            services.node.now(),
         );
         let membership = membership.map_err(|error| StartError::System {
             what: "membership",
             source: io::Error::other(error),
         })?;
-        let advertised = cluster.node.info.addresses.clone();
-        let control = cluster.node.control_states();
+        let advertised = services.node.info.addresses.clone();
+        let control = services.node.control_states();
         let known = GossipWatch {
             seeds: settings.seeds.clone(),
             control,
@@ -244,24 +242,25 @@ impl ClusterListeners {
             world,
             settings,
             &key,
-            Arc::clone(&cluster.node.credentials),
+            Arc::clone(&services.node.credentials),
             gossip.keys(),
             metrics,
         );
         let refused = metrics.connections_refused.clone();
         let mut tasks = JoinSet::new();
         let watch = &world.tasks;
-        let node = || Arc::clone(&cluster.node);
-        let repair = || Arc::clone(&cluster.repair);
-        let service = Arc::new(ClusterService(cluster.clone()));
+        let node = || Arc::clone(&services.node);
+        let repair = || Arc::clone(&services.repair);
+        let service = Arc::new(PeerService(services.clone()));
         let calls = server.serve(service, server_credentials, refused, stop);
         tasks.spawn(watch.watch("calls", calls));
-        let members = watch_who_is_there(node(), gossip.view(), publisher);
+        let members = detect_failures(node(), gossip.view(), publisher);
         tasks.spawn(watch.watch("failure-detector", members));
         tasks.spawn(watch.watch("address", advertiser.follow(advertised, gossip.view())));
-        tasks.spawn(watch.watch("version", go_by_the_active(node())));
-        tasks.spawn(watch.watch("erasures", member_only(node(), carry_out(node()))));
-        let storage = member_only(node(), stored_bytes::tell(node()));
+        tasks.spawn(watch.watch("version", follow_active_version(node())));
+        let erasures = erasure::records::carry_out(Arc::clone(&services.erasures));
+        tasks.spawn(watch.watch("erasures", member_only(node(), erasures)));
+        let storage = member_only(node(), stored_bytes::run(Arc::clone(&services.access)));
         tasks.spawn(watch.watch("stored bytes", storage));
         let sync = sessions::run(repair(), jitter(world)?);
         tasks.spawn(watch.watch("stable time", member_only(node(), stable_time::run(node()))));
@@ -287,7 +286,7 @@ impl ClusterListeners {
         };
         tasks.spawn(watch.watch("membership", life.live()));
         Ok(ClusterHandle {
-            cluster,
+            services,
             tasks,
             lock: Some(lock),
         })
@@ -336,14 +335,15 @@ pub(super) async fn alone(
     let peers = RpcPeers::new(&world, Arc::clone(&credentials));
     let (_, view) = watch::channel(Arc::new(MembershipView::default()));
     let (received, _) = mpsc::channel(GREETINGS_MAX);
-    let cluster = assemble(parts, info, (peers, credentials), view, received);
-    let node = Arc::clone(&cluster.node);
+    let services = assemble(parts, info, (peers, credentials), view, received);
+    let node = Arc::clone(&services.node);
     node.set_founding(FoundingState::Founded(founder.cluster()));
     let mut tasks = JoinSet::new();
     let watch = world.tasks.clone();
-    tasks.spawn(watch.watch("version", go_by_the_active(Arc::clone(&node))));
+    tasks.spawn(watch.watch("version", follow_active_version(Arc::clone(&node))));
     tasks.spawn(watch.watch("stable time", stable_time::run(Arc::clone(&node))));
-    tasks.spawn(watch.watch("stored bytes", stored_bytes::tell(Arc::clone(&node))));
+    let storage = stored_bytes::run(Arc::clone(&services.access));
+    tasks.spawn(watch.watch("stored bytes", storage));
     let one = Arc::clone(&node);
     let takes_part = async move {
         one.take_part(&world, &data_dir, &ClusterBelonging::Founder(founder))
@@ -359,7 +359,7 @@ pub(super) async fn alone(
     };
     tokio::time::timeout(KNOWN_DEADLINE, is_known).await.ok(); // until then it is not ready
     Ok(ClusterHandle {
-        cluster,
+        services,
         tasks,
         lock: None,
     })
@@ -376,7 +376,7 @@ fn assemble(
     (peers, credentials): (RpcPeers, Arc<Credentials>),
     view: watch::Receiver<Arc<MembershipView>>,
     received: mpsc::Sender<ReceivedGreeting>,
-) -> ClusterNode {
+) -> NodeServices {
     let components = NodeComponents {
         key: identity.node_key(),
         speaks: world.speaks,
@@ -398,10 +398,8 @@ fn assemble(
         received,
         has_key: settings.cluster_key_file.is_some(),
         high_water_secret: identity.derived_key(HIGH_WATER_KEY),
-        secret: identity.clone(),
-        machine_token: MachineToken::new(&identity.machine_secret()),
     };
-    ClusterNode::new(components, settings.repair_bytes_per_second)
+    NodeServices::new(components, identity, settings.repair_bytes_per_second)
 }
 
 /// Random numbers up to a limit, good enough to keep nodes out of step. Only the seed comes from

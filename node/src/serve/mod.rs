@@ -32,24 +32,24 @@ pub use restore::{LogCopy, RestoreOrder, RestoreReport, restore, restore_from};
 pub use undo::undo_init;
 pub use verify::{VerifyReport, verify, verify_backup};
 
+use crate::access::client_keys::warn_if_open;
 use crate::advertise::UnknownHost;
 use crate::audit::{self, AuditSender};
 use crate::backup::{self, NodeBackups};
 use crate::cluster_key::ClusterKeyError;
 use crate::crashes;
+use crate::erasure;
 use crate::feed::FeedRelays;
 pub use crate::founding_file::KeptError;
 use crate::identity::{IdentityError, NodeSecret};
 use crate::login::PeopleLogin;
-use crate::membership::backup_erasures;
-use crate::membership::client_keys::warn_if_open;
 use crate::metrics::NodeMetrics;
 use crate::rpc::NoCertificate;
 pub use crate::serve::https::CertificateError;
 use crate::serve::https::HttpsCertificate;
 pub use crate::serve::key_reload::KeepKeys;
 use crate::serve::key_reload::KeyReload;
-use crate::services::ClusterNode;
+use crate::services::NodeServices;
 use crate::settings::Settings;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::loops::{start_loops, start_text_index};
@@ -72,8 +72,8 @@ use tokio::task::JoinSet;
 
 /// The most requests for a backup that wait.
 const BACKUPS_ORDERED_MAX: usize = 8;
-/// How long a node that stops may take to tell the others what clients stored last.
-const LAST_WORDS_MAX: Duration = Duration::from_secs(1);
+/// How long a node that stops may take to publish the bytes that clients stored last.
+const LAST_PUBLISH_DEADLINE: Duration = Duration::from_secs(1);
 
 /// Why a node did not start.
 #[derive(Debug, thiserror::Error)]
@@ -285,7 +285,7 @@ impl RunningNode {
             local: local.clone(),
         };
         let ClusterHandle {
-            cluster,
+            services,
             mut tasks,
             lock,
         } = match cluster_listeners {
@@ -294,7 +294,7 @@ impl RunningNode {
             }
             None => joining::alone(parts, client_addr).await?,
         };
-        let backups = keep_backups(settings, &world, &identity, &cluster, &mut tasks);
+        let backups = keep_backups(settings, &world, &identity, &services, &mut tasks);
         let compactions = BlockingPool::new(1, workers.clone());
         let compaction = crate::store::compaction::run(
             for_compactions,
@@ -303,8 +303,8 @@ impl RunningNode {
             Arc::clone(&state),
         );
         tasks.spawn(world.tasks.watch("compaction", compaction));
-        warn_if_reachable(settings, &world, &cluster, &mut tasks);
-        let similarity = Arc::clone(&cluster.queries).follow_log();
+        warn_if_reachable(settings, &world, &services, &mut tasks);
+        let similarity = Arc::clone(&services.queries).follow_log();
         tasks.spawn(world.tasks.watch("similarity-index", similarity));
         let readers_max = usize::try_from(settings.feed_readers_max).unwrap_or(usize::MAX);
         let database = Arc::new(NodeDatabase {
@@ -314,8 +314,8 @@ impl RunningNode {
             },
             engine: engine.as_str(),
             audit,
-            relays: FeedRelays::new(cluster.clone(), readers_max, stop.clone()),
-            cluster,
+            relays: FeedRelays::new(services.clone(), readers_max, stop.clone()),
+            services,
             reader,
             writer: local.writer,
             maintenance: Mutex::new(for_operators),
@@ -425,9 +425,11 @@ impl RunningNode {
             tokio::time::sleep(self.notice).await;
         }
         self.stopping.send_replace(true);
-        let node = self.database.upgrade();
-        let node = node.map(|database| Arc::clone(&database.cluster.node));
-        let control = node.as_ref().and_then(|node| node.control());
+        let database = self.database.upgrade();
+        let control = database
+            .as_ref()
+            .and_then(|database| database.services.node.control());
+        let access = database.map(|database| Arc::clone(&database.services.access));
         let Self {
             mut servers,
             mut tasks,
@@ -443,9 +445,10 @@ impl RunningNode {
             servers.abort();
             servers.await.ok(); // it was cancelled, as asked
         }
-        if let Some(node) = node {
-            let told = tokio::time::timeout(LAST_WORDS_MAX, node.tell_stored_bytes());
-            told.await.ok(); // else the last seconds are forgotten, as after a crash
+        if let Some(access) = access {
+            let published =
+                tokio::time::timeout(LAST_PUBLISH_DEADLINE, access.publish_stored_bytes());
+            published.await.ok(); // else the last seconds are forgotten, as after a crash
         }
         tasks.shutdown().await;
         if let Some(control) = control {
@@ -462,12 +465,12 @@ impl RunningNode {
 fn warn_if_reachable(
     settings: &Settings,
     world: &World,
-    cluster: &ClusterNode,
+    services: &NodeServices,
     tasks: &mut JoinSet<()>,
 ) {
     let addresses = [settings.bind_addr, settings.admin_addr];
     if addresses.iter().any(|address| !address.ip().is_loopback()) {
-        let warning = warn_if_open(Arc::clone(&cluster.node));
+        let warning = warn_if_open(Arc::clone(&services.access));
         tasks.spawn(world.tasks.watch_part("open access", warning));
     }
 }
@@ -478,13 +481,13 @@ fn keep_backups(
     settings: &Settings,
     world: &World,
     identity: &NodeSecret,
-    cluster: &ClusterNode,
+    services: &NodeServices,
     tasks: &mut JoinSet<()>,
 ) -> Option<KeptBackups> {
-    let backups = make_backups(settings, world, identity, cluster, tasks);
+    let backups = make_backups(settings, world, identity, services, tasks);
     // A node without backups has to say so when others wait for it.
-    let erasures = backup_erasures::carry_out(Arc::clone(&cluster.node), backups.clone());
-    let erasures = joining::member_only(Arc::clone(&cluster.node), erasures);
+    let erasures = erasure::backups::carry_out(Arc::clone(&services.erasures), backups.clone());
+    let erasures = joining::member_only(Arc::clone(&services.node), erasures);
     tasks.spawn(world.tasks.watch("erasures in backups", erasures));
     Some(KeptBackups {
         orders: backups?,
@@ -496,7 +499,7 @@ fn make_backups(
     settings: &Settings,
     world: &World,
     identity: &NodeSecret,
-    cluster: &ClusterNode,
+    services: &NodeServices,
     tasks: &mut JoinSet<()>,
 ) -> Option<mpsc::Sender<backup::BackupOrder>> {
     let terms = backup::BackupTerms {
@@ -508,9 +511,9 @@ fn make_backups(
     let archive = NodeBackups {
         node: identity.name(),
         terms,
-        local: cluster.node.store.clone(),
-        clock: Arc::clone(&cluster.node.clock),
-        newest: cluster.node.control_states(),
+        local: services.node.store.clone(),
+        clock: Arc::clone(&services.node.clock),
+        newest: services.node.control_states(),
     };
     tasks.spawn(world.tasks.watch("backup", backup::run(archive, ordered)));
     Some(orders)

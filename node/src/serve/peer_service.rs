@@ -1,15 +1,18 @@
 //! The calls that this node answers for other nodes.
 //!
-//! They read and write this node's own store and nothing else, so a call never leads to another
-//! call. There are two exceptions: a newer placement table is fetched, and the call of a removed
-//! node may lead to others, since removed nodes are never called.
+//! They read and write this node's own store and nothing else, so a call leads to no other call,
+//! with three exceptions:
+//!
+//! - A newer placement table is fetched.
+//! - `greet` calls back if it is asked to. That second greeting asks for no call back.
+//! - The call of a removed node may lead to others, since removed nodes are never called.
 
 use crate::anti_entropy::hint_delivery::synced;
 use crate::feed;
 use crate::read::ask::fetch;
 use crate::read::scan;
 use crate::rpc::{CallingNode, PageSink, RpcService, encoding};
-use crate::services::ClusterNode;
+use crate::services::NodeServices;
 use ::cluster::NodeKey;
 use model::RecordId;
 use proto::limits::{FETCH_IDS_MAX, MESSAGE_BYTES_FULL};
@@ -24,11 +27,11 @@ use proto::{
 use std::sync::Arc;
 use storage::store::ReadError;
 
-/// The service of a cluster's node.
+/// Answers the calls of other nodes.
 #[derive(Clone, Debug)]
-pub(crate) struct ClusterService(pub(crate) ClusterNode);
+pub(crate) struct PeerService(pub(crate) NodeServices);
 
-impl RpcService for ClusterService {
+impl RpcService for PeerService {
     async fn catch_up(&self, caller: CallingNode) {
         let members = self.0.node.member_ids();
         // A node that knows no members has just joined, and can ask only the caller.
@@ -147,7 +150,7 @@ impl RpcService for ClusterService {
     ) -> Result<ConfirmReply, CallRefusal> {
         let ConfirmRequest { ids, is_signed } = request;
         let proofs = if is_signed {
-            self.0.node.vouch(ids.clone()).await?
+            self.0.writes.vouch(ids.clone()).await?
         } else {
             Vec::new()
         };

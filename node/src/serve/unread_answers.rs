@@ -159,7 +159,7 @@ mod tests {
     const PAUSE: Duration = Duration::from_secs(30);
 
     #[tokio::test(start_paused = true)]
-    async fn an_answer_that_nobody_reads_ends_while_others_on_its_connection_go_on() {
+    async fn unread_answer_ends_while_others_on_its_connection_go_on() {
         let held = Arc::new(());
         let long = {
             let held = Arc::clone(&held);

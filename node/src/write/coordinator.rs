@@ -98,7 +98,8 @@ impl WriteCoordinator {
         }
         let permit = Arc::new(self.node.store.permit(envelopes.len()).await?);
         let verified = self.node.store.verify(envelopes).await?;
-        let mut verdicts = vec![Err(SubmitError::Fault); verified.len()]; // until its group has answered
+        // A verdict is a fault until its group has answered.
+        let mut verdicts = vec![Err(SubmitError::Fault); verified.len()];
         let mut records = Vec::new();
         let mut votes = Vec::new();
         let mut copied = Vec::new();
@@ -125,12 +126,12 @@ impl WriteCoordinator {
             }
         }
         self.copy(copied, &verdicts).await;
-        self.tell_of_targets(votes, &mut verdicts).await;
+        self.note_known_targets(votes, &mut verdicts).await;
         Ok(verdicts)
     }
 
     /// Notes in the receipts of accepted votes whether their targets are known.
-    async fn tell_of_targets(
+    async fn note_known_targets(
         self: &Arc<Self>,
         mut votes: Vec<(usize, Box<model::Vote>)>,
         verdicts: &mut SubmitResults,

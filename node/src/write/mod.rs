@@ -1,4 +1,4 @@
-//! The write path: the coordinator, the routing table, and the count of replies.
+//! The write path: the coordinator, the routing table, the count of replies, and signed receipts.
 //!
 //! [`cluster::replication::write`] decides which nodes a write waits for.
 
@@ -7,6 +7,7 @@ pub(crate) mod receipt;
 pub(crate) mod replies;
 pub(crate) mod routing;
 
+use crate::identity::NodeSecret;
 use crate::membership::LocalNode;
 use crate::read::QueryCoordinator;
 use crate::write::routing::RoutingTable;
@@ -19,6 +20,8 @@ pub(crate) struct WriteCoordinator {
     node: Arc<LocalNode>,
     /// Looks up the targets of votes, and for dry runs the records themselves.
     queries: Arc<QueryCoordinator>,
+    /// Signs receipts.
+    secret: NodeSecret,
     /// Where records go, by the newest control state at the time of the last write.
     routing: Mutex<Arc<RoutingTable>>,
     /// The timeout for owners, from how long they took to sync lately.
@@ -27,10 +30,15 @@ pub(crate) struct WriteCoordinator {
 
 impl WriteCoordinator {
     /// A coordinator that has written nothing yet.
-    pub(crate) fn new(node: Arc<LocalNode>, queries: Arc<QueryCoordinator>) -> Self {
+    pub(crate) fn new(
+        node: Arc<LocalNode>,
+        queries: Arc<QueryCoordinator>,
+        secret: NodeSecret,
+    ) -> Self {
         Self {
             node,
             queries,
+            secret,
             routing: Mutex::new(Arc::new(RoutingTable::of(Arc::default()))),
             owner_timeout: Mutex::default(),
         }

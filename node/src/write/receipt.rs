@@ -4,7 +4,8 @@ use crate::write::WriteCoordinator;
 use ::cluster::{NodeId, NodeKey};
 use futures_util::future::join_all;
 use model::{Home, RecordId, StorageProof};
-use proto::ConfirmRequest;
+use proto::{CallRefusal, ConfirmRequest};
+use storage::store::{IdLookup, ReadError, StoreReader};
 
 impl WriteCoordinator {
     /// The signatures of the owners that have synced a record, and of stand-ins where fewer owners
@@ -27,6 +28,23 @@ impl WriteCoordinator {
         proofs
     }
 
+    /// Signs for each of these records that this node has synced, be it as a hint. Each signature
+    /// takes some 20 us.
+    pub(crate) async fn vouch(
+        &self,
+        ids: Vec<RecordId>,
+    ) -> Result<Vec<(RecordId, StorageProof)>, CallRefusal> {
+        let epoch = self.node.epoch().0;
+        let held = self.node.read(move |reader| {
+            let held = |id| Ok(accepted_at(reader, &id)?.map(|stamp| (id, stamp)));
+            ids.into_iter()
+                .filter_map(|id| held(id).transpose())
+                .collect::<Result<Vec<_>, ReadError>>()
+        });
+        let signed = |(id, stamp)| (id, self.secret.vouch(id, stamp, epoch));
+        Ok(held.await?.into_iter().map(signed).collect())
+    }
+
     async fn proofs_of(&self, nodes: &[NodeId], id: RecordId) -> Vec<StorageProof> {
         let asked = nodes.iter().map(|node| self.proof_of(*node, id));
         join_all(asked).await.into_iter().flatten().collect()
@@ -35,7 +53,7 @@ impl WriteCoordinator {
     /// What a node signs for a record, if it has it.
     async fn proof_of(&self, node: NodeId, id: RecordId) -> Option<StorageProof> {
         let signed = if node == self.node.id {
-            self.node.vouch(vec![id]).await.ok()?
+            self.vouch(vec![id]).await.ok()?
         } else {
             let request = ConfirmRequest {
                 ids: vec![id],
@@ -55,4 +73,12 @@ impl WriteCoordinator {
         let mut signed = signed.into_iter().map(|(_, proof)| proof);
         signed.find(is_its_own)
     }
+}
+
+fn accepted_at(reader: &StoreReader, id: &RecordId) -> Result<Option<model::Stamp>, ReadError> {
+    Ok(match reader.get(id)? {
+        IdLookup::Found(record) => Some(record.stamp()),
+        IdLookup::Erased(_) | IdLookup::Damaged(_) => None,
+        IdLookup::Absent => reader.hint(id)?.map(|record| record.stamp()),
+    })
 }

@@ -1,13 +1,13 @@
 //! Erasing a record everywhere: on its owners, as a hint, and on nodes that are down now.
 //!
-//! An erasure is an **order** in the control plane: an entry with what is to stay of the record.
+//! An erasure is an **order** in the control plane: an entry with the remains of the record.
 //! Each node carries out the orders that it knows, and looks again as long as they stand, since a
 //! body may still be on its way to it. The leader withdraws an order once all members have answered
 //! for a while that they hold no body.
 //!
-//! What stays of a record is the same on all its owners, so that their sets remain equal.
+//! The remains of a record are the same on all its owners, so that their sets remain equal.
 
-use crate::membership::LocalNode;
+use crate::erasure::Erasures;
 use crate::rpc::encoding;
 use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
@@ -53,7 +53,7 @@ pub(super) struct KnownHolders {
     is_erased: bool,
 }
 
-impl LocalNode {
+impl Erasures {
     /// Orders that a record is erased everywhere, and waits some time for the nodes that answer. To
     /// ask again tells how far it is.
     ///
@@ -65,7 +65,7 @@ impl LocalNode {
         id: RecordId,
     ) -> Result<ErasureReceipt, EraseError> {
         let name = entry(&id);
-        if self.control_state().entry(&name).is_none() {
+        if self.node.control_state().entry(&name).is_none() {
             let known = self.holders(id).await;
             let Some(remains) = known.remains else {
                 let silent = names(&known.silent);
@@ -79,10 +79,10 @@ impl LocalNode {
             if known.is_erased && known.have.is_empty() && known.silent.is_empty() {
                 return Ok(ErasureReceipt::AlreadyErased);
             }
-            let ordered = self.set_entry(name, None, Some(encode(&remains)));
+            let ordered = self.node.set_entry(name, None, Some(encode(&remains)));
             ordered.await.map_err(not_decided)?;
         }
-        let until = self.now() + PATIENCE.into();
+        let until = self.node.now() + PATIENCE.into();
         loop {
             let known = self.holders(id).await;
             let still_at: BTreeSet<_> = known.have.union(&known.silent).copied().collect();
@@ -90,7 +90,7 @@ impl LocalNode {
                 return Ok(ErasureReceipt::Erased);
             }
             // Who does not answer now will not soon.
-            if known.have.is_empty() || self.now() >= until {
+            if known.have.is_empty() || self.node.now() >= until {
                 let still_at = still_at.iter().map(ToString::to_string).collect();
                 return Ok(ErasureReceipt::UnderWay { still_at });
             }
@@ -101,7 +101,7 @@ impl LocalNode {
     /// Whether the order to erase a record stands, because some nodes may still have its body, or
     /// had it until just now.
     pub(super) fn is_being_erased(&self, id: &RecordId) -> bool {
-        self.control_state().entry(&entry(id)).is_some()
+        self.node.control_state().entry(&entry(id)).is_some()
     }
 
     /// Asks every member for a record.
@@ -145,7 +145,7 @@ impl LocalNode {
         let ask = |node| {
             let ids = ids.clone();
             async move {
-                if node == self.id {
+                if node == self.node.id {
                     return (node, self.held_here(ids).await);
                 }
                 let request = FetchRequest {
@@ -153,8 +153,8 @@ impl LocalNode {
                     hints: true,
                     is_swept: true,
                 };
-                let deadline = self.settings.read_deadline;
-                let reply = self.peers.fetch(node, request, deadline).await;
+                let deadline = self.node.settings.read_deadline;
+                let reply = self.node.peers.fetch(node, request, deadline).await;
                 let states = reply.ok().map(|reply| {
                     let found = reply
                         .found
@@ -166,13 +166,13 @@ impl LocalNode {
                 (node, states.filter(|states| states.len() == ids.len()))
             }
         };
-        join_all(self.member_ids().into_iter().map(ask)).await
+        join_all(self.node.member_ids().into_iter().map(ask)).await
     }
 
     async fn held_here(&self, ids: Vec<RecordId>) -> Option<Vec<HeldBody>> {
         let by = self.eraser();
-        let applied = self.store.reader().applied();
-        let read = self.store.read(move |reader| {
+        let applied = self.node.store.reader().applied();
+        let read = self.node.store.read(move |reader| {
             let held = |id: &RecordId| {
                 Some(match reader.get(id).ok()? {
                     IdLookup::Found(record) => HeldBody::Body(remains(&record, by), false),
@@ -190,7 +190,7 @@ impl LocalNode {
         if held
             .iter()
             .any(|state| matches!(state, HeldBody::Erased(_)))
-            && !self.store.text.has_swept(applied).await
+            && !self.node.store.text.has_swept(applied).await
         {
             held.iter_mut()
                 .filter(|state| matches!(state, HeldBody::Erased(_)))
@@ -213,9 +213,9 @@ impl LocalNode {
 
     /// Who erases, and when.
     fn eraser(&self) -> (AgentId, Timestamp) {
-        let at = Timestamp::from_ms(self.clock.wall_ms());
+        let at = Timestamp::from_ms(self.node.clock.wall_ms());
         let at = at.unwrap_or_else(|| unreachable!("2^53 ms are far"));
-        (AgentId(self.key.0), at)
+        (self.agent, at)
     }
 
     /// Withdraws the orders of which nobody has had a body for long enough.
@@ -233,32 +233,31 @@ impl LocalNode {
                     gone.remove(id);
                     continue;
                 }
-                let since = *gone.entry(*id).or_insert_with(|| self.now());
-                if self.now() < since + GONE_FOR {
+                let since = *gone.entry(*id).or_insert_with(|| self.node.now());
+                if self.node.now() < since + GONE_FOR {
                     continue;
                 }
                 self.note_gone().await;
                 let name = entry(id);
                 let before = state.entry(&name).map(<[u8]>::to_vec);
-                if let Err(error) = self.set_entry(name, before, None).await {
+                if let Err(error) = self.node.set_entry(name, before, None).await {
                     tracing::debug!(%id, ?error, "an erasure is not withdrawn yet");
                 }
             }
         }
     }
-}
 
-impl LocalNode {
     /// Notes that a body has gone from every node, unless that was noted just now.
     async fn note_gone(&self) {
-        let state = self.control_state();
-        let now_ms = self.clock.wall_ms();
+        let state = self.node.control_state();
+        let now_ms = self.node.clock.wall_ms();
         if last_gone(&state).is_some_and(|gone_ms| now_ms < gone_ms + NOTED_EVERY_MS) {
             return;
         }
         let before = state.entry(LAST_GONE).map(<[u8]>::to_vec);
         let now = now_ms.to_le_bytes().to_vec();
         if let Err(error) = self
+            .node
             .set_entry(LAST_GONE.to_owned(), before, Some(now))
             .await
         {
@@ -286,13 +285,13 @@ enum HeldBody {
 }
 
 /// Carries out the orders that this node knows, until it stops.
-pub(crate) async fn carry_out(this: Arc<LocalNode>) {
-    let mut newest = this.newest.subscribe();
+pub(crate) async fn carry_out(this: Arc<Erasures>) {
+    let mut newest = this.node.control_states();
     let mut gone = BTreeMap::new();
     loop {
         let state = Arc::clone(&newest.borrow_and_update());
         let orders: Vec<_> = orders(&state)
-            .map(|order| (order, this.keeps(order.home)))
+            .map(|order| (order, this.node.keeps(order.home)))
             .collect();
         if orders.is_empty() {
             gone.clear();
@@ -305,11 +304,11 @@ pub(crate) async fn carry_out(this: Arc<LocalNode>) {
         }
         // Each costs syncs, and writes wait meanwhile.
         for some in orders.chunks(ORDERS_AT_ONCE) {
-            if let Err(error) = this.store.carry_out_erasures(some.to_vec()).await {
+            if let Err(error) = this.node.store.carry_out_erasures(some.to_vec()).await {
                 tracing::warn!(?error, "an erasure is not carried out yet");
             }
         }
-        if this.leader() == Some(this.id) {
+        if this.node.leader() == Some(this.node.id) {
             this.withdraw(&state, &mut gone).await;
         }
         tokio::time::sleep(LOOK_EVERY).await;

@@ -1,88 +1,70 @@
-//! How much clients have stored in all, for those whose keys have a limit for it: every node keeps
-//! what came through it as an entry of the control plane.
+//! The bytes that clients have stored, for keys with a storage limit. Each node keeps its own sums
+//! in an entry of the control plane.
 //!
-//! A node writes its own entry alone, every few seconds in which there is something new. A crash
-//! loses what is newer.
+//! A node updates its entry every few seconds, if the sums have changed. A crash loses the bytes
+//! counted since then.
 
+use crate::access::{AccessState, ClientAccess};
 use crate::lock;
-use crate::membership::LocalNode;
 use crate::membership::entries::EntryChange;
 use ::cluster::control::ControlState;
 use api::access::{KeyId, StoredBytes, add};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// What the names of the entries begin with; the id of the node follows.
 const ENTRIES: &str = "stored/";
-const TELL_EVERY: Duration = Duration::from_secs(5);
-
-/// What this node is telling the others.
-#[derive(Debug, Default)]
-pub(super) struct StorageTelling(Mutex<Option<ToldStorage>>);
+const PUBLISH_EVERY: Duration = Duration::from_secs(5);
 
 /// A change of this node's entry. It is asked for until its fate is known, so that nothing counts
 /// twice.
 #[derive(Clone, Debug)]
-struct ToldStorage {
+pub(super) struct StoredBytesUpdate {
     before: Option<Vec<u8>>,
     value: Vec<u8>,
     /// What is new in it.
     new: StoredBytes,
 }
 
-/// Tells what clients store here, until the node stops.
-pub(crate) async fn tell(this: Arc<LocalNode>) {
+/// Publishes the bytes that clients store through this node, until the node stops.
+pub(crate) async fn run(this: Arc<ClientAccess>) {
     loop {
-        tokio::time::sleep(TELL_EVERY).await;
-        this.tell_stored_bytes().await;
+        tokio::time::sleep(PUBLISH_EVERY).await;
+        this.publish_stored_bytes().await;
     }
 }
 
-impl LocalNode {
-    /// Tells the other nodes what clients stored here since the last time.
-    pub(crate) async fn tell_stored_bytes(&self) {
-        let name = format!("{ENTRIES}{}", self.id);
-        let telling = {
-            let mut telling = lock(&self.storage_telling.0);
-            let new = self.meter.storage.untold();
-            if telling.is_none() && !new.is_empty() {
-                let before = self.control_state().entry(&name).map(<[u8]>::to_vec);
+impl ClientAccess {
+    /// Publishes the bytes that clients stored through this node since the last time.
+    pub(crate) async fn publish_stored_bytes(&self) {
+        let name = format!("{ENTRIES}{}", self.node.id);
+        let pending = {
+            let mut pending = lock(&self.state.pending_update);
+            let new = self.state.meter.storage.untold();
+            if pending.is_none() && !new.is_empty() {
+                let before = self.node.control_state().entry(&name).map(<[u8]>::to_vec);
                 let mut sums = decode(before.as_deref().unwrap_or_default());
                 new.iter()
                     .for_each(|(key, bytes)| add(&mut sums, *key, *bytes));
                 let value = encode(&sums);
-                *telling = Some(ToldStorage { before, value, new });
+                *pending = Some(StoredBytesUpdate { before, value, new });
             }
-            telling.clone()
+            pending.clone()
         };
-        let Some(ToldStorage { before, value, .. }) = telling else {
+        let Some(StoredBytesUpdate { before, value, .. }) = pending else {
             return;
         };
-        match self.set_entry(name, before, Some(value)).await {
+        match self.node.set_entry(name, before, Some(value)).await {
             Ok(EntryChange::Made) => {} // it is heard with the control state
-            Ok(EntryChange::Overtaken) => *lock(&self.storage_telling.0) = None,
+            Ok(EntryChange::Overtaken) => *lock(&self.state.pending_update) = None,
             Err(error) => tracing::debug!(?error, "what clients stored is not told yet"),
         }
     }
 
-    /// Hears what clients have stored through all nodes.
-    pub(super) fn hear_of_storage(&self, state: &ControlState) {
-        let mut sums = StoredBytes::new();
-        for (_, value) in state.entries(ENTRIES) {
-            let stored = decode(value).into_iter();
-            stored.for_each(|(key, bytes)| add(&mut sums, key, bytes));
-        }
-        let own = state.entry(&format!("{ENTRIES}{}", self.id));
-        let mut telling = lock(&self.storage_telling.0);
-        let told = telling.take_if(|telling| own == Some(telling.value.as_slice()));
-        let new = told.map(|told| told.new).unwrap_or_default();
-        self.meter.storage.hear(sums, &new);
-    }
-
     /// Drops what was stored with keys that are forgotten.
     pub(super) async fn forget_storage(&self, families: &BTreeSet<Option<KeyId>>) {
-        let state = self.control_state();
+        let state = self.node.control_state();
         for (name, value) in state.entries(ENTRIES) {
             let mut sums = decode(value);
             sums.retain(|family, _| families.contains(&Some(*family)));
@@ -91,9 +73,25 @@ impl LocalNode {
                 let name = name.to_owned();
                 let before = Some(value.to_vec());
                 // The next key that is made tries again.
-                self.set_entry(name, before, left).await.ok();
+                self.node.set_entry(name, before, left).await.ok();
             }
         }
+    }
+}
+
+impl AccessState {
+    /// Takes over the sums of all nodes from a control state.
+    pub(super) fn learn_stored_bytes(&self, state: &ControlState) {
+        let mut sums = StoredBytes::new();
+        for (_, value) in state.entries(ENTRIES) {
+            let stored = decode(value).into_iter();
+            stored.for_each(|(key, bytes)| add(&mut sums, key, bytes));
+        }
+        let own = state.entry(&format!("{ENTRIES}{}", self.id));
+        let mut pending = lock(&self.pending_update);
+        let applied = pending.take_if(|pending| own == Some(pending.value.as_slice()));
+        let new = applied.map(|applied| applied.new).unwrap_or_default();
+        self.meter.storage.hear(sums, &new);
     }
 }
 

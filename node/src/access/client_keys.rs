@@ -1,7 +1,7 @@
 //! The keys of clients: kept as entries of the control plane, and known to every node.
 
+use crate::access::ClientAccess;
 use crate::lock;
-use crate::membership::LocalNode;
 use crate::membership::entries::EntryChange;
 use ::cluster::Millis;
 use ::cluster::control::ControlState;
@@ -9,7 +9,6 @@ use api::access::{ClientKey, IssuedKey, KeyId, KeyRing, MachineToken, NewKey};
 use api::database::{ChangeError, OperatorRuling};
 use model::{AgentId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 /// What the names of their entries begin with.
@@ -18,8 +17,6 @@ const ENTRIES: &str = "key/";
 const AGENTS: &str = "agent/";
 /// A node that has heard of no leader for so long may not know of keys that were revoked.
 const SILENCE_MAX: Millis = Millis(60_000);
-/// A leader that was not heard for so long is gone. It sends heartbeats several times a second.
-const LEADER_SILENCE_MAX: Millis = Millis(5_000);
 /// Keys are forgotten so long after their end. One stays: without any the cluster would be open.
 const FORGOTTEN_AFTER_MS: u64 = 30 * 24 * 3_600_000;
 /// How many keys a person has at most, from one machine each; the oldest go.
@@ -27,37 +24,27 @@ const LOGINS_MAX: usize = 8;
 
 /// The keys as this node knows them.
 #[derive(Debug)]
-pub(crate) struct ClientKeys {
+pub(super) struct ClientKeys {
     machine: MachineToken,
     known: Mutex<KnownKeys>,
-    /// When this node last heard a leader, by its monotonic clock.
-    leader_at: AtomicU64,
-    /// When it last did so, or led itself, while it saw a quorum: a leader that is cut off with it
-    /// decides nothing.
-    current_at: AtomicU64,
-    /// Held while an agent is enrolled.
-    enrolling: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
 struct KnownKeys {
-    /// What the entries say, to see whether they have changed.
-    said: Vec<(String, Vec<u8>)>,
+    /// The entries as last seen, to notice when they change.
+    entries: Vec<(String, Vec<u8>)>,
     ring: Arc<KeyRing>,
 }
 
 impl ClientKeys {
-    pub(super) fn new(machine: MachineToken, now: Millis) -> Self {
+    pub(super) fn new(machine: MachineToken) -> Self {
         let ring = KeyRing::new([], Some(machine.clone()));
         Self {
             machine,
             known: Mutex::new(KnownKeys {
-                said: Vec::new(),
+                entries: Vec::new(),
                 ring: Arc::new(ring),
             }),
-            leader_at: AtomicU64::new(now.0),
-            current_at: AtomicU64::new(now.0),
-            enrolling: tokio::sync::Mutex::default(),
         }
     }
 
@@ -66,35 +53,22 @@ impl ClientKeys {
         let mut known = lock(&self.known);
         let entries = || state.entries(ENTRIES).chain(state.entries(AGENTS));
         let owned = |(name, value): (&str, &[u8])| (name.to_owned(), value.to_vec());
-        let said = known.said.iter();
-        if said
+        let seen = known.entries.iter();
+        if seen
             .map(|(name, value)| (name.as_str(), value.as_slice()))
             .eq(entries())
         {
             return;
         }
-        known.said = entries().map(owned).collect();
+        known.entries = entries().map(owned).collect();
         let ring = KeyRing::new(&keys(state), Some(self.machine.clone()));
         known.ring = Arc::new(ring.with_enrolled(enrolled(state)));
     }
-
-    /// Notes that a leader is heard.
-    pub(super) fn hear_leader(&self, now: Millis) {
-        self.leader_at.store(now.0, Ordering::Relaxed);
-    }
-
-    /// Notes that this node sees a quorum, and whether it leads.
-    pub(super) fn see_quorum(&self, now: Millis, leads: bool) {
-        let heard = Millis(self.leader_at.load(Ordering::Relaxed));
-        if leads || now < heard + LEADER_SILENCE_MAX {
-            self.current_at.store(now.0, Ordering::Relaxed);
-        }
-    }
 }
 
-/// Says at the start that whoever reaches this node may do all that it offers, if that is so.
-pub(crate) async fn warn_if_open(this: Arc<LocalNode>) {
-    this.first_table().await;
+/// Warns at the start if the cluster has no keys, so that every client may do everything.
+pub(crate) async fn warn_if_open(this: Arc<ClientAccess>) {
+    this.node.first_table().await;
     if this.key_ring().is_open() {
         tracing::warn!(
             "this node listens beyond its own machine, and the cluster has no access keys: whoever reaches it may read, write \
@@ -126,21 +100,21 @@ fn entry(id: &str) -> String {
     format!("{ENTRIES}{id}")
 }
 
-impl LocalNode {
+impl ClientAccess {
     /// The keys, ready to be compared with.
     pub(crate) fn key_ring(&self) -> Arc<KeyRing> {
-        Arc::clone(&lock(&self.client_keys.known).ring)
+        Arc::clone(&lock(&self.state.keys.known).ring)
     }
 
     /// Whether this node would know if a key was revoked.
     pub(crate) fn hears_of_keys(&self) -> bool {
-        let current = Millis(self.client_keys.current_at.load(Ordering::Relaxed));
-        self.now() < current + SILENCE_MAX
+        let current = self.node.leader_contact.current_at();
+        self.node.now() < current + SILENCE_MAX
     }
 
     /// All keys, ascending by id.
     pub(crate) fn client_keys(&self) -> Vec<ClientKey> {
-        keys(&self.control_state())
+        keys(&self.node.control_state())
     }
 
     /// Makes a key with this id and secret, which must be random. The first key of a cluster that
@@ -157,13 +131,14 @@ impl LocalNode {
     ) -> Result<IssuedKey, ChangeError> {
         self.forget_old_keys(new.person.is_some().then_some(new.family).flatten())
             .await?;
-        // Whoever begins with keys knows the agents before there are claims.
+        // An operator who begins with keys knows the agents before there are claims.
         let is_founded_with_keys = self.key_ring().is_open() && is_empty;
-        let (key, issued) = ClientKey::issue(new, secret, self.clock.wall_ms());
+        let (key, issued) = ClientKey::issue(new, secret, self.node.clock.wall_ms());
         let value = encode(&key)?;
-        match self.set_entry(entry(&key.id), None, Some(value)).await? {
+        let changed = self.node.set_entry(entry(&key.id), None, Some(value));
+        match changed.await? {
             EntryChange::Made if is_founded_with_keys => {
-                self.rule(OperatorRuling::OpenTiers(false)).await?;
+                self.node.rule(OperatorRuling::OpenTiers(false)).await?;
                 Ok(issued)
             }
             EntryChange::Made => Ok(issued),
@@ -186,16 +161,18 @@ impl LocalNode {
         let name = entry(&id.to_string());
         let id = id.to_string();
         loop {
-            let state = self.control_state();
+            let state = self.node.control_state();
             let before = state.entry(&name).map(<[u8]>::to_vec);
             let Some(mut key) = keys(&state).into_iter().find(|key| key.id == id) else {
                 return Ok(None);
             };
             match at {
                 Some(at) => key.expires_at = Some(key.expires_at.map_or(at, |end| end.min(at))),
-                None => drop(key.revoked_at.get_or_insert(self.clock.wall_ms())),
+                None => drop(key.revoked_at.get_or_insert(self.node.clock.wall_ms())),
             }
-            let changed = self.set_entry(name.clone(), before, Some(encode(&key)?));
+            let changed = self
+                .node
+                .set_entry(name.clone(), before, Some(encode(&key)?));
             if changed.await? == EntryChange::Made {
                 return Ok(Some(key));
             }
@@ -215,12 +192,14 @@ impl LocalNode {
         max: u32,
     ) -> Result<bool, ChangeError> {
         // One after the other, so that those that come together count each other.
-        let _turn = self.client_keys.enrolling.lock().await;
-        let state = self.control_state();
+        let _turn = self.enrolling.lock().await;
+        let state = self.node.control_state();
         let enrolled = enrolled(&state);
         match enrolled.get(&agent) {
             Some(known) if *known == family => return Ok(true),
-            Some(known) if self.key_ring().has(*known, self.clock.wall_ms()) => return Ok(false),
+            Some(known) if self.key_ring().has(*known, self.node.clock.wall_ms()) => {
+                return Ok(false);
+            }
             Some(_) | None => {}
         }
         let count = |enrolled: &BTreeMap<AgentId, KeyId>| {
@@ -231,22 +210,24 @@ impl LocalNode {
             return Ok(false);
         }
         if !self
+            .node
             .standing(Stamp::MAX)
             .admission
             .admitted
             .contains(&agent)
         {
-            self.rule(OperatorRuling::Admit(agent)).await?;
+            self.node.rule(OperatorRuling::Admit(agent)).await?;
         }
         let name = format!("{AGENTS}{agent}");
         let before = state.entry(&name).map(<[u8]>::to_vec);
         let ours = Some(family.0.to_vec());
-        if self.set_entry(name.clone(), before, ours.clone()).await? == EntryChange::Overtaken {
-            return Ok(self.control_state().entry(&name) == Some(&family.0));
+        let changed = self.node.set_entry(name.clone(), before, ours.clone());
+        if changed.await? == EntryChange::Overtaken {
+            return Ok(self.node.control_state().entry(&name) == Some(&family.0));
         }
         // Another node may have enrolled one meanwhile.
-        if count(&self::enrolled(&self.control_state())) > max {
-            self.set_entry(name, ours, None).await?;
+        if count(&self::enrolled(&self.node.control_state())) > max {
+            self.node.set_entry(name, ours, None).await?;
             return Ok(false);
         }
         Ok(true)
@@ -254,20 +235,21 @@ impl LocalNode {
 
     /// Makes room for new keys, one of them of this person.
     async fn forget_old_keys(&self, person: Option<KeyId>) -> Result<(), ChangeError> {
-        let state = self.control_state();
-        let now = self.clock.wall_ms();
+        let state = self.node.control_state();
+        let now = self.node.clock.wall_ms();
         for key in needless(&keys(&state), person, now) {
             let name = entry(&key.id);
             let before = state.entry(&name).map(<[u8]>::to_vec);
-            self.set_entry(name, before, None).await?;
+            self.node.set_entry(name, before, None).await?;
         }
-        let state = self.control_state();
+        let state = self.node.control_state();
         let families: BTreeSet<_> = keys(&state).iter().map(ClientKey::family).collect();
         self.forget_storage(&families).await;
         for (agent, family) in enrolled(&state) {
             if !families.contains(&Some(family)) {
                 let before = Some(family.0.to_vec());
-                self.set_entry(format!("{AGENTS}{agent}"), before, None)
+                self.node
+                    .set_entry(format!("{AGENTS}{agent}"), before, None)
                     .await?;
             }
         }
@@ -304,7 +286,7 @@ fn encode(key: &ClientKey) -> Result<Vec<u8>, ChangeError> {
 }
 
 #[test]
-fn the_oldest_logins_go_whatever_their_ids_and_one_key_stays() {
+fn oldest_logins_are_forgotten_first_and_one_key_stays() {
     let key = |id: u8, person: Option<&str>, created_at| {
         let new = NewKey {
             name: "x".to_owned(),

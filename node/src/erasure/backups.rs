@@ -1,19 +1,19 @@
 //! Erasing records in the backups of every node.
 //!
-//! An **order** is an entry of the control plane: what is left of the record, and the nodes whose
+//! An **order** is an entry of the control plane: the remains of the record, and the nodes whose
 //! backups may still hold its body. Each node rewrites its own backups once its log holds the body
 //! no more, and takes itself off the order. So a node that is down does it when it is back. The
-//! leader does it for nodes that were removed, and withdraws an order some time after nobody is
-//! left on it.
+//! leader does it for nodes that were removed, and withdraws an order some time after the last
+//! node has left it.
 //!
 //! Without an order, backups hold the body until they expire.
 
 use crate::backup::{BackupOrder, kept_for_ms};
-use crate::membership::LocalNode;
-use crate::membership::entries::EntryChange;
-use crate::membership::erasures::{
+use crate::erasure::Erasures;
+use crate::erasure::records::{
     PATIENCE, PROGRESS_EVERY, decode, encode, last_gone, names, not_decided, not_ready,
 };
+use crate::membership::entries::EntryChange;
 use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
 use api::database::EraseError;
@@ -46,7 +46,7 @@ struct BackupErasureOrder {
     left: BTreeSet<NodeId>,
 }
 
-impl LocalNode {
+impl Erasures {
     /// Orders that no backup holds the body of an erased record any more, and waits some time.
     /// Returns the names of the nodes whose backups may still hold it. To ask again tells how far
     /// it is.
@@ -56,7 +56,7 @@ impl LocalNode {
     /// [`EraseError::NotFound`] if no node knows the record.
     pub(crate) async fn erase_in_backups(&self, id: RecordId) -> Result<Vec<String>, EraseError> {
         let name = entry(&id);
-        if self.control_state().entry(&name).is_none() {
+        if self.node.control_state().entry(&name).is_none() {
             let known = self.holders(id).await;
             let Some(erasure) = known.remains else {
                 return Err(match known.silent.is_empty() {
@@ -67,22 +67,24 @@ impl LocalNode {
                     )),
                 });
             };
-            let state = self.control_state();
-            let left = self.member_ids().into_iter().chain(state.removed());
+            let state = self.node.control_state();
+            let left = self.node.member_ids().into_iter().chain(state.removed());
             let order = BackupErasureOrder {
                 erasure,
                 left: left.collect(),
             };
-            let ordered = self.set_entry(name.clone(), None, Some(order.encode()));
+            let ordered = self
+                .node
+                .set_entry(name.clone(), None, Some(order.encode()));
             ordered.await.map_err(not_decided)?;
         }
-        let until = self.now() + PATIENCE.into();
+        let until = self.node.now() + PATIENCE.into();
         loop {
-            let state = self.control_state();
+            let state = self.node.control_state();
             let order = state.entry(&name);
             let order = order.and_then(|value| BackupErasureOrder::decode(id, value));
             let left = order.map(|order| order.left).unwrap_or_default();
-            if left.is_empty() || self.now() >= until {
+            if left.is_empty() || self.node.now() >= until {
                 return Ok(left.iter().map(ToString::to_string).collect());
             }
             tokio::time::sleep(PROGRESS_EVERY).await;
@@ -92,13 +94,13 @@ impl LocalNode {
     /// Until when backups that are kept for so many days may hold the body of an erased record, in
     /// milliseconds since the Unix epoch; `None` if that is over.
     pub(crate) async fn in_backups_until(&self, id: RecordId, keep_days: u64) -> Option<u64> {
-        let state = self.control_state();
-        let now_ms = self.clock.wall_ms();
+        let state = self.node.control_state();
+        let now_ms = self.node.clock.wall_ms();
         let erased = self.holders(id).await.remains;
         let gone_ms = match last_gone(&state) {
             _ if self.is_being_erased(&id) => now_ms,
             Some(gone_ms) => gone_ms,
-            None if self.is_alone() => 0,
+            None if self.node.is_alone() => 0,
             None => now_ms,
         };
         let erased_ms = erased.map_or(now_ms, |erased| erased.at.ms());
@@ -114,15 +116,19 @@ impl LocalNode {
         orders: &[BackupErasureOrder],
         backups: &mpsc::Sender<BackupOrder>,
     ) -> Result<bool, String> {
-        if node == self.id {
+        if node == self.node.id {
             let erasures = orders.iter().map(|order| order.erasure);
-            let erasures = erasures.map(|erasure| (erasure, self.keeps(erasure.home)));
-            let carried_out = self.store.carry_out_erasures(erasures.collect()).await;
+            let erasures = erasures.map(|erasure| (erasure, self.node.keeps(erasure.home)));
+            let carried_out = self.node.store.carry_out_erasures(erasures.collect()).await;
             carried_out.map_err(|error| error.to_string())?;
-            let holds_some = self.store.read(|reader| reader.has_erased_bodies()).await;
+            let holds_some = self
+                .node
+                .store
+                .read(|reader| reader.has_erased_bodies())
+                .await;
             let holds_some = holds_some.map_err(|error| error.to_string())?;
             if holds_some.map_err(|error| error.to_string())? {
-                self.store.state.compaction_due.notify_one();
+                self.node.store.state.compaction_due.notify_one();
                 return Ok(false);
             }
         }
@@ -146,7 +152,7 @@ impl LocalNode {
     async fn strike(&self, id: RecordId, node: NodeId) {
         for _ in 0..ATTEMPTS {
             let name = entry(&id);
-            let state = self.control_state();
+            let state = self.node.control_state();
             let Some(before) = state.entry(&name) else {
                 return;
             };
@@ -156,7 +162,9 @@ impl LocalNode {
             if !order.left.remove(&node) {
                 return;
             }
-            let changed = self.set_entry(name, Some(before.to_vec()), Some(order.encode()));
+            let changed = self
+                .node
+                .set_entry(name, Some(before.to_vec()), Some(order.encode()));
             match changed.await {
                 Ok(EntryChange::Made) => return,
                 Ok(EntryChange::Overtaken) => tokio::time::sleep(PROGRESS_EVERY).await,
@@ -170,7 +178,7 @@ impl LocalNode {
 
     /// Withdraws the orders that all have done for long enough.
     async fn withdraw_done(&self, state: &ControlState, done: &mut BTreeMap<RecordId, Millis>) {
-        let now = self.now();
+        let now = self.node.now();
         let mut before = std::mem::take(done);
         for order in orders(state).filter(|order| order.left.is_empty()) {
             let id = order.erasure.id;
@@ -179,7 +187,10 @@ impl LocalNode {
             if now < since + DONE_FOR {
                 continue;
             }
-            let withdrawn = self.set_entry(entry(&id), Some(order.encode()), None).await;
+            let withdrawn = self
+                .node
+                .set_entry(entry(&id), Some(order.encode()), None)
+                .await;
             if let Err(error) = withdrawn {
                 tracing::debug!(%id, ?error, "the order for the backups is not withdrawn yet");
             }
@@ -188,15 +199,15 @@ impl LocalNode {
 }
 
 /// Carries out the orders that this node knows, until it stops. Without `backups` it keeps none.
-pub(crate) async fn carry_out(this: Arc<LocalNode>, backups: Option<mpsc::Sender<BackupOrder>>) {
-    let mut newest = this.newest.subscribe();
+pub(crate) async fn carry_out(this: Arc<Erasures>, backups: Option<mpsc::Sender<BackupOrder>>) {
+    let mut newest = this.node.control_states();
     let mut done = BTreeMap::new();
     loop {
         let any = newest.wait_for(|state| orders(state).next().is_some());
         if any.await.is_err() {
             return;
         }
-        let state = this.control_state();
+        let state = this.node.control_state();
         let mut pause = LOOK_EVERY;
         for (node, orders) in this.due_here(&state) {
             let rewritten = match &backups {
@@ -216,22 +227,23 @@ pub(crate) async fn carry_out(this: Arc<LocalNode>, backups: Option<mpsc::Sender
                 }
             }
         }
-        if this.leader() == Some(this.id) {
+        if this.node.leader() == Some(this.node.id) {
             this.withdraw_done(&state, &mut done).await;
         }
         tokio::time::sleep(pause).await;
     }
 }
 
-impl LocalNode {
+impl Erasures {
     /// The orders that are for this node to do, by the node whose backups they are about.
     fn due_here(&self, state: &ControlState) -> BTreeMap<NodeId, Vec<BackupErasureOrder>> {
-        let members = self.member_ids();
-        let leads = self.leader() == Some(self.id);
+        let members = self.node.member_ids();
+        let leads = self.node.leader() == Some(self.node.id);
         let mut due: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for order in orders(state) {
             let here = order.left.iter().copied();
-            let here = here.filter(|node| *node == self.id || leads && !members.contains(node));
+            let here =
+                here.filter(|node| *node == self.node.id || leads && !members.contains(node));
             for node in here {
                 due.entry(node).or_default().push(order.clone());
             }

@@ -1,0 +1,83 @@
+//! Access of clients: their keys, their quotas, and the bytes that they have stored.
+//!
+//! [`api::access`] checks each request. This module keeps the keys and counts for those checks
+//! equal across the cluster.
+
+pub(crate) mod client_keys;
+mod quotas;
+pub(crate) mod stored_bytes;
+
+use crate::access::client_keys::ClientKeys;
+use crate::access::stored_bytes::StoredBytesUpdate;
+use crate::membership::{LocalNode, MembershipObserver};
+use ::cluster::control::ControlState;
+use ::cluster::{Millis, NodeId};
+use api::access::{MachineToken, QuotaMeter};
+use proto::KeyUse;
+use std::sync::{Arc, Mutex};
+
+/// Issues and revokes keys, enrols agents, and publishes stored bytes, through the control plane.
+#[derive(Debug)]
+pub(crate) struct ClientAccess {
+    node: Arc<LocalNode>,
+    state: Arc<AccessState>,
+    /// Held while an agent is enrolled.
+    enrolling: tokio::sync::Mutex<()>,
+}
+
+impl ClientAccess {
+    /// `state` must be the observer of `node`.
+    pub(crate) fn new(node: Arc<LocalNode>, state: Arc<AccessState>) -> Self {
+        Self {
+            node,
+            state,
+            enrolling: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// Counts the use of quotas at this node.
+    pub(crate) fn meter(&self) -> Arc<QuotaMeter> {
+        Arc::clone(&self.state.meter)
+    }
+}
+
+/// The keys and counts that this node knows. [`LocalNode`] updates them as their observer.
+#[derive(Debug)]
+pub(crate) struct AccessState {
+    id: NodeId,
+    keys: ClientKeys,
+    meter: Arc<QuotaMeter>,
+    /// The update of this node's stored bytes whose outcome is not known yet.
+    pending_update: Mutex<Option<StoredBytesUpdate>>,
+}
+
+impl AccessState {
+    /// The state of node `id` at its start. `machine_token` admits operators on its own machine.
+    pub(crate) fn new(id: NodeId, machine_token: MachineToken) -> Self {
+        Self {
+            id,
+            keys: ClientKeys::new(machine_token),
+            meter: Arc::default(),
+            pending_update: Mutex::default(),
+        }
+    }
+}
+
+impl MembershipObserver for AccessState {
+    fn learn(&self, state: &ControlState) {
+        self.keys.learn(state);
+        self.learn_stored_bytes(state);
+    }
+
+    fn note_member_count(&self, members: usize) {
+        self.meter.set_nodes(members);
+    }
+
+    fn note_key_use(&self, node: NodeId, used: &[KeyUse], now: Millis) {
+        quotas::note_use(&self.meter, node, used, now);
+    }
+
+    fn own_key_use(&self, now: Millis) -> Vec<KeyUse> {
+        quotas::own_use(&self.meter, now)
+    }
+}

@@ -1,0 +1,43 @@
+//! Tracks when this node last knew that its control state was current.
+
+use ::cluster::Millis;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// A leader that was not heard for so long is gone. It sends heartbeats several times a second.
+const LEADER_SILENCE_MAX: Millis = Millis(5_000);
+
+/// This node's last contact with a leader, by its monotonic clock.
+#[derive(Debug)]
+pub(crate) struct LeaderContact {
+    leader_at: AtomicU64,
+    current_at: AtomicU64,
+}
+
+impl LeaderContact {
+    /// The start of the node counts as a contact.
+    pub(super) fn new(now: Millis) -> Self {
+        Self {
+            leader_at: AtomicU64::new(now.0),
+            current_at: AtomicU64::new(now.0),
+        }
+    }
+
+    /// When this node last heard a leader, or led itself, while it saw a quorum. A leader that is
+    /// cut off with it decides nothing.
+    pub(crate) fn current_at(&self) -> Millis {
+        Millis(self.current_at.load(Ordering::Relaxed))
+    }
+
+    /// Notes that a leader is heard.
+    pub(super) fn hear_leader(&self, now: Millis) {
+        self.leader_at.store(now.0, Ordering::Relaxed);
+    }
+
+    /// Notes that this node sees a quorum, and whether it leads.
+    pub(super) fn see_quorum(&self, now: Millis, leads: bool) {
+        let heard = Millis(self.leader_at.load(Ordering::Relaxed));
+        if leads || now < heard + LEADER_SILENCE_MAX {
+            self.current_at.store(now.0, Ordering::Relaxed);
+        }
+    }
+}
