@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard, mpsc, oneshot};
 
-/// The most records that one worker verifies at once. Beyond it a batch gets hardly any faster.
+/// A worker takes no more submissions once it has this many records: more is hardly faster.
 pub(crate) const VERIFY_RECORDS_MAX: usize = 512;
 
 /// While one worker verifies fewer than this, no other worker takes any, so that larger batches

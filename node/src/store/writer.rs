@@ -31,7 +31,7 @@ use storage::store::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
-/// The most records of one commit: about 1 MiB of ordinary claims.
+/// A commit takes no more jobs once it has this many records: about 1 MiB of ordinary claims.
 pub(crate) const COMMIT_RECORDS_MAX: usize = 2048;
 /// The most jobs taken from the queue for one commit.
 const COMMIT_JOBS_MAX: usize = 1024;
