@@ -40,8 +40,7 @@ macro_rules! by_kind {
     }};
 }
 
-/// The archive of an envelope. The node that takes a record from a client makes it, and all owners
-/// write these bytes to their logs.
+/// The archive of an envelope. A node makes it once, for its log and for the wire.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordArchive {
     /// Its layout.

@@ -167,7 +167,8 @@ impl LocalNode {
                     let source = source.unwrap_or(RecordSource::Other);
                     incoming.push(IncomingRecord {
                         record,
-                        archive: encoding::archive(sent),
+                        // The sender's archive may hold bytes that no signature covers.
+                        archive: None,
                         stamp: sent.stamp,
                         role,
                         source,

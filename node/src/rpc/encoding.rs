@@ -158,8 +158,8 @@ pub(crate) fn envelope(record: &proto::WireRecord) -> Result<Envelope, InvalidRe
         .ok_or(InvalidRecord::Wrong(record.id))
 }
 
-/// The archive of a record on the wire, shared with it. `None` if its kind is unknown.
-pub(crate) fn archive(record: &proto::WireRecord) -> Option<RecordArchive> {
+/// The archive that this node has made for the wire, shared with it.
+fn archive(record: &proto::WireRecord) -> Option<RecordArchive> {
     Some(RecordArchive {
         kind: ArchiveKind::from_number(record.kind)?,
         bytes: record.archive.clone(),

@@ -327,17 +327,22 @@ impl<'f> SegmentWalk<'f> {
         })
     }
 
-    /// Where the frames end that begin between `from` and `to`, at least `to`. Only zeros follow
-    /// `to`, but the last frame may end in some.
+    /// Where the last whole frame ends that begins between `from` and `to`, at least `to`. Only
+    /// zeros follow `to`, but a frame may end in some.
     fn end_of_frames(&mut self, from: u32, to: u32) -> io::Result<u32> {
         let with_header = to.saturating_add(narrow(FRAME_HEADER));
         self.load(from, with_header.min(self.limit))?;
-        let end_of = |at: u32| {
+        let reaches_beyond = |at: u32| {
             let header = FrameHeader::read(self.bytes.get(wide(at - from)..)?)?;
             let end = at.saturating_add(narrow(header.length()));
-            (header.at == at && header.is_plausible() && end <= self.limit).then_some(end)
+            let fits = to < end && end <= self.limit;
+            (header.at == at && header.is_plausible() && fits).then_some((at, end))
         };
-        Ok((from..to).filter_map(end_of).fold(to, u32::max))
+        let Some((at, end)) = (from..to).rev().find_map(reaches_beyond) else {
+            return Ok(to);
+        };
+        self.load(at, end)?;
+        Ok(CheckedFrame::read(&self.bytes).map_or(to, |_| end))
     }
 
     fn load(&mut self, from: u32, to: u32) -> io::Result<()> {

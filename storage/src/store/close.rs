@@ -1,4 +1,4 @@
-//! The closed time: at or below it, this store accepts records only from other owners.
+//! The closed time: at or below it, only another owner can add an owned record.
 //!
 //! Closing costs no write. The closed time never exceeds the durable ceiling of the clock, and
 //! opening a store closes everything up to that ceiling. So a restarted store has closed every time

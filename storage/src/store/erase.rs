@@ -197,7 +197,7 @@ impl StoreWriter {
                 frames.push(Frame::from(erasure));
             }
         }
-        // Twice, as in [`Appender::erase`].
+        // Twice, as in [`StoreWriter::erase`].
         for _ in 0..if frames.is_empty() { 0 } else { 2 } {
             self.write(&mut writer, &frames, &BTreeSet::new())?;
         }

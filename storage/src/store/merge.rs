@@ -40,7 +40,7 @@ pub enum RecordSource {
 pub struct IncomingRecord {
     /// The record, which passed the acceptance rule here.
     pub record: Record,
-    /// The archive that it was made into or read from. Without one the store makes it.
+    /// Its archive, if this node has made that already. Else the store makes it.
     pub archive: Option<RecordArchive>,
     /// The stamp that a node gave it.
     pub stamp: Stamp,
