@@ -22,7 +22,7 @@ pub struct Retraction {
     pub target: RecordId,
     /// The subject of the target, unless the target is global.
     pub subject: Option<Subject>,
-    /// Why. It begins with [`QUARANTINE`] if a curator only sets the claim aside, to look at it.
+    /// Why. It begins with `quarantine: ` if a curator only sets the claim aside, to look at it.
     pub reason: Brief,
 }
 
