@@ -86,6 +86,7 @@ def install(work: Path, wheels: list[Path]) -> Path:
     run(
         *pip,
         "install",
+        "--no-compile",
         *wheels[0].glob("stemedb-*.whl"),
         "-r",
         HERE / "tests/requirements.txt",
