@@ -302,17 +302,22 @@ mod tests {
     fn a_misplaced_batch_header_saves_no_part_of_a_body() {
         let whole = read(&filled(), FILE[0]);
         let place = |text: &[u8]| whole.windows(text.len()).position(|bytes| bytes == text);
-        // The header of the first batch, with that of its first frame.
-        let copy = &whole[wide(SEGMENT_HEADER)..][..56];
+        // The header of an earlier batch of records, with that of its first frame.
+        let earlier = &whole[..place(&[SECRET, &[3; 20]].concat()).unwrap()];
+        let header_at = earlier.windows(4).rposition(|bytes| bytes == BATCH_MAGIC);
+        let copy = &whole[header_at.unwrap()..][..56];
         let erased = BTreeMap::from([erasure(15)]);
         let body_at = narrow(place(&[SECRET, &[15; 20]].concat()).unwrap());
         // Everywhere before the frame: the batch that it claims may end within the body.
         for at in (align(body_at - 800)..body_at - 120).step_by(8) {
             let mut bytes = whole.clone();
+            // The same block hides the header of the batch that stood there.
+            put(&mut bytes, at - 640, &[0; 640]);
             put(&mut bytes, at, copy);
             assert_eq!(erase_in_copy(&mut bytes, &erased), Ok(true), "{at}");
             assert!(!holds(&bytes, &[SECRET, &[15]].concat()), "{at}");
-            assert!(!holds(&bytes, &[15; 33]), "{at}: more than its id is left");
+            let mut runs = bytes.split(|byte| *byte != 15).map(<[u8]>::len);
+            assert!(runs.all(|run| run < 8 || run == RecordId::LENGTH), "{at}");
         }
     }
 
