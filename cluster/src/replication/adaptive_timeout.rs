@@ -126,7 +126,7 @@ mod tests {
     #[test]
     fn no_owner_is_replaced_early_while_all_are_slow() {
         let mut timeout = after([2; 8_000]);
-        take(&mut timeout, [50; 21]);
+        take(&mut timeout, [50; 20]);
         assert_eq!(deadline_ms(&timeout), 100);
         take(&mut timeout, [2; 100]);
         assert_eq!(deadline_ms(&timeout), 5, "the load is gone");
