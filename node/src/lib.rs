@@ -37,6 +37,7 @@ mod membership;
 mod open_files;
 mod read;
 mod services;
+mod status;
 mod store;
 mod timed_disk;
 mod write;

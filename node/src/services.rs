@@ -1,4 +1,4 @@
-//! The services of this node: its membership, and the five that are built on it.
+//! The services of this node: its membership, and those that are built on it.
 
 use crate::access::{AccessState, ClientAccess};
 use crate::anti_entropy::AntiEntropy;
@@ -6,6 +6,7 @@ use crate::erasure::Erasures;
 use crate::identity::NodeSecret;
 use crate::membership::{LocalNode, NodeComponents};
 use crate::read::QueryCoordinator;
+use crate::status::StatusReporter;
 use crate::write::WriteCoordinator;
 use api::access::MachineToken;
 use std::sync::Arc;
@@ -19,6 +20,7 @@ pub(crate) struct NodeServices {
     pub(crate) repair: Arc<AntiEntropy>,
     pub(crate) queries: Arc<QueryCoordinator>,
     pub(crate) writes: Arc<WriteCoordinator>,
+    pub(crate) status: Arc<StatusReporter>,
 }
 
 impl NodeServices {
@@ -35,8 +37,13 @@ impl NodeServices {
             Arc::<AccessState>::clone(&access),
         ));
         let queries = Arc::new(QueryCoordinator::new(Arc::clone(&node)));
+        let access = Arc::new(ClientAccess::new(Arc::clone(&node), access));
         Self {
-            access: Arc::new(ClientAccess::new(Arc::clone(&node), access)),
+            status: Arc::new(StatusReporter {
+                node: Arc::clone(&node),
+                access: Arc::clone(&access),
+            }),
+            access,
             erasures: Arc::new(Erasures::new(Arc::clone(&node), secret.agent())),
             repair: Arc::new(AntiEntropy::new(Arc::clone(&node), repair_bytes_per_second)),
             writes: Arc::new(WriteCoordinator::new(

@@ -9,7 +9,7 @@ pub(crate) mod stored_bytes;
 
 use crate::access::client_keys::ClientKeys;
 use crate::access::stored_bytes::StoredBytesUpdate;
-use crate::membership::{LocalNode, MembershipObserver};
+use crate::membership::{ControlStateObserver, LocalNode};
 use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
 use api::access::{MachineToken, QuotaMeter};
@@ -39,6 +39,21 @@ impl ClientAccess {
     pub(crate) fn meter(&self) -> Arc<QuotaMeter> {
         Arc::clone(&self.state.meter)
     }
+
+    /// Notes the number of members, which share each quota.
+    pub(crate) fn note_member_count(&self, members: usize) {
+        self.state.meter.set_nodes(members);
+    }
+
+    /// Notes the use of quotas from another member's report.
+    pub(crate) fn note_key_use(&self, node: NodeId, used: &[KeyUse], now: Millis) {
+        quotas::note_use(&self.state.meter, node, used, now);
+    }
+
+    /// The use of quotas for this node's own report.
+    pub(crate) fn own_key_use(&self, now: Millis) -> Vec<KeyUse> {
+        quotas::own_use(&self.state.meter, now)
+    }
 }
 
 /// The keys and counts that this node knows. [`LocalNode`] updates them as their observer.
@@ -63,21 +78,9 @@ impl AccessState {
     }
 }
 
-impl MembershipObserver for AccessState {
+impl ControlStateObserver for AccessState {
     fn learn(&self, state: &ControlState) {
         self.keys.learn(state);
         self.learn_stored_bytes(state);
-    }
-
-    fn note_member_count(&self, members: usize) {
-        self.meter.set_nodes(members);
-    }
-
-    fn note_key_use(&self, node: NodeId, used: &[KeyUse], now: Millis) {
-        quotas::note_use(&self.meter, node, used, now);
-    }
-
-    fn own_key_use(&self, now: Millis) -> Vec<KeyUse> {
-        quotas::own_use(&self.meter, now)
     }
 }

@@ -432,7 +432,7 @@ impl AntiEntropy {
                 .await?;
             }
         }
-        if !self.node.takes_erasures(peer) {
+        if !self.node.reports.takes_erasures(peer, self.node.now()) {
             erased.clear();
         }
         for some in erased.chunks(proto::limits::STORE_RECORDS_MAX) {

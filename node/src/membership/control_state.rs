@@ -11,6 +11,10 @@ use proto::TableRequest;
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// How often to retry the fetch of a newer placement table.
+const FETCH_EVERY: Duration = Duration::from_millis(200);
 
 impl LocalNode {
     /// Takes over a control state if it is later than the newest known one. A node never goes back
@@ -135,6 +139,34 @@ impl LocalNode {
             .borrow()
             .table()
             .is_some_and(|table| table.holds(self.id, home))
+    }
+
+    /// Fetches the first control state from any live node. A node that has just joined knows no member
+    /// that would send it one.
+    pub(crate) async fn fetch_first_table(&self) {
+        while self.table().is_none() {
+            let alive: Vec<NodeId> = self.view.borrow().alive.keys().copied().collect();
+            for node in alive {
+                self.refetch(TableEpoch(1), Some(node)).await;
+            }
+            tokio::time::sleep(FETCH_EVERY).await;
+        }
+    }
+
+    /// Fetches every newer placement table that another node names.
+    pub(crate) async fn follow_tables(&self) {
+        let mut named = self.peers.newer_table();
+        loop {
+            let newer = *named.borrow_and_update();
+            if let Some((epoch, node)) = newer {
+                while !self.refetch(epoch, Some(node)).await {
+                    tokio::time::sleep(FETCH_EVERY).await;
+                }
+            }
+            if named.changed().await.is_err() {
+                return;
+            }
+        }
     }
 
     /// Fetches a placement table of `epoch` or later, from `first` or else from the other members.

@@ -8,7 +8,7 @@
 
 use crate::control::KeptControlLog;
 use crate::membership::LocalNode;
-use crate::membership::founder::HANDSHAKE_DEADLINE;
+use crate::membership::handshake::HANDSHAKE_DEADLINE;
 use crate::world::World;
 use ::cluster::control::{ClusterMember, ControlState};
 use ::cluster::{Millis, NodeId};

@@ -6,8 +6,8 @@
 
 use crate::founding_file::{KeptError, keep};
 use crate::membership::LocalNode;
+use crate::membership::greeting_rounds::handshake_all;
 use crate::membership::handshake::{ReceivedGreeting, standing};
-use crate::membership::lifecycle::handshake_all;
 use crate::world::World;
 use ::cluster::findings::Code;
 use ::cluster::founding::{
@@ -19,11 +19,7 @@ use ::cluster::{ClusterId, Millis};
 use proto::GreetedMembership;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::mpsc;
-
-/// How long a greeting may take.
-pub(crate) const HANDSHAKE_DEADLINE: Duration = Duration::from_millis(500);
 
 /// The cluster that a node belongs to.
 #[derive(Clone, Debug)]

@@ -13,6 +13,8 @@ use std::sync::PoisonError;
 use std::time::Duration;
 use tokio::sync::watch;
 
+/// How long a greeting may take.
+pub(crate) const HANDSHAKE_DEADLINE: Duration = Duration::from_millis(500);
 /// The most nodes whose greetings are remembered.
 const NEIGHBOURS_MAX: usize = 1_024;
 /// How long a node may take to answer when it is called back.

@@ -11,19 +11,18 @@ pub(crate) mod control_state;
 pub(crate) mod disk_copies;
 pub(crate) mod entries;
 pub(crate) mod founder;
+pub(crate) mod greeting_rounds;
 pub(crate) mod handshake;
 pub(crate) mod health;
 pub(crate) mod high_water;
-pub(crate) mod judgement;
 pub(crate) mod leader_contact;
-pub(crate) mod lifecycle;
 pub(crate) mod misconfiguration;
 pub(crate) mod progress;
 pub(crate) mod reachability;
 pub(crate) mod readiness;
 pub(crate) mod removal;
 pub(crate) mod replica;
-pub(crate) mod report;
+pub(crate) mod reports;
 pub(crate) mod shortfalls;
 pub(crate) mod stable_time;
 pub(crate) mod sync_progress;
@@ -36,10 +35,10 @@ use crate::membership::control_plane::SupersededNode;
 use crate::membership::disk_copies::FormerAddress;
 use crate::membership::handshake::{NodeInfo, ReceivedGreeting};
 use crate::membership::health::ReplicaHealth;
-use crate::membership::judgement::MemberReports;
 use crate::membership::leader_contact::LeaderContact;
 use crate::membership::progress::MemberProgress;
 use crate::membership::reachability::MembershipView;
+use crate::membership::reports::MemberReports;
 use crate::membership::sync_progress::SyncProgress;
 use crate::rpc::{Credentials, RpcPeers};
 use crate::store::local::LocalStore;
@@ -48,7 +47,7 @@ use ::cluster::founding::FoundingState;
 use ::cluster::membership::Reachability;
 use ::cluster::{ClusterId, Millis, NodeGeneration, NodeId, NodeKey};
 use model::Stamp;
-use proto::{KeyUse, NodeGreeting};
+use proto::NodeGreeting;
 use std::collections::BTreeMap;
 use std::num::NonZeroU8;
 use std::sync::atomic::AtomicU16;
@@ -101,22 +100,13 @@ pub(crate) struct NodeComponents {
     pub(crate) high_water_secret: [u8; 32],
 }
 
-/// Follows the control state and the reports of members, on behalf of [`crate::access`].
+/// Follows the control state, on behalf of [`crate::access`].
 ///
 /// [`LocalNode`] calls it directly, not through a channel: a revoked key must be refused as soon
 /// as this node has learned of it.
-pub(crate) trait MembershipObserver: std::fmt::Debug + Send + Sync {
+pub(crate) trait ControlStateObserver: std::fmt::Debug + Send + Sync {
     /// Takes the newest control state, which may be the same as last time.
     fn learn(&self, state: &ControlState);
-
-    /// Takes the number of members, before each round of reports.
-    fn note_member_count(&self, members: usize);
-
-    /// Takes the use of quotas from another member's report.
-    fn note_key_use(&self, node: NodeId, used: &[KeyUse], now: Millis);
-
-    /// The use of quotas for this node's own report.
-    fn own_key_use(&self, now: Millis) -> Vec<KeyUse>;
 }
 
 /// This node as a member of its cluster.
@@ -159,17 +149,17 @@ pub(crate) struct LocalNode {
     superseded: OnceLock<SupersededNode>,
     standings: CachedStandings,
     pub(crate) leader_contact: LeaderContact,
-    observer: Arc<dyn MembershipObserver>,
+    observer: Arc<dyn ControlStateObserver>,
     /// The last greeting of each node.
     greetings: Mutex<BTreeMap<NodeId, NodeGreeting>>,
-    progress: MemberProgress,
+    pub(crate) progress: MemberProgress,
     /// The last report of each member.
-    reports: MemberReports,
+    pub(crate) reports: MemberReports,
 }
 
 impl LocalNode {
     /// A node that has just started and knows no cluster yet.
-    pub(crate) fn new(components: NodeComponents, observer: Arc<dyn MembershipObserver>) -> Self {
+    pub(crate) fn new(components: NodeComponents, observer: Arc<dyn ControlStateObserver>) -> Self {
         let NodeComponents {
             key,
             speaks,

@@ -4,7 +4,6 @@
 //! It decides nothing; the steps are those of [`cluster::control::ControlState::next`].
 
 use crate::membership::LocalNode;
-use ::cluster::anti_entropy::drain_state::DrainState;
 use ::cluster::anti_entropy::former_homes;
 use ::cluster::control::ControlState;
 use ::cluster::placement::PlacementTable;
@@ -35,10 +34,6 @@ impl MemberProgress {
             taken: report.taken.clone(),
             can_leave: report.can_leave,
         };
-        self.insert(node, reported);
-    }
-
-    fn insert(&self, node: NodeId, reported: ReportedProgress) {
         self.0
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -116,8 +111,8 @@ impl LocalNode {
             .map(|held| held.into_keys().collect())
     }
 
-    /// Notes the progress of this node itself, which holds these hints.
-    pub(crate) fn note_own_progress(&self, hints: &[HomeHints]) {
+    /// Takes the next step of this node's drain, if it is to leave. It holds these hints.
+    pub(crate) fn advance_drain(&self, hints: &[HomeHints]) {
         let state = self.control_state();
         let is_spare = state.is_spare(self.id);
         // No owner waits for what a dropped home left in the index.
@@ -127,15 +122,8 @@ impl LocalNode {
                 .and_then(|table| self.held_of_others(table))
                 .is_some_and(|held| held.is_empty())
         };
-        let drain_state = self
-            .health
+        self.health
             .note_drain(is_spare, is_spare && holds_none() && has_none(hints));
-        let reported = ReportedProgress {
-            epoch: self.epoch(),
-            taken: self.taken(),
-            can_leave: drain_state == DrainState::Ready,
-        };
-        self.progress.insert(self.id, reported);
     }
 }
 

@@ -6,9 +6,8 @@
 
 use crate::gossip;
 use crate::membership::LocalNode;
-use crate::membership::lifecycle::misfit;
 use crate::rpc::CallError;
-use ::cluster::membership::BlockedPath;
+use ::cluster::membership::{BlockedPath, DropReason, Reachability};
 use ::cluster::{Millis, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -41,6 +40,11 @@ pub(crate) struct MembershipView {
 }
 
 impl LocalNode {
+    /// Which members answer calls, and how fast. Do not hold it across an `await`.
+    pub(crate) fn reachability(&self) -> watch::Ref<'_, Reachability> {
+        self.reach.borrow()
+    }
+
     /// Nodes that are thought to be down.
     pub(crate) fn down(&self) -> BTreeSet<NodeId> {
         self.view.borrow().down.clone()
@@ -284,4 +288,17 @@ pub(crate) async fn detect_failures(
             Ok(()) = called.changed() => {}
         }
     }
+}
+
+/// The configuration error that the packets refused by gossip prove. A node that was started before
+/// it was configured has founded a cluster by itself; its operator is told how to undo that.
+fn misfit(this: &LocalNode, seen: &gossip::GossipView) -> Option<String> {
+    let misfit = seen.misfit()?;
+    if !this.is_alone() || !seen.refused.contains_key(&DropReason::OtherCluster) {
+        return Some(misfit);
+    }
+    Some(format!(
+        "{misfit}. This node founded a cluster by itself, as one does that is started before it is configured: if it holds \
+         nothing, stop it, run `stemedb init --undo`, and start it again"
+    ))
 }

@@ -5,7 +5,7 @@
 //! It never uses a version that is not active, even if it speaks it.
 
 use crate::membership::LocalNode;
-use crate::membership::founder::HANDSHAKE_DEADLINE;
+use crate::membership::handshake::HANDSHAKE_DEADLINE;
 use ::cluster::control::{ClusterMember, FormatVersion, VersionRange};
 use ::cluster::{Millis, NodeId};
 use futures_util::future::join_all;

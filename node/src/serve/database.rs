@@ -5,9 +5,9 @@ use crate::audit::{AuditEntry, AuditSender, search};
 use crate::backup::BackupOrder;
 use crate::feed::FeedRelays;
 use crate::login::PeopleLogin;
-use crate::membership::judgement::finding;
 use crate::read::error::to_client_error;
 use crate::services::NodeServices;
+use crate::status::findings::finding;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::local::stopping;
 use crate::store::state::NodeState;
@@ -281,7 +281,7 @@ impl Database for SharedDatabase {
     }
 
     fn cluster(&self) -> DatabaseFuture<'_, Result<api::database::Cluster, ReadError>> {
-        Box::pin(async { Ok(self.0.services.node.described()) })
+        Box::pin(async { Ok(self.0.services.status.described()) })
     }
 
     fn set_replication_factor(
@@ -384,7 +384,7 @@ impl Database for SharedDatabase {
     }
 
     fn nodes(&self) -> DatabaseFuture<'_, Result<Vec<NodeView>, ReadError>> {
-        Box::pin(async { Ok(self.0.services.node.nodes().await) })
+        Box::pin(async { Ok(self.0.services.status.nodes().await) })
     }
 
     fn repair(&self) -> RepairStatus {
@@ -417,7 +417,7 @@ impl Database for SharedDatabase {
     fn findings(&self) -> Vec<ReportedFinding> {
         self.0
             .services
-            .node
+            .status
             .own_findings()
             .into_iter()
             .map(finding)
@@ -425,7 +425,7 @@ impl Database for SharedDatabase {
     }
 
     fn judgement(&self) -> NodeJudgement {
-        self.0.services.node.judged()
+        self.0.services.status.judged()
     }
 
     fn metrics(&self) -> String {
@@ -437,7 +437,7 @@ impl Database for SharedDatabase {
         self.0
             .state
             .metrics
-            .set_findings(&self.0.services.node.judged_for_metrics().findings);
+            .set_findings(&self.0.services.status.judged_for_metrics().findings);
         self.0.state.metrics.set_repair(&self.repair());
         self.0
             .state
@@ -574,7 +574,7 @@ impl NodeDatabase {
             findings::NodePart::Cluster,
         ];
         let mut failing: BTreeMap<findings::NodePart, Vec<String>> = BTreeMap::new();
-        for finding in self.services.node.own_findings() {
+        for finding in self.services.status.own_findings() {
             if let Some(part) = finding
                 .part()
                 .filter(|_| finding.severity == findings::FindingSeverity::RefusesTraffic)

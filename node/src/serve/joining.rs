@@ -15,13 +15,13 @@ use crate::gossip::{GossipHandle, GossipWatch};
 use crate::identity::NodeSecret;
 use crate::membership::founder::{self, ClusterBelonging};
 use crate::membership::handshake::{NodeInfo, ReceivedGreeting};
-use crate::membership::lifecycle::ClusterLife;
 use crate::membership::reachability::{MembershipView, detect_failures};
 use crate::membership::versions::follow_active_version;
 use crate::membership::{CoordinatorSettings, LocalNode, NodeComponents, stable_time};
 use crate::metrics::NodeMetrics;
 use crate::rpc::{Credentials, NodeCertificate, RpcPeers, RpcServer};
 use crate::serve::key_reload::KeyReload;
+use crate::serve::lifecycle::ClusterLife;
 use crate::serve::peer_service::PeerService;
 use crate::services::NodeServices;
 use crate::settings::Settings;
@@ -276,7 +276,7 @@ impl ClusterListeners {
             .bootstrap_expect
             .map_or(0, |expect| usize::try_from(expect).unwrap_or(usize::MAX));
         let life = ClusterLife {
-            node: node(),
+            services: services.clone(),
             world: world.clone(),
             gossip,
             received: greetings,

@@ -16,6 +16,7 @@ mod https;
 mod init;
 mod joining;
 mod key_reload;
+mod lifecycle;
 mod listen;
 mod open_files;
 mod opening;

@@ -102,7 +102,7 @@ impl RpcService for PeerService {
         _: ReportRequest,
     ) -> Result<NodeReport, CallRefusal> {
         self.0.node.note_called_by(caller.node);
-        Ok(self.0.node.report())
+        Ok(self.0.status.report())
     }
 
     #[cfg(feature = "next")]

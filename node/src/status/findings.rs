@@ -2,8 +2,7 @@
 //!
 //! It uses this node's own state and the last reports of the others, and makes no calls.
 
-use crate::lock;
-use crate::membership::LocalNode;
+use crate::status::StatusReporter;
 use ::cluster::control::ClusterMember;
 use ::cluster::findings::{
     self, ClusterFacts, Code, Finding, FindingSeverity, GossipContact, MemberFacts, MemberReport,
@@ -12,59 +11,35 @@ use ::cluster::{Millis, NodeId};
 use api::database::{NodeJudgement, ServedHomes};
 use proto::NodeReport;
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
-/// How long the report of a member counts. Members are asked every second, and may be slow under
-/// load.
-const REPORT_LASTS: Millis = Millis(5_000);
-
-/// The last report of each member, and when it came.
-#[derive(Debug, Default)]
-pub(crate) struct MemberReports(Mutex<BTreeMap<NodeId, (Millis, NodeReport)>>);
-
-impl MemberReports {
-    /// Keeps the report of a member.
-    pub(crate) fn note(&self, node: NodeId, report: NodeReport, now: Millis) {
-        lock(&self.0).insert(node, (now, report));
-    }
-
-    /// The recent reports.
-    fn lately(&self, now: Millis) -> BTreeMap<NodeId, NodeReport> {
-        let reports = lock(&self.0);
-        let recent = reports
-            .iter()
-            .filter(|(_, (at, _))| now - *at <= REPORT_LASTS);
-        recent
-            .map(|(node, (_, report))| (*node, report.clone()))
-            .collect()
-    }
-}
-
-impl LocalNode {
+impl StatusReporter {
     /// The findings about this node.
     pub(crate) fn own_findings(&self) -> Vec<Finding> {
-        let mut facts = self.store.facts();
+        let mut facts = self.node.store.facts();
         if facts
             .noticed
             .iter()
             .all(|(code, _)| *code != Code::ClockWrong)
         {
-            let code = match self.clock_found_wrong() {
+            let code = match self.node.clock_found_wrong() {
                 Some(_) => Code::ClockWrong,
                 None => Code::ClockUnconfirmed,
             };
             facts
                 .noticed
-                .extend(self.clock_trouble().map(|trouble| (code, trouble)));
+                .extend(self.node.clock_trouble().map(|trouble| (code, trouble)));
         }
-        facts.noticed.extend(self.lost_for_good().map(|missing| {
-            let what = format!("{missing} segments of its log are missing, and this node is alone");
-            (Code::LogIncomplete, what)
-        }));
-        let missed = || self.catching_up().map(|why| (Code::CatchingUp, why));
+        facts
+            .noticed
+            .extend(self.node.lost_for_good().map(|missing| {
+                let what =
+                    format!("{missing} segments of its log are missing, and this node is alone");
+                (Code::LogIncomplete, what)
+            }));
+        let missed = || self.node.catching_up().map(|why| (Code::CatchingUp, why));
         facts.noticed.extend(self.trouble().or_else(missed));
         facts.noticed.extend(self.strangers());
-        findings::of_node(self.id, &facts)
+        findings::of_node(self.node.id, &facts)
     }
 
     /// The findings about the cluster and its nodes, and which homes clients can read and write.
@@ -76,7 +51,7 @@ impl LocalNode {
     /// their own.
     pub(crate) fn judged_for_metrics(&self) -> NodeJudgement {
         self.judge(|node, findings| {
-            if node == self.id {
+            if node == self.node.id {
                 findings
             } else {
                 Vec::new()
@@ -85,16 +60,17 @@ impl LocalNode {
     }
 
     fn judge(&self, of_whom: impl Fn(NodeId, Vec<Finding>) -> Vec<Finding>) -> NodeJudgement {
-        let state = self.control_state();
+        let state = self.node.control_state();
         let own = self.own_findings();
-        let belongs = |members: &&BTreeMap<NodeId, ClusterMember>| members.contains_key(&self.id);
+        let belongs =
+            |members: &&BTreeMap<NodeId, ClusterMember>| members.contains_key(&self.node.id);
         let Some((table, members)) = state.table().zip(state.members().filter(belongs)) else {
             return NodeJudgement {
                 findings: own.into_iter().map(finding).collect(),
                 works: None,
             };
         };
-        let reports = self.reports.lately(self.now());
+        let reports = self.node.reports.lately(self.node.now());
         let lags = || reports.values().flat_map(|report| &report.lags);
         let lag_of = |node: NodeId| {
             lags()
@@ -107,8 +83,8 @@ impl LocalNode {
             // What it said before it stopped answering counts no longer.
             let report = reports
                 .get(node)
-                .filter(|_| !self.reach.borrow().is_silent(*node));
-            let said = if *node == self.id {
+                .filter(|_| !self.node.reachability().is_silent(*node));
+            let said = if *node == self.node.id {
                 Some(own.clone())
             } else {
                 report.and_then(|report| reported_findings(*node, report))
@@ -116,7 +92,7 @@ impl LocalNode {
             let missing = report
                 .map(|report| report.shortfalls.iter().map(|home| home.records).sum())
                 .unwrap_or(0);
-            let is_there = *node == self.id || report.is_some();
+            let is_there = *node == self.node.id || report.is_some();
             let said = is_there.then(|| MemberReport {
                 findings: said.map(|findings| of_whom(*node, findings)),
                 missing,
@@ -127,7 +103,7 @@ impl LocalNode {
                     contact: self.contact(*node),
                     said,
                     lag: Millis(lag_of(*node)),
-                    is_slow: self.reach.borrow().is_slow(*node),
+                    is_slow: self.node.reachability().is_slow(*node),
                 },
             )
         };
@@ -138,7 +114,7 @@ impl LocalNode {
         let facts = ClusterFacts {
             table,
             members: &members,
-            has_leader: self.leader().is_some(),
+            has_leader: self.node.leader().is_some(),
             copies,
         };
         let (findings, works) = findings::of_cluster(facts);
@@ -153,21 +129,13 @@ impl LocalNode {
         }
     }
 
-    /// Whether a member takes over what is left of erased records. Releases that do not tell their
-    /// findings do not.
-    pub(crate) fn takes_erasures(&self, node: NodeId) -> bool {
-        let reports = self.reports.lately(self.now());
-        reports
-            .get(&node)
-            .is_some_and(|report| report.findings.is_some())
-    }
-
     fn contact(&self, node: NodeId) -> GossipContact {
-        let view = self.view.borrow();
-        if node == self.id {
+        let view = self.node.view.borrow();
+        if node == self.node.id {
             GossipContact::Alive
         } else if view.alive.contains_key(&node) {
-            let is_new = self.reach.borrow().is_silent(node) && !view.closed.contains_key(&node);
+            let is_new =
+                self.node.reachability().is_silent(node) && !view.closed.contains_key(&node);
             if is_new {
                 GossipContact::Silent
             } else {

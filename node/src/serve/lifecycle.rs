@@ -1,0 +1,85 @@
+//! The lifecycle of a node in its cluster: the founding, the control plane, and the watch over
+//! clocks and addresses.
+//!
+//! While a node waits for others, it tells operators what it waits for.
+
+use crate::gossip::GossipHandle;
+use crate::membership::control_plane::FOLDER;
+use crate::membership::founder::{ClusterBelonging, NodeFounder};
+use crate::membership::handshake::ReceivedGreeting;
+use crate::membership::{disk_copies, greeting_rounds};
+use crate::services::NodeServices;
+use crate::world::World;
+use ::cluster::findings::Code;
+use ::cluster::founding::{FoundingPromise, Settings};
+use std::path::PathBuf;
+use std::sync::Arc;
+use tokio::sync::mpsc;
+
+/// What the lifecycle of a node needs.
+pub(super) struct ClusterLife {
+    pub(super) services: NodeServices,
+    pub(super) world: World,
+    pub(super) gossip: GossipHandle,
+    pub(super) received: mpsc::Receiver<ReceivedGreeting>,
+    pub(super) data_dir: PathBuf,
+    pub(super) founding: Settings,
+    pub(super) kept: FoundingPromise,
+}
+
+impl ClusterLife {
+    /// Runs until the node stops.
+    pub(super) async fn live(mut self) {
+        let founder = NodeFounder {
+            node: Arc::clone(&self.services.node),
+            world: self.world.clone(),
+            data_dir: self.data_dir.clone(),
+            settings: self.founding,
+            kept: self.kept.clone(),
+        };
+        match founder.found(&mut self.received).await {
+            Ok(belonging) => Box::pin(self.belong(&belonging)).await,
+            Err(error) => self.services.node.store.stop_for_good(&error),
+        }
+    }
+
+    /// Runs this node as part of its cluster.
+    async fn belong(mut self, belonging: &ClusterBelonging) {
+        let this = Arc::clone(&self.services.node);
+        let id = belonging.cluster();
+        if !this.credentials.join(id) {
+            return this.set_founding_trouble(Some((
+                Code::NotFounded,
+                format!("this node belongs to another cluster than {id}"),
+            )));
+        }
+        if let Some(founders) = belonging.founders() {
+            this.credentials.introduce(founders.nodes());
+        }
+        self.gossip.join(id).await;
+        tracing::info!(cluster = %id, "this node belongs to a cluster");
+        let last = disk_copies::last_decided(&self.world, &self.data_dir.join(FOLDER));
+        if let Some(last) = last {
+            this.learn(Arc::new(last)); // so that it can answer at once
+        }
+        let known = this
+            .control_state()
+            .members()
+            .and_then(|members| members.get(&this.id).cloned());
+        if let Err(copy) = this.must_be_the_original(known.as_ref()).await {
+            return this.store.stop_for_good(&copy);
+        }
+        let takes_part = this.take_part(&self.world, &self.data_dir, belonging);
+        let watches = greeting_rounds::run(&this, &mut self.received);
+        let follows = this.follow_tables();
+        let reports = self.services.status.collect_reports();
+        let as_member = async {
+            tokio::select! {
+                biased;
+                () = this.until_removed() => {}
+                ((), ()) = async { tokio::join!(biased; reports, follows) } => {}
+            }
+        };
+        tokio::join!(biased; takes_part, watches, as_member, this.fetch_first_table());
+    }
+}

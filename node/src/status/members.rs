@@ -1,0 +1,162 @@
+//! The cluster and each of its members, as the admin API shows them.
+
+use crate::status::StatusReporter;
+use crate::status::{REPORT_DEADLINE, count};
+use ::cluster::findings::Code;
+use ::cluster::{NodeId, control};
+use api::database::{
+    Addresses, ClusterSettings, Member, NodeFigures, NodeState, NodeView, Shortfall, Speaks,
+};
+use futures_util::future::join_all;
+use model::Stamp;
+use proto::NodeReport;
+
+impl StatusReporter {
+    /// The cluster as this node knows it.
+    pub(crate) fn described(&self) -> api::database::Cluster {
+        let state = self.node.control_state();
+        let members = state
+            .members()
+            .into_iter()
+            .flatten()
+            .map(|(node, member)| self.member(*node, member));
+        api::database::Cluster {
+            cluster_id: state.cluster().map(|cluster| cluster.to_string()),
+            epoch: self.node.epoch().0,
+            leader: self.node.leader().map(|leader| leader.to_string()),
+            active_version: state.active_version().map(|version| version.0),
+            members: members.collect(),
+            settings: ClusterSettings {
+                replication_factor: state
+                    .settings()
+                    .map_or(1, |settings| settings.replication_factor.get()),
+                tiers_open: self.node.standing(Stamp::MAX).tiers_open,
+                agents_open: !self.node.standing(Stamp::MAX).admission.is_closed,
+            },
+            moves: self.node.moves(),
+            candidates: self.node.waiting_nodes(),
+        }
+    }
+
+    /// The state of every node. A node that does not answer in time is listed without figures.
+    pub(crate) async fn nodes(&self) -> Vec<NodeView> {
+        let state = self.node.control_state();
+        let ask = state
+            .members()
+            .into_iter()
+            .flatten()
+            .map(|(node, member)| async move {
+                let report = if *node == self.node.id {
+                    Ok(self.report())
+                } else {
+                    self.node.peers.report(*node, REPORT_DEADLINE).await
+                };
+                (*node, member, report.ok())
+            });
+        let reports = join_all(ask).await;
+        let lags = || {
+            reports
+                .iter()
+                .filter_map(|(.., report)| report.as_ref())
+                .flat_map(|report| &report.lags)
+        };
+        // The other nodes report how far a node is behind.
+        let lag_of = |node: NodeId| {
+            lags()
+                .filter(|lag| lag.node == node.0)
+                .map(|lag| lag.lag_ms)
+                .max()
+                .unwrap_or(0)
+        };
+        let views = reports.iter().map(|(node, member, report)| async {
+            let figures = report.as_ref().map(|report| figures(report, lag_of(*node)));
+            #[cfg(feature = "next")]
+            let figures = match figures {
+                Some(figures) => Some(self.with_log_version(*node, figures).await),
+                None => None,
+            };
+            NodeView {
+                member: self.member(*node, member),
+                state: self.state_of(*node),
+                figures,
+            }
+        });
+        join_all(views).await
+    }
+
+    /// The same figures, with the log version, which needs a call of its own.
+    #[cfg(feature = "next")]
+    async fn with_log_version(&self, node: NodeId, figures: NodeFigures) -> NodeFigures {
+        let version = self.node.log_version_of(node, REPORT_DEADLINE).await;
+        NodeFigures {
+            log_version: version.map(|version| version.0),
+            ..figures
+        }
+    }
+
+    /// Whether a node is alive.
+    fn state_of(&self, node: NodeId) -> NodeState {
+        let view = self.node.view.borrow();
+        if node == self.node.id || view.alive.contains_key(&node) {
+            NodeState::Alive
+        } else if view.down.contains(&node) {
+            NodeState::Down
+        } else {
+            NodeState::Unknown
+        }
+    }
+
+    fn member(&self, node: NodeId, member: &control::ClusterMember) -> Member {
+        Member {
+            node_id: node.to_string(),
+            addresses: Addresses {
+                client: Some(member.api.to_string()),
+                rpc: Some(member.rpc.to_string()),
+                gossip: Some(member.gossip.to_string()),
+            },
+            zone: (!member.zone.is_empty()).then(|| member.zone.clone()),
+            homes: self
+                .node
+                .table()
+                .map_or(0, |table| count(table.homes_of(node))),
+            is_draining: self
+                .node
+                .control_state()
+                .draining()
+                .any(|draining| draining == node),
+            speaks: Speaks {
+                min: member.versions.min.0,
+                max: member.versions.max.0,
+            },
+        }
+    }
+}
+
+fn figures(report: &NodeReport, replication_lag_ms: u64) -> NodeFigures {
+    NodeFigures {
+        version: report.release.clone(),
+        replication_lag_ms,
+        hints_pending: report.hints.iter().map(|home| home.hints).sum(),
+        under_replicated: Shortfall {
+            records: report.shortfalls.iter().map(|home| home.records).sum(),
+            is_exact: report.shortfalls.iter().all(|home| home.exact) && has_looked(report),
+        },
+        #[cfg(feature = "next")]
+        log_version: None,
+    }
+}
+
+/// Whether a node knows that it can read what its index names. If not, a count by the index is only
+/// a lower bound.
+fn has_looked(report: &NodeReport) -> bool {
+    const DOUBTS: [Code; 3] = [
+        Code::RecordsDamaged,
+        Code::IndexUnchecked,
+        Code::IndexRebuilding,
+    ];
+    report
+        .findings
+        .iter()
+        .flatten()
+        .all(|finding| DOUBTS.iter().all(|doubt| finding.code != doubt.as_str()))
+}

@@ -1,0 +1,29 @@
+//! How this node and its cluster do: the reports of members, and the findings for operators.
+//!
+//! It reads the state of the other services. The rules are those of [`cluster::findings`].
+
+pub(crate) mod findings;
+mod members;
+mod polling;
+mod report;
+mod trouble;
+
+use crate::access::ClientAccess;
+use crate::membership::LocalNode;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a member may take to send its report.
+const REPORT_DEADLINE: Duration = Duration::from_millis(500);
+
+/// Reports on this node and its cluster, to other members and to operators.
+#[derive(Debug)]
+pub(crate) struct StatusReporter {
+    pub(crate) node: Arc<LocalNode>,
+    pub(crate) access: Arc<ClientAccess>,
+}
+
+/// The number of homes, as reports have it.
+fn count<T>(homes: impl Iterator<Item = T>) -> u16 {
+    u16::try_from(homes.count()).unwrap_or(u16::MAX)
+}

@@ -1,0 +1,71 @@
+//! Asks every member for its report, each second.
+//!
+//! The reports say which members answer, which hints they hold, how far their transfers are, and
+//! how much of each quota they have used.
+
+use crate::status::REPORT_DEADLINE;
+use crate::status::StatusReporter;
+use ::cluster::NodeId;
+use futures_util::future::join_all;
+use model::Stamp;
+use std::time::Duration;
+
+/// How often members are asked for their reports.
+const REPORT_EVERY: Duration = Duration::from_secs(1);
+
+impl StatusReporter {
+    /// Collects the reports of all members, this node included, until the node stops.
+    pub(crate) async fn collect_reports(&self) {
+        let mut leader = None;
+        loop {
+            let before = std::mem::replace(&mut leader, self.node.leader());
+            log_leader_change(before, leader);
+            let at = self.node.stamp_now();
+            self.note_own_report(at);
+            self.ask_others(at).await;
+            tokio::time::sleep(REPORT_EVERY).await;
+        }
+    }
+
+    /// Notes this node's report, and updates the metrics of its copies.
+    fn note_own_report(&self, at: Stamp) {
+        let hints = self.hint_counts();
+        self.node.note_hints(self.node.id, &hints, at);
+        self.node.advance_drain(&hints);
+        let own = self.report();
+        self.node.progress.note(self.node.id, &own);
+        self.node.store.metrics().set_copies(&self.copies_now(&own));
+        self.node.reports.note(self.node.id, own, self.node.now());
+    }
+
+    /// Asks the other members, and notes their reports. Their hints count among the records that
+    /// lack a copy.
+    async fn ask_others(&self, at: Stamp) {
+        let members = self.node.member_ids();
+        self.access.note_member_count(members.len());
+        let others = members.into_iter().filter(|node| *node != self.node.id);
+        let ask = others.map(|node| async move {
+            let answers = self.node.peers.answers(node);
+            let report = self.node.peers.report(node, REPORT_DEADLINE).await;
+            (node, report, self.node.peers.answers(node) > answers)
+        });
+        for (node, report, has_answered) in join_all(ask).await {
+            self.node.note_called(node, &report, has_answered);
+            if let Ok(report) = report {
+                self.node.note_hints(node, &report.hints, at);
+                self.node.progress.note(node, &report);
+                self.access
+                    .note_key_use(node, &report.used, self.node.now());
+                self.node.reports.note(node, report, self.node.now());
+            }
+        }
+    }
+}
+
+fn log_leader_change(before: Option<NodeId>, now: Option<NodeId>) {
+    match now {
+        Some(leader) if before != now => tracing::info!(%leader, "the control plane has a leader"),
+        None if before.is_some() => tracing::warn!("the control plane has no leader"),
+        Some(_) | None => {}
+    }
+}

@@ -1,0 +1,94 @@
+//! This node's report about itself, for other members and for its metrics.
+
+use crate::control::ControlPlane;
+use crate::metrics::CopyFigures;
+use crate::status::StatusReporter;
+use crate::status::count;
+use crate::status::findings::to_wire_finding;
+use ::cluster::NodeId;
+use ::cluster::anti_entropy::drain_state::DrainState;
+use proto::{HomeHints, NodeReport};
+
+/// The version of this release.
+const RELEASE: &str = env!("CARGO_PKG_VERSION");
+
+impl StatusReporter {
+    /// This node's report, for the others.
+    pub(crate) fn report(&self) -> NodeReport {
+        let counts = self.node.store.reader().counts();
+        let homes_owned = self
+            .node
+            .table()
+            .map_or(0, |table| count(table.homes_of(self.node.id)));
+        let raft = self.node.control().as_ref().map(ControlPlane::metrics);
+        let (shortfalls, lags) = self.node.shortfalls_and_lags();
+        let homes_fit = self.node.table().map_or(0, |table| {
+            count(
+                self.node
+                    .eligible_homes(table.homes_of(self.node.id))
+                    .into_iter(),
+            )
+        });
+        NodeReport {
+            node: self.node.id.0,
+            generation: self.node.generation().0,
+            release: RELEASE.to_owned(),
+            wall_ms: self.node.clock.wall_ms(),
+            uptime_ms: self.node.now().0,
+            epoch: self.node.epoch().0,
+            leader: self.node.leader().map(|leader| leader.0),
+            term: raft.as_ref().map_or(0, |raft| raft.term),
+            applied: raft
+                .as_ref()
+                .and_then(|raft| raft.applied_index)
+                .unwrap_or(0),
+            problems: self
+                .trouble()
+                .map(|(_, why)| why)
+                .into_iter()
+                .chain(self.node.clock_trouble())
+                .collect(),
+            homes_owned,
+            homes_fit,
+            records: counts.records(),
+            hints: self.hint_counts(),
+            shortfalls,
+            lags,
+            taken: self.node.taken(),
+            homes_stray: self.node.count_former_homes(),
+            can_leave: self.node.health.drain_state() == DrainState::Ready,
+            findings: Some(
+                self.own_findings()
+                    .into_iter()
+                    .map(to_wire_finding)
+                    .collect(),
+            ),
+            used: self.access.own_key_use(self.node.now()),
+        }
+    }
+
+    /// The figures about this node's copies, for its metrics.
+    pub(super) fn copies_now(&self, own: &NodeReport) -> CopyFigures {
+        CopyFigures {
+            lag_ms: own
+                .lags
+                .iter()
+                .map(|lag| (NodeId(lag.node).to_string(), lag.lag_ms))
+                .collect(),
+            under_replicated: own.shortfalls.iter().map(|home| home.records).sum(),
+            stable_age_ms: self.node.stable_age_ms(),
+            clock_offset_ms: self.node.clock_offset_ms(),
+            hints: own.hints.iter().map(|home| home.hints).sum(),
+            is_leader: self.node.leader() == Some(self.node.id),
+        }
+    }
+
+    /// How many hints this node holds, by home.
+    pub(super) fn hint_counts(&self) -> Vec<HomeHints> {
+        let hints = self.node.store.reader().hints_by_home();
+        hints
+            .into_iter()
+            .map(|(home, hints)| HomeHints { home, hints })
+            .collect()
+    }
+}
