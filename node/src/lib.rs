@@ -25,6 +25,7 @@ mod audit;
 mod backup;
 mod batching;
 mod connections;
+mod consensus;
 mod crashes;
 mod erasure;
 mod feed;

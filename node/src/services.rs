@@ -2,19 +2,26 @@
 
 use crate::access::{AccessState, ClientAccess};
 use crate::anti_entropy::AntiEntropy;
+use crate::consensus::ConsensusMember;
 use crate::erasure::Erasures;
 use crate::identity::NodeSecret;
 use crate::membership::{LocalNode, NodeComponents};
 use crate::read::QueryCoordinator;
+use crate::settings::Settings;
 use crate::status::StatusReporter;
 use crate::write::WriteCoordinator;
 use api::access::MachineToken;
 use std::sync::Arc;
 
+/// The context for deriving the key with which a node seals the high-water mark of its control log.
+/// Frozen: other nodes keep the sealed marks.
+const HIGH_WATER_KEY: &str = "stemedb 2026 how far the control log of a node is";
+
 /// Answers the requests of clients and the calls of other nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeServices {
     pub(crate) node: Arc<LocalNode>,
+    pub(crate) consensus: Arc<ConsensusMember>,
     pub(crate) access: Arc<ClientAccess>,
     pub(crate) erasures: Arc<Erasures>,
     pub(crate) repair: Arc<AntiEntropy>,
@@ -24,11 +31,11 @@ pub(crate) struct NodeServices {
 }
 
 impl NodeServices {
-    /// Builds the services. Anti-entropy stores at most `repair_bytes_per_second`.
+    /// Builds the services, each after those that it uses.
     pub(crate) fn new(
         components: NodeComponents,
         secret: &NodeSecret,
-        repair_bytes_per_second: u64,
+        settings: &Settings,
     ) -> Self {
         let machine_token = MachineToken::new(&secret.machine_secret());
         let access = Arc::new(AccessState::new(components.key.node(), machine_token));
@@ -36,22 +43,40 @@ impl NodeServices {
             components,
             Arc::<AccessState>::clone(&access),
         ));
+        let consensus = Arc::new(ConsensusMember::new(
+            Arc::clone(&node),
+            settings.cluster_key_file.is_some(),
+            secret.derived_key(HIGH_WATER_KEY),
+        ));
         let queries = Arc::new(QueryCoordinator::new(Arc::clone(&node)));
-        let access = Arc::new(ClientAccess::new(Arc::clone(&node), access));
+        let access = Arc::new(ClientAccess::new(
+            Arc::clone(&node),
+            Arc::clone(&consensus),
+            access,
+        ));
         Self {
             status: Arc::new(StatusReporter {
                 node: Arc::clone(&node),
+                consensus: Arc::clone(&consensus),
                 access: Arc::clone(&access),
             }),
             access,
-            erasures: Arc::new(Erasures::new(Arc::clone(&node), secret.agent())),
-            repair: Arc::new(AntiEntropy::new(Arc::clone(&node), repair_bytes_per_second)),
+            erasures: Arc::new(Erasures::new(
+                Arc::clone(&node),
+                Arc::clone(&consensus),
+                secret.agent(),
+            )),
+            repair: Arc::new(AntiEntropy::new(
+                Arc::clone(&node),
+                settings.repair_bytes_per_second,
+            )),
             writes: Arc::new(WriteCoordinator::new(
                 Arc::clone(&node),
                 Arc::clone(&queries),
                 secret.clone(),
             )),
             queries,
+            consensus,
             node,
         }
     }

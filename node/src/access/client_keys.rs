@@ -1,8 +1,8 @@
 //! The keys of clients: kept as entries of the control plane, and known to every node.
 
 use crate::access::ClientAccess;
+use crate::consensus::entries::EntryChange;
 use crate::lock;
-use crate::membership::entries::EntryChange;
 use ::cluster::Millis;
 use ::cluster::control::ControlState;
 use api::access::{ClientKey, IssuedKey, KeyId, KeyRing, MachineToken, NewKey};
@@ -108,7 +108,7 @@ impl ClientAccess {
 
     /// Whether this node would know if a key was revoked.
     pub(crate) fn hears_of_keys(&self) -> bool {
-        let current = self.node.leader_contact.current_at();
+        let current = self.consensus.leader_contact.current_at();
         self.node.now() < current + SILENCE_MAX
     }
 
@@ -135,10 +135,12 @@ impl ClientAccess {
         let is_founded_with_keys = self.key_ring().is_open() && is_empty;
         let (key, issued) = ClientKey::issue(new, secret, self.node.clock.wall_ms());
         let value = encode(&key)?;
-        let changed = self.node.set_entry(entry(&key.id), None, Some(value));
+        let changed = self.consensus.set_entry(entry(&key.id), None, Some(value));
         match changed.await? {
             EntryChange::Made if is_founded_with_keys => {
-                self.node.rule(OperatorRuling::OpenTiers(false)).await?;
+                self.consensus
+                    .rule(OperatorRuling::OpenTiers(false))
+                    .await?;
                 Ok(issued)
             }
             EntryChange::Made => Ok(issued),
@@ -171,7 +173,7 @@ impl ClientAccess {
                 None => drop(key.revoked_at.get_or_insert(self.node.clock.wall_ms())),
             }
             let changed = self
-                .node
+                .consensus
                 .set_entry(name.clone(), before, Some(encode(&key)?));
             if changed.await? == EntryChange::Made {
                 return Ok(Some(key));
@@ -216,18 +218,18 @@ impl ClientAccess {
             .admitted
             .contains(&agent)
         {
-            self.node.rule(OperatorRuling::Admit(agent)).await?;
+            self.consensus.rule(OperatorRuling::Admit(agent)).await?;
         }
         let name = format!("{AGENTS}{agent}");
         let before = state.entry(&name).map(<[u8]>::to_vec);
         let ours = Some(family.0.to_vec());
-        let changed = self.node.set_entry(name.clone(), before, ours.clone());
+        let changed = self.consensus.set_entry(name.clone(), before, ours.clone());
         if changed.await? == EntryChange::Overtaken {
             return Ok(self.node.control_state().entry(&name) == Some(&family.0));
         }
         // Another node may have enrolled one meanwhile.
         if count(&self::enrolled(&self.node.control_state())) > max {
-            self.node.set_entry(name, ours, None).await?;
+            self.consensus.set_entry(name, ours, None).await?;
             return Ok(false);
         }
         Ok(true)
@@ -240,7 +242,7 @@ impl ClientAccess {
         for key in needless(&keys(&state), person, now) {
             let name = entry(&key.id);
             let before = state.entry(&name).map(<[u8]>::to_vec);
-            self.node.set_entry(name, before, None).await?;
+            self.consensus.set_entry(name, before, None).await?;
         }
         let state = self.node.control_state();
         let families: BTreeSet<_> = keys(&state).iter().map(ClientKey::family).collect();
@@ -248,7 +250,7 @@ impl ClientAccess {
         for (agent, family) in enrolled(&state) {
             if !families.contains(&Some(family)) {
                 let before = Some(family.0.to_vec());
-                self.node
+                self.consensus
                     .set_entry(format!("{AGENTS}{agent}"), before, None)
                     .await?;
             }

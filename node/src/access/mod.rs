@@ -9,6 +9,7 @@ pub(crate) mod stored_bytes;
 
 use crate::access::client_keys::ClientKeys;
 use crate::access::stored_bytes::StoredBytesUpdate;
+use crate::consensus::ConsensusMember;
 use crate::membership::{ControlStateObserver, LocalNode};
 use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
@@ -20,6 +21,7 @@ use std::sync::{Arc, Mutex};
 #[derive(Debug)]
 pub(crate) struct ClientAccess {
     node: Arc<LocalNode>,
+    consensus: Arc<ConsensusMember>,
     state: Arc<AccessState>,
     /// Held while an agent is enrolled.
     enrolling: tokio::sync::Mutex<()>,
@@ -27,9 +29,14 @@ pub(crate) struct ClientAccess {
 
 impl ClientAccess {
     /// `state` must be the observer of `node`.
-    pub(crate) fn new(node: Arc<LocalNode>, state: Arc<AccessState>) -> Self {
+    pub(crate) fn new(
+        node: Arc<LocalNode>,
+        consensus: Arc<ConsensusMember>,
+        state: Arc<AccessState>,
+    ) -> Self {
         Self {
             node,
+            consensus,
             state,
             enrolling: tokio::sync::Mutex::default(),
         }

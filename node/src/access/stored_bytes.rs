@@ -5,8 +5,8 @@
 //! counted since then.
 
 use crate::access::{AccessState, ClientAccess};
+use crate::consensus::entries::EntryChange;
 use crate::lock;
-use crate::membership::entries::EntryChange;
 use ::cluster::control::ControlState;
 use api::access::{KeyId, StoredBytes, add};
 use std::collections::BTreeSet;
@@ -55,7 +55,7 @@ impl ClientAccess {
         let Some(StoredBytesUpdate { before, value, .. }) = pending else {
             return;
         };
-        match self.node.set_entry(name, before, Some(value)).await {
+        match self.consensus.set_entry(name, before, Some(value)).await {
             Ok(EntryChange::Made) => {} // it is heard with the control state
             Ok(EntryChange::Overtaken) => *lock(&self.state.pending_update) = None,
             Err(error) => tracing::debug!(?error, "what clients stored is not told yet"),
@@ -73,7 +73,7 @@ impl ClientAccess {
                 let name = name.to_owned();
                 let before = Some(value.to_vec());
                 // The next key that is made tries again.
-                self.node.set_entry(name, before, left).await.ok();
+                self.consensus.set_entry(name, before, left).await.ok();
             }
         }
     }

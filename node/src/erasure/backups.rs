@@ -9,11 +9,11 @@
 //! Without an order, backups hold the body until they expire.
 
 use crate::backup::{BackupOrder, kept_for_ms};
+use crate::consensus::entries::EntryChange;
 use crate::erasure::Erasures;
 use crate::erasure::records::{
     PATIENCE, PROGRESS_EVERY, decode, encode, last_gone, names, not_decided, not_ready,
 };
-use crate::membership::entries::EntryChange;
 use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
 use api::database::EraseError;
@@ -74,7 +74,7 @@ impl Erasures {
                 left: left.collect(),
             };
             let ordered = self
-                .node
+                .consensus
                 .set_entry(name.clone(), None, Some(order.encode()));
             ordered.await.map_err(not_decided)?;
         }
@@ -162,9 +162,9 @@ impl Erasures {
             if !order.left.remove(&node) {
                 return;
             }
-            let changed = self
-                .node
-                .set_entry(name, Some(before.to_vec()), Some(order.encode()));
+            let changed =
+                self.consensus
+                    .set_entry(name, Some(before.to_vec()), Some(order.encode()));
             match changed.await {
                 Ok(EntryChange::Made) => return,
                 Ok(EntryChange::Overtaken) => tokio::time::sleep(PROGRESS_EVERY).await,
@@ -188,7 +188,7 @@ impl Erasures {
                 continue;
             }
             let withdrawn = self
-                .node
+                .consensus
                 .set_entry(entry(&id), Some(order.encode()), None)
                 .await;
             if let Err(error) = withdrawn {
@@ -227,7 +227,7 @@ pub(crate) async fn carry_out(this: Arc<Erasures>, backups: Option<mpsc::Sender<
                 }
             }
         }
-        if this.node.leader() == Some(this.node.id) {
+        if this.consensus.leader() == Some(this.node.id) {
             this.withdraw_done(&state, &mut done).await;
         }
         tokio::time::sleep(pause).await;
@@ -238,7 +238,7 @@ impl Erasures {
     /// The orders that are for this node to do, by the node whose backups they are about.
     fn due_here(&self, state: &ControlState) -> BTreeMap<NodeId, Vec<BackupErasureOrder>> {
         let members = self.node.member_ids();
-        let leads = self.node.leader() == Some(self.node.id);
+        let leads = self.consensus.leader() == Some(self.node.id);
         let mut due: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for order in orders(state) {
             let here = order.left.iter().copied();

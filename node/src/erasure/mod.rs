@@ -5,6 +5,7 @@
 pub(crate) mod backups;
 pub(crate) mod records;
 
+use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
 use model::AgentId;
 use std::sync::Arc;
@@ -13,13 +14,22 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(crate) struct Erasures {
     node: Arc<LocalNode>,
+    consensus: Arc<ConsensusMember>,
     /// This node's public key, which its orders name as the eraser.
     agent: AgentId,
 }
 
 impl Erasures {
     /// The erasures of a node whose public key is `agent`.
-    pub(crate) fn new(node: Arc<LocalNode>, agent: AgentId) -> Self {
-        Self { node, agent }
+    pub(crate) fn new(
+        node: Arc<LocalNode>,
+        consensus: Arc<ConsensusMember>,
+        agent: AgentId,
+    ) -> Self {
+        Self {
+            node,
+            consensus,
+            agent,
+        }
     }
 }

@@ -79,7 +79,7 @@ impl Erasures {
             if known.is_erased && known.have.is_empty() && known.silent.is_empty() {
                 return Ok(ErasureReceipt::AlreadyErased);
             }
-            let ordered = self.node.set_entry(name, None, Some(encode(&remains)));
+            let ordered = self.consensus.set_entry(name, None, Some(encode(&remains)));
             ordered.await.map_err(not_decided)?;
         }
         let until = self.node.now() + PATIENCE.into();
@@ -240,7 +240,7 @@ impl Erasures {
                 self.note_gone().await;
                 let name = entry(id);
                 let before = state.entry(&name).map(<[u8]>::to_vec);
-                if let Err(error) = self.node.set_entry(name, before, None).await {
+                if let Err(error) = self.consensus.set_entry(name, before, None).await {
                     tracing::debug!(%id, ?error, "an erasure is not withdrawn yet");
                 }
             }
@@ -257,7 +257,7 @@ impl Erasures {
         let before = state.entry(LAST_GONE).map(<[u8]>::to_vec);
         let now = now_ms.to_le_bytes().to_vec();
         if let Err(error) = self
-            .node
+            .consensus
             .set_entry(LAST_GONE.to_owned(), before, Some(now))
             .await
         {
@@ -308,7 +308,7 @@ pub(crate) async fn carry_out(this: Arc<Erasures>) {
                 tracing::warn!(?error, "an erasure is not carried out yet");
             }
         }
-        if this.node.leader() == Some(this.node.id) {
+        if this.consensus.leader() == Some(this.node.id) {
             this.withdraw(&state, &mut gone).await;
         }
         tokio::time::sleep(LOOK_EVERY).await;

@@ -1,7 +1,6 @@
 //! The newest control state that this node knows: the members, and the homes that each keeps.
 
 use super::LocalNode;
-use crate::control::ControlPlane;
 use crate::store::state::ClockReport;
 use ::cluster::control::ControlState;
 use ::cluster::placement::PlacementTable;
@@ -70,11 +69,6 @@ impl LocalNode {
                 self.peers.set_address(*node, member.rpc);
             }
         }
-    }
-
-    /// The control plane, while this node takes part in it.
-    pub(crate) fn control(&self) -> Option<ControlPlane> {
-        crate::lock(&self.control).clone()
     }
 
     /// The newest control state that this node knows.

@@ -6,16 +6,12 @@
 //! cluster knows the node. A node that moved registers its new address only after the old one was
 //! silent for a while.
 
-use crate::control::KeptControlLog;
 use crate::membership::LocalNode;
 use crate::membership::handshake::HANDSHAKE_DEADLINE;
-use crate::world::World;
-use ::cluster::control::{ClusterMember, ControlState};
+use ::cluster::control::ClusterMember;
 use ::cluster::{Millis, NodeId};
 use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::{Mutex, PoisonError};
-use storage::control::HeldControl;
 
 /// How long the registered address of a node must be silent before the node may register another
 /// one. So two processes that start at once both get to answer.
@@ -121,10 +117,4 @@ impl LocalNode {
 /// registered the address on which it listened, which may be a loopback address.
 fn is_usable(known: SocketAddr, own: SocketAddr) -> bool {
     !known.ip().is_unspecified() && (own.ip().is_loopback() || !known.ip().is_loopback())
-}
-
-/// The last state that this node's own control log knows to be decided.
-pub(crate) fn last_decided(world: &World, folder: &Path) -> Option<ControlState> {
-    let held = HeldControl::read(world.disk.as_ref(), folder).ok()??;
-    Some(KeptControlLog::of(&held).ok()?.state())
 }

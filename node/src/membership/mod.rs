@@ -3,21 +3,14 @@
 //!
 //! The other [services](crate::services) are built on [`LocalNode`]. It knows none of them.
 
-pub(crate) mod authorities;
-pub(crate) mod changes;
 pub(crate) mod clocks;
-pub(crate) mod control_plane;
 pub(crate) mod control_state;
 pub(crate) mod disk_copies;
-pub(crate) mod entries;
-pub(crate) mod founder;
+pub(crate) mod drain;
 pub(crate) mod greeting_rounds;
 pub(crate) mod handshake;
 pub(crate) mod health;
-pub(crate) mod high_water;
-pub(crate) mod leader_contact;
 pub(crate) mod misconfiguration;
-pub(crate) mod progress;
 pub(crate) mod reachability;
 pub(crate) mod readiness;
 pub(crate) mod removal;
@@ -25,24 +18,22 @@ pub(crate) mod replica;
 pub(crate) mod reports;
 pub(crate) mod shortfalls;
 pub(crate) mod stable_time;
+mod standing;
 pub(crate) mod sync_progress;
 pub(crate) mod versions;
 
 use crate::clock::NodeClock;
-use crate::control::ControlPlane;
-use crate::membership::authorities::CachedStandings;
-use crate::membership::control_plane::SupersededNode;
 use crate::membership::disk_copies::FormerAddress;
 use crate::membership::handshake::{NodeInfo, ReceivedGreeting};
 use crate::membership::health::ReplicaHealth;
-use crate::membership::leader_contact::LeaderContact;
-use crate::membership::progress::MemberProgress;
 use crate::membership::reachability::MembershipView;
+use crate::membership::readiness::SupersededNode;
 use crate::membership::reports::MemberReports;
+use crate::membership::standing::CachedStandings;
 use crate::membership::sync_progress::SyncProgress;
 use crate::rpc::{Credentials, RpcPeers};
 use crate::store::local::LocalStore;
-use ::cluster::control::{ControlState, HighWaters, VersionRange};
+use ::cluster::control::{ControlState, VersionRange};
 use ::cluster::founding::FoundingState;
 use ::cluster::membership::Reachability;
 use ::cluster::{ClusterId, Millis, NodeGeneration, NodeId, NodeKey};
@@ -94,10 +85,6 @@ pub(crate) struct NodeComponents {
     pub(crate) info: NodeInfo,
     /// Takes the greetings that this node receives.
     pub(crate) received: mpsc::Sender<ReceivedGreeting>,
-    /// Whether this node has a cluster key. Without one, no other node can join it.
-    pub(crate) has_key: bool,
-    /// The secret that seals the high-water mark of this node's control log.
-    pub(crate) high_water_secret: [u8; 32],
 }
 
 /// Follows the control state, on behalf of [`crate::access`].
@@ -139,20 +126,12 @@ pub(crate) struct LocalNode {
     former_place: FormerAddress,
     founding: watch::Sender<FoundingState>,
     received: mpsc::Sender<ReceivedGreeting>,
-    has_key: bool,
-    /// The control plane, while this node takes part in it.
-    control: Mutex<Option<ControlPlane>>,
-    /// The high-water marks of other nodes' control logs, kept on their behalf.
-    high_waters: Mutex<HighWaters>,
-    high_water_secret: [u8; 32],
     /// Set once this node can never take part in the control plane again.
     superseded: OnceLock<SupersededNode>,
     standings: CachedStandings,
-    pub(crate) leader_contact: LeaderContact,
     observer: Arc<dyn ControlStateObserver>,
     /// The last greeting of each node.
     greetings: Mutex<BTreeMap<NodeId, NodeGreeting>>,
-    pub(crate) progress: MemberProgress,
     /// The last report of each member.
     pub(crate) reports: MemberReports,
 }
@@ -171,8 +150,6 @@ impl LocalNode {
             view,
             info,
             received,
-            has_key,
-            high_water_secret,
         } = components;
         let id = key.node();
         let now = Millis::from(clock.monotonic());
@@ -192,22 +169,16 @@ impl LocalNode {
             key,
             speaks,
             received,
-            has_key,
-            high_water_secret,
             sync_progress: SyncProgress::default(),
             newest: watch::Sender::default(),
             version_in_use: AtomicU16::default(),
             reach: watch::Sender::default(),
             former_place: FormerAddress::default(),
             founding: watch::Sender::new(FoundingState::Fresh { expect: 1 }),
-            control: Mutex::default(),
-            high_waters: Mutex::default(),
             superseded: OnceLock::new(),
             standings: CachedStandings::default(),
-            leader_contact: LeaderContact::new(now),
             observer,
             greetings: Mutex::default(),
-            progress: MemberProgress::default(),
             reports: MemberReports::default(),
         }
     }

@@ -9,7 +9,21 @@ const NO_CLUSTER: &str = "cluster: not founded yet";
 /// complete.
 const LOG_INCOMPLETE: &str = "log: a part of it is missing, and no other node has it";
 
+/// A node that another one must replace.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SupersededNode {
+    /// The reason, and the remedy.
+    pub(crate) why: String,
+    /// Whether its copies of records still count among those of the others.
+    pub(crate) serves_others: bool,
+}
+
 impl LocalNode {
+    /// Notes that another node must replace this one. The first reason stands.
+    pub(crate) fn supersede(&self, superseded: SupersededNode) {
+        self.superseded.set(superseded).ok();
+    }
+
     /// As [`LocalNode::must_coordinate`], for answers that depend on what every node keeps.
     pub(crate) fn must_answer(&self) -> Result<(), ReadError> {
         let trouble = self.must_coordinate().err().or_else(|| self.catching_up());

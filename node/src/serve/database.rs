@@ -288,7 +288,7 @@ impl Database for SharedDatabase {
         &self,
         copies: NonZeroU8,
     ) -> DatabaseFuture<'_, Result<(), ReadError>> {
-        Box::pin(self.0.services.node.set_replication_factor(copies))
+        Box::pin(self.0.services.consensus.set_replication_factor(copies))
     }
 
     fn change(
@@ -296,15 +296,15 @@ impl Database for SharedDatabase {
         change: MembershipChange,
         plan_only: bool,
     ) -> DatabaseFuture<'_, Result<ChangeReceipt, ChangeError>> {
-        Box::pin(self.0.services.node.change(change, plan_only))
+        Box::pin(self.0.services.consensus.change(change, plan_only))
     }
 
     fn authorities(&self) -> CurrentAuthorities {
-        self.0.services.node.authorities()
+        self.0.services.consensus.authorities()
     }
 
     fn rule(&self, ruling: OperatorRuling) -> DatabaseFuture<'_, Result<DatedRuling, ChangeError>> {
-        Box::pin(self.0.services.node.rule(ruling))
+        Box::pin(self.0.services.consensus.rule(ruling))
     }
 
     fn key_ring(&self) -> Arc<KeyRing> {

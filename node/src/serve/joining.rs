@@ -9,11 +9,11 @@ use crate::access::stored_bytes;
 use crate::advertise::{AdvertisedAddresses, Advertiser};
 use crate::anti_entropy::{corruption_repair, handover, hint_delivery, salvage, sessions};
 use crate::cluster_key::ClusterKeyFile;
+use crate::consensus::founder::{self, ClusterBelonging};
 use crate::erasure;
 use crate::founding_file;
 use crate::gossip::{GossipHandle, GossipWatch};
 use crate::identity::NodeSecret;
-use crate::membership::founder::{self, ClusterBelonging};
 use crate::membership::handshake::{NodeInfo, ReceivedGreeting};
 use crate::membership::reachability::{MembershipView, detect_failures};
 use crate::membership::versions::follow_active_version;
@@ -40,9 +40,6 @@ use tokio::task::JoinSet;
 
 /// The most greetings that wait to be processed.
 const GREETINGS_MAX: usize = 64;
-/// The context for deriving the key with which a node seals the high-water mark of its control log.
-/// Frozen: other nodes keep the sealed marks.
-const HIGH_WATER_KEY: &str = "stemedb 2026 how far the control log of a node is";
 /// How long a node without a cluster key waits at its start for its control state.
 const KNOWN_DEADLINE: Duration = Duration::from_secs(10);
 
@@ -344,9 +341,10 @@ pub(super) async fn alone(
     tasks.spawn(watch.watch("stable time", stable_time::run(Arc::clone(&node))));
     let storage = stored_bytes::run(Arc::clone(&services.access));
     tasks.spawn(watch.watch("stored bytes", storage));
-    let one = Arc::clone(&node);
+    let consensus = Arc::clone(&services.consensus);
     let takes_part = async move {
-        one.take_part(&world, &data_dir, &ClusterBelonging::Founder(founder))
+        consensus
+            .take_part(&world, &data_dir, &ClusterBelonging::Founder(founder))
             .await
     };
     tasks.spawn(watch.watch("membership", takes_part));
@@ -396,10 +394,8 @@ fn assemble(
         view,
         info,
         received,
-        has_key: settings.cluster_key_file.is_some(),
-        high_water_secret: identity.derived_key(HIGH_WATER_KEY),
     };
-    NodeServices::new(components, identity, settings.repair_bytes_per_second)
+    NodeServices::new(components, identity, settings)
 }
 
 /// Random numbers up to a limit, good enough to keep nodes out of step. Only the seed comes from

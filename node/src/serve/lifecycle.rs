@@ -3,11 +3,11 @@
 //!
 //! While a node waits for others, it tells operators what it waits for.
 
+use crate::consensus::founder::{ClusterBelonging, NodeFounder};
+use crate::consensus::log_folder::last_decided;
 use crate::gossip::GossipHandle;
-use crate::membership::control_plane::FOLDER;
-use crate::membership::founder::{ClusterBelonging, NodeFounder};
+use crate::membership::greeting_rounds;
 use crate::membership::handshake::ReceivedGreeting;
-use crate::membership::{disk_copies, greeting_rounds};
 use crate::services::NodeServices;
 use crate::world::World;
 use ::cluster::findings::Code;
@@ -58,7 +58,7 @@ impl ClusterLife {
         }
         self.gossip.join(id).await;
         tracing::info!(cluster = %id, "this node belongs to a cluster");
-        let last = disk_copies::last_decided(&self.world, &self.data_dir.join(FOLDER));
+        let last = last_decided(self.world.disk.as_ref(), &self.data_dir);
         if let Some(last) = last {
             this.learn(Arc::new(last)); // so that it can answer at once
         }
@@ -69,7 +69,8 @@ impl ClusterLife {
         if let Err(copy) = this.must_be_the_original(known.as_ref()).await {
             return this.store.stop_for_good(&copy);
         }
-        let takes_part = this.take_part(&self.world, &self.data_dir, belonging);
+        let consensus = &self.services.consensus;
+        let takes_part = consensus.take_part(&self.world, &self.data_dir, belonging);
         let watches = greeting_rounds::run(&this, &mut self.received);
         let follows = this.follow_tables();
         let reports = self.services.status.collect_reports();

@@ -429,7 +429,7 @@ impl RunningNode {
         let database = self.database.upgrade();
         let control = database
             .as_ref()
-            .and_then(|database| database.services.node.control());
+            .and_then(|database| database.services.consensus.control());
         let access = database.map(|database| Arc::clone(&database.services.access));
         let Self {
             mut servers,

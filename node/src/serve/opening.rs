@@ -2,8 +2,8 @@
 
 use super::StartError;
 use crate::cluster_key::ClusterKeyFile;
+use crate::consensus::log_folder::has_taken_part;
 use crate::identity::NodeSecret;
-use crate::membership::control_plane::has_taken_part;
 use crate::settings::{Engine, Settings};
 use crate::store::state::NodeState;
 use crate::timed_disk::TimedDisk;

@@ -45,7 +45,7 @@ impl RpcService for PeerService {
         caller: CallingNode,
         request: RaftRequest,
     ) -> Result<RaftReply, CallRefusal> {
-        self.0.node.raft_here(caller.node, request).await
+        self.0.consensus.raft_here(caller.node, request).await
     }
 
     async fn greet(
@@ -93,7 +93,7 @@ impl RpcService for PeerService {
         _: CallingNode,
         request: ProposeRequest,
     ) -> Result<ProposeReply, CallRefusal> {
-        self.0.node.propose_here(request).await
+        self.0.consensus.propose_here(request).await
     }
 
     async fn report(

@@ -5,11 +5,11 @@
 //! decision, or another member.
 
 use crate::cluster_key::ClusterKeyFile;
+use crate::consensus::log_folder::FOLDER as CONTROL_FOLDER;
 use crate::control::KeptControlLog as KeptDecisions;
 use crate::failure::{CommandFailure, chain};
 use crate::founding_file;
 use crate::identity::{self, NodeSecret};
-use crate::membership::control_plane::FOLDER as CONTROL_FOLDER;
 use crate::metrics::NodeMetrics;
 use crate::serve::opening::{set_key, setup};
 use crate::settings::Settings;

@@ -114,7 +114,7 @@ impl StatusReporter {
         let facts = ClusterFacts {
             table,
             members: &members,
-            has_leader: self.node.leader().is_some(),
+            has_leader: self.consensus.leader().is_some(),
             copies,
         };
         let (findings, works) = findings::of_cluster(facts);

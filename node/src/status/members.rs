@@ -23,7 +23,7 @@ impl StatusReporter {
         api::database::Cluster {
             cluster_id: state.cluster().map(|cluster| cluster.to_string()),
             epoch: self.node.epoch().0,
-            leader: self.node.leader().map(|leader| leader.to_string()),
+            leader: self.consensus.leader().map(|leader| leader.to_string()),
             active_version: state.active_version().map(|version| version.0),
             members: members.collect(),
             settings: ClusterSettings {
@@ -33,8 +33,8 @@ impl StatusReporter {
                 tiers_open: self.node.standing(Stamp::MAX).tiers_open,
                 agents_open: !self.node.standing(Stamp::MAX).admission.is_closed,
             },
-            moves: self.node.moves(),
-            candidates: self.node.waiting_nodes(),
+            moves: self.consensus.moves(),
+            candidates: self.consensus.waiting_nodes(),
         }
     }
 

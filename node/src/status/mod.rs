@@ -9,6 +9,7 @@ mod report;
 mod trouble;
 
 use crate::access::ClientAccess;
+use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +21,7 @@ const REPORT_DEADLINE: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub(crate) struct StatusReporter {
     pub(crate) node: Arc<LocalNode>,
+    pub(crate) consensus: Arc<ConsensusMember>,
     pub(crate) access: Arc<ClientAccess>,
 }
 

@@ -18,7 +18,7 @@ impl StatusReporter {
     pub(crate) async fn collect_reports(&self) {
         let mut leader = None;
         loop {
-            let before = std::mem::replace(&mut leader, self.node.leader());
+            let before = std::mem::replace(&mut leader, self.consensus.leader());
             log_leader_change(before, leader);
             let at = self.node.stamp_now();
             self.note_own_report(at);
@@ -33,7 +33,7 @@ impl StatusReporter {
         self.node.note_hints(self.node.id, &hints, at);
         self.node.advance_drain(&hints);
         let own = self.report();
-        self.node.progress.note(self.node.id, &own);
+        self.consensus.progress.note(self.node.id, &own);
         self.node.store.metrics().set_copies(&self.copies_now(&own));
         self.node.reports.note(self.node.id, own, self.node.now());
     }
@@ -53,7 +53,7 @@ impl StatusReporter {
             self.node.note_called(node, &report, has_answered);
             if let Ok(report) = report {
                 self.node.note_hints(node, &report.hints, at);
-                self.node.progress.note(node, &report);
+                self.consensus.progress.note(node, &report);
                 self.access
                     .note_key_use(node, &report.used, self.node.now());
                 self.node.reports.note(node, report, self.node.now());

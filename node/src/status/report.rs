@@ -20,7 +20,7 @@ impl StatusReporter {
             .node
             .table()
             .map_or(0, |table| count(table.homes_of(self.node.id)));
-        let raft = self.node.control().as_ref().map(ControlPlane::metrics);
+        let raft = self.consensus.control().as_ref().map(ControlPlane::metrics);
         let (shortfalls, lags) = self.node.shortfalls_and_lags();
         let homes_fit = self.node.table().map_or(0, |table| {
             count(
@@ -36,7 +36,7 @@ impl StatusReporter {
             wall_ms: self.node.clock.wall_ms(),
             uptime_ms: self.node.now().0,
             epoch: self.node.epoch().0,
-            leader: self.node.leader().map(|leader| leader.0),
+            leader: self.consensus.leader().map(|leader| leader.0),
             term: raft.as_ref().map_or(0, |raft| raft.term),
             applied: raft
                 .as_ref()
@@ -79,7 +79,7 @@ impl StatusReporter {
             stable_age_ms: self.node.stable_age_ms(),
             clock_offset_ms: self.node.clock_offset_ms(),
             hints: own.hints.iter().map(|home| home.hints).sum(),
-            is_leader: self.node.leader() == Some(self.node.id),
+            is_leader: self.consensus.leader() == Some(self.node.id),
         }
     }
 

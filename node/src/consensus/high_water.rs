@@ -4,9 +4,9 @@
 //! The check is made before the node takes part in Raft, and regularly while it does. A virtual
 //! machine may be rolled back while it runs, and a copy of the machine may run beside it.
 
+use crate::consensus::ConsensusMember;
 use crate::control::ControlPlane;
 use crate::lock;
-use crate::membership::LocalNode;
 use crate::rpc::CallError;
 use ::cluster::NodeId;
 use ::cluster::control::{HighWater, SealedHighWater};
@@ -38,7 +38,7 @@ pub(crate) struct OlderDiskCopy {
     now: HighWater,
 }
 
-impl LocalNode {
+impl ConsensusMember {
     /// Keeps the mark of another node's control log, and returns the highest one that it ever sent.
     pub(crate) fn keep_high_water(
         &self,
@@ -58,12 +58,12 @@ impl LocalNode {
     /// Checks, before this node takes part in Raft, that its control log has everything that it
     /// once reported.
     pub(crate) async fn must_be_newest(&self, now: HighWater) -> Result<(), OlderDiskCopy> {
-        let until = self.now() + START_MAX.into();
+        let until = self.node.now() + START_MAX.into();
         loop {
             let answers = self.send_high_water(now).await;
             let answered = answers.iter().filter(|answer| !is_silent(answer)).count();
             check(answers, now)?;
-            if answered >= self.keepers().len().div_ceil(2) || self.now() >= until {
+            if answered >= self.keepers().len().div_ceil(2) || self.node.now() >= until {
                 return Ok(());
             }
             tokio::time::sleep(START_EVERY).await;
@@ -98,7 +98,7 @@ impl LocalNode {
                 payload: sealed.clone().into(),
             };
             async move {
-                let reply = self.peers.raft(node, request, SEND_DEADLINE).await?;
+                let reply = self.node.peers.raft(node, request, SEND_DEADLINE).await?;
                 Ok(SealedHighWater::decode(&reply.payload)
                     .ok()
                     .and_then(|kept| kept.open(&self.high_water_secret)))
@@ -108,9 +108,10 @@ impl LocalNode {
     }
 
     fn keepers(&self) -> Vec<NodeId> {
-        self.member_ids()
+        self.node
+            .member_ids()
             .into_iter()
-            .filter(|node| *node != self.id)
+            .filter(|node| *node != self.node.id)
             .take(KEEPERS_MAX)
             .collect()
     }

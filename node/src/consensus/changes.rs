@@ -2,8 +2,8 @@
 //!
 //! [`cluster::control`] decides what a change means. The leader then carries it out, step by step.
 
-use crate::membership::LocalNode;
-use crate::membership::control_plane::member;
+use crate::consensus::ConsensusMember;
+use crate::consensus::duties::member;
 use ::cluster::NodeId;
 use ::cluster::control::{
     ClusterMember, ClusterSetting, CommandOutcome, CommandRefusal, ControlCommand, ControlState,
@@ -28,7 +28,7 @@ const KNOWN_BY_GREETING_DEADLINE: Duration = Duration::from_secs(6);
 /// How often it checks meanwhile.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-impl LocalNode {
+impl ConsensusMember {
     /// Makes a change, or only returns its plan.
     ///
     /// # Errors
@@ -51,7 +51,7 @@ impl LocalNode {
             return Err(ChangeError::Refused(what.to_owned()));
         }
         let command = self.command(change).await?;
-        let mut state = self.control_state();
+        let mut state = self.node.control_state();
         let not_ready = |what| {
             ChangeError::Read(ReadError::NotReady {
                 what: format!("the control plane: {what}"),
@@ -65,7 +65,7 @@ impl LocalNode {
         }
         let reason = |refusal: CommandRefusal| match (refusal, &command) {
             (CommandRefusal::Mute(..), ControlCommand::Activate(version)) => {
-                self.mute(*version, &BTreeMap::new())
+                self.node.mute(*version, &BTreeMap::new())
             }
             _ => None,
         };
@@ -76,8 +76,9 @@ impl LocalNode {
         if let ControlCommand::Activate(version) = &command
             && state.active_version() < Some(*version)
         {
-            let said = self.ask_members().await;
-            self.mute(*version, &said)
+            let said = self.node.ask_members().await;
+            self.node
+                .mute(*version, &said)
                 .map_or(Ok(()), |mute| Err(ChangeError::Refused(mute)))?;
         }
         let changed = changed(&state, &then, !plan_only);
@@ -89,7 +90,7 @@ impl LocalNode {
             CommandOutcome::Refused(refusal) => return Err(refuse(refusal)),
         }
         // A client that asks this node for progress next must not see the state before the change.
-        let mut newest = self.newest.subscribe();
+        let mut newest = self.node.control_states();
         let known = newest.wait_for(|state| state.has_done(&command));
         tokio::time::timeout(KNOWN_DEADLINE, known).await.ok();
         Ok(changed)
@@ -98,13 +99,14 @@ impl LocalNode {
     /// The command that must be decided before a second node joins. A single node keeps one copy,
     /// since there could be no more; from now on the configured replication factor counts.
     fn due_before_others(&self, command: &ControlCommand) -> Option<ControlCommand> {
-        let wanted = self.settings.copies;
+        let wanted = self.node.settings.copies;
         let has_one = self
+            .node
             .control_state()
             .settings()
             .is_some_and(|set| set.replication_factor == NonZeroU8::MIN);
         let is_due = matches!(command, ControlCommand::Admit { .. })
-            && self.is_alone()
+            && self.node.is_alone()
             && has_one
             && wanted > NonZeroU8::MIN;
         is_due.then_some(ControlCommand::SetSetting(
@@ -144,7 +146,7 @@ impl LocalNode {
     async fn joining_member(&self, name: NodeName) -> Result<ClusterMember, ChangeError> {
         let node = NodeId(name.0);
         let looked = || {
-            let state = self.control_state();
+            let state = self.node.control_state();
             if state.was_removed(node) {
                 return Some(Err(ChangeError::Refused(
                     CommandRefusal::Removed(node).to_string(),
@@ -176,7 +178,7 @@ impl LocalNode {
 
     /// How many homes still have to move.
     pub(crate) fn moves(&self) -> PendingMoves {
-        let state = self.control_state();
+        let state = self.node.control_state();
         let in_transit = state.table().map_or(0, |table| table.moves().len());
         PendingMoves {
             homes_left: number(state.homes_to_move()),
@@ -187,7 +189,7 @@ impl LocalNode {
 
     /// The nodes that an operator may make members.
     pub(crate) fn waiting_nodes(&self) -> Vec<Candidate> {
-        let state = self.control_state();
+        let state = self.node.control_state();
         let candidate = |greeting: NodeGreeting| {
             let members = state.members().into_iter().flatten();
             let mut before = members
@@ -208,8 +210,8 @@ impl LocalNode {
 
     /// Live nodes that belong to no cluster yet, ascending.
     fn waiting(&self) -> Vec<NodeGreeting> {
-        let state = self.control_state();
-        let view = self.view.borrow();
+        let state = self.node.control_state();
+        let view = self.node.view.borrow();
         let waits = |greeting: &NodeGreeting| {
             let node = NodeId(greeting.node);
             let is_member = state
@@ -217,7 +219,11 @@ impl LocalNode {
                 .is_some_and(|members| members.contains_key(&node));
             view.alive.contains_key(&node) && !is_member
         };
-        self.fresh_neighbours().into_iter().filter(waits).collect()
+        self.node
+            .fresh_neighbours()
+            .into_iter()
+            .filter(waits)
+            .collect()
     }
 }
 

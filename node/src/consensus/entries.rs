@@ -1,7 +1,7 @@
 //! Named entries of the control plane: decisions of operators that are neither settings nor
 //! rulings. See [`cluster::control`].
 
-use crate::membership::LocalNode;
+use crate::consensus::ConsensusMember;
 use ::cluster::control::{CommandOutcome, CommandRefusal, ControlCommand, ENTRIES_SINCE};
 use api::database::{ChangeError, MembershipChange, ReadError};
 use std::time::Duration;
@@ -18,7 +18,7 @@ pub(crate) enum EntryChange {
     Overtaken,
 }
 
-impl LocalNode {
+impl ConsensusMember {
     /// Makes the version active that brought entries, and rulings on whose word counts, if it is
     /// not yet.
     ///
@@ -26,7 +26,7 @@ impl LocalNode {
     ///
     /// [`ChangeError`], for one if a member does not speak it.
     pub(crate) async fn activate_entries(&self) -> Result<(), ChangeError> {
-        if self.control_state().active_version() < Some(ENTRIES_SINCE) {
+        if self.node.control_state().active_version() < Some(ENTRIES_SINCE) {
             let activate = MembershipChange::Activate(ENTRIES_SINCE.0);
             Box::pin(self.change(activate, false)).await?;
         }
@@ -67,7 +67,7 @@ impl LocalNode {
                 return Err(ChangeError::Refused(refusal.to_string()));
             }
         }
-        let mut newest = self.newest.subscribe();
+        let mut newest = self.node.control_states();
         let known = newest.wait_for(|state| state.has_done(&command));
         tokio::time::timeout(KNOWN_DEADLINE, known).await.ok(); // it is decided anyway
         Ok(EntryChange::Made)

@@ -98,17 +98,12 @@ impl NodeFounder {
                     Output::Trouble(trouble) => report_trouble(&this, &trouble),
                 }
             }
-            this.founding.send_if_modified(|known| {
-                let now = machine.standing();
-                let is_new = *known != now;
-                *known = now;
-                is_new
-            });
+            this.set_founding(machine.standing());
             for input in inputs {
                 machine.handle(input, this.now(), &mut out);
             }
             if let Some(belonging) = belongs {
-                this.founding.send_replace(machine.standing());
+                this.set_founding(machine.standing());
                 this.set_founding_trouble(None);
                 return Ok(belonging);
             }

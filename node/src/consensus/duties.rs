@@ -1,30 +1,27 @@
-//! This node's part in the control plane: it takes part in Raft, and publishes the cluster's
-//! decisions.
+//! Runs Raft on this node, publishes the cluster's decisions, and proposes what is due.
 //!
-//! Reads and writes never wait for the control plane: they use the newest placement table that this
-//! node knows. The leader proposes the founding, the tables that follow from the settings, and time
-//! marks. A member proposes changes of its own addresses, and the commands of operators. A single
-//! node is a Raft group of one, with or without a cluster key.
+//! The leader proposes the founding, the tables that follow from the settings, and time marks. A
+//! member proposes changes of its own addresses.
 
-use crate::control::{ControlPlane, OpenedControlLog, ProposeError, RaftMetrics, RaftSettings};
+use crate::consensus::ConsensusMember;
+use crate::consensus::founder::ClusterBelonging;
+use crate::consensus::high_water::OlderDiskCopy;
+use crate::consensus::log_folder::FOLDER;
+use crate::consensus::not_running;
+use crate::control::{ControlPlane, OpenedControlLog, RaftMetrics, RaftSettings};
 use crate::failure::chain;
 use crate::founding_file::load_rulings;
 use crate::lock;
-use crate::membership::LocalNode;
-use crate::membership::founder::ClusterBelonging;
-use crate::membership::high_water::OlderDiskCopy;
+use crate::membership::readiness::SupersededNode;
 use crate::world::World;
 use ::cluster::control::{
-    ClusterMember, ClusterSetting, ClusterSettings as Founded, CommandOutcome, ControlCommand,
-    ControlState, FormatVersion, TimedRuling, VOTERS_MAX, VersionRange,
+    ClusterMember, ClusterSettings as Founded, CommandOutcome, ControlCommand, ControlState,
+    FormatVersion, TimedRuling, VOTERS_MAX, VersionRange,
 };
 use ::cluster::founding::FoundingList;
 use ::cluster::{NodeId, NodeKey};
-use api::database::ReadError;
 use futures_util::future::join;
-use proto::{
-    CallRefusal, NodeGreeting, ProposeReply, ProposeRequest, RaftKind, RaftReply, RaftRequest,
-};
+use proto::{CallRefusal, NodeGreeting, RaftKind, RaftReply, RaftRequest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::num::NonZeroU8;
@@ -32,29 +29,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::control::ControlLogError;
-use storage::disk::Disk;
 
-/// The folder of the control log, below the data folder.
-pub(crate) const FOLDER: &str = "control";
 /// How often this node checks whether it has something to propose.
 const DUTY_EVERY: Duration = Duration::from_millis(100);
-/// How long a proposal may take.
-const PROPOSE_DEADLINE: Duration = Duration::from_secs(2);
-/// How long an operator's command waits for a leader: a few elections.
-const LEADER_DEADLINE: Duration = Duration::from_secs(5);
-/// How often the command is retried meanwhile.
-const LEADER_EVERY: Duration = Duration::from_millis(100);
 /// The least time between two time marks.
 const MARK_EVERY: Duration = Duration::from_secs(1);
 /// How long to wait before the control plane is restarted after a full disk.
 const ROOM_EVERY: Duration = Duration::from_secs(5);
 
-/// Whether the node of a data folder ever took part in a control plane. If it did, it must have a
-/// claim log, which is older than that.
-pub(crate) fn has_taken_part(disk: &dyn Disk, data_dir: &Path) -> bool {
-    disk.list(&data_dir.join(FOLDER))
-        .is_ok_and(|files| !files.is_empty())
-}
 /// Why a node takes no part in the control plane, for now or for good.
 type ControlPlaneEnd = Arc<dyn Error + Send + Sync>;
 
@@ -66,20 +48,11 @@ struct OtherSyncPace(Duration);
 /// The founders of a cluster, and the rulings of the cluster that it was restored from.
 type Founding<'a> = (&'a FoundingList, &'a [TimedRuling]);
 
-/// A node that another one must replace.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct SupersededNode {
-    /// The reason, and the remedy.
-    pub(crate) why: String,
-    /// Whether its copies of records still count among those of the others.
-    pub(crate) serves_others: bool,
-}
-
-impl LocalNode {
+impl ConsensusMember {
     /// Takes part in the control plane of a cluster until the node stops. A full disk interrupts
     /// that until there is room.
     pub(crate) async fn take_part(
-        self: &Arc<Self>,
+        &self,
         world: &World,
         data_dir: &Path,
         belonging: &ClusterBelonging,
@@ -87,7 +60,7 @@ impl LocalNode {
         let mut settings = RaftSettings::in_dir(data_dir.join(FOLDER));
         let rulings = match load_rulings(world.disk.as_ref(), data_dir) {
             Ok(rulings) => rulings,
-            Err(error) => return self.store.stop_for_good(&error),
+            Err(error) => return self.node.store.stop_for_good(&error),
         };
         let founding = belonging
             .founders()
@@ -115,7 +88,7 @@ impl LocalNode {
                 return self.bar(end.as_ref());
             }
             if !is_for_want_of_room(end.as_ref()) {
-                return self.store.stop_for_good(end.as_ref());
+                return self.node.store.stop_for_good(end.as_ref());
             }
             tracing::warn!(
                 "the disk is full: this node takes no part in the control plane until there is room"
@@ -133,12 +106,12 @@ impl LocalNode {
         let opened = OpenedControlLog::open(world, settings.clone())
             .await
             .map_err(end)?;
-        self.learn(Arc::new(opened.kept().state())); // the members to ask, and their addresses
+        self.node.learn(Arc::new(opened.kept().state())); // the members to ask, and their addresses
         self.must_be_newest(opened.kept().high_water())
             .await
             .map_err(end)?;
         opened
-            .start(world, self.id, Arc::new(self.peers.clone()))
+            .start(world, self.node.id, Arc::new(self.node.peers.clone()))
             .await
             .map_err(end)
     }
@@ -146,7 +119,7 @@ impl LocalNode {
     /// Takes part until Raft fails, the disk turns out to be an older copy, or the timeouts no
     /// longer fit the disk.
     async fn take_part_in(
-        self: &Arc<Self>,
+        &self,
         control: &ControlPlane,
         founding: Option<Founding<'_>>,
     ) -> ControlPlaneEnd {
@@ -173,7 +146,7 @@ impl LocalNode {
         let way_out = if self.has_key {
             format!(
                 "start another node with an empty data_dir, and have it take this one's place: `stemedb node replace {} NEW`",
-                self.id
+                self.node.id
             )
         } else {
             "keep what it holds with `stemedb backup`, and make a new node of that with `stemedb restore`".to_owned()
@@ -186,9 +159,7 @@ impl LocalNode {
         // An older copy of the disk has old records as well. A damaged control log says nothing
         // about the records.
         let serves_others = !causes(end).any(|cause| cause.is::<OlderDiskCopy>());
-        self.superseded
-            .set(SupersededNode { why, serves_others })
-            .ok(); // the first reason stands
+        self.node.supersede(SupersededNode { why, serves_others });
     }
 
     /// Publishes every state that the control plane reaches.
@@ -196,7 +167,7 @@ impl LocalNode {
         let mut state = control.state();
         loop {
             let now = Arc::clone(&state.borrow_and_update());
-            self.learn(now);
+            self.node.learn(now);
             if state.changed().await.is_err() {
                 return;
             }
@@ -206,15 +177,16 @@ impl LocalNode {
     /// Does the regular duties of this node. It stands for election while it sees a quorum, and
     /// keeps its own addresses up to date. If it leads, it also founds the cluster, takes the next
     /// step that members and settings require, and sets time marks.
-    async fn do_duties(self: &Arc<Self>, control: &ControlPlane, founding: Option<Founding<'_>>) {
-        let mut next_mark = self.now();
+    async fn do_duties(&self, control: &ControlPlane, founding: Option<Founding<'_>>) {
+        let mut next_mark = self.node.now();
         loop {
-            let state = self.control_state();
+            let state = self.node.control_state();
             let raft = control.metrics();
             let sees_quorum = self.sees_quorum(&raft, founding.map(|(founders, _)| founders));
             control.allow_elections(sees_quorum);
             if sees_quorum {
-                self.leader_contact.see_quorum(self.now(), raft.is_leader);
+                self.leader_contact
+                    .see_quorum(self.node.now(), raft.is_leader);
             }
             let command = match state.members() {
                 None => founding
@@ -222,7 +194,7 @@ impl LocalNode {
                     .and_then(|founding| self.founding(founding)),
                 Some(members) => {
                     let correction = members
-                        .get(&self.id)
+                        .get(&self.node.id)
                         .and_then(|known| self.correction(known));
                     correction.or_else(|| raft.is_leader.then(|| self.next_step(&state)).flatten())
                 }
@@ -230,10 +202,10 @@ impl LocalNode {
             if let Some(command) = command {
                 self.propose(&command).await;
             }
-            if self.now() >= next_mark
+            if self.node.now() >= next_mark
                 && let Some(mark) = self.due_mark(&control.metrics())
             {
-                next_mark = self.now() + MARK_EVERY.into();
+                next_mark = self.node.now() + MARK_EVERY.into();
                 self.propose(&mark).await;
             }
             tokio::select! {
@@ -253,8 +225,8 @@ impl LocalNode {
             [] => founders().into_iter().collect(),
             voters => voters.to_vec(),
         };
-        let view = self.view.borrow();
-        let is_there = |node: &&NodeId| **node == self.id || view.alive.contains_key(node);
+        let view = self.node.view.borrow();
+        let is_there = |node: &&NodeId| **node == self.node.id || view.alive.contains_key(node);
         let is_quorum =
             |voters: &BTreeSet<NodeId>| voters.iter().filter(is_there).count() > voters.len() / 2;
         !voters.is_empty() && voters.iter().all(is_quorum)
@@ -263,10 +235,10 @@ impl LocalNode {
     /// The founding command, once every founder has sent a greeting.
     fn founding(&self, (list, inherited): Founding<'_>) -> Option<ControlCommand> {
         let greeting = |node| {
-            if node == self.id {
-                Some(self.greeting())
+            if node == self.node.id {
+                Some(self.node.greeting())
             } else {
-                self.neighbour(node)
+                self.node.neighbour(node)
             }
         };
         let members = list
@@ -278,7 +250,7 @@ impl LocalNode {
         let copies = if members.len() == 1 {
             NonZeroU8::MIN
         } else {
-            self.settings.copies
+            self.node.settings.copies
         };
         let found = ControlCommand::found(
             members,
@@ -313,11 +285,13 @@ impl LocalNode {
 
     /// The command that corrects the cluster's data about this node, if one is due.
     fn correction(&self, known: &ClusterMember) -> Option<ControlCommand> {
-        let now = member(&self.greeting());
-        (now != *known && self.may_move_from(known.rpc)).then_some(ControlCommand::UpdateMember {
-            node: self.id,
-            member: now,
-        })
+        let now = member(&self.node.greeting());
+        (now != *known && self.node.may_move_from(known.rpc)).then_some(
+            ControlCommand::UpdateMember {
+                node: self.node.id,
+                member: now,
+            },
+        )
     }
 
     /// Has a command carried out. If that fails, the command is proposed again later.
@@ -328,63 +302,6 @@ impl LocalNode {
                 tracing::debug!(%why, "a command to the control plane was refused")
             }
             Err(why) => tracing::debug!(why, "a command to the control plane was not carried out"),
-        }
-    }
-
-    /// Has the leader carry out an operator's command, and waits for a leader if there is none. The
-    /// last leader may be the very node that is to be replaced, and another node may answer at its
-    /// address. A command that is carried out twice changes nothing more.
-    pub(crate) async fn carry_out_in_time(
-        &self,
-        command: &ControlCommand,
-    ) -> Result<CommandOutcome, String> {
-        let until = self.now() + LEADER_DEADLINE.into();
-        loop {
-            match self.carry_out(command).await {
-                Err(_) if self.now() < until => tokio::time::sleep(LEADER_EVERY).await,
-                done => return done,
-            }
-        }
-    }
-
-    /// Has the leader carry out a command, be it this node or another one.
-    pub(crate) async fn carry_out(
-        &self,
-        command: &ControlCommand,
-    ) -> Result<CommandOutcome, String> {
-        let control = self.control().ok_or("the control plane is not running")?;
-        Ok(match control.propose(command, PROPOSE_DEADLINE).await {
-            Ok(outcome) => outcome,
-            Err(ProposeError::NotLeader(Some(leader))) => {
-                let request = ProposeRequest {
-                    command: command.encode(),
-                };
-                let reply = self.peers.propose(leader, request, PROPOSE_DEADLINE).await;
-                match reply.map_err(|error| error.to_string())? {
-                    ProposeReply::Done(outcome) => {
-                        CommandOutcome::decode(&outcome).map_err(|error| error.to_string())?
-                    }
-                    ProposeReply::NotLeader(_) => return Err("the leader changes".to_owned()),
-                }
-            }
-            Err(error) => return Err(error.to_string()),
-        })
-    }
-
-    /// Sets the number of nodes that keep each record. The placement table follows by itself.
-    ///
-    /// # Errors
-    ///
-    /// [`ReadError::NotReady`] without a leader. The command may still be carried out later; asking
-    /// again is harmless.
-    pub(crate) async fn set_replication_factor(&self, copies: NonZeroU8) -> Result<(), ReadError> {
-        let not_ready = |what: String| ReadError::NotReady {
-            what: format!("the control plane: {what}"),
-        };
-        let command = ControlCommand::SetSetting(ClusterSetting::ReplicationFactor(copies));
-        match self.carry_out_in_time(&command).await.map_err(not_ready)? {
-            CommandOutcome::Changed | CommandOutcome::Unchanged => Ok(()),
-            CommandOutcome::Refused(refusal) => Err(not_ready(refusal.to_string())),
         }
     }
 
@@ -401,34 +318,12 @@ impl LocalNode {
         let is_of_a_leader = request.kind == RaftKind::Append;
         let answer = control.handle_raft(request.kind, &request.payload).await;
         if is_of_a_leader && answer.is_ok() {
-            self.leader_contact.hear_leader(self.now());
+            self.leader_contact.hear_leader(self.node.now());
         }
         let payload = answer
             .map_err(|error| CallRefusal::Refused(error.to_string()))?
             .into();
         Ok(RaftReply { payload })
-    }
-
-    /// Carries out the command of another node, if this one leads.
-    pub(crate) async fn propose_here(
-        &self,
-        request: ProposeRequest,
-    ) -> Result<ProposeReply, CallRefusal> {
-        let control = self.control().ok_or_else(not_running)?;
-        let command = ControlCommand::decode(&request.command)
-            .map_err(|error| CallRefusal::Refused(error.to_string()))?;
-        match control.propose(&command, PROPOSE_DEADLINE).await {
-            Ok(outcome) => Ok(ProposeReply::Done(outcome.encode())),
-            Err(ProposeError::NotLeader(leader)) => {
-                Ok(ProposeReply::NotLeader(leader.map(|leader| leader.0)))
-            }
-            Err(error) => Err(CallRefusal::Refused(error.to_string())),
-        }
-    }
-
-    /// The leader of the control plane, if this node knows one.
-    pub(crate) fn leader(&self) -> Option<NodeId> {
-        self.control()?.leader()
     }
 }
 
@@ -454,10 +349,6 @@ fn is_lost(end: &(dyn Error + 'static)) -> bool {
 
 fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
     std::iter::successors(Some(error), |cause| (*cause).source())
-}
-
-fn not_running() -> CallRefusal {
-    CallRefusal::Refused("the control plane is not running".to_owned())
 }
 
 /// Converts a greeting to the entry of a member.

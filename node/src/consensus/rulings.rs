@@ -1,18 +1,15 @@
-//! Curators and trust tiers, as this node knows them: for lenses, and for operators who ask.
+//! The rulings of operators on curators, trust tiers and agents: makes them, and lists them.
 //!
 //! The rules are those of [`cluster::control`]. A ruling is requested under a stamp of this node's
 //! clock, like a record. Like a record, it moves the time of queries forward, so that a query made
 //! after it takes it into account.
 
+use crate::consensus::ConsensusMember;
 use crate::control::RaftMetrics;
-use crate::lock;
-use crate::membership::LocalNode;
 use ::cluster::control::{self, CommandOutcome, ControlCommand};
 use api::database::{ChangeError, CurrentAuthorities, DatedRuling, OperatorRuling, ReadError};
 use model::Stamp;
-use model::lens::AuthorStanding;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// How long this node may take to apply a ruling that was decided.
@@ -20,33 +17,10 @@ const COUNTS_DEADLINE: Duration = Duration::from_secs(2);
 /// How often it checks meanwhile.
 const COUNTS_EVERY: Duration = Duration::from_millis(1);
 
-/// The last standing that was computed, with the number of rulings behind it. Most queries want the
-/// same one.
-#[derive(Debug, Default)]
-pub(crate) struct CachedStandings(Mutex<Option<(usize, Arc<AuthorStanding>)>>);
-
-impl LocalNode {
-    /// The curators and tiers as of a time. The result is final if `as_of` is at or before
-    /// [`LocalNode::global_stable_at`], read beforehand.
-    ///
-    /// Cost: a lock, if the same rulings counted for the last call; else a pass over the rulings.
-    pub(crate) fn standing(&self, as_of: Stamp) -> Arc<AuthorStanding> {
-        let state = self.control_state();
-        let count = state.rulings(as_of).len();
-        let mut last = lock(&self.standings.0);
-        match last.as_ref() {
-            Some((known, standing)) if *known == count => Arc::clone(standing),
-            Some(_) | None => {
-                let standing = Arc::new(state.standing(as_of));
-                *last = Some((count, Arc::clone(&standing)));
-                standing
-            }
-        }
-    }
-
+impl ConsensusMember {
     /// The curators and tiers for operators, with every ruling behind them.
     pub(crate) fn authorities(&self) -> CurrentAuthorities {
-        let state = self.control_state();
+        let state = self.node.control_state();
         let mut curators = BTreeMap::new();
         let mut tiers = BTreeMap::new();
         let mut history = Vec::new();
@@ -89,8 +63,9 @@ impl LocalNode {
     /// harmless.
     pub(crate) async fn rule(&self, ruling: OperatorRuling) -> Result<DatedRuling, ChangeError> {
         let not_ready = |what: String| ChangeError::Read(ReadError::NotReady { what });
-        self.must_coordinate().map_err(not_ready)?;
+        self.node.must_coordinate().map_err(not_ready)?;
         let asked = self
+            .node
             .store
             .stamps(1)
             .await
@@ -118,12 +93,13 @@ impl LocalNode {
             }
         }
         let counts = async {
-            while !self.control_state().has_done(&command) || !self.reach_rulings().await {
+            while !self.node.control_state().has_done(&command) || !self.node.reach_rulings().await
+            {
                 tokio::time::sleep(COUNTS_EVERY).await;
             }
         };
         tokio::time::timeout(COUNTS_DEADLINE, counts).await.ok(); // it is decided anyway
-        let state = self.control_state();
+        let state = self.node.control_state();
         let since = state
             .rulings(Stamp::MAX)
             .iter()
@@ -133,28 +109,13 @@ impl LocalNode {
         Ok(DatedRuling::new(since, ruling))
     }
 
-    /// Moves the time of queries up to the last ruling that this node knows, even if no client
-    /// writes. Returns whether it got there.
-    pub(crate) async fn reach_rulings(&self) -> bool {
-        let last = self
-            .control_state()
-            .rulings(Stamp::MAX)
-            .last()
-            .map(|last| last.at);
-        let is_reached = |at| self.store.reader().now(self.clock.wall_ms()) >= at;
-        let Some(at) = last.filter(|at| !is_reached(*at)) else {
-            return true;
-        };
-        self.store.raise_ceiling(at).await;
-        is_reached(at)
-    }
-
     /// The time mark that is due if this node leads: the time that it has closed. So marks advance
     /// with the frontier, and stop when it does. None while an entry is undecided: without a
     /// quorum, marks would only fill the log.
     pub(crate) fn due_mark(&self, raft: &RaftMetrics) -> Option<ControlCommand> {
-        let closed = self.store.reader().closed();
-        let is_new = self.table().is_some() && self.control_state().marked() < Some(closed);
+        let closed = self.node.store.reader().closed();
+        let is_new =
+            self.node.table().is_some() && self.node.control_state().marked() < Some(closed);
         (is_new && raft.is_leader && raft.last_index == raft.applied_index)
             .then_some(ControlCommand::Mark(closed))
     }

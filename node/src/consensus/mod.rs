@@ -1,0 +1,71 @@
+//! This node's part in the control plane: the founding, its duties in Raft, and the changes that
+//! operators ask for. [`crate::control`] is Raft itself.
+//!
+//! Reads and writes never wait for the control plane: they use the newest placement table that this
+//! node knows. A single node is a Raft group of one, with or without a cluster key.
+
+mod changes;
+mod duties;
+pub(crate) mod entries;
+pub(crate) mod founder;
+mod high_water;
+mod leader_contact;
+pub(crate) mod log_folder;
+mod progress;
+mod proposals;
+mod rulings;
+
+use crate::consensus::leader_contact::LeaderContact;
+use crate::consensus::progress::MemberProgress;
+use crate::control::ControlPlane;
+use crate::lock;
+use crate::membership::LocalNode;
+use ::cluster::NodeId;
+use ::cluster::control::HighWaters;
+use proto::CallRefusal;
+use std::sync::{Arc, Mutex};
+
+/// Takes part in the decisions of the cluster, and has commands decided.
+#[derive(Debug)]
+pub(crate) struct ConsensusMember {
+    node: Arc<LocalNode>,
+    /// Whether this node has a cluster key. Without one, no other node can join it.
+    has_key: bool,
+    /// The control plane, while this node takes part in it.
+    control: Mutex<Option<ControlPlane>>,
+    /// The high-water marks of other nodes' control logs, kept on their behalf.
+    high_waters: Mutex<HighWaters>,
+    /// The secret that seals the high-water mark of this node's control log.
+    high_water_secret: [u8; 32],
+    pub(crate) leader_contact: LeaderContact,
+    pub(crate) progress: MemberProgress,
+}
+
+impl ConsensusMember {
+    /// A member that does not run Raft yet, see [`ConsensusMember::take_part`].
+    pub(crate) fn new(node: Arc<LocalNode>, has_key: bool, high_water_secret: [u8; 32]) -> Self {
+        Self {
+            has_key,
+            control: Mutex::default(),
+            high_waters: Mutex::default(),
+            high_water_secret,
+            leader_contact: LeaderContact::new(node.now()),
+            progress: MemberProgress::default(),
+            node,
+        }
+    }
+
+    /// The control plane, while this node takes part in it.
+    pub(crate) fn control(&self) -> Option<ControlPlane> {
+        lock(&self.control).clone()
+    }
+
+    /// The leader of the control plane, if this node knows one.
+    pub(crate) fn leader(&self) -> Option<NodeId> {
+        self.control()?.leader()
+    }
+}
+
+fn not_running() -> CallRefusal {
+    CallRefusal::Refused("the control plane is not running".to_owned())
+}

@@ -1,0 +1,97 @@
+//! Proposes commands to the leader of the control plane, be it this node or another one.
+
+use crate::consensus::ConsensusMember;
+use crate::consensus::not_running;
+use crate::control::ProposeError;
+use ::cluster::control::{ClusterSetting, CommandOutcome, ControlCommand};
+use api::database::ReadError;
+use proto::{CallRefusal, ProposeReply, ProposeRequest};
+use std::num::NonZeroU8;
+use std::time::Duration;
+
+/// How long a proposal may take.
+const PROPOSE_DEADLINE: Duration = Duration::from_secs(2);
+/// How long an operator's command waits for a leader: a few elections.
+const LEADER_DEADLINE: Duration = Duration::from_secs(5);
+/// How often the command is retried meanwhile.
+const LEADER_EVERY: Duration = Duration::from_millis(100);
+
+impl ConsensusMember {
+    /// Has the leader carry out an operator's command, and waits for a leader if there is none. The
+    /// last leader may be the very node that is to be replaced, and another node may answer at its
+    /// address. A command that is carried out twice changes nothing more.
+    pub(super) async fn carry_out_in_time(
+        &self,
+        command: &ControlCommand,
+    ) -> Result<CommandOutcome, String> {
+        let until = self.node.now() + LEADER_DEADLINE.into();
+        loop {
+            match self.carry_out(command).await {
+                Err(_) if self.node.now() < until => tokio::time::sleep(LEADER_EVERY).await,
+                done => return done,
+            }
+        }
+    }
+
+    /// Has the leader carry out a command, be it this node or another one.
+    pub(super) async fn carry_out(
+        &self,
+        command: &ControlCommand,
+    ) -> Result<CommandOutcome, String> {
+        let control = self.control().ok_or("the control plane is not running")?;
+        Ok(match control.propose(command, PROPOSE_DEADLINE).await {
+            Ok(outcome) => outcome,
+            Err(ProposeError::NotLeader(Some(leader))) => {
+                let request = ProposeRequest {
+                    command: command.encode(),
+                };
+                let reply = self
+                    .node
+                    .peers
+                    .propose(leader, request, PROPOSE_DEADLINE)
+                    .await;
+                match reply.map_err(|error| error.to_string())? {
+                    ProposeReply::Done(outcome) => {
+                        CommandOutcome::decode(&outcome).map_err(|error| error.to_string())?
+                    }
+                    ProposeReply::NotLeader(_) => return Err("the leader changes".to_owned()),
+                }
+            }
+            Err(error) => return Err(error.to_string()),
+        })
+    }
+
+    /// Sets the number of nodes that keep each record. The placement table follows by itself.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::NotReady`] without a leader. The command may still be carried out later; asking
+    /// again is harmless.
+    pub(crate) async fn set_replication_factor(&self, copies: NonZeroU8) -> Result<(), ReadError> {
+        let not_ready = |what: String| ReadError::NotReady {
+            what: format!("the control plane: {what}"),
+        };
+        let command = ControlCommand::SetSetting(ClusterSetting::ReplicationFactor(copies));
+        match self.carry_out_in_time(&command).await.map_err(not_ready)? {
+            CommandOutcome::Changed | CommandOutcome::Unchanged => Ok(()),
+            CommandOutcome::Refused(refusal) => Err(not_ready(refusal.to_string())),
+        }
+    }
+
+    /// Carries out the command of another node, if this one leads.
+    pub(crate) async fn propose_here(
+        &self,
+        request: ProposeRequest,
+    ) -> Result<ProposeReply, CallRefusal> {
+        let control = self.control().ok_or_else(not_running)?;
+        let command = ControlCommand::decode(&request.command)
+            .map_err(|error| CallRefusal::Refused(error.to_string()))?;
+        match control.propose(&command, PROPOSE_DEADLINE).await {
+            Ok(outcome) => Ok(ProposeReply::Done(outcome.encode())),
+            Err(ProposeError::NotLeader(leader)) => {
+                Ok(ProposeReply::NotLeader(leader.map(|leader| leader.0)))
+            }
+            Err(error) => Err(CallRefusal::Refused(error.to_string())),
+        }
+    }
+}

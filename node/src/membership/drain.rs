@@ -1,0 +1,76 @@
+//! What this node still holds of homes that it no longer owns, and how far its drain is.
+
+use crate::membership::LocalNode;
+use ::cluster::NodeId;
+use ::cluster::anti_entropy::former_homes;
+use ::cluster::placement::PlacementTable;
+use model::Home;
+use model::set::SetSum;
+use proto::HomeHints;
+use std::collections::{BTreeMap, BTreeSet};
+use storage::store::{ReadError, StoreReader};
+
+impl LocalNode {
+    /// How many homes this node holds records of without owning them, or is still removing from its
+    /// index. All homes if that cannot be determined now.
+    pub(crate) fn count_former_homes(&self) -> u16 {
+        let state = self.control_state();
+        let Some(table) = state.table() else { return 0 };
+        let going = former_homes(table, self.id, self.store.reader().going());
+        let held = self
+            .held_of_others(table)
+            .map(|held| held.union(&going).count());
+        held.map_or(Home::COUNT, |homes| {
+            u16::try_from(homes).unwrap_or(u16::MAX)
+        })
+    }
+
+    /// The homes that this node holds records of without owning them, by a table; none if that
+    /// cannot be determined now.
+    fn held_of_others(&self, table: &PlacementTable) -> Option<BTreeSet<Home>> {
+        orphaned_homes(self.store.reader(), table, self.id)
+            .ok()
+            .map(|held| held.into_keys().collect())
+    }
+
+    /// Takes the next step of this node's drain, if it is to leave. It holds these hints.
+    pub(crate) fn advance_drain(&self, hints: &[HomeHints]) {
+        let state = self.control_state();
+        let is_spare = state.is_spare(self.id);
+        // No owner waits for what a dropped home left in the index.
+        let holds_none = || {
+            state
+                .table()
+                .and_then(|table| self.held_of_others(table))
+                .is_some_and(|held| held.is_empty())
+        };
+        self.health
+            .note_drain(is_spare, is_spare && holds_none() && has_none(hints));
+    }
+}
+
+/// The homes that this node holds records of and only others own by this table, with the sums of
+/// their sets.
+pub(crate) fn orphaned_homes(
+    reader: &StoreReader,
+    table: &PlacementTable,
+    me: NodeId,
+) -> Result<BTreeMap<Home, SetSum>, ReadError> {
+    let homes: BTreeMap<_, _> = reader.homes()?.into_iter().collect();
+    let former = former_homes(table, me, homes.keys().copied()).into_iter();
+    let with_records = former.map(|home| Ok(reader.holds_records(home)?.then_some(home)));
+    let with_records = with_records.collect::<Result<Vec<_>, ReadError>>()?;
+    Ok(with_records
+        .into_iter()
+        .flatten()
+        .filter_map(|home| Some((home, *homes.get(&home)?)))
+        .collect())
+}
+
+fn has_none(hints: &[HomeHints]) -> bool {
+    #[cfg(feature = "planted")]
+    if planted::is(planted::PlantedBug::DrainForgetsHints) {
+        return true;
+    }
+    hints.iter().all(|hints| hints.hints == 0)
+}

@@ -1,0 +1,48 @@
+//! The curators and trust tiers that count for a query, by the rulings that this node knows.
+
+use crate::lock;
+use crate::membership::LocalNode;
+use model::Stamp;
+use model::lens::AuthorStanding;
+use std::sync::{Arc, Mutex};
+
+/// The last standing that was computed, with the number of rulings behind it. Most queries want the
+/// same one.
+#[derive(Debug, Default)]
+pub(crate) struct CachedStandings(Mutex<Option<(usize, Arc<AuthorStanding>)>>);
+
+impl LocalNode {
+    /// The curators and tiers as of a time. The result is final if `as_of` is at or before
+    /// [`LocalNode::global_stable_at`], read beforehand.
+    ///
+    /// Cost: a lock, if the same rulings counted for the last call; else a pass over the rulings.
+    pub(crate) fn standing(&self, as_of: Stamp) -> Arc<AuthorStanding> {
+        let state = self.control_state();
+        let count = state.rulings(as_of).len();
+        let mut last = lock(&self.standings.0);
+        match last.as_ref() {
+            Some((known, standing)) if *known == count => Arc::clone(standing),
+            Some(_) | None => {
+                let standing = Arc::new(state.standing(as_of));
+                *last = Some((count, Arc::clone(&standing)));
+                standing
+            }
+        }
+    }
+
+    /// Moves the time of queries up to the last ruling that this node knows, even if no client
+    /// writes. Returns whether it got there.
+    pub(crate) async fn reach_rulings(&self) -> bool {
+        let last = self
+            .control_state()
+            .rulings(Stamp::MAX)
+            .last()
+            .map(|last| last.at);
+        let is_reached = |at| self.store.reader().now(self.clock.wall_ms()) >= at;
+        let Some(at) = last.filter(|at| !is_reached(*at)) else {
+            return true;
+        };
+        self.store.raise_ceiling(at).await;
+        is_reached(at)
+    }
+}
