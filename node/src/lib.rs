@@ -37,6 +37,7 @@ mod login;
 mod membership;
 mod open_files;
 mod read;
+mod replica;
 mod services;
 mod status;
 mod store;

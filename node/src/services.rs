@@ -5,8 +5,10 @@ use crate::anti_entropy::AntiEntropy;
 use crate::consensus::ConsensusMember;
 use crate::erasure::Erasures;
 use crate::identity::NodeSecret;
-use crate::membership::{LocalNode, NodeComponents};
+use crate::membership::{ControlStateObserver, LocalNode, NodeComponents};
 use crate::read::QueryCoordinator;
+use crate::replica::LocalReplica;
+use crate::replica::health::ReplicaHealth;
 use crate::settings::Settings;
 use crate::status::StatusReporter;
 use crate::write::WriteCoordinator;
@@ -21,6 +23,7 @@ const HIGH_WATER_KEY: &str = "stemedb 2026 how far the control log of a node is"
 #[derive(Clone, Debug)]
 pub(crate) struct NodeServices {
     pub(crate) node: Arc<LocalNode>,
+    pub(crate) replica: Arc<LocalReplica>,
     pub(crate) consensus: Arc<ConsensusMember>,
     pub(crate) access: Arc<ClientAccess>,
     pub(crate) erasures: Arc<Erasures>,
@@ -37,18 +40,28 @@ impl NodeServices {
         secret: &NodeSecret,
         settings: &Settings,
     ) -> Self {
-        let machine_token = MachineToken::new(&secret.machine_secret());
-        let access = Arc::new(AccessState::new(components.key.node(), machine_token));
-        let node = Arc::new(LocalNode::new(
-            components,
-            Arc::<AccessState>::clone(&access),
+        let id = components.key.node();
+        let access = Arc::new(AccessState::new(
+            id,
+            MachineToken::new(&secret.machine_secret()),
         ));
+        let held = components.store.reader().held_until();
+        let health = Arc::new(ReplicaHealth::new(id, components.clock.as_ref(), held));
+        let observers: Vec<Arc<dyn ControlStateObserver>> = vec![
+            Arc::<AccessState>::clone(&access),
+            Arc::<ReplicaHealth>::clone(&health),
+        ];
+        let node = Arc::new(LocalNode::new(components, observers));
+        let replica = Arc::new(LocalReplica::new(Arc::clone(&node), health));
         let consensus = Arc::new(ConsensusMember::new(
             Arc::clone(&node),
             settings.cluster_key_file.is_some(),
             secret.derived_key(HIGH_WATER_KEY),
         ));
-        let queries = Arc::new(QueryCoordinator::new(Arc::clone(&node)));
+        let queries = Arc::new(QueryCoordinator::new(
+            Arc::clone(&node),
+            Arc::clone(&replica),
+        ));
         let access = Arc::new(ClientAccess::new(
             Arc::clone(&node),
             Arc::clone(&consensus),
@@ -57,6 +70,7 @@ impl NodeServices {
         Self {
             status: Arc::new(StatusReporter {
                 node: Arc::clone(&node),
+                replica: Arc::clone(&replica),
                 consensus: Arc::clone(&consensus),
                 access: Arc::clone(&access),
             }),
@@ -68,15 +82,18 @@ impl NodeServices {
             )),
             repair: Arc::new(AntiEntropy::new(
                 Arc::clone(&node),
+                Arc::clone(&replica),
                 settings.repair_bytes_per_second,
             )),
             writes: Arc::new(WriteCoordinator::new(
                 Arc::clone(&node),
+                Arc::clone(&replica),
                 Arc::clone(&queries),
                 secret.clone(),
             )),
             queries,
             consensus,
+            replica,
             node,
         }
     }

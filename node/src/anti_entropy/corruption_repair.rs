@@ -45,7 +45,9 @@ impl AntiEntropy {
         let read = homes().filter(|home| table.reads(self.node.id, *home));
         let read: HomeSet = read.collect();
         let is_shared = read.iter().all(|home| table.readers(home).count() > 1);
-        is_shared && self.node.cutoff_age_ms(&read).is_some() && self.node.catching_up().is_none()
+        is_shared
+            && self.replica.cutoff_age_ms(&read).is_some()
+            && self.replica.catching_up().is_none()
     }
 
     /// Requests some of the damaged records from the other live nodes, from each those of the homes

@@ -7,7 +7,7 @@
 
 use crate::anti_entropy::AntiEntropy;
 use crate::anti_entropy::sessions::compare_by;
-use crate::membership::drain::orphaned_homes;
+use crate::replica::drain::orphaned_homes;
 use ::cluster::anti_entropy::SharedHomes;
 use ::cluster::anti_entropy::handover::{Handover, Input, Output, Settings};
 use ::cluster::anti_entropy::session::{SessionPurpose, SessionTerms};

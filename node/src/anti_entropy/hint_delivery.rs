@@ -79,7 +79,7 @@ pub(crate) async fn run(this: Arc<AntiEntropy>) {
             machine.handle(Input::Up(*node), this.node.now(), &mut out);
         }
         alive = up;
-        let equal = this.node.sync_progress.equal(this.node.now());
+        let equal = this.replica.sync_progress.equal(this.node.now());
         for node in equal.difference(&same) {
             machine.handle(Input::Same(*node), this.node.now(), &mut out);
         }
@@ -209,7 +209,7 @@ impl AntiEntropy {
             verdicts,
             takes_next,
         } = self
-            .node
+            .replica
             .store_at_owner(node, epoch, records, CALL_DEADLINE)
             .await?;
         self.rest(BackgroundWork::Repair, began).await;

@@ -15,6 +15,7 @@ pub(crate) mod transfer;
 
 use crate::anti_entropy::sessions::SyncSessions;
 use crate::membership::LocalNode;
+use crate::replica::LocalReplica;
 use crate::rpc::CallError;
 use ::cluster::anti_entropy::pace::BackgroundWork;
 use std::sync::Arc;
@@ -24,14 +25,20 @@ use std::time::Duration;
 #[derive(Debug)]
 pub(crate) struct AntiEntropy {
     node: Arc<LocalNode>,
+    replica: Arc<LocalReplica>,
     sessions: SyncSessions,
 }
 
 impl AntiEntropy {
     /// Anti-entropy of a node that stores at most `bytes_per_second` of it.
-    pub(crate) fn new(node: Arc<LocalNode>, bytes_per_second: u64) -> Self {
+    pub(crate) fn new(
+        node: Arc<LocalNode>,
+        replica: Arc<LocalReplica>,
+        bytes_per_second: u64,
+    ) -> Self {
         Self {
             node,
+            replica,
             sessions: SyncSessions::new(bytes_per_second),
         }
     }

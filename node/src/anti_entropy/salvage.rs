@@ -183,7 +183,7 @@ impl AntiEntropy {
                 tracing::info!(%from, home = request.home.number(), records = records.len(), "records that not every \
                     owner has came from a node that was removed");
                 let stored = self
-                    .node
+                    .replica
                     .store_here(
                         self.node.epoch(),
                         StoreRequest {

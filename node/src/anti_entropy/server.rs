@@ -76,7 +76,7 @@ impl AntiEntropy {
             SyncQuestion::Items(range, spans) => {
                 let homes = homes(range);
                 let items = self
-                    .node
+                    .replica
                     .read(move |reader| items(reader, &homes, &spans, cutoff))
                     .await?;
                 let items = items.ok_or_else(|| {
@@ -88,7 +88,7 @@ impl AntiEntropy {
                 let homes = homes(range);
                 let from = usize::from(from);
                 let to = from + usize::from(count);
-                self.node
+                self.replica
                     .read(move |reader| {
                         let sketch = reader.sketch(&homes, cutoff)?;
                         let symbols = sketch
@@ -101,13 +101,16 @@ impl AntiEntropy {
                     .await
             }
             SyncQuestion::Records(items) => {
-                let reply = self.node.read(move |reader| records(reader, &items)).await;
+                let reply = self
+                    .replica
+                    .read(move |reader| records(reader, &items))
+                    .await;
                 reply.inspect(|reply| self.gave(caller.node, reply))
             }
             SyncQuestion::Run(range, span, after) => {
                 let homes = homes(range);
                 let reply = self
-                    .node
+                    .replica
                     .read(move |reader| run(reader, &homes, (span, cutoff), after))
                     .await;
                 reply.inspect(|reply| self.gave(caller.node, reply))
@@ -154,17 +157,17 @@ impl AntiEntropy {
         let began = self.node.now();
         let since: BTreeMap<Home, Stamp> = apart
             .iter()
-            .map(|home| (*home, self.node.since(*home)))
+            .map(|home| (*home, self.replica.since(*home)))
             .collect();
         let homes = rest.iter().copied().chain(apart).collect();
         // A node that only answers, since others always ask first, learns only here that clients
         // write elsewhere.
-        self.node.keep_up(theirs.closed).await;
-        let roots = self.node.close_and_sum(cutoff, homes).await;
+        self.replica.keep_up(theirs.closed).await;
+        let roots = self.replica.close_and_sum(cutoff, homes).await;
         let roots = roots
             .ok_or_else(|| CallRefusal::Refused("its homes cannot be summed now".to_owned()))?;
         // A caller with another table counts other owners: equal sums would mean nothing to it.
-        self.node.must_match_epoch(caller.epoch)?;
+        self.replica.must_match_epoch(caller.epoch)?;
         if !rest.iter().all(|home| roots.sums.contains_key(home)) {
             return Err(CallRefusal::Refused(
                 "not all of its homes can be summed now".to_owned(),
@@ -174,7 +177,7 @@ impl AntiEntropy {
         let is_same = theirs.sum == Some(mine.sum);
         if let Some(sum) = theirs.sum.filter(|_| self.leaves_all_to(caller.node)) {
             let gap = (!is_same).then(|| mine.sum.count.abs_diff(sum.count).max(1));
-            self.node
+            self.replica
                 .sync_progress
                 .compared(caller.node, gap, cutoff, self.node.now());
         }
@@ -185,13 +188,13 @@ impl AntiEntropy {
                 stable: theirs.stable,
                 global_stable: theirs.global_stable,
             };
-            self.node.had_the_same(
+            self.replica.had_the_same(
                 caller.node,
                 cutoff,
                 mine.closed.min(theirs.closed),
                 &roots.same(&rest, &reply),
             );
-            self.node.note_in_sync(caller.node, &rest, cutoff);
+            self.replica.note_in_sync(caller.node, &rest, cutoff);
             let homes = rest
                 .iter()
                 .map(|home| (*home, HomeDifference::default()))
@@ -203,13 +206,13 @@ impl AntiEntropy {
                 is_contradicted: false,
                 homes,
             };
-            self.node.compared(&summary, began);
+            self.replica.compared(&summary, began);
             // If both compare, the node with the smaller id does so for both.
             if caller.node < self.node.id {
                 self.progress_with(caller.node);
             }
         }
-        let sums = self.node.health.frontier(|frontier| {
+        let sums = self.replica.health.frontier(|frontier| {
             let sum = |(home, since): (&Home, &Stamp)| {
                 Some(HomeSum {
                     home: *home,
@@ -311,7 +314,7 @@ impl AntiEntropy {
             records: bodies, ..
         } = reply
         {
-            self.node.sync_progress.moved(
+            self.replica.sync_progress.moved(
                 peer,
                 load_of(bodies.iter().map(|body| body.archive.len())),
                 self.node.now(),

@@ -10,7 +10,7 @@ use crate::anti_entropy::steering::RepairOrders;
 use crate::anti_entropy::transfer::{TransferTopic, no_answer};
 use crate::anti_entropy::{AntiEntropy, broken};
 use crate::lock::lock;
-use crate::membership::stable_time::CUTOFF_BACK_MS;
+use crate::replica::stable_time::CUTOFF_BACK_MS;
 use crate::rpc::{CallError, SyncStream};
 use ::cluster::anti_entropy::SharedHomes;
 use ::cluster::anti_entropy::pace::{BackgroundWork, StorePace, StoredStep};
@@ -131,12 +131,12 @@ pub(crate) async fn run(this: Arc<AntiEntropy>, mut jitter: impl FnMut(u64) -> u
         let mut inputs = Vec::new();
         if this.node.now() >= next_look {
             next_look = this.node.now() + Millis::from(LOOK_EVERY);
-            this.node.tick();
+            this.replica.tick();
             this.look_at_delay();
             let peers = this.sharing();
             if peers != known {
                 known = peers;
-                this.node.sync_progress.know(&known);
+                this.replica.sync_progress.know(&known);
                 inputs.push(schedule::Input::Peers(known.clone()));
             }
             let compared_by = std::mem::take(&mut *lock(&this.sessions.compared_by));
@@ -151,7 +151,7 @@ pub(crate) async fn run(this: Arc<AntiEntropy>, mut jitter: impl FnMut(u64) -> u
             if cutoff > wanted_at {
                 wanted_at = cutoff;
                 let wanted = up.iter().filter(|node| {
-                    this.node
+                    this.replica
                         .wants_sync(&this.shared_with(**node).all(), cutoff)
                 });
                 inputs.extend(wanted.copied().map(schedule::Input::Wanted));
@@ -197,9 +197,9 @@ async fn session(this: Arc<AntiEntropy>, peer: NodeId) -> SessionSummary {
     let epoch = this.node.epoch();
     let (shared, purpose) =
         this.sessions
-            .purpose(peer, this.shared_with(peer), &this.node.sync_progress);
+            .purpose(peer, this.shared_with(peer), &this.replica.sync_progress);
     let near = this
-        .node
+        .replica
         .sync_progress
         .exchange(peer, |exchange| exchange.progress(began).same_until);
     let near = near.unwrap_or_else(|| this.node.store.reader().held_until());
@@ -210,7 +210,7 @@ async fn session(this: Arc<AntiEntropy>, peer: NodeId) -> SessionSummary {
         purpose,
     };
     let summary = compare_by(&this, peer, epoch, terms).await;
-    this.node.compared(&summary, began);
+    this.replica.compared(&summary, began);
     let end = match summary {
         SessionSummary {
             is_contradicted: true,
@@ -285,7 +285,7 @@ pub(crate) async fn compare_by(
             tracing::debug!(%peer, %error, "a comparison was interrupted");
             is_contradicted = matches!(error, CallError::Malformed(_));
             if sends && matches!(error, CallError::Refused(_)) {
-                this.sessions.refused(peer, &this.node.sync_progress);
+                this.sessions.refused(peer, &this.replica.sync_progress);
             }
             vec![Input::Failed]
         });
@@ -322,7 +322,7 @@ impl OpenSession<'_> {
             self.terms.purpose != SessionPurpose::HandOver && this.node.epoch() == self.epoch;
         Ok(match output {
             Output::ReadRoots(homes) => {
-                let Some(roots) = this.node.close_and_sum(cutoff, homes).await else {
+                let Some(roots) = this.replica.close_and_sum(cutoff, homes).await else {
                     return Ok(vec![Input::Failed]);
                 };
                 self.mine.clone_from(&roots);
@@ -389,11 +389,11 @@ impl OpenSession<'_> {
             // Results under an older table do not count: the home may have been lost and regained
             // since. And after a handover only the receiver has everything.
             Output::Same { homes, closed } if counts => {
-                this.node.had_the_same(self.peer, cutoff, closed, &homes);
+                this.replica.had_the_same(self.peer, cutoff, closed, &homes);
                 Vec::new()
             }
             Output::InSync(homes) if counts => {
-                this.node.note_in_sync(self.peer, &homes, cutoff);
+                this.replica.note_in_sync(self.peer, &homes, cutoff);
                 Vec::new()
             }
             Output::Same { .. } | Output::InSync(_) | Output::Finished(_) => Vec::new(),
@@ -425,7 +425,7 @@ impl OpenSession<'_> {
     fn expect(&self, wants: &[WantedRecords]) {
         if self.terms.purpose == SessionPurpose::Repair {
             self.repair
-                .node
+                .replica
                 .sync_progress
                 .exchange(self.peer, |exchange| {
                     exchange.found(WantedRecords::total(wants), self.repair.node.now())
@@ -445,13 +445,13 @@ impl OpenSession<'_> {
         if self.repair.node.epoch() == self.epoch {
             let since = sums.iter().map(|sum| (sum.home, sum.since)).collect();
             self.repair
-                .node
+                .replica
                 .reported_since(self.peer, whole.closed, since);
         }
         let (whole, apart) = received(whole, sums, &mine);
         if self.terms.purpose != SessionPurpose::HandOver {
             let gap = gap(&self.terms.shared, &self.mine, (&whole, &apart));
-            self.repair.node.sync_progress.compared(
+            self.repair.replica.sync_progress.compared(
                 self.peer,
                 gap,
                 self.terms.cutoff,
@@ -459,7 +459,7 @@ impl OpenSession<'_> {
             );
         }
         self.settled.clone_from(&apart.settled);
-        self.repair.node.keep_up(whole.closed).await;
+        self.repair.replica.keep_up(whole.closed).await;
         Ok(Input::PeerRoots(whole, apart))
     }
 

@@ -7,7 +7,7 @@
 use crate::anti_entropy::AntiEntropy;
 use crate::anti_entropy::sessions::SyncSessions;
 use crate::lock;
-use crate::membership::sync_progress::SyncProgress;
+use crate::replica::sync_progress::SyncProgress;
 use ::cluster::NodeId;
 use ::cluster::anti_entropy::SharedHomes;
 use ::cluster::anti_entropy::peer_sync::{PeerSync, SyncState};
@@ -108,7 +108,7 @@ impl AntiEntropy {
 
     fn repair_with(&self, peer: NodeId) -> RepairPeer {
         let peer_progress = self
-            .node
+            .replica
             .sync_progress
             .exchange(peer, |exchange| exchange.progress(self.node.now()));
         let seconds = |ms: u64| Duration::from_millis(ms).as_secs_f64();

@@ -6,7 +6,7 @@
 use crate::anti_entropy::steering::PAUSED;
 use crate::anti_entropy::{AntiEntropy, broken};
 use crate::lock;
-use crate::membership::replica::own_refusal;
+use crate::replica::records::own_refusal;
 use crate::rpc::{CallError, SyncStream};
 use ::cluster::anti_entropy::pace::{StoredStep, rest_percent};
 use ::cluster::anti_entropy::peer_sync::TransferLoad;
@@ -89,7 +89,7 @@ impl AntiEntropy {
         let source = |record: &WireRecord| {
             let settled = settled.and_then(|settled| settled.get(&record.home).copied());
             match self
-                .node
+                .replica
                 .health
                 .frontier(|frontier| frontier.take(peer, record.home, settled))
             {
@@ -133,7 +133,10 @@ impl AntiEntropy {
                 role: model::StoreRole::Owned,
                 records,
             };
-            let stored = self.node.store_here(epoch, request, Some(sources)).await?;
+            let stored = self
+                .replica
+                .store_here(epoch, request, Some(sources))
+                .await?;
             let of = |((id, home, stamp), verdict): ((RecordId, Home, Stamp), StoreVerdict)| {
                 ReceivedRecord {
                     id,
@@ -169,7 +172,7 @@ impl AntiEntropy {
         if refused > 0 {
             tracing::warn!(%peer, refused, "peer sent malformed or unsigned records");
         }
-        self.node.sync_progress.moved(
+        self.replica.sync_progress.moved(
             peer,
             TransferLoad {
                 records: taken.len() as u64,
@@ -198,12 +201,13 @@ impl AntiEntropy {
         if erased.is_empty() {
             return Ok(0);
         }
-        let _under_way = self.node.must_match_epoch(epoch)?;
+        let _under_way = self.replica.must_match_epoch(epoch)?;
         let latest = self.node.ahead_of(self.node.stamp_now());
         let is_ours =
             |erasure: &&ErasedRecord| self.node.keeps(erasure.home) && erasure.stamp <= latest;
         let ours: Vec<_> = erased.iter().filter(is_ours).copied().collect();
-        self.node.changed(ours.iter().map(|erasure| erasure.home));
+        self.replica
+            .changed(ours.iter().map(|erasure| erasure.home));
         let count = ours.len() as u64;
         let taken = self.node.store.take_erasures(ours).await;
         taken.map_err(|error| CallRefusal::Refused(error.to_string()))?;
@@ -482,7 +486,9 @@ impl AntiEntropy {
                 moved.left.entry(home).or_default().add(id, stamp);
             }
         }
-        self.node.sync_progress.moved(peer, load, self.node.now());
+        self.replica
+            .sync_progress
+            .moved(peer, load, self.node.now());
         Ok(())
     }
 
@@ -511,7 +517,7 @@ impl AntiEntropy {
                 .missing_there
                 .add_others(want.count(), since);
         }
-        self.node.found_lacking(peer, topic.cutoff, homes);
+        self.replica.found_lacking(peer, topic.cutoff, homes);
     }
 
     /// Asks a question, and counts the bytes that it takes.

@@ -8,6 +8,7 @@ use crate::founding_file::{KeptError, keep};
 use crate::membership::LocalNode;
 use crate::membership::greeting_rounds::handshake_all;
 use crate::membership::handshake::{ReceivedGreeting, standing};
+use crate::replica::LocalReplica;
 use crate::world::World;
 use ::cluster::findings::Code;
 use ::cluster::founding::{
@@ -51,6 +52,7 @@ impl ClusterBelonging {
 #[derive(Debug)]
 pub(crate) struct NodeFounder {
     pub(crate) node: Arc<LocalNode>,
+    pub(crate) replica: Arc<LocalReplica>,
     pub(crate) world: World,
     pub(crate) data_dir: PathBuf,
     pub(crate) settings: Settings,
@@ -85,7 +87,7 @@ impl NodeFounder {
                         if matches!(kept, FoundingPromise::Promise(_)) {
                             // There is no cluster before all founders have promised, so no node has
                             // records that this one lacks.
-                            this.began(&homes().collect(), before);
+                            self.replica.began(&homes().collect(), before);
                         }
                         inputs.push(Input::Persisted);
                     }

@@ -237,7 +237,7 @@ impl<L: FeedListener> ChangeSource<'_, L> {
     /// The stable time of each home; the mark already reached where it is not known.
     fn stable(&self) -> FeedMarks {
         let mut stable = self.reached.clone();
-        for (home, stamp) in self.cluster.node.stable_by_home(&self.homes) {
+        for (home, stamp) in self.cluster.replica.stable_by_home(&self.homes) {
             stable.raise(home, stamp);
         }
         stable

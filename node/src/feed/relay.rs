@@ -168,8 +168,9 @@ impl RelayRun {
         let mut out = Vec::new();
         if let Some(table) = cluster.node.table() {
             let down = cluster.node.down();
-            let eligibility =
-                |node, home| (!down.contains(&node)).then(|| cluster.node.is_eligible(node, home));
+            let eligibility = |node, home| {
+                (!down.contains(&node)).then(|| cluster.replica.is_eligible(node, home))
+            };
             self.following.plan(
                 &table,
                 eligibility,

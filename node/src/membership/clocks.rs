@@ -1,14 +1,24 @@
 //! The clocks of other nodes, compared with that of this one.
 
-use crate::membership::LocalNode;
+use crate::lock;
 use crate::membership::handshake::ReceivedGreeting;
-use crate::membership::health::READ_ELIGIBILITY;
+use crate::membership::{ALONE_AFTER, LocalNode};
 use crate::store::local::ClockReport;
-use ::cluster::Millis;
+use ::cluster::{Millis, NodeId};
 use model::Stamp;
+use std::collections::BTreeMap;
 
 /// How long a reading of another node's clock counts.
 pub(super) const CLOCK_WORD_MS_MAX: u64 = 30_000;
+
+/// The last reading of each other node's clock.
+#[derive(Debug, Default)]
+pub(super) struct ClockReadings {
+    /// How far each clock is ahead of this node's, in milliseconds, and when it was read.
+    ahead: BTreeMap<NodeId, (i64, Millis)>,
+    /// This node's wall clock minus its monotonic clock at the last reading, in milliseconds.
+    base_ms: i64,
+}
 
 impl LocalNode {
     /// Notes the time on another node's clock.
@@ -17,14 +27,14 @@ impl LocalNode {
             - i64::try_from(received.wall_ms).unwrap_or(i64::MAX);
         let base_ms =
             i64::try_from(self.clock.wall_ms().saturating_sub(self.now().0)).unwrap_or(i64::MAX);
-        let mut account = self.health.lock();
-        let before_ms = std::mem::replace(&mut account.clock_base_ms, base_ms);
+        let mut readings = lock(&self.clock_readings);
+        let before_ms = std::mem::replace(&mut readings.base_ms, base_ms);
         // Readings from before this node's clock jumped were compared with another time.
         if before_ms.abs_diff(base_ms) > Millis::from(self.settings.clock_offset_max).0 {
-            account.clocks.clear();
+            readings.ahead.clear();
         }
-        account.clocks.insert(received.from, (ahead_ms, self.now()));
-        drop(account);
+        readings.ahead.insert(received.from, (ahead_ms, self.now()));
+        drop(readings);
         let word = if self.clock_found_wrong().is_some() {
             ClockReport::Wrong
         } else {
@@ -38,9 +48,8 @@ impl LocalNode {
     /// least be read.
     pub(crate) fn clock_trouble(&self) -> Option<String> {
         self.clock_found_wrong().or_else(|| {
-            let started = self.health.lock().started;
-            let may_hear = !self.view.borrow().alive.is_empty()
-                || self.now() - started < READ_ELIGIBILITY.alone_after;
+            let may_hear =
+                !self.view.borrow().alive.is_empty() || self.now() - self.started < ALONE_AFTER;
             (may_hear && self.table().is_some())
                 .then(|| self.store.clock_unheard())
                 .flatten()
@@ -49,14 +58,8 @@ impl LocalNode {
 
     /// Why this node's clock is wrong, if it is too far from most clocks that it heard of lately.
     pub(crate) fn clock_found_wrong(&self) -> Option<String> {
-        let now = self.now();
         let limit_ms = Millis::from(self.settings.clock_offset_max).0;
-        let account = self.health.lock();
-        let lately = account
-            .clocks
-            .values()
-            .filter(|(_, at)| (now - *at).0 <= CLOCK_WORD_MS_MAX);
-        let offsets: Vec<i64> = lately.map(|(ahead_ms, _)| *ahead_ms).collect();
+        let offsets = self.recent_offsets_ms();
         let far: Vec<_> = offsets
             .iter()
             .filter(|ahead_ms| ahead_ms.unsigned_abs() > limit_ms)
@@ -75,13 +78,11 @@ impl LocalNode {
     /// By how much this node's clock is ahead of the median of the clocks heard of lately, in
     /// milliseconds; none if there were none.
     pub(crate) fn clock_offset_ms(&self) -> Option<i64> {
-        let now = self.now();
-        let account = self.health.lock();
-        let lately = account
-            .clocks
-            .values()
-            .filter(|(_, at)| (now - *at).0 <= CLOCK_WORD_MS_MAX);
-        let mut offsets: Vec<i64> = lately.map(|(ahead_ms, _)| -*ahead_ms).collect();
+        let mut offsets: Vec<i64> = self
+            .recent_offsets_ms()
+            .into_iter()
+            .map(|ahead_ms| -ahead_ms)
+            .collect();
         offsets.sort_unstable();
         offsets.get(offsets.len() / 2).copied()
     }
@@ -89,14 +90,20 @@ impl LocalNode {
     /// By how much the slowest clock heard of lately is behind this node's, in milliseconds; 0 if
     /// none is.
     pub(crate) fn behind_ms_max(&self) -> u64 {
+        let offsets = self.recent_offsets_ms().into_iter();
+        let behind = offsets.map(|ahead_ms| u64::try_from(-ahead_ms).unwrap_or(0));
+        behind.max().unwrap_or(0)
+    }
+
+    /// By how much each clock heard of lately is ahead of this node's, in milliseconds.
+    fn recent_offsets_ms(&self) -> Vec<i64> {
         let now = self.now();
-        let account = self.health.lock();
-        let lately = account
-            .clocks
+        let readings = lock(&self.clock_readings);
+        let recent = readings
+            .ahead
             .values()
             .filter(|(_, at)| (now - *at).0 <= CLOCK_WORD_MS_MAX);
-        let behind = lately.map(|(ahead_ms, _)| u64::try_from(-*ahead_ms).unwrap_or(0));
-        behind.max().unwrap_or(0)
+        recent.map(|(ahead_ms, _)| *ahead_ms).collect()
     }
 
     /// Roughly the stamp that a new record would get.

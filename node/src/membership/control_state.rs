@@ -40,9 +40,8 @@ impl LocalNode {
             self.store.note_clock_word(ClockReport::Alone);
         }
         let newest = self.control_state();
-        self.observer.learn(&newest);
-        if let Some(table) = newest.table() {
-            self.health.retable(table, self.id, &self.member_ids());
+        for observer in &self.observers {
+            observer.learn(&newest);
         }
     }
 

@@ -1,51 +1,65 @@
 //! Settings and circumstances that keep this node from working as a member of its cluster.
 
+use crate::lock;
 use crate::membership::LocalNode;
 use crate::membership::clocks::CLOCK_WORD_MS_MAX;
 use crate::membership::handshake::standing;
-use ::cluster::NodeId;
 use ::cluster::findings::Code;
 use ::cluster::founding::FoundingState;
+use ::cluster::{Millis, NodeId};
 use proto::NodeGreeting;
 use std::net::SocketAddr;
 use std::sync::PoisonError;
 
+/// What this node has noticed of wrong settings.
+#[derive(Debug, Default)]
+pub(super) struct SetupTrouble {
+    /// What holds up the founding, for operators.
+    founding: Option<(Code, String)>,
+    /// Why other nodes cannot reach this one at its advertised address.
+    unreachable: Option<String>,
+    /// The address of another process with this node's id, and when it was seen.
+    duplicate: Option<(SocketAddr, Millis)>,
+    /// The versions that other nodes accept, if most of those asked refused this node, and when.
+    pub(super) foreign: Option<((u32, u32), Millis)>,
+}
+
 impl LocalNode {
     /// Sets what holds up the founding, if anything does.
     pub(crate) fn set_founding_trouble(&self, trouble: Option<(Code, String)>) {
-        self.health.lock().founding = trouble;
+        lock(&self.setup_trouble).founding = trouble;
     }
 
     /// The same, for operators.
     pub(crate) fn founding_trouble(&self) -> Option<(Code, String)> {
-        self.health.lock().founding.clone()
+        lock(&self.setup_trouble).founding.clone()
     }
 
     /// Sets why other nodes cannot reach this one, if they cannot.
     pub(crate) fn set_unreachable(&self, why: Option<String>) {
-        self.health.lock().unreachable = why;
+        lock(&self.setup_trouble).unreachable = why;
     }
 
     /// Notes that another process has this node's id.
     pub(crate) fn note_duplicate(&self, address: SocketAddr) {
-        self.health.lock().duplicate = Some((address, self.now()));
+        lock(&self.setup_trouble).duplicate = Some((address, self.now()));
     }
 
     /// What keeps this node from working as a member of its cluster, with the setting that is
     /// wrong.
     pub(crate) fn wrong_settings(&self) -> Option<(Code, String)> {
         let is_where_known = self.is_where_known(); // if so, the other process has to stop
-        let account = self.health.lock();
+        let noticed = lock(&self.setup_trouble);
         let now = self.now();
         let duplicate =
-            account.duplicate.filter(|(_, at)| !is_where_known && (now - *at).0 <= CLOCK_WORD_MS_MAX).map(|(address, _)| {
+            noticed.duplicate.filter(|(_, at)| !is_where_known && (now - *at).0 <= CLOCK_WORD_MS_MAX).map(|(address, _)| {
                 format!(
                     "data_dir: another node, at {address}, has this node's id {}; give one of them a folder of its own",
                     self.id
                 )
             });
         let duplicate = duplicate.map(|why| (Code::DuplicateId, why));
-        let unreachable = account.unreachable.clone();
+        let unreachable = noticed.unreachable.clone();
         let unreachable = || {
             unreachable.map(|why| {
                 format!(
@@ -54,7 +68,7 @@ impl LocalNode {
                 )
             })
         };
-        drop(account);
+        drop(noticed);
         let wrong = || {
             unreachable()
                 .or_else(|| self.other_cluster())

@@ -1,36 +1,31 @@
-//! This node as a member of its cluster: the other members, the health of all, the changes that
-//! operators make, and this node's work as a replica.
+//! This node as a member of its cluster: the other members, which of them it reaches, their clocks
+//! and versions, and the newest control state.
 //!
 //! The other [services](crate::services) are built on [`LocalNode`]. It knows none of them.
 
 pub(crate) mod clocks;
 pub(crate) mod control_state;
 pub(crate) mod disk_copies;
-pub(crate) mod drain;
 pub(crate) mod greeting_rounds;
 pub(crate) mod handshake;
-pub(crate) mod health;
 pub(crate) mod misconfiguration;
 pub(crate) mod reachability;
 pub(crate) mod readiness;
 pub(crate) mod removal;
-pub(crate) mod replica;
 pub(crate) mod reports;
-pub(crate) mod shortfalls;
-pub(crate) mod stable_time;
 mod standing;
-pub(crate) mod sync_progress;
 pub(crate) mod versions;
 
 use crate::clock::NodeClock;
+use crate::membership::clocks::ClockReadings;
 use crate::membership::disk_copies::FormerAddress;
 use crate::membership::handshake::{NodeInfo, ReceivedGreeting};
-use crate::membership::health::ReplicaHealth;
+use crate::membership::misconfiguration::SetupTrouble;
 use crate::membership::reachability::MembershipView;
 use crate::membership::readiness::SupersededNode;
+use crate::membership::removal::SalvageState;
 use crate::membership::reports::MemberReports;
 use crate::membership::standing::CachedStandings;
-use crate::membership::sync_progress::SyncProgress;
 use crate::rpc::{Credentials, RpcPeers};
 use crate::store::local::LocalStore;
 use ::cluster::control::{ControlState, VersionRange};
@@ -45,6 +40,9 @@ use std::sync::atomic::AtomicU16;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
+
+/// How long after its start a node that reaches no other one stops waiting for them.
+pub(crate) const ALONE_AFTER: Millis = Millis(3_000);
 
 /// Timeouts and limits for calls to other nodes and for the requests of clients.
 #[derive(Clone, Debug)]
@@ -87,7 +85,7 @@ pub(crate) struct NodeComponents {
     pub(crate) received: mpsc::Sender<ReceivedGreeting>,
 }
 
-/// Follows the control state, on behalf of [`crate::access`].
+/// Follows the control state, on behalf of [`crate::access`] or [`crate::replica`].
 ///
 /// [`LocalNode`] calls it directly, not through a channel: a revoked key must be refused as soon
 /// as this node has learned of it.
@@ -107,16 +105,13 @@ pub(crate) struct LocalNode {
     pub(crate) settings: CoordinatorSettings,
     /// What this node tells others about itself.
     pub(crate) info: NodeInfo,
-    /// Which homes this node may answer for, and which copies are missing where.
-    pub(crate) health: ReplicaHealth,
-    /// How far this node is in sync with each peer.
-    pub(crate) sync_progress: SyncProgress,
     /// The live members, by gossip and by calls.
     pub(crate) view: watch::Receiver<Arc<MembershipView>>,
     /// The newest control state that this node knows, from its own log or from another node.
     newest: watch::Sender<Arc<ControlState>>,
     key: NodeKey,
     generation: NodeGeneration,
+    started: Millis,
     pub(crate) speaks: VersionRange,
     /// The version that this node uses: it is active, and the log was raised to it. 0 before there
     /// is one.
@@ -128,8 +123,12 @@ pub(crate) struct LocalNode {
     received: mpsc::Sender<ReceivedGreeting>,
     /// Set once this node can never take part in the control plane again.
     superseded: OnceLock<SupersededNode>,
+    /// Set once this node was removed from its cluster.
+    removed: watch::Sender<Option<SalvageState>>,
+    clock_readings: Mutex<ClockReadings>,
+    setup_trouble: Mutex<SetupTrouble>,
     standings: CachedStandings,
-    observer: Arc<dyn ControlStateObserver>,
+    observers: Vec<Arc<dyn ControlStateObserver>>,
     /// The last greeting of each node.
     greetings: Mutex<BTreeMap<NodeId, NodeGreeting>>,
     /// The last report of each member.
@@ -138,7 +137,10 @@ pub(crate) struct LocalNode {
 
 impl LocalNode {
     /// A node that has just started and knows no cluster yet.
-    pub(crate) fn new(components: NodeComponents, observer: Arc<dyn ControlStateObserver>) -> Self {
+    pub(crate) fn new(
+        components: NodeComponents,
+        observers: Vec<Arc<dyn ControlStateObserver>>,
+    ) -> Self {
         let NodeComponents {
             key,
             speaks,
@@ -151,14 +153,10 @@ impl LocalNode {
             info,
             received,
         } = components;
-        let id = key.node();
-        let now = Millis::from(clock.monotonic());
-        let stamp = Stamp::new(clock.wall_ms(), 0).unwrap_or(Stamp::MAX);
-        let held = store.reader().held_until();
         Self {
-            id,
+            id: key.node(),
+            started: Millis::from(clock.monotonic()),
             generation: NodeGeneration(clock.wall_ms()),
-            health: ReplicaHealth::new(id, now, stamp, held),
             store,
             peers,
             credentials,
@@ -169,15 +167,17 @@ impl LocalNode {
             key,
             speaks,
             received,
-            sync_progress: SyncProgress::default(),
             newest: watch::Sender::default(),
             version_in_use: AtomicU16::default(),
             reach: watch::Sender::default(),
             former_place: FormerAddress::default(),
             founding: watch::Sender::new(FoundingState::Fresh { expect: 1 }),
             superseded: OnceLock::new(),
+            removed: watch::Sender::default(),
+            clock_readings: Mutex::default(),
+            setup_trouble: Mutex::default(),
             standings: CachedStandings::default(),
-            observer,
+            observers,
             greetings: Mutex::default(),
             reports: MemberReports::default(),
         }

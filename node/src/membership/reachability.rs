@@ -17,8 +17,6 @@ use tokio::sync::watch;
 /// For how long a path must be blocked before the log says so: a node that starts gossips before it
 /// answers calls.
 const WARN_AFTER: Millis = Millis(3_000);
-/// How long a node that is back is asked last, unless it is in sync earlier.
-const BACK_MAX: Millis = Millis(4_000);
 
 /// The live members, by gossip and by calls. It is advice, never proof.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -48,24 +46,6 @@ impl LocalNode {
     /// Nodes that are thought to be down.
     pub(crate) fn down(&self) -> BTreeSet<NodeId> {
         self.view.borrow().down.clone()
-    }
-
-    /// Nodes that are asked last to store a record. Some are not known to be alive. Others are just
-    /// back, and neither in sync yet nor back for some seconds: they have enough to catch up on,
-    /// and a client would wait for that.
-    pub(crate) fn asked_last(&self) -> BTreeSet<NodeId> {
-        let view = self.view.borrow().clone();
-        let now = self.now();
-        let is_new = |(node, since): &(&NodeId, &Millis)| {
-            now - **since < BACK_MAX && !self.sync_progress.equal(now).contains(*node)
-        };
-        let missing = self
-            .member_ids()
-            .into_iter()
-            .filter(|node| *node != self.id && !view.alive.contains_key(node));
-        missing
-            .chain(view.back.iter().filter(is_new).map(|(node, _)| *node))
-            .collect()
     }
 
     /// The recent latency of calls to a node, in microseconds; 0 for this node.

@@ -24,12 +24,6 @@ impl LocalNode {
         self.superseded.set(superseded).ok();
     }
 
-    /// As [`LocalNode::must_coordinate`], for answers that depend on what every node keeps.
-    pub(crate) fn must_answer(&self) -> Result<(), ReadError> {
-        let trouble = self.must_coordinate().err().or_else(|| self.catching_up());
-        trouble.map_or(Ok(()), |what| Err(ReadError::NotReady { what }))
-    }
-
     pub(crate) fn must_be_in_a_cluster(&self) -> Result<(), ReadError> {
         if let Some(what) = self.out_of_service() {
             return Err(ReadError::NotReady { what });

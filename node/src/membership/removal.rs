@@ -16,7 +16,7 @@ pub(crate) enum SalvageState {
 impl LocalNode {
     /// Notes that this node was removed from its cluster. From now on it serves nothing.
     pub(crate) fn note_removed(&self) {
-        let is_new = self.health.lock().removed.send_if_modified(|removed| {
+        let is_new = self.removed.send_if_modified(|removed| {
             let is_new = removed.is_none();
             removed.get_or_insert(SalvageState::Unknown);
             is_new
@@ -28,7 +28,7 @@ impl LocalNode {
 
     /// Returns once this node was removed from its cluster.
     pub(crate) async fn until_removed(&self) {
-        let mut removed = self.health.lock().removed.subscribe();
+        let mut removed = self.removed.subscribe();
         if removed.wait_for(Option::is_some).await.is_err() {
             std::future::pending().await // the node has stopped
         }
@@ -36,12 +36,12 @@ impl LocalNode {
 
     /// Sets how far this removed node is with handing over its records.
     pub(crate) fn note_salvaged(&self, salvaged: SalvageState) {
-        self.health.lock().removed.send_replace(Some(salvaged));
+        self.removed.send_replace(Some(salvaged));
     }
 
     /// The reason for which a removed node refuses every request.
     pub(crate) fn removed(&self) -> Option<String> {
-        let salvaged = *self.health.lock().removed.borrow();
+        let salvaged = *self.removed.borrow();
         let done = match salvaged? {
             SalvageState::Unknown => "what it holds is not handed over yet".to_owned(),
             SalvageState::Left(homes) => {

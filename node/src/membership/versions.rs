@@ -4,6 +4,7 @@
 //! The control plane decides which version is active. A node uses it once its log was raised to it.
 //! It never uses a version that is not active, even if it speaks it.
 
+use crate::lock;
 use crate::membership::LocalNode;
 use crate::membership::handshake::HANDSHAKE_DEADLINE;
 use ::cluster::control::{ClusterMember, FormatVersion, VersionRange};
@@ -121,12 +122,13 @@ impl LocalNode {
         let versions = most
             .filter(|(min, max)| !overlaps(self.speaks, *min, *max))
             .map(|versions| (*versions, self.now()));
-        self.health.note_foreign(versions);
+        lock(&self.setup_trouble).foreign = versions;
     }
 
     /// Names the versions that most other nodes accept, if this node speaks none of them.
     pub(crate) fn refused_by_others(&self) -> Option<String> {
-        let (min, max) = self.health.foreign(self.now())?;
+        let foreign = lock(&self.setup_trouble).foreign;
+        let ((min, max), _) = foreign.filter(|(_, at)| self.now() - *at <= REFUSED_MS_MAX)?;
         Some(format!(
             "this node's release speaks version {} of formats and protocol, and other nodes take versions {min} to {max}: run a \
              release that speaks version {min}",
@@ -203,4 +205,4 @@ fn overlaps(speaks: VersionRange, min: u32, max: u32) -> bool {
 }
 
 /// How long refusals by other nodes count.
-pub(crate) const REFUSED_MS_MAX: Millis = Millis(15_000);
+const REFUSED_MS_MAX: Millis = Millis(15_000);

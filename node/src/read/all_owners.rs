@@ -168,7 +168,7 @@ impl QueryCoordinator {
         let repair = |(node, records): (&NodeId, &Vec<StoredRecord>)| {
             let node = *node;
             let records = records.clone();
-            async move { (node, self.node.hand_over(node, epoch, &records).await) }
+            async move { (node, self.replica.hand_over(node, epoch, &records).await) }
         };
         let mut calls: FuturesUnordered<_> = united.repairs.iter().map(repair).collect();
         let mut unmended = Vec::new();

@@ -58,8 +58,8 @@ impl QueryCoordinator {
         request: ScanRequest,
     ) -> Result<ScanAnswer, AskError> {
         if node == self.node.id {
-            let cutoff_age_ms = self.node.cutoff_age_ms(&request.homes);
-            let stable_at = self.node.stable_at(&request.homes);
+            let cutoff_age_ms = self.replica.cutoff_age_ms(&request.homes);
+            let stable_at = self.replica.stable_at(&request.homes);
             let scanned = self.scan_here(request).await.map_err(AskError::Own)?;
             return Ok(ScanAnswer {
                 scanned,
@@ -77,7 +77,7 @@ impl QueryCoordinator {
             .await
             .map_err(AskError::Call)?;
         if is_reader {
-            self.node
+            self.replica
                 .note_peer_in_sync(node, answer.cutoff_age_ms.is_some());
         }
         Ok(answer)

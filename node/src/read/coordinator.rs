@@ -45,7 +45,7 @@ fn lists_all_of_an_agent(plan: &QueryPlan) -> bool {
 impl QueryCoordinator {
     /// Answers one page of a query.
     pub(crate) async fn query(self: &Arc<Self>, plan: QueryPlan) -> Result<AnswerPage, ReadError> {
-        self.node.must_answer()?;
+        self.replica.must_answer()?;
         let now = self.node.store.reader().now(self.node.clock.wall_ms());
         if lists_all_of_an_agent(&plan) {
             match Box::pin(self.from_claims(plan.clone(), now, WantedClaims::All)).await {
@@ -111,7 +111,7 @@ impl QueryCoordinator {
         let as_of = plan.as_of.map_or(latest, |as_of| as_of.min(latest));
         // The nearest claims of today may push out what was near at that time.
         let is_fixed = plan.selection.near.is_none() || plan.selection.subject.is_some();
-        let stable_at = self.node.global_stable_at().filter(|_| is_fixed);
+        let stable_at = self.replica.global_stable_at().filter(|_| is_fixed);
         let names = self.names_asked_for(&plan, as_of).await?;
         let mut page = AnswerPage {
             copies_consulted: u16::MAX,
@@ -204,13 +204,13 @@ impl QueryCoordinator {
         let freshness_ms = if self.node.is_alone() {
             Some(0)
         } else {
-            self.node.cutoff_age_ms(&homes)
+            self.replica.cutoff_age_ms(&homes)
         };
         // Before the standing is looked up: what is ruled in between is not to be promised.
         let stable_at = self
-            .node
+            .replica
             .stable_at(&homes)
-            .min(self.node.global_stable_at());
+            .min(self.replica.global_stable_at());
         let standing = self.node.standing(now);
         let page = AnswerPage {
             copies_consulted: 1,
@@ -260,7 +260,7 @@ impl QueryCoordinator {
                 .table()
                 .is_some_and(|table| table.readers(home).any(|node| node == self.node.id))
         };
-        self.node.is_alone() || (reads() && self.node.is_eligible(self.node.id, home))
+        self.node.is_alone() || (reads() && self.replica.is_eligible(self.node.id, home))
     }
 
     /// A page without answers.

@@ -29,6 +29,7 @@ pub(crate) mod vote_counts;
 use crate::membership::LocalNode;
 use crate::read::answer_cache::AnswerCache;
 use crate::read::scan::ReadCaches;
+use crate::replica::LocalReplica;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
@@ -36,6 +37,7 @@ use tokio::sync::Semaphore;
 #[derive(Debug)]
 pub(crate) struct QueryCoordinator {
     node: Arc<LocalNode>,
+    replica: Arc<LocalReplica>,
     answers: AnswerCache,
     /// What scans of this node's store keep for the next ones.
     caches: Arc<ReadCaches>,
@@ -45,9 +47,10 @@ pub(crate) struct QueryCoordinator {
 
 impl QueryCoordinator {
     /// With nothing cached yet.
-    pub(crate) fn new(node: Arc<LocalNode>) -> Self {
+    pub(crate) fn new(node: Arc<LocalNode>, replica: Arc<LocalReplica>) -> Self {
         Self {
             node,
+            replica,
             answers: AnswerCache::default(),
             caches: Arc::default(),
             large_questions: Semaphore::new(1),

@@ -62,7 +62,7 @@ impl QueryCoordinator {
         plan: &QueryPlan,
         votes: VoteForm,
     ) -> Result<Vec<ScannedQuestion>, ReadError> {
-        self.node.must_answer()?;
+        self.replica.must_answer()?;
         let latest = self
             .node
             .ahead_of(self.node.store.reader().now(self.node.clock.wall_ms()));
@@ -85,7 +85,7 @@ impl QueryCoordinator {
         self: &Arc<Self>,
         request: ScanRequest,
     ) -> Result<GatheredAnswers, ReadError> {
-        let stable_at = self.node.stable_at(&HomeSet::all());
+        let stable_at = self.replica.stable_at(&HomeSet::all());
         let scanned = self.scan_here(request).await?;
         let united = UnitedAnswers {
             found: scanned.found,
@@ -197,7 +197,7 @@ impl QueryCoordinator {
                 let can_be_asked = !failed.contains(&node)
                     && !down.contains(&node)
                     && !not_in_sync.contains_key(&node);
-                can_be_asked.then(|| self.node.is_eligible(node, home))
+                can_be_asked.then(|| self.replica.is_eligible(node, home))
             };
             let covered = cover(&table, left.iter().copied(), eligibility, |node| {
                 self.node.latency_us(node)
@@ -302,7 +302,7 @@ impl QueryCoordinator {
         let down = self.node.down();
         let candidate = |node: NodeId| ReadReplica {
             node,
-            is_eligible: self.node.is_eligible(node, home) && !down.contains(&node),
+            is_eligible: self.replica.is_eligible(node, home) && !down.contains(&node),
             latency_us: self.node.latency_us(node),
         };
         readers.map(candidate).collect()

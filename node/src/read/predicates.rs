@@ -78,7 +78,7 @@ impl QueryCoordinator {
     /// The definitions that count, in the order of the predicates, from this node's copy of the
     /// global home.
     pub(crate) async fn predicates(self: &Arc<Self>) -> Result<Vec<DefinedPredicate>, ReadError> {
-        self.node.must_answer()?;
+        self.replica.must_answer()?;
         let standing = self.node.standing(Stamp::MAX);
         let read = self.node.store.read(move |reader| {
             let all = (ALL_DEFINITIONS, ReferenceKind::Opaque);

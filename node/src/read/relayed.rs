@@ -110,7 +110,7 @@ impl QueryCoordinator {
             brief,
         }: AnswerRequest,
     ) -> Result<Option<WireAnswer>, ReadError> {
-        self.node.must_answer()?;
+        self.replica.must_answer()?;
         let now = self.node.store.reader().now(self.node.clock.wall_ms());
         let detail = if brief {
             AnswerDetail::Brief

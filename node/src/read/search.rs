@@ -79,7 +79,7 @@ impl QueryCoordinator {
         self: &Arc<Self>,
         request: FindRequest,
     ) -> Result<Vec<FindReply>, ReadError> {
-        self.node.must_answer()?;
+        self.replica.must_answer()?;
         if self.node.is_alone() {
             return Ok(vec![self.find_here(request).await?]);
         }
@@ -92,7 +92,7 @@ impl QueryCoordinator {
             let down = self.node.down();
             let eligibility = |node: NodeId, home| {
                 let can_be_asked = !failed.contains(&node) && !down.contains(&node);
-                can_be_asked.then(|| self.node.is_eligible(node, home))
+                can_be_asked.then(|| self.replica.is_eligible(node, home))
             };
             let covered = cover(&table, left.iter().copied(), eligibility, |node| {
                 self.node.latency_us(node)

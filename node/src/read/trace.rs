@@ -208,7 +208,7 @@ impl QueryCoordinator {
         after: Stamp,
         limit: usize,
     ) -> Result<GoldPage, ReadError> {
-        self.node.must_answer()?;
+        self.replica.must_answer()?;
         let standing = self.node.standing(Stamp::MAX);
         let read = self.node.store.read(move |reader| {
             let all = (ReferenceAnchor::GOLD_STANDARDS, ReferenceKind::GoldStandard);

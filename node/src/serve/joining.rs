@@ -17,8 +17,9 @@ use crate::identity::NodeSecret;
 use crate::membership::handshake::{NodeInfo, ReceivedGreeting};
 use crate::membership::reachability::{MembershipView, detect_failures};
 use crate::membership::versions::follow_active_version;
-use crate::membership::{CoordinatorSettings, LocalNode, NodeComponents, stable_time};
+use crate::membership::{CoordinatorSettings, LocalNode, NodeComponents};
 use crate::metrics::NodeMetrics;
+use crate::replica::stable_time;
 use crate::rpc::{Credentials, NodeCertificate, RpcPeers, RpcServer};
 use crate::serve::key_reload::KeyReload;
 use crate::serve::lifecycle::ClusterLife;
@@ -259,8 +260,9 @@ impl ClusterListeners {
         tasks.spawn(watch.watch("erasures", member_only(node(), erasures)));
         let storage = member_only(node(), stored_bytes::run(Arc::clone(&services.access)));
         tasks.spawn(watch.watch("stored bytes", storage));
+        let stable_time = stable_time::run(Arc::clone(&services.replica));
         let sync = sessions::run(repair(), jitter(world)?);
-        tasks.spawn(watch.watch("stable time", member_only(node(), stable_time::run(node()))));
+        tasks.spawn(watch.watch("stable time", member_only(node(), stable_time)));
         tasks.spawn(watch.watch("repair", member_only(node(), sync)));
         tasks.spawn(watch.watch("hints", member_only(node(), hint_delivery::run(repair()))));
         tasks.spawn(watch.watch(
@@ -338,7 +340,10 @@ pub(super) async fn alone(
     let mut tasks = JoinSet::new();
     let watch = world.tasks.clone();
     tasks.spawn(watch.watch("version", follow_active_version(Arc::clone(&node))));
-    tasks.spawn(watch.watch("stable time", stable_time::run(Arc::clone(&node))));
+    tasks.spawn(watch.watch(
+        "stable time",
+        stable_time::run(Arc::clone(&services.replica)),
+    ));
     let storage = stored_bytes::run(Arc::clone(&services.access));
     tasks.spawn(watch.watch("stored bytes", storage));
     let consensus = Arc::clone(&services.consensus);

@@ -32,6 +32,7 @@ impl ClusterLife {
     pub(super) async fn live(mut self) {
         let founder = NodeFounder {
             node: Arc::clone(&self.services.node),
+            replica: Arc::clone(&self.services.replica),
             world: self.world.clone(),
             data_dir: self.data_dir.clone(),
             settings: self.founding,

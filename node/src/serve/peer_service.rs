@@ -134,7 +134,7 @@ impl RpcService for PeerService {
         request: StoreRequest,
     ) -> Result<StoreReply, CallRefusal> {
         self.0.node.note_called_by(caller.node);
-        let this = Arc::clone(&self.0.node);
+        let this = Arc::clone(&self.0.replica);
         // A store that has begun is finished, even if the caller no longer waits.
         let stored =
             tokio::spawn(async move { this.store_here(caller.epoch, request, None).await });
@@ -154,7 +154,11 @@ impl RpcService for PeerService {
         } else {
             Vec::new()
         };
-        let synced = self.0.node.read(move |reader| synced(reader, &ids)).await?;
+        let synced = self
+            .0
+            .replica
+            .read(move |reader| synced(reader, &ids))
+            .await?;
         Ok(ConfirmReply { synced, proofs })
     }
 
@@ -166,7 +170,7 @@ impl RpcService for PeerService {
         let store = &self.0.node.store;
         let applied = store.reader().applied();
         let is_swept = request.is_swept;
-        let found = self.0.node.read(move |reader| {
+        let found = self.0.replica.read(move |reader| {
             let mut found = Vec::new();
             let mut bytes = 0;
             for id in request.ids.into_iter().take(FETCH_IDS_MAX) {
@@ -213,8 +217,8 @@ impl RpcService for PeerService {
         request: ScanRequest,
         mut pages: PageSink<ScanPage>,
     ) -> Result<(), CallRefusal> {
-        let cutoff_age_ms = self.0.node.cutoff_age_ms(&request.homes);
-        let stable_at = self.0.node.stable_at(&request.homes);
+        let cutoff_age_ms = self.0.replica.cutoff_age_ms(&request.homes);
+        let stable_at = self.0.replica.stable_at(&request.homes);
         let scanned = self
             .0
             .queries
@@ -291,7 +295,7 @@ impl RpcService for PeerService {
     ) -> Result<(), CallRefusal> {
         for ids in request.ids.chunks(FETCH_IDS_MAX) {
             let ids = ids.to_vec();
-            let found = self.0.node.read(move |reader| {
+            let found = self.0.replica.read(move |reader| {
                 let found = |id: RecordId| {
                     Ok(FoundRecord {
                         id,

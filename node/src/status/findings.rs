@@ -36,7 +36,11 @@ impl StatusReporter {
                     format!("{missing} segments of its log are missing, and this node is alone");
                 (Code::LogIncomplete, what)
             }));
-        let missed = || self.node.catching_up().map(|why| (Code::CatchingUp, why));
+        let missed = || {
+            self.replica
+                .catching_up()
+                .map(|why| (Code::CatchingUp, why))
+        };
         facts.noticed.extend(self.trouble().or_else(missed));
         facts.noticed.extend(self.strangers());
         findings::of_node(self.node.id, &facts)

@@ -11,6 +11,7 @@ mod trouble;
 use crate::access::ClientAccess;
 use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
+use crate::replica::LocalReplica;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +22,7 @@ const REPORT_DEADLINE: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub(crate) struct StatusReporter {
     pub(crate) node: Arc<LocalNode>,
+    pub(crate) replica: Arc<LocalReplica>,
     pub(crate) consensus: Arc<ConsensusMember>,
     pub(crate) access: Arc<ClientAccess>,
 }

@@ -30,8 +30,8 @@ impl StatusReporter {
     /// Notes this node's report, and updates the metrics of its copies.
     fn note_own_report(&self, at: Stamp) {
         let hints = self.hint_counts();
-        self.node.note_hints(self.node.id, &hints, at);
-        self.node.advance_drain(&hints);
+        self.replica.note_hints(self.node.id, &hints, at);
+        self.replica.advance_drain(&hints);
         let own = self.report();
         self.consensus.progress.note(self.node.id, &own);
         self.node.store.metrics().set_copies(&self.copies_now(&own));
@@ -52,7 +52,7 @@ impl StatusReporter {
         for (node, report, has_answered) in join_all(ask).await {
             self.node.note_called(node, &report, has_answered);
             if let Ok(report) = report {
-                self.node.note_hints(node, &report.hints, at);
+                self.replica.note_hints(node, &report.hints, at);
                 self.consensus.progress.note(node, &report);
                 self.access
                     .note_key_use(node, &report.used, self.node.now());

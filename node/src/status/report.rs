@@ -21,10 +21,10 @@ impl StatusReporter {
             .table()
             .map_or(0, |table| count(table.homes_of(self.node.id)));
         let raft = self.consensus.control().as_ref().map(ControlPlane::metrics);
-        let (shortfalls, lags) = self.node.shortfalls_and_lags();
+        let (shortfalls, lags) = self.replica.shortfalls_and_lags();
         let homes_fit = self.node.table().map_or(0, |table| {
             count(
-                self.node
+                self.replica
                     .eligible_homes(table.homes_of(self.node.id))
                     .into_iter(),
             )
@@ -54,9 +54,9 @@ impl StatusReporter {
             hints: self.hint_counts(),
             shortfalls,
             lags,
-            taken: self.node.taken(),
-            homes_stray: self.node.count_former_homes(),
-            can_leave: self.node.health.drain_state() == DrainState::Ready,
+            taken: self.replica.taken(),
+            homes_stray: self.replica.count_former_homes(),
+            can_leave: self.replica.health.drain_state() == DrainState::Ready,
             findings: Some(
                 self.own_findings()
                     .into_iter()
@@ -76,7 +76,7 @@ impl StatusReporter {
                 .map(|lag| (NodeId(lag.node).to_string(), lag.lag_ms))
                 .collect(),
             under_replicated: own.shortfalls.iter().map(|home| home.records).sum(),
-            stable_age_ms: self.node.stable_age_ms(),
+            stable_age_ms: self.replica.stable_age_ms(),
             clock_offset_ms: self.node.clock_offset_ms(),
             hints: own.hints.iter().map(|home| home.hints).sum(),
             is_leader: self.consensus.leader() == Some(self.node.id),

@@ -91,7 +91,7 @@ impl WriteCoordinator {
             .must_coordinate()
             .map_err(|what| SubmitError::NotReady { what })?;
         {
-            let _under_way = self.node.health.under_way();
+            let _under_way = self.replica.health.under_way();
             if self.node.is_alone() {
                 return self.node.store.write(envelopes, terms).await;
             }
@@ -172,7 +172,7 @@ impl WriteCoordinator {
             return;
         };
         let deadline = self.node.settings.owner_deadline;
-        let stored = self.node.store_at(
+        let stored = self.replica.store_at(
             (self.node.id, model::StoreRole::Owned),
             self.node.epoch(),
             &batch,
@@ -248,7 +248,7 @@ impl WriteCoordinator {
             WriteTargets {
                 epoch,
                 route,
-                down: &self.node.asked_last(),
+                down: &self.replica.asked_last(),
             },
             self.node.now(),
             &mut out,
@@ -303,7 +303,7 @@ impl WriteCoordinator {
                     WriteTargets {
                         epoch,
                         route,
-                        down: &self.node.asked_last(),
+                        down: &self.replica.asked_last(),
                     },
                     self.node.now(),
                     &mut out,
@@ -361,7 +361,7 @@ impl WriteCoordinator {
             began: self.node.clock.monotonic(),
         });
         let answer = self
-            .node
+            .replica
             .store_at(
                 (node, role),
                 epoch,

@@ -10,6 +10,7 @@ pub(crate) mod routing;
 use crate::identity::NodeSecret;
 use crate::membership::LocalNode;
 use crate::read::QueryCoordinator;
+use crate::replica::LocalReplica;
 use crate::write::routing::RoutingTable;
 use ::cluster::replication::adaptive_timeout::AdaptiveTimeout;
 use std::sync::{Arc, Mutex};
@@ -18,6 +19,7 @@ use std::sync::{Arc, Mutex};
 #[derive(Debug)]
 pub(crate) struct WriteCoordinator {
     node: Arc<LocalNode>,
+    replica: Arc<LocalReplica>,
     /// Looks up the targets of votes, and for dry runs the records themselves.
     queries: Arc<QueryCoordinator>,
     /// Signs receipts.
@@ -32,11 +34,13 @@ impl WriteCoordinator {
     /// A coordinator that has written nothing yet.
     pub(crate) fn new(
         node: Arc<LocalNode>,
+        replica: Arc<LocalReplica>,
         queries: Arc<QueryCoordinator>,
         secret: NodeSecret,
     ) -> Self {
         Self {
             node,
+            replica,
             queries,
             secret,
             routing: Mutex::new(Arc::new(RoutingTable::of(Arc::default()))),

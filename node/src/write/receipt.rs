@@ -35,7 +35,7 @@ impl WriteCoordinator {
         ids: Vec<RecordId>,
     ) -> Result<Vec<(RecordId, StorageProof)>, CallRefusal> {
         let epoch = self.node.epoch().0;
-        let held = self.node.read(move |reader| {
+        let held = self.replica.read(move |reader| {
             let held = |id| Ok(accepted_at(reader, &id)?.map(|stamp| (id, stamp)));
             ids.into_iter()
                 .filter_map(|id| held(id).transpose())

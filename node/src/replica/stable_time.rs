@@ -4,7 +4,7 @@
 //! [`crate::anti_entropy::sessions`] makes anyway. The only extra write is a ceiling of the clock
 //! now and then ([`StoreReader::close`]).
 
-use crate::membership::LocalNode;
+use crate::replica::LocalReplica;
 use ::cluster::anti_entropy::session::HomeRoots;
 use ::cluster::placement::homes;
 use model::set::SetSum;
@@ -21,35 +21,47 @@ pub(crate) const CUTOFF_BACK_MS: u64 = 2_000;
 const CLOSE_EVERY: Duration = Duration::from_secs(1);
 
 /// Closes time for what this node alone owns, until it stops.
-pub(crate) async fn run(this: Arc<LocalNode>) {
+pub(crate) async fn run(this: Arc<LocalReplica>) {
     loop {
-        this.reach_rulings().await;
+        this.node.reach_rulings().await;
         let until = this.may_close();
-        if let Ok(closed) = this.store.read(move |reader| reader.close(until)).await {
+        if let Ok(closed) = this
+            .node
+            .store
+            .read(move |reader| reader.close(until))
+            .await
+        {
             this.health.frontier(|frontier| frontier.closed(closed));
         }
         tokio::time::sleep(CLOSE_EVERY).await;
     }
 }
 
-impl LocalNode {
+impl LocalReplica {
     /// Up to when this node may close its homes. No write in progress may need a new stamp because
     /// of it, whichever node's clock gave the old one. Nor may an owner that was away take records
     /// under a new stamp that the other owners have under the old one.
     pub(crate) fn may_close(&self) -> Stamp {
-        if self.is_alone() {
-            return self.store.reader().now(self.clock.wall_ms());
+        if self.node.is_alone() {
+            return self.node.store.reader().now(self.node.clock.wall_ms());
         }
-        let Some(table) = self.table() else {
+        let Some(table) = self.node.table() else {
             return Stamp::ZERO;
         };
         // Homes that this node is still joining do not count: there it follows others, whatever it
         // has closed.
-        let read: Vec<_> = homes().filter(|home| table.reads(self.id, *home)).collect();
-        if self.eligible_homes(read.iter().copied()) != read || self.clock_trouble().is_some() {
+        let read: Vec<_> = homes()
+            .filter(|home| table.reads(self.node.id, *home))
+            .collect();
+        if self.eligible_homes(read.iter().copied()) != read || self.node.clock_trouble().is_some()
+        {
             return Stamp::ZERO;
         }
-        let slowest_ms = self.clock.wall_ms().saturating_sub(self.behind_ms_max());
+        let slowest_ms = self
+            .node
+            .clock
+            .wall_ms()
+            .saturating_sub(self.node.behind_ms_max());
         Stamp::end_of_ms(slowest_ms.saturating_sub(CUTOFF_BACK_MS))
     }
 
@@ -62,6 +74,7 @@ impl LocalNode {
     ) -> Option<HomeRoots> {
         let until = self.may_close().min(cutoff);
         let summed = self
+            .node
             .store
             .read(move |reader| sum(reader, until, cutoff, homes))
             .await
@@ -85,8 +98,8 @@ impl LocalNode {
     /// that, since clients write elsewhere.
     pub(crate) async fn keep_up(&self, theirs: Stamp) {
         let until = self.may_close().min(theirs);
-        if self.store.reader().closed() < until {
-            self.store.raise_ceiling(until).await;
+        if self.node.store.reader().closed() < until {
+            self.node.store.raise_ceiling(until).await;
         }
     }
 
@@ -100,13 +113,13 @@ impl LocalNode {
     /// The stable time of each of these homes that this node has complete, where it knows one.
     pub(crate) fn stable_by_home(&self, homes: &BTreeSet<Home>) -> BTreeMap<Home, Stamp> {
         self.note_index();
-        let Some(table) = self.table() else {
+        let Some(table) = self.node.table() else {
             return BTreeMap::new();
         };
         let read = homes
             .iter()
             .copied()
-            .filter(|home| table.reads(self.id, *home));
+            .filter(|home| table.reads(self.node.id, *home));
         self.health.frontier(|frontier| {
             read.filter_map(|home| Some((home, frontier.stable(home)?)))
                 .collect()
@@ -117,7 +130,7 @@ impl LocalNode {
     /// claims: its copy of [`Home::GLOBAL`], and the rulings of the control plane. No further
     /// ruling counts as of a time that was marked.
     pub(crate) fn global_stable_at(&self) -> Option<Stamp> {
-        let marked = self.newest.borrow().marked();
+        let marked = self.node.control_state().marked();
         marked.min(
             self.health
                 .frontier(|frontier| frontier.stable(Home::GLOBAL)),
@@ -133,7 +146,7 @@ impl LocalNode {
     /// knows no stable time.
     pub(crate) fn stable_age_ms(&self) -> Option<u64> {
         let stable = self.all_stable_at()?;
-        Some(self.clock.wall_ms().saturating_sub(stable.ms()))
+        Some(self.node.clock.wall_ms().saturating_sub(stable.ms()))
     }
 }
 

@@ -1,31 +1,29 @@
-//! The health of this node as a replica: the homes that it may answer for, the obstacles to
-//! serving, and the copies that are missing.
+//! The health of this node as a replica: the homes that it may answer for, and the copies that
+//! are missing.
 //!
 //! It keeps the state. The rules are those of [`cluster::anti_entropy::read_eligibility`], and two
-//! more: [`LocalNode::eligible_homes`] names no home while live members do not call this node, and
-//! [`LocalNode::is_eligible`] uses the last reports of other nodes about themselves.
+//! more: [`LocalReplica::eligible_homes`] names no home while live members do not call this node, and
+//! [`LocalReplica::is_eligible`] uses the last reports of other nodes about themselves.
 
-use crate::membership::LocalNode;
-use crate::membership::removal::SalvageState;
-use crate::membership::versions::REFUSED_MS_MAX;
+use crate::clock::NodeClock;
+use crate::membership::{ALONE_AFTER, ControlStateObserver};
+use crate::replica::LocalReplica;
 use ::cluster::accounting::CopyAccounting;
 use ::cluster::anti_entropy::catch_up::CatchUp;
 use ::cluster::anti_entropy::drain_state::{DrainCheck, DrainState};
 use ::cluster::anti_entropy::read_eligibility::{self, ReadEligibility};
-use ::cluster::findings::Code;
+use ::cluster::control::ControlState;
 use ::cluster::frontier::{EqualHome, FrontierTracker};
-use ::cluster::placement::PlacementTable;
 use ::cluster::{Millis, NodeId, TableEpoch};
+use api::database::ReadError;
 use model::{Home, Stamp};
 use proto::HomeSet;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use tokio::sync::watch;
 
-pub(super) const READ_ELIGIBILITY: read_eligibility::Settings = read_eligibility::Settings {
+const READ_ELIGIBILITY: read_eligibility::Settings = read_eligibility::Settings {
     stall_max: Millis(1_000),
-    alone_after: Millis(3_000),
+    alone_after: ALONE_AFTER,
     away_max: Millis(10_000),
     behind_max: Millis(60_000),
 };
@@ -40,24 +38,11 @@ pub(crate) struct ReplicaHealth(Mutex<HealthAccount>);
 
 #[derive(Debug)]
 pub(super) struct HealthAccount {
-    pub(super) started: Millis,
+    me: NodeId,
     pub(super) read_eligibility: ReadEligibility,
     pub(super) frontier: FrontierTracker,
     /// Nodes that reported that they have synced with no other owner since their start, and when.
     pub(super) not_in_sync: BTreeMap<NodeId, Millis>,
-    /// What holds up the founding, for operators.
-    pub(super) founding: Option<(Code, String)>,
-    /// Why other nodes cannot reach this one at its advertised address.
-    pub(super) unreachable: Option<String>,
-    /// The address of another process with this node's id, and when it was seen.
-    pub(super) duplicate: Option<(SocketAddr, Millis)>,
-    /// The versions that other nodes accept, if most of those asked refused this node, and when.
-    pub(super) foreign: Option<((u32, u32), Millis)>,
-    /// How far the clocks of other nodes are ahead of this node's, in milliseconds, and when each
-    /// was read.
-    pub(super) clocks: BTreeMap<NodeId, (i64, Millis)>,
-    /// This node's wall clock minus its monotonic clock at the last such reading, in milliseconds.
-    pub(super) clock_base_ms: i64,
     pub(super) accounting: CopyAccounting,
     pub(super) catch_up: CatchUp,
     /// The number of the store's index on which this state is based, and since when it is in use.
@@ -69,8 +54,6 @@ pub(super) struct HealthAccount {
     pub(super) under_way: InflightWrites,
     /// The same for earlier tables.
     pub(super) earlier: Vec<Weak<()>>,
-    /// Set once this node was removed from its cluster.
-    pub(super) removed: watch::Sender<Option<SalvageState>>,
 }
 
 /// A guard for records on their way into this node's store. They were routed by the table that
@@ -86,22 +69,17 @@ impl HealthAccount {
 }
 
 impl ReplicaHealth {
-    /// The health of a node that starts `now`, when a new stamp would be `stamp`, with records up
-    /// to `held`.
-    pub(crate) fn new(me: NodeId, now: Millis, stamp: Stamp, held: Stamp) -> Self {
+    /// The health of a node that starts now, with records up to `held`.
+    pub(crate) fn new(me: NodeId, clock: &dyn NodeClock, held: Stamp) -> Self {
+        let now = Millis::from(clock.monotonic());
+        let stamp = Stamp::new(clock.wall_ms(), 0).unwrap_or(Stamp::MAX);
         let mut read_eligibility = ReadEligibility::start(READ_ELIGIBILITY, now, stamp);
         read_eligibility.held(held);
         Self(Mutex::new(HealthAccount {
-            started: now,
+            me,
             read_eligibility,
             frontier: FrontierTracker::new(me),
             not_in_sync: BTreeMap::new(),
-            founding: None,
-            unreachable: None,
-            duplicate: None,
-            foreign: None,
-            clocks: BTreeMap::new(),
-            clock_base_ms: 0,
             accounting: CopyAccounting::new(me),
             catch_up: CatchUp::default(),
             index: None,
@@ -109,21 +87,7 @@ impl ReplicaHealth {
             drain_state: DrainState::default(),
             under_way: InflightWrites::default(),
             earlier: Vec::new(),
-            removed: watch::Sender::default(),
         }))
-    }
-
-    /// Takes over a new placement table, or the present one again.
-    pub(crate) fn retable(&self, table: &PlacementTable, me: NodeId, members: &BTreeSet<NodeId>) {
-        let mut account = self.lock();
-        account.read_eligibility.retable(table, me);
-        account.frontier.retable(table);
-        account.accounting.retable(table, members);
-        account.catch_up.retable(table);
-        if table.epoch() > account.epoch {
-            account.epoch = table.epoch();
-            account.begin_anew();
-        }
     }
 
     /// Notes whether this node is to leave and whether it is empty. Returns how far its drain is.
@@ -158,35 +122,51 @@ impl ReplicaHealth {
         look(&mut self.lock().frontier)
     }
 
-    /// Notes which versions are accepted by the nodes that refused this one, and when. `None`: they
-    /// did not refuse it.
-    pub(crate) fn note_foreign(&self, foreign: Option<((u32, u32), Millis)>) {
-        self.lock().foreign = foreign;
-    }
-
-    /// The same, if the refusal was recent.
-    pub(crate) fn foreign(&self, now: Millis) -> Option<(u32, u32)> {
-        self.lock()
-            .foreign
-            .filter(|(_, at)| now - *at <= REFUSED_MS_MAX)
-            .map(|(range, _)| range)
-    }
-
     pub(super) fn lock(&self) -> MutexGuard<'_, HealthAccount> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl LocalNode {
+impl ControlStateObserver for ReplicaHealth {
+    fn learn(&self, state: &ControlState) {
+        let Some(table) = state.table() else { return };
+        let members = state.members().into_iter().flatten();
+        let members = members.map(|(node, _)| *node).collect();
+        let account = &mut *self.lock();
+        account.read_eligibility.retable(table, account.me);
+        account.frontier.retable(table);
+        account.accounting.retable(table, &members);
+        account.catch_up.retable(table);
+        if table.epoch() > account.epoch {
+            account.epoch = table.epoch();
+            account.begin_anew();
+        }
+    }
+}
+
+impl LocalReplica {
+    /// As [`LocalNode::must_coordinate`], for answers that depend on what every node keeps.
+    pub(crate) fn must_answer(&self) -> Result<(), ReadError> {
+        let trouble = self
+            .node
+            .must_coordinate()
+            .err()
+            .or_else(|| self.catching_up());
+        trouble.map_or(Ok(()), |what| Err(ReadError::NotReady { what }))
+    }
+
     /// Runs regularly. A node that stalled has to sync with others before it may serve reads again.
     pub(crate) fn tick(&self) {
         self.note_index();
         self.note_room();
         // A single node lacks nothing, which must be noted before others join.
         drop(self.catching_up());
-        let last = self.store.last_stamp().max(self.stamp_now());
+        let last = self.node.store.last_stamp().max(self.node.stamp_now());
         let mut account = self.health.lock();
-        if account.read_eligibility.tick(self.now(), self.stamp_now()) {
+        if account
+            .read_eligibility
+            .tick(self.node.now(), self.node.stamp_now())
+        {
             tracing::warn!(
                 "this node stalled; it syncs with other owners before it serves reads again"
             );
@@ -201,10 +181,10 @@ impl LocalNode {
     /// are then no longer in its sets. So this node has to sync with others before it may serve
     /// reads again, and to find out anew what is stable.
     pub(crate) fn note_index(&self) {
-        let now = self.now();
-        let stamp = self.stamp_now();
+        let now = self.node.now();
+        let stamp = self.node.stamp_now();
         let mut account = self.health.lock();
-        let number = self.store.reader().index_number();
+        let number = self.node.store.reader().index_number();
         match account.index {
             Some((before, _)) if before == number => {}
             None => account.index = Some((number, Stamp::ZERO)),
@@ -223,11 +203,11 @@ impl LocalNode {
     /// After a full disk turned records away, this node lacks them until it has compared its copies
     /// again.
     pub(super) fn note_room(&self) {
-        if self.store.lacks_room() {
+        if self.node.store.lacks_room() {
             self.health
                 .lock()
                 .read_eligibility
-                .begin_anew(self.now(), self.stamp_now());
+                .begin_anew(self.node.now(), self.node.stamp_now());
         }
     }
 
@@ -261,7 +241,7 @@ impl LocalNode {
 
     /// Notes that this node has all records of these homes that `peer` has, up to `cutoff`.
     pub(crate) fn note_in_sync(&self, peer: NodeId, homes: &BTreeSet<Home>, cutoff: Stamp) {
-        let state = self.control_state();
+        let state = self.node.control_state();
         let is_read = |home: &&Home| state.table().is_some_and(|table| table.reads(peer, **home));
         let read = homes.iter().filter(is_read).copied().collect();
         let mut account = self.health.lock();
@@ -281,10 +261,10 @@ impl LocalNode {
 
     /// The homes in transit that this node owns and has copied from every node that holds them.
     pub(crate) fn taken(&self) -> BTreeSet<Home> {
-        let state = self.control_state();
+        let state = self.node.control_state();
         state
             .table()
-            .map(|table| self.health.lock().catch_up.taken(table, self.id))
+            .map(|table| self.health.lock().catch_up.taken(table, self.node.id))
             .unwrap_or_default()
     }
 
@@ -297,7 +277,7 @@ impl LocalNode {
     /// Notes whether a node that answered a query has synced with another owner of the homes in
     /// question.
     pub(crate) fn note_peer_in_sync(&self, node: NodeId, in_sync: bool) {
-        let now = self.now();
+        let now = self.node.now();
         let not_in_sync = &mut self.health.lock().not_in_sync;
         if in_sync {
             not_in_sync.remove(&node);
@@ -309,9 +289,9 @@ impl LocalNode {
     /// Whether a node may be asked about a home. Other nodes may, unless they reported lately that
     /// they have synced with no other owner.
     pub(crate) fn is_eligible(&self, node: NodeId, home: Home) -> bool {
-        if node != self.id {
+        if node != self.node.id {
             let not_in_sync = self.health.lock().not_in_sync.get(&node).copied();
-            return not_in_sync.is_none_or(|at| (self.now() - at).0 > NOT_IN_SYNC_MS_MAX);
+            return not_in_sync.is_none_or(|at| (self.node.now() - at).0 > NOT_IN_SYNC_MS_MAX);
         }
         !self.eligible_homes([home]).is_empty()
     }
@@ -322,12 +302,12 @@ impl LocalNode {
         if !self.health.lock().read_eligibility.is_behind() {
             return None; // as for all but the first queries
         }
-        let reachable: BTreeSet<_> = self.view.borrow().alive.keys().copied().collect();
-        let state = self.control_state();
-        let now = (self.now(), self.stamp_now());
+        let reachable: BTreeSet<_> = self.node.view.borrow().alive.keys().copied().collect();
+        let state = self.node.control_state();
+        let now = (self.node.now(), self.node.stamp_now());
         let knows = self.health.lock().read_eligibility.knows_global(
             state.table()?,
-            self.id,
+            self.node.id,
             &reachable,
             now,
         );
@@ -341,10 +321,10 @@ impl LocalNode {
     pub(crate) fn eligible_homes(&self, homes: impl IntoIterator<Item = Home>) -> Vec<Home> {
         self.note_index();
         self.note_room();
-        let reachable: BTreeSet<_> = self.view.borrow().alive.keys().copied().collect();
-        let state = self.control_state();
-        let now = self.now();
-        let Some(table) = state.table().filter(|_| !self.is_passed_by()) else {
+        let reachable: BTreeSet<_> = self.node.view.borrow().alive.keys().copied().collect();
+        let state = self.node.control_state();
+        let now = self.node.now();
+        let Some(table) = state.table().filter(|_| !self.node.is_passed_by()) else {
             return Vec::new();
         };
         let account = self.health.lock();
@@ -353,7 +333,7 @@ impl LocalNode {
             .filter(|home| {
                 account
                     .read_eligibility
-                    .is_eligible(*home, table, self.id, &reachable, now)
+                    .is_eligible(*home, table, self.node.id, &reachable, now)
             })
             .collect()
     }
@@ -362,21 +342,21 @@ impl LocalNode {
     /// longest such time. None if it does not read one of them, or has not synced it since it
     /// started or stalled.
     pub(crate) fn cutoff_age_ms(&self, homes: &HomeSet) -> Option<u64> {
-        if self.is_alone() {
+        if self.node.is_alone() {
             return Some(0);
         }
-        let table = self.table()?;
-        let stamp = self.stamp_now();
+        let table = self.node.table()?;
+        let stamp = self.node.stamp_now();
         let account = self.health.lock();
-        let longest = homes.iter().try_fold(Millis(0), |longest, home| {
-            Some(
-                longest.max(
-                    account
-                        .read_eligibility
-                        .cutoff_age(home, &table, self.id, stamp)?,
-                ),
-            )
-        });
+        let longest =
+            homes.iter().try_fold(Millis(0), |longest, home| {
+                Some(longest.max(account.read_eligibility.cutoff_age(
+                    home,
+                    &table,
+                    self.node.id,
+                    stamp,
+                )?))
+            });
         longest.map(|age| age.0)
     }
 }

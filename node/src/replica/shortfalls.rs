@@ -1,6 +1,6 @@
 //! Missing copies: how many records lack some, and how far each owner lags behind.
 
-use crate::membership::LocalNode;
+use crate::replica::LocalReplica;
 use ::cluster::accounting::{ClusterView, CopyAccounting, CopyShortfall};
 use ::cluster::anti_entropy::HomeDifference;
 use ::cluster::anti_entropy::peer_sync::SyncState;
@@ -10,7 +10,7 @@ use model::{Home, Stamp};
 use proto::{HomeHints, HomeShortfall, PeerLag};
 use std::collections::{BTreeMap, BTreeSet};
 
-impl LocalNode {
+impl LocalReplica {
     /// Notes the result of a comparison that began at `began`.
     pub(crate) fn compared(&self, summary: &SessionSummary, began: Millis) {
         self.health.lock().accounting.compared(summary, began);
@@ -27,12 +27,18 @@ impl LocalNode {
             homes,
             ..SessionSummary::of_none(peer, cutoff)
         };
-        self.health.lock().accounting.compared(&summary, self.now());
+        self.health
+            .lock()
+            .accounting
+            .compared(&summary, self.node.now());
     }
 
     /// Notes that records of these homes were stored here.
     pub(crate) fn changed(&self, homes: impl IntoIterator<Item = Home>) {
-        self.health.lock().accounting.changed(homes, self.now());
+        self.health
+            .lock()
+            .accounting
+            .changed(homes, self.node.now());
     }
 
     /// Notes how many hints a member, or this node, holds.
@@ -47,7 +53,7 @@ impl LocalNode {
     /// The missing copies in the homes that this node counts, and how far each other owner lags
     /// behind this node. Cost: a sum of every home up to a cutoff, two look-ups each.
     pub(crate) fn shortfalls_and_lags(&self) -> (Vec<HomeShortfall>, Vec<PeerLag>) {
-        let stamp = self.stamp_now();
+        let stamp = self.node.stamp_now();
         let counted = self.account(|accounting, view| {
             (accounting.shortfalls(view), accounting.lags(view, stamp))
         });
@@ -73,18 +79,19 @@ impl LocalNode {
         &self,
         add_up: impl FnOnce(&CopyAccounting, ClusterView<'_>) -> T,
     ) -> Option<T> {
-        if self.is_alone() {
+        if self.node.is_alone() {
             return None;
         }
-        let table = self.table()?;
-        let members = self.member_ids();
+        let table = self.node.table()?;
+        let members = self.node.member_ids();
         let live: BTreeSet<_> = self
+            .node
             .view
             .borrow()
             .alive
             .keys()
             .copied()
-            .chain([self.id])
+            .chain([self.node.id])
             .collect();
         let cutoffs = self.health.lock().accounting.cutoffs(&table);
         let newest = self.newest(&cutoffs);
@@ -93,7 +100,7 @@ impl LocalNode {
             .copied()
             .filter(|node| self.is_in_contact(*node))
             .collect();
-        let state = self.control_state();
+        let state = self.node.control_state();
         let copies = state
             .settings()
             .map_or(1, |settings| usize::from(settings.replication_factor.get()));
@@ -111,8 +118,8 @@ impl LocalNode {
 
     /// Whether a node is this one, or was compared with it lately.
     pub(super) fn is_in_contact(&self, node: NodeId) -> bool {
-        let now = self.now();
-        node == self.id
+        let now = self.node.now();
+        node == self.node.id
             || self
                 .sync_progress
                 .exchange(node, |exchange| exchange.progress(now).state)
@@ -122,8 +129,9 @@ impl LocalNode {
     /// Roughly the greatest stamp of each home: the cutoff of its last comparison if nothing is
     /// newer than that, else now.
     pub(super) fn newest(&self, cutoffs: &BTreeMap<Home, Stamp>) -> BTreeMap<Home, Stamp> {
-        let reader = self.store.reader();
+        let reader = self.node.store.reader();
         let now = self
+            .node
             .stamp_now()
             .max(cutoffs.values().max().copied().unwrap_or(Stamp::ZERO));
         let newest = |(home, sum)| {

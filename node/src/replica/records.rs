@@ -1,7 +1,7 @@
-//! This node as a replica: it stores records that other nodes send, and reads its store for them.
+//! Stores the records that other nodes send, and reads this node's store for them.
 
-use super::LocalNode;
-use crate::membership::health::InflightWrites;
+use crate::replica::LocalReplica;
+use crate::replica::health::InflightWrites;
 use crate::rpc::encoding::EncodedRecords;
 use crate::rpc::{CallError, encoding};
 use ::cluster::{NodeId, TableEpoch};
@@ -15,7 +15,7 @@ use storage::stored::StoredRecord;
 /// How many hinted records a peer may send in its next request, while this node has room.
 const TAKES_NEXT: u32 = 32;
 
-impl LocalNode {
+impl LocalReplica {
     /// Has a node store records that were routed by the table of `epoch`.
     pub(crate) async fn store_at(
         &self,
@@ -24,8 +24,9 @@ impl LocalNode {
         batch: &EncodedRecords,
         deadline: Duration,
     ) -> Result<Vec<StoreVerdict>, CallError> {
-        if node != self.id {
+        if node != self.node.id {
             return self
+                .node
                 .peers
                 .store(node, role, epoch, batch.wire(), deadline)
                 .await
@@ -36,7 +37,7 @@ impl LocalNode {
         if role == model::StoreRole::Owned {
             self.changed(batch.records().iter().map(|stamped| stamped.record.home()));
         }
-        let merged = self.store.merge(batch.incoming(role)).await;
+        let merged = self.node.store.merge(batch.incoming(role)).await;
         let merged = merged.map_err(|error| CallError::Refused(error.to_string()))?;
         Ok(merged.into_iter().map(verdict).collect())
     }
@@ -50,7 +51,7 @@ impl LocalNode {
         records: &[StoredRecord],
     ) -> bool {
         let wire: Vec<_> = records.iter().map(encoding::to_wire).collect();
-        let deadline = self.settings.owner_deadline;
+        let deadline = self.node.settings.owner_deadline;
         let stored = self.store_at_owner(node, epoch, wire, deadline).await;
         let stored = stored.map_or_else(
             |error| {
@@ -72,8 +73,12 @@ impl LocalNode {
         deadline: Duration,
     ) -> Result<StoreReply, CallError> {
         let role = model::StoreRole::Owned;
-        if node != self.id {
-            return self.peers.store(node, role, epoch, records, deadline).await;
+        if node != self.node.id {
+            return self
+                .node
+                .peers
+                .store(node, role, epoch, records, deadline)
+                .await;
         }
         self.store_here(epoch, StoreRequest { role, records }, None)
             .await
@@ -92,10 +97,10 @@ impl LocalNode {
         epoch: TableEpoch,
     ) -> Result<InflightWrites, CallRefusal> {
         let under_way = self.health.under_way();
-        if let Some(why) = self.out_of_service() {
+        if let Some(why) = self.node.out_of_service() {
             return Err(CallRefusal::Refused(why));
         }
-        let own = self.epoch();
+        let own = self.node.epoch();
         match epoch.cmp(&own) {
             Ordering::Equal => Ok(under_way),
             #[cfg(feature = "planted")]
@@ -107,7 +112,7 @@ impl LocalNode {
 
     /// Checks that records may be stored here in a role: a node that is about to leave keeps
     /// nothing for others any more. Call it while you hold the guard from
-    /// [`LocalNode::must_match_epoch`].
+    /// [`LocalReplica::must_match_epoch`].
     ///
     /// # Errors
     ///
@@ -132,6 +137,7 @@ impl LocalNode {
     ) -> Result<StoreReply, CallRefusal> {
         let StoreRequest { role, records } = request;
         let _permit = self
+            .node
             .store
             .permit(records.len())
             .await
@@ -149,6 +155,7 @@ impl LocalNode {
             }
         }
         let verified = self
+            .node
             .store
             .verify(envelopes)
             .await
@@ -190,7 +197,7 @@ impl LocalNode {
             if let Some(home) = stored
                 .iter()
                 .filter_map(home_of)
-                .find(|home| !self.keeps(*home))
+                .find(|home| !self.node.keeps(*home))
             {
                 return Err(CallRefusal::Refused(format!(
                     "this node does not own home {home} by the table of epoch {}",
@@ -200,6 +207,7 @@ impl LocalNode {
             self.changed(incoming.iter().map(|incoming| incoming.record.home()));
         }
         let merged = self
+            .node
             .store
             .merge(incoming)
             .await
@@ -226,6 +234,7 @@ impl LocalNode {
         read: impl FnOnce(&StoreReader) -> Result<T, ReadError> + Send + 'static,
     ) -> Result<T, CallRefusal> {
         let read = self
+            .node
             .store
             .read(read)
             .await

@@ -1,11 +1,15 @@
 //! How far this node is in sync with each of its peers.
 
 use crate::lock;
+use crate::replica::LocalReplica;
 use ::cluster::anti_entropy::peer_sync::{PeerSync, SyncState, TransferLoad};
 use ::cluster::{Millis, NodeId};
 use model::Stamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
+
+/// How long a node that is back is asked last, unless it is in sync earlier.
+const BACK_MAX: Millis = Millis(4_000);
 
 /// The results of comparing this node's copies with those of its peers.
 #[derive(Debug, Default)]
@@ -41,5 +45,26 @@ impl SyncProgress {
     /// Notes that records were sent between this node and a peer.
     pub(crate) fn moved(&self, peer: NodeId, load: TransferLoad, now: Millis) {
         self.exchange(peer, |exchange| exchange.moved(load, now));
+    }
+}
+
+impl LocalReplica {
+    /// Nodes that are asked last to store a record. Some are not known to be alive. Others are just
+    /// back, and neither in sync yet nor back for some seconds: they have enough to catch up on,
+    /// and a client would wait for that.
+    pub(crate) fn asked_last(&self) -> BTreeSet<NodeId> {
+        let view = self.node.view.borrow().clone();
+        let now = self.node.now();
+        let is_new = |(node, since): &(&NodeId, &Millis)| {
+            now - **since < BACK_MAX && !self.sync_progress.equal(now).contains(*node)
+        };
+        let missing = self
+            .node
+            .member_ids()
+            .into_iter()
+            .filter(|node| *node != self.node.id && !view.alive.contains_key(node));
+        missing
+            .chain(view.back.iter().filter(is_new).map(|(node, _)| *node))
+            .collect()
     }
 }

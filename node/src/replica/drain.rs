@@ -1,6 +1,6 @@
 //! What this node still holds of homes that it no longer owns, and how far its drain is.
 
-use crate::membership::LocalNode;
+use crate::replica::LocalReplica;
 use ::cluster::NodeId;
 use ::cluster::anti_entropy::former_homes;
 use ::cluster::placement::PlacementTable;
@@ -10,13 +10,13 @@ use proto::HomeHints;
 use std::collections::{BTreeMap, BTreeSet};
 use storage::store::{ReadError, StoreReader};
 
-impl LocalNode {
+impl LocalReplica {
     /// How many homes this node holds records of without owning them, or is still removing from its
     /// index. All homes if that cannot be determined now.
     pub(crate) fn count_former_homes(&self) -> u16 {
-        let state = self.control_state();
+        let state = self.node.control_state();
         let Some(table) = state.table() else { return 0 };
-        let going = former_homes(table, self.id, self.store.reader().going());
+        let going = former_homes(table, self.node.id, self.node.store.reader().going());
         let held = self
             .held_of_others(table)
             .map(|held| held.union(&going).count());
@@ -28,15 +28,15 @@ impl LocalNode {
     /// The homes that this node holds records of without owning them, by a table; none if that
     /// cannot be determined now.
     fn held_of_others(&self, table: &PlacementTable) -> Option<BTreeSet<Home>> {
-        orphaned_homes(self.store.reader(), table, self.id)
+        orphaned_homes(self.node.store.reader(), table, self.node.id)
             .ok()
             .map(|held| held.into_keys().collect())
     }
 
     /// Takes the next step of this node's drain, if it is to leave. It holds these hints.
     pub(crate) fn advance_drain(&self, hints: &[HomeHints]) {
-        let state = self.control_state();
-        let is_spare = state.is_spare(self.id);
+        let state = self.node.control_state();
+        let is_spare = state.is_spare(self.node.id);
         // No owner waits for what a dropped home left in the index.
         let holds_none = || {
             state
