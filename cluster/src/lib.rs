@@ -16,6 +16,7 @@ mod id;
 pub mod membership;
 pub mod placement;
 pub mod replication;
+pub mod throttle;
 mod wire;
 
 pub use id::{ClusterId, Millis, NodeGeneration, NodeId, NodeKey, TableEpoch};

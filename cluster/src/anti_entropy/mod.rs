@@ -6,8 +6,8 @@
 //! - [`turns`] decides which of two nodes sends records.
 //! - [`read_eligibility`] tracks which homes this node may serve reads for meanwhile.
 //! - [`catch_up`] tracks when a joining owner has all records of a home in transit.
-//! - [`pace`] limits how fast records are stored, and [`write_delay`] measures how much clients
-//!   notice.
+//! - [`crate::throttle`] limits how fast records are stored, and [`write_delay`] measures how much
+//!   clients notice.
 //! - [`handover`] sends the records of homes that this node no longer owns to their owners.
 //! - [`salvage`] recovers the records of a removed node.
 //! - [`drain_state`] decides when a draining node may be removed.
@@ -18,7 +18,6 @@
 pub mod catch_up;
 pub mod drain_state;
 pub mod handover;
-pub mod pace;
 pub mod peer_sync;
 pub mod question;
 pub mod read_eligibility;

@@ -5,8 +5,8 @@
 
 use crate::anti_entropy::{AntiEntropy, broken};
 use crate::rpc::{CallError, encoding};
-use ::cluster::anti_entropy::pace::BackgroundWork;
 use ::cluster::replication::hint_delivery::{HintDelivery, HintPlace, Input, Output, Settings};
+use ::cluster::throttle::BackgroundWork;
 use ::cluster::{Millis, NodeId, TableEpoch};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;

@@ -17,7 +17,7 @@ use crate::anti_entropy::sessions::SyncSessions;
 use crate::membership::LocalNode;
 use crate::replica::LocalReplica;
 use crate::rpc::CallError;
-use ::cluster::anti_entropy::pace::BackgroundWork;
+use ::cluster::throttle::BackgroundWork;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -13,7 +13,6 @@ use crate::lock::lock;
 use crate::replica::stable_time::CUTOFF_BACK_MS;
 use crate::rpc::{CallError, SyncStream};
 use ::cluster::anti_entropy::SharedHomes;
-use ::cluster::anti_entropy::pace::{BackgroundWork, StorePace, StoredStep};
 use ::cluster::anti_entropy::peer_sync::gap;
 use ::cluster::anti_entropy::question::{SetAnswer, SetQuestion, WantedRecords};
 use ::cluster::anti_entropy::schedule::{self, SyncSchedule};
@@ -23,6 +22,7 @@ use ::cluster::anti_entropy::session::{
 };
 use ::cluster::anti_entropy::turns::PeerTurns;
 use ::cluster::anti_entropy::write_delay::WriteDelay;
+use ::cluster::throttle::{BackgroundWork, StorePace, StoredStep};
 use ::cluster::{Millis, NodeId, TableEpoch};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;

@@ -4,7 +4,7 @@ use crate::clock::NodeClock;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::state::NodeState;
 use crate::world::{BlockingWorkers, BrokenWork};
-use ::cluster::anti_entropy::pace::BackgroundWork;
+use ::cluster::throttle::BackgroundWork;
 use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -8,7 +8,7 @@ use crate::store::rebuild_pace::RebuildPace;
 use crate::store::state::NodeState;
 use crate::store::writer::WriterJob;
 use crate::world::BlockingWorkers;
-use ::cluster::anti_entropy::pace::BackgroundWork;
+use ::cluster::throttle::BackgroundWork;
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::path::PathBuf;

@@ -5,7 +5,7 @@
 //! Erased records leave it, too, and [`TextIndex::has_swept`] says when.
 
 use crate::clock::NodeClock;
-use ::cluster::anti_entropy::pace::BackgroundWork;
+use ::cluster::throttle::BackgroundWork;
 use api::database::ReadError as ClientError;
 use model::RecordId;
 use model::record::ArchivedObject;

@@ -115,7 +115,7 @@ impl StorePace {
 
 #[cfg(test)]
 mod tests {
-    use crate::anti_entropy::pace::*;
+    use crate::throttle::*;
     use proptest::prelude::*;
 
     fn bytes(bytes: u64) -> StoredStep {
