@@ -134,8 +134,8 @@ impl LocalNode {
             .is_some_and(|table| table.holds(self.id, home))
     }
 
-    /// Fetches the first control state from any live node. A node that has just joined knows no member
-    /// that would send it one.
+    /// Fetches the first control state from any live node. A node that has just joined knows no
+    /// member that would send it one.
     pub(crate) async fn fetch_first_table(&self) {
         while self.table().is_none() {
             let alive: Vec<NodeId> = self.view.borrow().alive.keys().copied().collect();

@@ -13,7 +13,7 @@ pub(crate) struct CachedStandings(Mutex<Option<(usize, Arc<AuthorStanding>)>>);
 
 impl LocalNode {
     /// The curators and tiers as of a time. The result is final if `as_of` is at or before
-    /// [`LocalReplica::global_stable_at`], read beforehand.
+    /// [`crate::replica::LocalReplica::global_stable_at`], read beforehand.
     ///
     /// Cost: a lock, if the same rulings counted for the last call; else a pass over the rulings.
     pub(crate) fn standing(&self, as_of: Stamp) -> Arc<AuthorStanding> {

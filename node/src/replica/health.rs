@@ -2,8 +2,8 @@
 //! are missing.
 //!
 //! It keeps the state. The rules are those of [`cluster::anti_entropy::read_eligibility`], and two
-//! more: [`LocalReplica::eligible_homes`] names no home while live members do not call this node, and
-//! [`LocalReplica::is_eligible`] uses the last reports of other nodes about themselves.
+//! more: [`LocalReplica::eligible_homes`] names no home while live members do not call this node,
+//! and [`LocalReplica::is_eligible`] uses the last reports of other nodes about themselves.
 
 use crate::clock::NodeClock;
 use crate::membership::{ALONE_AFTER, ControlStateObserver};
@@ -145,7 +145,8 @@ impl ControlStateObserver for ReplicaHealth {
 }
 
 impl LocalReplica {
-    /// As [`LocalNode::must_coordinate`], for answers that depend on what every node keeps.
+    /// As [`crate::membership::LocalNode::must_coordinate`], for answers that depend on what every
+    /// node keeps.
     pub(crate) fn must_answer(&self) -> Result<(), ReadError> {
         let trouble = self
             .node
