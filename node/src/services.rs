@@ -15,10 +15,6 @@ use crate::write::WriteCoordinator;
 use api::access::MachineToken;
 use std::sync::Arc;
 
-/// The context for deriving the key with which a node seals the high-water mark of its control log.
-/// Frozen: other nodes keep the sealed marks.
-const HIGH_WATER_KEY: &str = "stemedb 2026 how far the control log of a node is";
-
 /// Answers the requests of clients and the calls of other nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeServices {
@@ -56,7 +52,7 @@ impl NodeServices {
         let consensus = Arc::new(ConsensusMember::new(
             Arc::clone(&node),
             settings.cluster_key_file.is_some(),
-            secret.derived_key(HIGH_WATER_KEY),
+            secret,
         ));
         let queries = Arc::new(QueryCoordinator::new(
             Arc::clone(&node),

@@ -28,7 +28,7 @@ pub(crate) struct ClientAccess {
 }
 
 impl ClientAccess {
-    /// `state` must be the observer of `node`.
+    /// `state` must be an observer of `node`.
     pub(crate) fn new(
         node: Arc<LocalNode>,
         consensus: Arc<ConsensusMember>,

@@ -25,7 +25,7 @@ impl ConsensusMember {
     /// # Errors
     ///
     /// [`ChangeError`], for one if a member does not speak it.
-    pub(crate) async fn activate_entries(&self) -> Result<(), ChangeError> {
+    pub(super) async fn activate_entries(&self) -> Result<(), ChangeError> {
         if self.node.control_state().active_version() < Some(ENTRIES_SINCE) {
             let activate = MembershipChange::Activate(ENTRIES_SINCE.0);
             Box::pin(self.change(activate, false)).await?;

@@ -14,6 +14,9 @@ use futures_util::future::join_all;
 use proto::{CallRefusal, RaftKind, RaftReply, RaftRequest};
 use std::time::Duration;
 
+/// The context for deriving the key with which a node seals the high-water mark of its control log.
+/// Frozen: other nodes keep the sealed marks.
+pub(super) const KEY_CONTEXT: &str = "stemedb 2026 how far the control log of a node is";
 /// How many members keep the mark of a node: those with the lowest ids.
 const KEEPERS_MAX: usize = 5;
 /// How often the mark is sent to them. If a disk is rolled back, the loss of decisions that are
@@ -33,14 +36,14 @@ const START_EVERY: Duration = Duration::from_millis(100);
     "data_dir is an older copy of this node's disk, or another node runs on a copy of it: it was at decision {} of term {} once, \
      and is at {} of {} now", .before.decided, .before.vote.0, .now.decided, .now.vote.0
 )]
-pub(crate) struct OlderDiskCopy {
+pub(super) struct OlderDiskCopy {
     before: HighWater,
     now: HighWater,
 }
 
 impl ConsensusMember {
     /// Keeps the mark of another node's control log, and returns the highest one that it ever sent.
-    pub(crate) fn keep_high_water(
+    pub(super) fn keep_high_water(
         &self,
         from: NodeId,
         sealed: &[u8],
@@ -57,7 +60,7 @@ impl ConsensusMember {
 
     /// Checks, before this node takes part in Raft, that its control log has everything that it
     /// once reported.
-    pub(crate) async fn must_be_newest(&self, now: HighWater) -> Result<(), OlderDiskCopy> {
+    pub(super) async fn must_be_newest(&self, now: HighWater) -> Result<(), OlderDiskCopy> {
         let until = self.node.now() + START_MAX.into();
         loop {
             let answers = self.send_high_water(now).await;
@@ -71,7 +74,7 @@ impl ConsensusMember {
     }
 
     /// Returns once this node's control log lacks something that it once reported.
-    pub(crate) async fn until_older(&self, control: &ControlPlane) -> OlderDiskCopy {
+    pub(super) async fn until_older(&self, control: &ControlPlane) -> OlderDiskCopy {
         loop {
             tokio::time::sleep(SEND_EVERY).await;
             let Some(now) = control.high_water().await else {

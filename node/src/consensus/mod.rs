@@ -11,13 +11,14 @@ pub(crate) mod founder;
 mod high_water;
 mod leader_contact;
 pub(crate) mod log_folder;
-mod progress;
+pub(crate) mod progress;
 mod proposals;
 mod rulings;
 
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::progress::MemberProgress;
 use crate::control::ControlPlane;
+use crate::identity::NodeSecret;
 use crate::lock;
 use crate::membership::LocalNode;
 use ::cluster::NodeId;
@@ -43,12 +44,12 @@ pub(crate) struct ConsensusMember {
 
 impl ConsensusMember {
     /// A member that does not run Raft yet, see [`ConsensusMember::take_part`].
-    pub(crate) fn new(node: Arc<LocalNode>, has_key: bool, high_water_secret: [u8; 32]) -> Self {
+    pub(crate) fn new(node: Arc<LocalNode>, has_key: bool, secret: &NodeSecret) -> Self {
         Self {
             has_key,
             control: Mutex::default(),
             high_waters: Mutex::default(),
-            high_water_secret,
+            high_water_secret: secret.derived_key(high_water::KEY_CONTEXT),
             leader_contact: LeaderContact::new(node.now()),
             progress: MemberProgress::default(),
             node,

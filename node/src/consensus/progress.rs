@@ -15,21 +15,27 @@ use std::sync::{Mutex, PoisonError};
 #[derive(Debug, Default)]
 pub(crate) struct MemberProgress(Mutex<BTreeMap<NodeId, ReportedProgress>>);
 
+/// How far a member is, under the table of `epoch`.
 #[derive(Debug)]
-struct ReportedProgress {
-    epoch: TableEpoch,
-    taken: BTreeSet<Home>,
-    can_leave: bool,
+pub(crate) struct ReportedProgress {
+    pub(crate) epoch: TableEpoch,
+    pub(crate) taken: BTreeSet<Home>,
+    pub(crate) can_leave: bool,
 }
 
-impl MemberProgress {
-    /// Keeps the progress in a member's report.
-    pub(crate) fn note(&self, node: NodeId, report: &NodeReport) {
-        let reported = ReportedProgress {
+impl From<&NodeReport> for ReportedProgress {
+    fn from(report: &NodeReport) -> Self {
+        Self {
             epoch: TableEpoch(report.epoch),
             taken: report.taken.clone(),
             can_leave: report.can_leave,
-        };
+        }
+    }
+}
+
+impl MemberProgress {
+    /// Keeps the progress of a member.
+    pub(crate) fn note(&self, node: NodeId, reported: ReportedProgress) {
         self.0
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

@@ -112,7 +112,7 @@ impl ConsensusMember {
     /// The time mark that is due if this node leads: the time that it has closed. So marks advance
     /// with the frontier, and stop when it does. None while an entry is undecided: without a
     /// quorum, marks would only fill the log.
-    pub(crate) fn due_mark(&self, raft: &RaftMetrics) -> Option<ControlCommand> {
+    pub(super) fn due_mark(&self, raft: &RaftMetrics) -> Option<ControlCommand> {
         let closed = self.node.store.reader().closed();
         let is_new =
             self.node.table().is_some() && self.node.control_state().marked() < Some(closed);

@@ -1,22 +1,23 @@
 //! This node as a member of its cluster: the other members, which of them it reaches, their clocks
-//! and versions, and the newest control state.
+//! and versions, and the newest control state with its curators and trust tiers.
 //!
 //! The other [services](crate::services) are built on [`LocalNode`]. It knows none of them.
 
-pub(crate) mod clocks;
+mod author_standing;
+mod clocks;
 pub(crate) mod control_state;
-pub(crate) mod disk_copies;
+mod disk_copies;
 pub(crate) mod greeting_rounds;
 pub(crate) mod handshake;
-pub(crate) mod misconfiguration;
+mod misconfiguration;
 pub(crate) mod reachability;
 pub(crate) mod readiness;
 pub(crate) mod removal;
 pub(crate) mod reports;
-mod standing;
 pub(crate) mod versions;
 
 use crate::clock::NodeClock;
+use crate::membership::author_standing::CachedStandings;
 use crate::membership::clocks::ClockReadings;
 use crate::membership::disk_copies::FormerAddress;
 use crate::membership::handshake::{NodeInfo, ReceivedGreeting};
@@ -25,7 +26,6 @@ use crate::membership::reachability::MembershipView;
 use crate::membership::readiness::SupersededNode;
 use crate::membership::removal::SalvageState;
 use crate::membership::reports::MemberReports;
-use crate::membership::standing::CachedStandings;
 use crate::rpc::{Credentials, RpcPeers};
 use crate::store::local::LocalStore;
 use ::cluster::control::{ControlState, VersionRange};
@@ -48,7 +48,7 @@ pub(crate) const ALONE_AFTER: Millis = Millis(3_000);
 #[derive(Clone, Debug)]
 pub(crate) struct CoordinatorSettings {
     /// The longest wait for an owner to sync a write, before the next node is asked. The wait is
-    /// usually shorter, see [`AdaptiveTimeout`].
+    /// usually shorter, see `AdaptiveTimeout`.
     pub(crate) owner_deadline: Duration,
     /// The longest that a client waits for a write.
     pub(crate) write_deadline: Duration,

@@ -2,6 +2,7 @@
 
 use crate::replica::LocalReplica;
 use ::cluster::NodeId;
+use ::cluster::anti_entropy::drain_state::DrainState;
 use ::cluster::anti_entropy::former_homes;
 use ::cluster::placement::PlacementTable;
 use model::Home;
@@ -34,7 +35,8 @@ impl LocalReplica {
     }
 
     /// Takes the next step of this node's drain, if it is to leave. It holds these hints.
-    pub(crate) fn advance_drain(&self, hints: &[HomeHints]) {
+    /// [`crate::status`] calls it before each report.
+    pub(crate) fn advance_drain(&self, hints: &[HomeHints]) -> DrainState {
         let state = self.node.control_state();
         let is_spare = state.is_spare(self.node.id);
         // No owner waits for what a dropped home left in the index.
@@ -45,7 +47,7 @@ impl LocalReplica {
                 .is_some_and(|held| held.is_empty())
         };
         self.health
-            .note_drain(is_spare, is_spare && holds_none() && has_none(hints));
+            .note_drain(is_spare, is_spare && holds_none() && has_none(hints))
     }
 }
 

@@ -91,7 +91,7 @@ impl ReplicaHealth {
     }
 
     /// Notes whether this node is to leave and whether it is empty. Returns how far its drain is.
-    pub(crate) fn note_drain(&self, is_spare: bool, is_empty: bool) -> DrainState {
+    pub(super) fn note_drain(&self, is_spare: bool, is_empty: bool) -> DrainState {
         let mut account = self.lock();
         account.earlier.retain(|earlier| earlier.strong_count() > 0);
         let next = account.drain_state.after(DrainCheck {
@@ -181,7 +181,7 @@ impl LocalReplica {
     /// Checks whether the store has rebuilt its index from the log. Records that are damaged there
     /// are then no longer in its sets. So this node has to sync with others before it may serve
     /// reads again, and to find out anew what is stable.
-    pub(crate) fn note_index(&self) {
+    pub(super) fn note_index(&self) {
         let now = self.node.now();
         let stamp = self.node.stamp_now();
         let mut account = self.health.lock();

@@ -117,7 +117,7 @@ impl LocalReplica {
     /// # Errors
     ///
     /// [`proto::CallRefusal::Refused`].
-    pub(crate) fn must_take(&self, role: model::StoreRole) -> Result<(), CallRefusal> {
+    pub(super) fn must_take(&self, role: model::StoreRole) -> Result<(), CallRefusal> {
         if role == model::StoreRole::Owned || self.health.drain_state().takes_hints() {
             return Ok(());
         }
@@ -228,7 +228,7 @@ impl LocalReplica {
         })
     }
 
-    /// Runs a read of this node's store for another node.
+    /// Runs a read of this node's store, and words its failure as for another node.
     pub(crate) async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&StoreReader) -> Result<T, ReadError> + Send + 'static,

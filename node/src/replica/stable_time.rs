@@ -41,7 +41,7 @@ impl LocalReplica {
     /// Up to when this node may close its homes. No write in progress may need a new stamp because
     /// of it, whichever node's clock gave the old one. Nor may an owner that was away take records
     /// under a new stamp that the other owners have under the old one.
-    pub(crate) fn may_close(&self) -> Stamp {
+    pub(super) fn may_close(&self) -> Stamp {
         if self.node.is_alone() {
             return self.node.store.reader().now(self.node.clock.wall_ms());
         }
@@ -138,7 +138,7 @@ impl LocalReplica {
     }
 
     /// The stable time of answers that this node gives by itself.
-    pub(crate) fn all_stable_at(&self) -> Option<Stamp> {
+    pub(super) fn all_stable_at(&self) -> Option<Stamp> {
         self.global_stable_at().min(self.stable_at(&HomeSet::all()))
     }
 

@@ -170,7 +170,7 @@ fn reported_findings(node: NodeId, report: &NodeReport) -> Option<Vec<Finding>> 
 }
 
 /// Converts a finding of this node for another node.
-pub(crate) fn to_wire_finding(finding: Finding) -> proto::WireFinding {
+pub(super) fn to_wire_finding(finding: Finding) -> proto::WireFinding {
     let Finding {
         code,
         severity,

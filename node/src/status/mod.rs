@@ -1,6 +1,7 @@
 //! How this node and its cluster do: the reports of members, and the findings for operators.
 //!
-//! It reads the state of the other services. The rules are those of [`cluster::findings`].
+//! The rules are those of [`cluster::findings`]. The reports also drive other services:
+//! [`polling`] passes them on to failure detection, transfers, drains and quotas.
 
 pub(crate) mod findings;
 mod members;

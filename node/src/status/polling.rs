@@ -3,9 +3,11 @@
 //! The reports say which members answer, which hints they hold, how far their transfers are, and
 //! how much of each quota they have used.
 
+use crate::consensus::progress::ReportedProgress;
 use crate::status::REPORT_DEADLINE;
 use crate::status::StatusReporter;
 use ::cluster::NodeId;
+use ::cluster::anti_entropy::drain_state::DrainState;
 use futures_util::future::join_all;
 use model::Stamp;
 use std::time::Duration;
@@ -27,13 +29,18 @@ impl StatusReporter {
         }
     }
 
-    /// Notes this node's report, and updates the metrics of its copies.
+    /// Advances this node's drain, notes its progress and report, and sets the metrics of copies.
     fn note_own_report(&self, at: Stamp) {
         let hints = self.hint_counts();
         self.replica.note_hints(self.node.id, &hints, at);
-        self.replica.advance_drain(&hints);
+        let drain = self.replica.advance_drain(&hints);
+        let progress = ReportedProgress {
+            epoch: self.node.epoch(),
+            taken: self.replica.taken(),
+            can_leave: drain == DrainState::Ready,
+        };
+        self.consensus.progress.note(self.node.id, progress);
         let own = self.report();
-        self.consensus.progress.note(self.node.id, &own);
         self.node.store.metrics().set_copies(&self.copies_now(&own));
         self.node.reports.note(self.node.id, own, self.node.now());
     }
@@ -53,7 +60,7 @@ impl StatusReporter {
             self.node.note_called(node, &report, has_answered);
             if let Ok(report) = report {
                 self.replica.note_hints(node, &report.hints, at);
-                self.consensus.progress.note(node, &report);
+                self.consensus.progress.note(node, (&report).into());
                 self.access
                     .note_key_use(node, &report.used, self.node.now());
                 self.node.reports.note(node, report, self.node.now());

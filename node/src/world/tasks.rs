@@ -117,8 +117,8 @@ async fn a_task_that_panics_or_returns_has_ended_and_one_that_is_aborted_has_not
 const UNWATCHED: [(&str, &str); 15] = [
     ("accept.rs", "a connection"),
     ("stop.rs", "the signals of a command"),
-    ("membership/founder.rs", "a greeting"),
-    ("membership/lifecycle.rs", "a greeting"),
+    ("consensus/founder.rs", "a greeting"),
+    ("membership/greeting_rounds.rs", "a greeting"),
     ("read/lookup.rs", "a read"),
     ("serve/peer_service.rs", "a store that a peer waits for"),
     ("anti_entropy/server.rs", "a store that a peer waits for"),
