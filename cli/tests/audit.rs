@@ -126,7 +126,7 @@ fn an_answer_that_was_cut_is_noted_as_it_was_sent() {
     assert_eq!(is_same.collect::<Vec<_>>(), [Some(true); 3]);
     until("a search tells of the cut", || {
         let found = node.get("/v1/search", &[("q", "x".to_owned())]).unwrap();
-        let found = found.taken().unwrap();
+        let found = found.taken().map_err(|not_yet| not_yet.to_string())?;
         let from = found.pointer("/result/hits/0/claims_from");
         from.map(drop).ok_or(found.to_string())
     });
