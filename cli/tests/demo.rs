@@ -29,9 +29,11 @@ struct RunningDemo {
 impl RunningDemo {
     fn start(folder: &Path, arguments: &[&str]) -> Self {
         let out = folder.join("out");
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stemedb"));
+        // Under `nohup` the demo would inherit that SIGHUP is ignored, and rightly run on.
+        let mut command = Command::new("env");
         command
-            .args(["demo", "--json"])
+            .args(cfg!(target_os = "linux").then_some("--default-signal=HUP"))
+            .args([env!("CARGO_BIN_EXE_stemedb"), "demo", "--json"])
             .args(arguments)
             .env("TMPDIR", folder)
             .stdout(File::create(&out).unwrap());
@@ -183,6 +185,9 @@ fn a_demo_loses_nothing_and_leaves_three_nodes_which_it_starts_again_until_its_t
     // The kernel says so, and the shell does.
     signal(demo.child.id(), "HUP");
     signal(demo.child.id(), "HUP");
+    until("the demo has ended", || {
+        so(demo.child.try_wait().unwrap().is_some())
+    });
     assert!(demo.child.wait().unwrap().success());
     let pids = nodes.iter().map(|node| &node["pid"]).chain([&ended["pid"]]);
     assert!(
