@@ -25,6 +25,7 @@ mod restore;
 mod supervisor;
 mod undo;
 mod unread_answers;
+mod unread_requests;
 mod verify;
 
 pub use daemon::{Daemon, serve, serve_in};

@@ -1,0 +1,173 @@
+//! Requests over HTTP/1 that are answered before their body was read, such as those of a key that
+//! may not write. Their connection stays usable, or the answer says that it closes.
+//!
+//! Left alone, hyper closes such a connection without a word if the body has not arrived yet. The
+//! client's next request on it would fail, and behind a proxy that may be another client's.
+
+use axum::body::{Body, Bytes, HttpBody as _, to_bytes};
+use axum::extract::Request;
+use axum::http::header::{CONNECTION, EXPECT};
+use axum::http::{HeaderValue, Version};
+use axum::middleware::Next;
+use axum::response::Response;
+use hyper::body::{Frame, SizeHint};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+/// The longest rest of a body that is read to keep its connection.
+const REST_BYTES_MAX: usize = 64 * 1024;
+/// How long an answer waits for that rest.
+const REST_DEADLINE: Duration = Duration::from_millis(250);
+
+/// Discards what a route left of a short body. If more is left, the answer closes the connection.
+pub(super) async fn discard_unread(request: Request, next: Next) -> Response {
+    if request.version() >= Version::HTTP_2 || request.body().is_end_stream() {
+        return next.run(request).await;
+    }
+    // To read would ask such a client for a body that nobody wants.
+    let waits_to_be_asked = request.headers().contains_key(EXPECT);
+    let (lender, mut returned) = oneshot::channel();
+    let lender = Some(lender);
+    let request = request.map(|body| Body::new(LentBody { body, lender }));
+    let mut answer = next.run(request).await;
+    // Nothing is returned of a body that has ended, or that is read while the answer is sent.
+    if let Ok(rest) = returned.try_recv()
+        && (waits_to_be_asked || !discard(rest).await)
+    {
+        let close = HeaderValue::from_static("close");
+        answer.headers_mut().insert(CONNECTION, close);
+    }
+    answer
+}
+
+/// Reads the rest of a body, and returns whether it ended within the limits.
+async fn discard(rest: Body) -> bool {
+    if rest.size_hint().lower() > REST_BYTES_MAX as u64 {
+        return false;
+    }
+    let read = timeout(REST_DEADLINE, to_bytes(rest, REST_BYTES_MAX)).await;
+    matches!(read, Ok(Ok(_)))
+}
+
+/// A body whose rest goes back to its lender if it is dropped before its end.
+struct LentBody {
+    body: Body,
+    /// None once the body has ended.
+    lender: Option<oneshot::Sender<Body>>,
+}
+
+impl Drop for LentBody {
+    fn drop(&mut self) {
+        if let Some(lender) = self.lender.take() {
+            lender.send(std::mem::take(&mut self.body)).ok(); // the answer may have begun
+        }
+    }
+}
+
+impl hyper::body::Body for LentBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
+        if frame.is_none() || self.body.is_end_stream() {
+            self.lender = None;
+        }
+        Poll::Ready(frame)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use axum::Router;
+    use axum::http::StatusCode;
+    use axum::middleware::from_fn;
+    use axum::routing::post;
+    use hyper_util::rt::TokioIo;
+    use hyper_util::service::TowerToHyperService;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
+    use tokio::time::sleep;
+
+    /// What became of a connection after an answer.
+    #[derive(Debug, PartialEq, Eq)]
+    enum Afterwards {
+        Kept,
+        ClosedAsAnnounced,
+        ClosedSilently,
+    }
+
+    /// What a server sends at once; empty if it has closed the connection.
+    async fn answer(client: &mut DuplexStream) -> String {
+        let mut bytes = [0; 1024];
+        let length = client.read(&mut bytes).await.unwrap();
+        String::from_utf8(bytes.get(..length).unwrap().to_vec()).unwrap()
+    }
+
+    /// Posts `body` some time after the head, and then asks again on the same connection.
+    async fn check(path: &str, headers: &str, delay: Duration, body: &str) -> Afterwards {
+        let router = Router::new()
+            .route("/read", post(async |_: Bytes| StatusCode::FORBIDDEN))
+            .fallback(async || StatusCode::FORBIDDEN)
+            .layer(from_fn(discard_unread));
+        let (server, mut client) = tokio::io::duplex(1024 * 1024);
+        let connection = hyper::server::conn::http1::Builder::new()
+            .serve_connection(TokioIo::new(server), TowerToHyperService::new(router));
+        tokio::spawn(connection);
+
+        let head = format!("POST {path} HTTP/1.1\r\n{headers}\r\n\r\n");
+        client.write_all(head.as_bytes()).await.unwrap();
+        sleep(delay).await;
+        client.write_all(body.as_bytes()).await.ok(); // it may be closed
+        let first = answer(&mut client).await;
+        assert!(first.starts_with("HTTP/1.1 403"), "{first}");
+        client.write_all(b"GET / HTTP/1.1\r\n\r\n").await.ok();
+        let is_kept = !answer(&mut client).await.is_empty();
+        match (is_kept, first.contains("connection: close")) {
+            (true, _) => Afterwards::Kept,
+            (false, true) => Afterwards::ClosedAsAnnounced,
+            (false, false) => Afterwards::ClosedSilently,
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_refusal_keeps_its_connection_or_says_that_it_closes() {
+        use Afterwards::{ClosedAsAnnounced, Kept};
+        let soon = REST_DEADLINE / 2;
+        let late = REST_DEADLINE * 2;
+        let long = " ".repeat(REST_BYTES_MAX + 1);
+        let long_length = format!("content-length: {}", long.len());
+        let long_chunk = format!("{:x}\r\n{long}\r\n0\r\n\r\n", long.len());
+        let short_chunk = "2\r\n{}\r\n0\r\n\r\n";
+        let short_length = "content-length: 2";
+        let chunked = "transfer-encoding: chunked";
+        let waiting = "content-length: 2\r\nexpect: 100-continue";
+        for (path, headers, delay, body, expected) in [
+            ("/refuse", short_length, soon, "{}", Kept),
+            ("/refuse", chunked, soon, short_chunk, Kept),
+            ("/refuse", short_length, late, "{}", ClosedAsAnnounced),
+            ("/refuse", &long_length, soon, &long, ClosedAsAnnounced),
+            ("/refuse", chunked, soon, &long_chunk, ClosedAsAnnounced),
+            ("/refuse", waiting, soon, "", ClosedAsAnnounced),
+            ("/read", &long_length, late, &long, Kept),
+            ("/read", chunked, late, &long_chunk, Kept),
+        ] {
+            let found = check(path, headers, delay, body).await;
+            assert_eq!(found, expected, "{path} {headers} after {delay:?}");
+        }
+    }
+}
