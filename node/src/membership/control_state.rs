@@ -20,13 +20,7 @@ impl LocalNode {
     /// to an earlier state.
     pub(crate) fn learn(&self, state: Arc<ControlState>) {
         let epoch = epoch_of(&state);
-        self.newest.send_if_modified(|newest| {
-            let is_new = state.history().applied() > newest.history().applied();
-            if is_new {
-                *newest = state;
-            }
-            is_new
-        });
+        self.newest.offer(state);
         self.credentials.learn(epoch);
         self.know_members();
         if let Some(version) = self.control_state().active_version() {
@@ -38,10 +32,6 @@ impl LocalNode {
         self.learn_addresses();
         if self.is_alone() {
             self.store.note_clock_word(ClockReport::Alone);
-        }
-        let newest = self.control_state();
-        for observer in &self.observers {
-            observer.learn(&newest);
         }
     }
 

@@ -10,6 +10,7 @@ mod disk_copies;
 pub(crate) mod greeting_rounds;
 pub(crate) mod handshake;
 mod misconfiguration;
+pub(crate) mod newest_state;
 pub(crate) mod reachability;
 pub(crate) mod readiness;
 pub(crate) mod removal;
@@ -22,6 +23,7 @@ use crate::membership::clocks::ClockReadings;
 use crate::membership::disk_copies::FormerAddress;
 use crate::membership::handshake::{NodeInfo, ReceivedGreeting};
 use crate::membership::misconfiguration::SetupTrouble;
+use crate::membership::newest_state::{ControlStateObserver, NewestControlState};
 use crate::membership::reachability::MembershipView;
 use crate::membership::readiness::SupersededNode;
 use crate::membership::removal::SalvageState;
@@ -85,15 +87,6 @@ pub(crate) struct NodeComponents {
     pub(crate) received: mpsc::Sender<ReceivedGreeting>,
 }
 
-/// Follows the control state, on behalf of [`crate::access`] or [`crate::replica`].
-///
-/// [`LocalNode`] calls it directly, not through a channel: a revoked key must be refused as soon
-/// as this node has learned of it.
-pub(crate) trait ControlStateObserver: std::fmt::Debug + Send + Sync {
-    /// Takes the newest control state, which may be the same as last time.
-    fn learn(&self, state: &ControlState);
-}
-
 /// This node as a member of its cluster.
 #[derive(Debug)]
 pub(crate) struct LocalNode {
@@ -107,8 +100,7 @@ pub(crate) struct LocalNode {
     pub(crate) info: NodeInfo,
     /// The live members, by gossip and by calls.
     pub(crate) view: watch::Receiver<Arc<MembershipView>>,
-    /// The newest control state that this node knows, from its own log or from another node.
-    newest: watch::Sender<Arc<ControlState>>,
+    newest: NewestControlState,
     key: NodeKey,
     generation: NodeGeneration,
     started: Millis,
@@ -128,7 +120,6 @@ pub(crate) struct LocalNode {
     clock_readings: Mutex<ClockReadings>,
     setup_trouble: Mutex<SetupTrouble>,
     standings: CachedStandings,
-    observers: Vec<Arc<dyn ControlStateObserver>>,
     /// The last greeting of each node.
     greetings: Mutex<BTreeMap<NodeId, NodeGreeting>>,
     /// The last report of each member.
@@ -167,7 +158,7 @@ impl LocalNode {
             key,
             speaks,
             received,
-            newest: watch::Sender::default(),
+            newest: NewestControlState::new(observers),
             version_in_use: AtomicU16::default(),
             reach: watch::Sender::default(),
             former_place: FormerAddress::default(),
@@ -177,7 +168,6 @@ impl LocalNode {
             clock_readings: Mutex::default(),
             setup_trouble: Mutex::default(),
             standings: CachedStandings::default(),
-            observers,
             greetings: Mutex::default(),
             reports: MemberReports::default(),
         }

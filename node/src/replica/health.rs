@@ -6,7 +6,8 @@
 //! and [`LocalReplica::is_eligible`] uses the last reports of other nodes about themselves.
 
 use crate::clock::NodeClock;
-use crate::membership::{ALONE_AFTER, ControlStateObserver};
+use crate::membership::ALONE_AFTER;
+use crate::membership::newest_state::ControlStateObserver;
 use crate::replica::LocalReplica;
 use ::cluster::accounting::CopyAccounting;
 use ::cluster::anti_entropy::catch_up::CatchUp;
