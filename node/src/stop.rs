@@ -3,6 +3,7 @@
 //! It only asks the work to stop: the work itself finishes or abandons its current step. A second
 //! signal ends the process at once.
 
+use crate::lock;
 use std::fs;
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -70,18 +71,18 @@ pub struct StopRequest {
 impl StopRequest {
     /// Asks the work to stop, and wakes the threads that wait.
     pub fn ask(&self) {
-        *self.asked.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        *lock(&self.asked) = true;
         self.changed.notify_all();
     }
 
     /// Whether the work was asked to stop.
     pub fn is_asked(&self) -> bool {
-        *self.asked.lock().unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.asked)
     }
 
     /// Waits for `time`, or until the work is asked to stop. Returns whether to go on.
     pub fn wait(&self, time: Duration) -> bool {
-        let asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner);
+        let asked = lock(&self.asked);
         let (asked, _) = self
             .changed
             .wait_timeout_while(asked, time, |asked| !*asked)

@@ -3,13 +3,14 @@
 //!
 //! It decides nothing; the steps are those of [`cluster::control::ControlState::next`].
 
+use crate::lock;
 use ::cluster::control::ControlState;
 use ::cluster::placement::PlacementTable;
 use ::cluster::{NodeId, TableEpoch};
 use model::Home;
 use proto::NodeReport;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 /// The last progress that each member reported.
 #[derive(Debug, Default)]
@@ -36,16 +37,13 @@ impl From<&NodeReport> for ReportedProgress {
 impl MemberProgress {
     /// Keeps the progress of a member.
     pub(crate) fn note(&self, node: NodeId, reported: ReportedProgress) {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(node, reported);
+        lock(&self.0).insert(node, reported);
     }
 
     /// The homes in transit that each of their owners has copied from every node that holds them,
     /// under the table of `state`.
     pub(crate) fn taken(&self, state: &ControlState) -> BTreeSet<Home> {
-        let reported = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let reported = lock(&self.0);
         let Some(table) = state.table() else {
             return BTreeSet::new();
         };
@@ -73,7 +71,7 @@ impl MemberProgress {
         state: &ControlState,
         holds: impl Fn(&ReportedProgress) -> bool,
     ) -> BTreeSet<NodeId> {
-        let reported = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let reported = lock(&self.0);
         let epoch = state.table().map(PlacementTable::epoch);
         let current = reported
             .iter()

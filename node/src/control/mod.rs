@@ -41,6 +41,7 @@ pub use network::{RaftAnswer, RaftPeers};
 pub use types::{COMMAND_BYTES_MAX, RaftSettings};
 pub use wire::WireError;
 
+use crate::lock;
 use crate::world::{BrokenWork, World};
 use cluster::NodeId;
 use cluster::control::{CommandOutcome, ControlCommand, ControlState, HighWater, VOTERS_MAX};
@@ -52,7 +53,7 @@ use openraft::error::{ClientWriteError, Fatal, InitializeError, InstallSnapshotE
 use proto::RaftKind;
 use std::collections::BTreeSet;
 use std::future::{Future, pending};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::control::{ControlLog, ControlLogError};
 use store::{ControlStore, SnapshotKeeper};
@@ -313,10 +314,7 @@ impl ControlPlane {
     }
 
     fn store(&self) -> Option<ControlStore> {
-        self.store
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        lock(&self.store).clone()
     }
 
     /// Waits until the log's disk has become so much slower or faster that other timeouts fit it.
@@ -515,10 +513,7 @@ impl ControlPlane {
         if let Err(error) = self.raft.shutdown().await {
             tracing::error!(%error, "control plane did not stop cleanly");
         }
-        self.store
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        lock(&self.store).take();
         if timeout(STOP_DEADLINE, self.released.closed())
             .await
             .is_err()

@@ -14,6 +14,7 @@ use super::failure::{ControlFailure, FirstFailure};
 use super::pace::SyncTimes;
 use super::types::{ENTRIES_BYTES_MAX, Entry, LogId, SnapshotMeta, StorageError, Types, Vote};
 use super::wire::{decode, encode};
+use crate::lock;
 use crate::world::BlockingWorkers;
 use cluster::NodeId;
 use cluster::control::HighWater;
@@ -23,7 +24,7 @@ use serde::de::DeserializeOwned;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::control::{ControlLog, ControlLogError, ControlSnapshot};
 use tokio::sync::watch;
@@ -205,10 +206,6 @@ impl ControlStore {
             .map(|entry| self.decode(ErrorSubject::Logs, entry))
             .collect()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl RaftLogReader<Types> for ControlStore {

@@ -5,6 +5,7 @@
 
 use super::{to_wire, wire_homes};
 use crate::feed::change_source::{FeedListener, SILENCE_MAX, send_changes};
+use crate::lock;
 use crate::membership::reachability::MembershipView;
 use crate::read::lookup::KnownRecord;
 use crate::rpc::{CallError, ReaderGone, encoding};
@@ -16,7 +17,7 @@ use api::database::FeedRecord;
 use model::{Home, RecordId, Stamp};
 use proto::{FollowPage, FollowRequest, FoundRecord, FoundState, WireRecord};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
@@ -78,7 +79,7 @@ impl OwnerRelay {
     }
 
     pub(super) fn held(&self) -> MutexGuard<'_, RelayedHome> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 
     /// Ends the relay.

@@ -7,6 +7,7 @@
 use super::reader::FeedReader;
 use super::relay::{OwnerRelay, RelayRun};
 use crate::feed::subscriber_slots::SubscriberSlots;
+use crate::lock;
 use crate::services::NodeServices;
 use ::cluster::feed::{FeedMarks, WindowReader, cursor};
 use ::cluster::placement::homes;
@@ -15,7 +16,7 @@ use api::database::{
 };
 use model::{Home, RecordId, Stamp};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -328,7 +329,7 @@ impl FeedRelays {
     }
 
     fn open(&self) -> MutexGuard<'_, OpenRelay> {
-        self.0.open.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0.open)
     }
 }
 

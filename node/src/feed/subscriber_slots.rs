@@ -4,9 +4,10 @@
 //! its slot only until another subscriber needs one. This is a value behind a lock: time is an
 //! argument.
 
+use crate::lock;
 use api::places::ClientNetwork;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 /// How long a subscriber may take nothing before it may lose its slot: the node has something for
@@ -93,7 +94,7 @@ impl SubscriberSlots {
     }
 
     fn taken(&self) -> MutexGuard<'_, TakenSlots> {
-        self.taken.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.taken)
     }
 }
 

@@ -6,12 +6,13 @@
 //! cluster knows the node. A node that moved registers its new address only after the old one was
 //! silent for a while.
 
+use crate::lock;
 use crate::membership::LocalNode;
 use crate::membership::handshake::HANDSHAKE_DEADLINE;
 use ::cluster::control::ClusterMember;
 use ::cluster::{Millis, NodeId};
 use std::net::SocketAddr;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 /// How long the registered address of a node must be silent before the node may register another
 /// one. So two processes that start at once both get to answer.
@@ -52,11 +53,7 @@ impl LocalNode {
         {
             self.must_be_nobody_else_at(address).await?;
             let now = self.now();
-            let mut place = self
-                .former_place
-                .0
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
+            let mut place = lock(&self.former_place.0);
             let since = place
                 .filter(|(silent, _)| *silent == address)
                 .map_or(now, |(_, since)| since);
@@ -82,11 +79,7 @@ impl LocalNode {
 
     /// Whether this node may register its own address with the cluster in place of the `known` one.
     pub(crate) fn may_move_from(&self, known: SocketAddr) -> bool {
-        let place = *self
-            .former_place
-            .0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let place = *lock(&self.former_place.0);
         let own = self.info.rpc();
         known == own
             || !is_usable(known, own)

@@ -4,12 +4,12 @@
 //! clock or an address means.
 
 use crate::advertise::AdvertisedAddresses;
+use crate::lock;
 use crate::membership::LocalNode;
 use ::cluster::founding::{FoundingList, FoundingState};
 use ::cluster::{ClusterId, NodeId};
 use proto::{CallBack, GreetedMembership, NodeGreeting};
 use std::net::SocketAddr;
-use std::sync::PoisonError;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -133,10 +133,7 @@ impl LocalNode {
             }
             return;
         }
-        let mut neighbours = self
-            .greetings
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut neighbours = lock(&self.greetings);
         if neighbours.len() < NEIGHBOURS_MAX || neighbours.contains_key(&received.from) {
             neighbours.insert(received.from, received.greeting.clone());
         }
@@ -160,10 +157,7 @@ impl LocalNode {
 
     /// The greetings of nodes that belong to no cluster yet, ascending.
     pub(crate) fn fresh_neighbours(&self) -> Vec<NodeGreeting> {
-        let neighbours = self
-            .greetings
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let neighbours = lock(&self.greetings);
         let is_fresh = |greeting: &&NodeGreeting| {
             matches!(greeting.standing, proto::NodeStanding::Fresh { .. })
         };
@@ -172,11 +166,7 @@ impl LocalNode {
 
     /// The last greeting of a node.
     pub(crate) fn neighbour(&self, node: NodeId) -> Option<NodeGreeting> {
-        self.greetings
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(&node)
-            .cloned()
+        lock(&self.greetings).get(&node).cloned()
     }
 
     /// Checks whether a node answers at the address that it advertises.

@@ -9,7 +9,6 @@ use ::cluster::founding::FoundingState;
 use ::cluster::{Millis, NodeId};
 use proto::NodeGreeting;
 use std::net::SocketAddr;
-use std::sync::PoisonError;
 
 /// What this node has noticed of wrong settings.
 #[derive(Debug, Default)]
@@ -80,10 +79,7 @@ impl LocalNode {
     /// Names a node that is in another cluster than the one that the settings of this node name.
     pub(super) fn other_cluster(&self) -> Option<String> {
         let wanted = self.settings.cluster_id?;
-        let neighbours = self
-            .greetings
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let neighbours = lock(&self.greetings);
         let in_another = |(node, greeting): (&NodeId, &NodeGreeting)| match standing(greeting) {
             FoundingState::Founded(cluster) if cluster != wanted => Some(format!(
                 "cluster.id: node {node} is in cluster {cluster}, and this one is to be in {wanted}"

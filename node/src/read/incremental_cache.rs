@@ -5,12 +5,13 @@
 //! than new records ([`storage::store::ReadWatch`]); the value is then computed anew. A query waits
 //! while another query computes the same value.
 
+use crate::lock;
 use lru::LruCache;
 use std::collections::hash_map::DefaultHasher;
 use std::fmt::Debug;
 use std::hash::{BuildHasherDefault, Hash};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use storage::store::{ReadError, ReadWatch, StoreReader};
 
 /// Something that records are counted into, in any order and however often each.
@@ -148,8 +149,4 @@ impl<Key: Hash + Eq + Clone, T: IncrementalValue> IncrementalCache<Key, T> {
             entries.pop_lru();
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

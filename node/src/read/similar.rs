@@ -10,6 +10,7 @@
 //! the records that came since. After a start, a search does not wait for the copies: it is refused
 //! until they are made.
 
+use crate::lock;
 use crate::read::QueryCoordinator;
 use crate::read::scan::ScanError;
 use crate::world::BrokenWork;
@@ -19,7 +20,7 @@ use model::search::QuestionScope;
 use model::{Home, Question, Stamp};
 use proto::HomeSet;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
@@ -191,7 +192,7 @@ impl SimilarClaims {
     }
 
     fn copies(&self) -> MutexGuard<'_, CopyGenerations> {
-        self.copies.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.copies)
     }
 }
 

@@ -6,6 +6,7 @@
 //! and [`LocalReplica::is_eligible`] uses the last reports of other nodes about themselves.
 
 use crate::clock::NodeClock;
+use crate::lock;
 use crate::membership::ALONE_AFTER;
 use crate::membership::newest_state::ControlStateObserver;
 use crate::replica::LocalReplica;
@@ -20,7 +21,7 @@ use api::database::ReadError;
 use model::{Home, Stamp};
 use proto::HomeSet;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
 const READ_ELIGIBILITY: read_eligibility::Settings = read_eligibility::Settings {
     stall_max: Millis(1_000),
@@ -124,7 +125,7 @@ impl ReplicaHealth {
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, HealthAccount> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Moving average of a peer's response time.
 
-use std::sync::{Mutex, PoisonError};
+use crate::lock;
+use std::sync::Mutex;
 use std::time::Duration;
 
 /// A new measurement weighs an eighth. Source: RFC 6298, section 2.
@@ -21,7 +22,7 @@ struct SmoothedLatency {
 impl PeerLatency {
     /// Adds a call that took `took` and ended at `now`, monotonic.
     pub(super) fn measured(&self, took: Duration, now: Duration) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = lock(&self.0);
         let mean = known
             .filter(|known| known.is_fresh(now))
             .map_or(took, |known| (known.mean * (WEIGHT - 1) + took) / WEIGHT);
@@ -33,7 +34,7 @@ impl PeerLatency {
 
     /// The average at `now`; none without a recent measurement.
     pub(super) fn at(&self, now: Duration) -> Option<Duration> {
-        let known = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = *lock(&self.0);
         known
             .filter(|known| known.is_fresh(now))
             .map(|known| known.mean)

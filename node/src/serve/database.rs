@@ -4,6 +4,7 @@
 use crate::audit::{AuditEntry, AuditSender, search};
 use crate::backup::BackupOrder;
 use crate::feed::FeedRelays;
+use crate::lock;
 use crate::login::PeopleLogin;
 use crate::read::error::to_client_error;
 use crate::services::NodeServices;
@@ -34,7 +35,7 @@ use std::num::NonZeroU8;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::disk::Disk;
 use storage::log::LogPosition;
@@ -537,10 +538,7 @@ impl SharedDatabase {
 impl NodeDatabase {
     /// Compacts until no segment is due.
     fn compact(&self) -> Result<CompactionReport, ReadError> {
-        let mut maintenance = self
-            .maintenance
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut maintenance = lock(&self.maintenance);
         let mut done = CompactionReport {
             segments: 0,
             bytes_before: 0,

@@ -3,6 +3,7 @@
 //!
 //! A connection that stands still as a whole is closed by [`crate::connections`].
 
+use crate::lock;
 use axum::body::{Body, Bytes, HttpBody as _};
 use axum::extract::{Request, State};
 use axum::http::Version;
@@ -11,7 +12,7 @@ use axum::response::Response;
 use hyper::body::{Frame, SizeHint};
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::task::AbortHandle;
@@ -89,10 +90,6 @@ async fn give_up(rest: Arc<Mutex<AnswerRest>>, pause_max: Duration) {
         }
         seen = rest.asked;
     }
-}
-
-fn lock(rest: &Mutex<AnswerRest>) -> MutexGuard<'_, AnswerRest> {
-    rest.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl hyper::body::Body for WatchedAnswer {

@@ -4,10 +4,11 @@
 //! The scrubber finds the records, opening the log finds the segments, and the other nodes restore
 //! both. Records beyond the limit of this list are found again by a later pass.
 
+use crate::lock;
 use ::cluster::Millis;
 use model::{Home, RecordId};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use storage::store::OpenReport;
 
 /// The most damaged records in the list.
@@ -123,11 +124,11 @@ impl DamagedParts {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<RecordId, LostRecords>> {
-        self.records.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.records)
     }
 
     fn segments(&self) -> MutexGuard<'_, Option<MissingSegments>> {
-        self.segments.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.segments)
     }
 }
 

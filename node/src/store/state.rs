@@ -1,6 +1,7 @@
 //! The condition of a node, shared by all parts that report on it. This module decides nothing.
 
 use crate::clock::NodeClock;
+use crate::lock;
 use crate::metrics::NodeMetrics;
 use crate::store::damaged::DamagedParts;
 use crate::world::{NodeTasks, TaskEnd};
@@ -8,7 +9,7 @@ use ::cluster::Millis;
 use ::cluster::findings::{Code, FindingSeverity, NodeFacts, OpenFiles};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::log::LogPosition;
 use tokio::sync::{Notify, watch};
@@ -85,37 +86,22 @@ impl NodeState {
 
     /// The last report of other nodes on the clock.
     pub(crate) fn clock_word(&self) -> ClockReport {
-        *self
-            .clock_word
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.clock_word)
     }
 
     /// Sets the last report of other nodes on the clock, and returns the one before.
     pub(crate) fn set_clock_word(&self, word: ClockReport) -> ClockReport {
-        std::mem::replace(
-            &mut *self
-                .clock_word
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner),
-            word,
-        )
+        std::mem::replace(&mut *lock(&self.clock_word), word)
     }
 
     /// The problem with the clock, in words; `None` if it can be trusted.
     pub(crate) fn clock_trouble(&self) -> Option<String> {
-        self.clock_trouble
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        lock(&self.clock_trouble).clone()
     }
 
     /// Sets the problem with the clock, and logs when it begins or ends.
     pub(crate) fn set_clock_trouble(&self, trouble: Option<String>) {
-        let mut known = self
-            .clock_trouble
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut known = lock(&self.clock_trouble);
         match (&*known, &trouble) {
             (None, Some(trouble)) => {
                 tracing::error!(%trouble, "the clock cannot be trusted; writes are refused")
@@ -129,7 +115,7 @@ impl NodeState {
     /// Notes a problem of the node, with the sentence that operators read; `None` means that it is
     /// over. From then on readiness, `status`, `doctor` and the metrics say so.
     pub(crate) fn notice(&self, code: Code, what: Option<String>) {
-        let mut noticed = self.noticed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut noticed = lock(&self.noticed);
         let is_new = noticed.contains_key(&code) != what.is_some();
         match &what {
             Some(what) if is_new && code.severity() > FindingSeverity::Note => {
@@ -147,11 +133,7 @@ impl NodeState {
 
     /// The facts on the node itself, without those on its store and on other nodes.
     pub(crate) fn facts(&self) -> NodeFacts {
-        let noticed = self
-            .noticed
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let noticed = lock(&self.noticed).clone();
         let ended = self.tasks.ended().into_iter().map(|(name, end)| {
             let how = match end {
                 TaskEnd::Panicked => "panicked",
@@ -170,7 +152,7 @@ impl NodeState {
             )
         });
         let runs_for = Millis::from(self.clock.monotonic().saturating_sub(self.started));
-        let crashes = self.crashes.lock().unwrap_or_else(PoisonError::into_inner);
+        let crashes = lock(&self.crashes);
         NodeFacts {
             noticed: noticed
                 .into_iter()
@@ -180,26 +162,23 @@ impl NodeState {
                 .collect(),
             damaged_records: self.damaged.count() as u64,
             crashes: crashes.iter().map(|before| *before + runs_for).collect(),
-            files: *self.files.lock().unwrap_or_else(PoisonError::into_inner),
+            files: *lock(&self.files),
         }
     }
 
     /// Notes how long before this start each crash of the process was.
     pub(crate) fn note_crashes(&self, crashes: Vec<Millis>) {
-        *self.crashes.lock().unwrap_or_else(PoisonError::into_inner) = crashes;
+        *lock(&self.crashes) = crashes;
     }
 
     /// Notes how many files the process has open now.
     pub(crate) fn note_files(&self, files: Option<OpenFiles>) {
-        *self.files.lock().unwrap_or_else(PoisonError::into_inner) = files;
+        *lock(&self.files) = files;
     }
 
     /// Whether the last write found the disk full.
     pub(crate) fn disk_full(&self) -> bool {
-        self.noticed
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .contains_key(&Code::DiskFull)
+        lock(&self.noticed).contains_key(&Code::DiskFull)
     }
 
     /// Notes whether there is room on the disk.

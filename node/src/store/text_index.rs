@@ -5,6 +5,7 @@
 //! Erased records leave it, too, and [`TextIndex::has_swept`] says when.
 
 use crate::clock::NodeClock;
+use crate::lock;
 use ::cluster::throttle::BackgroundWork;
 use api::database::ReadError as ClientError;
 use model::RecordId;
@@ -12,7 +13,7 @@ use model::record::ArchivedObject;
 use search::{ClaimFinder, ClaimIndex, ClaimText, SearchError, SourceText, TextValue};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use storage::log::LogPosition;
 use storage::store::{ReadError, StoreChange, StoreReader, StoreTail, TailError};
@@ -118,7 +119,7 @@ impl TextIndex {
     }
 
     fn state(&self) -> MutexGuard<'_, TextIndexState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 
     /// What can be found now.

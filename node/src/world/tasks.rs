@@ -4,9 +4,10 @@
 //! made. So each of them runs under [`NodeTasks::watch`], wherever it is spawned, and if one ends,
 //! the node is no longer ready. This module restarts nothing.
 
+use crate::lock;
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// The tasks of one node. Clones are the same.
 #[derive(Clone, Debug, Default)]
@@ -61,10 +62,7 @@ impl NodeTasks {
 
     /// The tasks that have ended, by name.
     pub fn ended(&self) -> BTreeMap<&'static str, TaskEnd> {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        lock(&self.0).clone()
     }
 }
 
@@ -82,11 +80,7 @@ impl Drop for WatchedTask {
             false if std::thread::panicking() => TaskEnd::Panicked,
             false => return,
         };
-        self.tasks
-            .0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(self.name, end);
+        lock(&self.tasks.0).insert(self.name, end);
     }
 }
 

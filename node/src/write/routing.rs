@@ -1,13 +1,14 @@
 //! Which nodes store the records of each home. It is computed once per control state, since every
 //! write needs it.
 
+use crate::lock;
 use crate::membership::control_state::epoch_of;
 use crate::write::WriteCoordinator;
 use ::cluster::TableEpoch;
 use ::cluster::control::ControlState;
 use ::cluster::placement::{HomeRoute, homes};
 use model::Home;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 /// The routes of all homes, by one control state.
 #[derive(Debug)]
@@ -71,7 +72,7 @@ impl RoutingTable {
 impl WriteCoordinator {
     /// The routing table of the newest control state.
     pub(crate) fn newest_routing(&self) -> Arc<RoutingTable> {
-        let mut routing = self.routing.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut routing = lock(&self.routing);
         let newest = self.node.control_state();
         if !Arc::ptr_eq(&routing.state, &newest) {
             *routing = Arc::new(RoutingTable::of(newest));

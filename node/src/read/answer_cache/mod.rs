@@ -4,6 +4,7 @@
 //! that is filed under one of those reads evicts the answer; no other record does. An answer is
 //! cached only if it comes from this node's own store and does not change as time passes.
 
+use crate::lock;
 use crate::read::aliases::has_other_names;
 use crate::read::answer::{ResolvedHere, resolve};
 use crate::read::lens_context::ClaimContext;
@@ -19,7 +20,7 @@ use std::collections::hash_map::DefaultHasher;
 use std::hash::BuildHasherDefault;
 use std::num::NonZeroUsize;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use storage::store::{ReadWatch, StoreReader};
 
 /// The most answers that are kept.
@@ -97,7 +98,7 @@ impl Default for AnswerCache {
 
 impl AnswerCache {
     fn lock(&self) -> MutexGuard<'_, CachedAnswer> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 
     /// The answer to a plan at `now`, if it is kept and still stands under this standing.
