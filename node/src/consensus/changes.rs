@@ -12,7 +12,7 @@ use ::cluster::control::{
 use ::cluster::placement::PlacementTable;
 use api::database::{
     Addresses, Candidate, ChangeError, ChangeReceipt, MembershipChange, NodeName, NodeShare,
-    PendingMoves, ReadError, Speaks,
+    PendingMoves, Speaks,
 };
 use proto::NodeGreeting;
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,14 +52,11 @@ impl ConsensusMember {
         }
         let command = self.command(change).await?;
         let mut state = self.node.control_state();
-        let not_ready = |what| {
-            ChangeError::Read(ReadError::NotReady {
-                what: format!("the control plane: {what}"),
-            })
-        };
         if let Some(before) = self.due_before_others(&command) {
             if !plan_only {
-                self.carry_out_in_time(&before).await.map_err(not_ready)?;
+                self.carry_out_in_time(&before)
+                    .await
+                    .map_err(ChangeError::Read)?;
             }
             state = state.what_if(&before).map_or(state, Arc::new);
         }
@@ -85,7 +82,11 @@ impl ConsensusMember {
         if plan_only {
             return Ok(changed);
         }
-        match self.carry_out_in_time(&command).await.map_err(not_ready)? {
+        match self
+            .carry_out_in_time(&command)
+            .await
+            .map_err(ChangeError::Read)?
+        {
             CommandOutcome::Changed | CommandOutcome::Unchanged => {}
             CommandOutcome::Refused(refusal) => return Err(refuse(refusal)),
         }

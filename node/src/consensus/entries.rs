@@ -3,7 +3,7 @@
 
 use crate::consensus::ConsensusMember;
 use ::cluster::control::{CommandOutcome, CommandRefusal, ControlCommand, ENTRIES_SINCE};
-use api::database::{ChangeError, MembershipChange, ReadError};
+use api::database::{ChangeError, MembershipChange};
 use std::time::Duration;
 
 /// How long this node may take to learn of an entry that was decided.
@@ -53,12 +53,11 @@ impl ConsensusMember {
             before,
             value,
         };
-        let not_ready = |what: String| {
-            ChangeError::Read(ReadError::NotReady {
-                what: format!("the control plane: {what}"),
-            })
-        };
-        match self.carry_out_in_time(&command).await.map_err(not_ready)? {
+        match self
+            .carry_out_in_time(&command)
+            .await
+            .map_err(ChangeError::Read)?
+        {
             CommandOutcome::Changed | CommandOutcome::Unchanged => {}
             CommandOutcome::Refused(CommandRefusal::Overtaken) => {
                 return Ok(EntryChange::Overtaken);

@@ -23,12 +23,12 @@ impl ConsensusMember {
     pub(super) async fn carry_out_in_time(
         &self,
         command: &ControlCommand,
-    ) -> Result<CommandOutcome, String> {
+    ) -> Result<CommandOutcome, ReadError> {
         let until = self.node.now() + LEADER_DEADLINE.into();
         loop {
             match self.carry_out(command).await {
                 Err(_) if self.node.now() < until => tokio::time::sleep(LEADER_EVERY).await,
-                done => return done,
+                done => return done.map_err(|what| not_decided(&what)),
             }
         }
     }
@@ -68,13 +68,10 @@ impl ConsensusMember {
     /// [`ReadError::NotReady`] without a leader. The command may still be carried out later; asking
     /// again is harmless.
     pub(crate) async fn set_replication_factor(&self, copies: NonZeroU8) -> Result<(), ReadError> {
-        let not_ready = |what: String| ReadError::NotReady {
-            what: format!("the control plane: {what}"),
-        };
         let command = ControlCommand::SetSetting(ClusterSetting::ReplicationFactor(copies));
-        match self.carry_out_in_time(&command).await.map_err(not_ready)? {
+        match self.carry_out_in_time(&command).await? {
             CommandOutcome::Changed | CommandOutcome::Unchanged => Ok(()),
-            CommandOutcome::Refused(refusal) => Err(not_ready(refusal.to_string())),
+            CommandOutcome::Refused(refusal) => Err(not_decided(&refusal.to_string())),
         }
     }
 
@@ -93,5 +90,12 @@ impl ConsensusMember {
             }
             Err(error) => Err(CallRefusal::Refused(error.to_string())),
         }
+    }
+}
+
+/// The error of a command that the control plane has not carried out.
+fn not_decided(why: &str) -> ReadError {
+    ReadError::NotReady {
+        what: format!("the control plane: {why}"),
     }
 }

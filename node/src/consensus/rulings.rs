@@ -85,8 +85,11 @@ impl ConsensusMember {
             ruling: decided,
             asked,
         };
-        let outcome = self.carry_out_in_time(&command).await;
-        match outcome.map_err(|what| not_ready(format!("the control plane: {what}")))? {
+        match self
+            .carry_out_in_time(&command)
+            .await
+            .map_err(ChangeError::Read)?
+        {
             CommandOutcome::Changed | CommandOutcome::Unchanged => {}
             CommandOutcome::Refused(refusal) => {
                 return Err(ChangeError::Refused(refusal.to_string()));

@@ -2,7 +2,7 @@
 //!
 //! It uses this node's own state and the last reports of the others, and makes no calls.
 
-use crate::status::StatusReporter;
+use crate::status::{StatusReporter, lag_ms_of};
 use ::cluster::control::ClusterMember;
 use ::cluster::findings::{
     self, ClusterFacts, Code, Finding, FindingSeverity, GossipContact, MemberFacts, MemberReport,
@@ -75,14 +75,6 @@ impl StatusReporter {
             };
         };
         let reports = self.node.reports.lately(self.node.now());
-        let lags = || reports.values().flat_map(|report| &report.lags);
-        let lag_of = |node: NodeId| {
-            lags()
-                .filter(|lag| lag.node == node.0)
-                .map(|lag| lag.lag_ms)
-                .max()
-                .unwrap_or(0)
-        };
         let facts = |node: &NodeId| {
             // What it said before it stopped answering counts no longer.
             let report = reports
@@ -106,7 +98,7 @@ impl StatusReporter {
                 MemberFacts {
                     contact: self.contact(*node),
                     said,
-                    lag: Millis(lag_of(*node)),
+                    lag: Millis(lag_ms_of(*node, reports.values())),
                     is_slow: self.node.reachability().is_slow(*node),
                 },
             )

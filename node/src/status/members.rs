@@ -1,7 +1,7 @@
 //! The cluster and each of its members, as the admin API shows them.
 
 use crate::status::StatusReporter;
-use crate::status::{REPORT_DEADLINE, count};
+use crate::status::{REPORT_DEADLINE, count, lag_ms_of};
 use ::cluster::findings::Code;
 use ::cluster::{NodeId, control};
 use api::database::{
@@ -54,22 +54,10 @@ impl StatusReporter {
                 (*node, member, report.ok())
             });
         let reports = join_all(ask).await;
-        let lags = || {
-            reports
-                .iter()
-                .filter_map(|(.., report)| report.as_ref())
-                .flat_map(|report| &report.lags)
-        };
-        // The other nodes report how far a node is behind.
-        let lag_of = |node: NodeId| {
-            lags()
-                .filter(|lag| lag.node == node.0)
-                .map(|lag| lag.lag_ms)
-                .max()
-                .unwrap_or(0)
-        };
+        let answered = || reports.iter().filter_map(|(.., report)| report.as_ref());
         let views = reports.iter().map(|(node, member, report)| async {
-            let figures = report.as_ref().map(|report| figures(report, lag_of(*node)));
+            let lag_ms = lag_ms_of(*node, answered());
+            let figures = report.as_ref().map(|report| figures(report, lag_ms));
             #[cfg(feature = "next")]
             let figures = match figures {
                 Some(figures) => Some(self.with_log_version(*node, figures).await),

@@ -13,6 +13,8 @@ use crate::access::ClientAccess;
 use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
 use crate::replica::LocalReplica;
+use ::cluster::NodeId;
+use proto::NodeReport;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,4 +33,14 @@ pub(crate) struct StatusReporter {
 /// The number of homes, as reports have it.
 fn count<T>(homes: impl Iterator<Item = T>) -> u16 {
     u16::try_from(homes.count()).unwrap_or(u16::MAX)
+}
+
+/// How far a node is behind: the most that any of the others reports.
+fn lag_ms_of<'a>(node: NodeId, reports: impl Iterator<Item = &'a NodeReport>) -> u64 {
+    reports
+        .flat_map(|report| &report.lags)
+        .filter(|lag| lag.node == node.0)
+        .map(|lag| lag.lag_ms)
+        .max()
+        .unwrap_or(0)
 }
