@@ -1,22 +1,27 @@
-# The image of a StemeDB node: one static binary and an empty data folder. Neither a shell nor root is in it.
+# The image of a StemeDB node: one static binary and an empty data folder. Neither a shell nor root
+# is in it.
 #
-#   docker build -t stemedb .                        builds the binary as well, and needs docker alone
-#   docker build -t stemedb --target from-binary .   takes target/image/stemedb, which has to be static
+#   docker build -t stemedb .
+#       builds the binary as well, and needs docker alone
+#   docker build -t stemedb --target from-binary .
+#       takes target/image/stemedb, which has to be static
 #
-# A builder without BuildKit, as Debian 12 has, makes every stage up to the target. So `build` comes last, and nothing is pulled
-# for `from-binary`; and the binary that `from-binary` takes may be missing while the whole is built. An image made without it starts
-# nothing.
+# A builder without BuildKit, as Debian 12 has, makes every stage up to the target. So `build` comes
+# last, and nothing is pulled for `from-binary`; and the binary that `from-binary` takes may be
+# missing while the whole is built. An image made without it starts nothing.
 
 FROM scratch AS node
 # Empty folders that belong to the node: a new volume that is mounted there takes over the owner.
 COPY --chown=10001:10001 deploy/compose/empty /var/lib/stemedb
 COPY --chown=10001:10001 deploy/compose/empty /etc/stemedb
 COPY --chown=10001:10001 deploy/compose/empty /var/backups/stemedb
-# And empty files for the first keys of a cluster: only new volumes get them, so a cluster that began without keys stays open.
+# And empty files for the first keys of a cluster: only new volumes get them, so a cluster that
+# began without keys stays open.
 COPY --chown=10001:10001 deploy/compose/empty.key /etc/stemedb/operators.key
 COPY --chown=10001:10001 deploy/compose/empty.key /etc/prometheus-key/prometheus.key
 USER 10001:10001
-# Clients and other nodes come from outside of the container. Operators do not, unless STEMEDB_ADMIN_ADDR says so.
+# Clients and other nodes come from outside of the container. Operators do not, unless
+# STEMEDB_ADMIN_ADDR says so.
 ENV STEMEDB_DATA_DIR=/var/lib/stemedb \
     STEMEDB_BIND_ADDR=0.0.0.0:18180 \
     STEMEDB_RPC_ADDR=0.0.0.0:18182 \
@@ -32,8 +37,8 @@ COPY deploy/compose/empty target/image/stemedb* /
 FROM rust:1.95.0-bookworm AS build
 WORKDIR /src
 COPY . .
-# The same commit gives the same bytes, as deploy/reproducible.sh shows: versions are locked, folders are always these, and where C code
-# wants the time of its building, it is told the epoch.
+# The same commit gives the same bytes, as deploy/reproducible.sh shows: versions are locked,
+# folders are always these, and where C code wants the time of its building, it is told the epoch.
 RUN binary="$(SOURCE_DATE_EPOCH=0 deploy/profile/build.sh)" \
     && strip --strip-debug -o /stemedb "$binary"
 

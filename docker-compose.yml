@@ -1,18 +1,24 @@
-# Three nodes that are one cluster, nginx in front, Prometheus with the alert rules, Grafana with the dashboards:
+# Three nodes that are one cluster, nginx in front, Prometheus with the alert rules, Grafana with
+# the dashboards:
 #
-#   docker compose up -d --wait                        then http://127.0.0.1:18180/docs
-#   docker compose exec node-1 /stemedb key show       the access key for you; others get their own: docs/access.md
-#   docker compose down                                stops them; the data stays. With -v it goes, and all keys with it
+#   docker compose up -d --wait
+#       then http://127.0.0.1:18180/docs
+#   docker compose exec node-1 /stemedb key show
+#       the access key for you; others get their own: docs/access.md
+#   docker compose down
+#       stops them; the data stays. With -v it goes, and all keys with it
 #
-# Clients have 18180, and 18443 with TLS; Prometheus is on 9090 and Grafana on 3000. All that is for this machine alone unless
-# STEMEDB_PUBLISH is another address. The admin listeners can erase claims: they are on the network `cluster`, which has no
-# way out. STEMEDB_SUBNET moves it, if these addresses are taken.
+# Clients have 18180, and 18443 with TLS; Prometheus is on 9090 and Grafana on 3000. All that is for
+# this machine alone unless STEMEDB_PUBLISH is another address. The admin listeners can erase
+# claims: they are on the network `cluster`, which has no way out. STEMEDB_SUBNET moves it, if these
+# addresses are taken.
 
 x-node: &node
   image: ${STEMEDB_IMAGE:-stemedb}
   build: . # made once, for all three and the key
   restart: unless-stopped
-  stop_grace_period: 20s # more than STEMEDB_SHUTDOWN_NOTICE_MS and STEMEDB_SHUTDOWN_DEADLINE_MS together
+  # more than STEMEDB_SHUTDOWN_NOTICE_MS and STEMEDB_SHUTDOWN_DEADLINE_MS together
+  stop_grace_period: 20s
   depends_on:
     cluster-key:
       condition: service_completed_successfully
@@ -36,7 +42,8 @@ x-settings: &settings
   STEMEDB_BOOTSTRAP_EXPECT: 3
   STEMEDB_SHUTDOWN_NOTICE_MS: 3s # nginx has as long to notice
   STEMEDB_CLUSTER_KEY_FILE: /etc/stemedb/cluster.key
-  STEMEDB_BACKUP_ADDRESS: /var/backups/stemedb # a volume here; s3://bucket/folder outlives this machine
+  # a volume here; s3://bucket/folder outlives this machine
+  STEMEDB_BACKUP_ADDRESS: /var/backups/stemedb
   RUST_LOG: ${RUST_LOG:-info,openraft=off}
 
 services:
@@ -47,8 +54,8 @@ services:
     network_mode: none
     volumes: ["cluster-key:/etc/stemedb"]
 
-  # Makes the first access key, before clients get in. A cluster that was started before there were keys has no file for one in
-  # its volume: it stays open, and this says so.
+  # Makes the first access key, before clients get in. A cluster that was started before there were
+  # keys has no file for one in its volume: it stays open, and this says so.
   operators-key:
     <<: *key
     command: [key, create, operators, --root, --fill, /etc/stemedb/operators.key]
@@ -59,7 +66,8 @@ services:
   # Makes the key that Prometheus sends, unless the cluster is open.
   prometheus-key:
     <<: *key
-    command: [key, create, compose-prometheus, --metrics, --fill, /etc/prometheus-key/prometheus.key]
+    command:
+      [key, create, compose-prometheus, --metrics, --fill, /etc/prometheus-key/prometheus.key]
     network_mode: service:node-1
     depends_on: {operators-key: {condition: service_completed_successfully}}
     volumes: ["node-1:/var/lib/stemedb", "prometheus-key:/etc/prometheus-key"]
@@ -68,19 +76,28 @@ services:
     <<: *node
     environment: {<<: *settings, STEMEDB_ADVERTISE_HOST: node-1}
     networks: {cluster: {ipv4_address: "${STEMEDB_SUBNET:-10.181.80}.11"}}
-    volumes: ["node-1:/var/lib/stemedb", "cluster-key:/etc/stemedb:ro", "backups:/var/backups/stemedb"]
+    volumes:
+      - node-1:/var/lib/stemedb
+      - cluster-key:/etc/stemedb:ro
+      - backups:/var/backups/stemedb
 
   node-2:
     <<: *node
     environment: {<<: *settings, STEMEDB_ADVERTISE_HOST: node-2}
     networks: {cluster: {ipv4_address: "${STEMEDB_SUBNET:-10.181.80}.12"}}
-    volumes: ["node-2:/var/lib/stemedb", "cluster-key:/etc/stemedb:ro", "backups:/var/backups/stemedb"]
+    volumes:
+      - node-2:/var/lib/stemedb
+      - cluster-key:/etc/stemedb:ro
+      - backups:/var/backups/stemedb
 
   node-3:
     <<: *node
     environment: {<<: *settings, STEMEDB_ADVERTISE_HOST: node-3}
     networks: {cluster: {ipv4_address: "${STEMEDB_SUBNET:-10.181.80}.13"}}
-    volumes: ["node-3:/var/lib/stemedb", "cluster-key:/etc/stemedb:ro", "backups:/var/backups/stemedb"]
+    volumes:
+      - node-3:/var/lib/stemedb
+      - cluster-key:/etc/stemedb:ro
+      - backups:/var/backups/stemedb
 
   nginx:
     image: nginx:1.27
@@ -105,7 +122,10 @@ services:
     depends_on: {prometheus-key: {condition: service_completed_successfully}}
     networks: [cluster, outside]
     ports: ["${STEMEDB_PUBLISH:-127.0.0.1}:9090:9090"]
-    volumes: ["./deploy/prometheus:/etc/prometheus:ro", "prometheus-key:/etc/stemedb:ro", "prometheus:/prometheus"]
+    volumes:
+      - ./deploy/prometheus:/etc/prometheus:ro
+      - prometheus-key:/etc/stemedb:ro
+      - prometheus:/prometheus
 
   # Looks at the certificate that clients see, for Prometheus.
   blackbox:
@@ -136,4 +156,12 @@ networks:
   outside: {}
 
 volumes:
-  {cluster-key: {}, prometheus-key: {}, backups: {}, node-1: {}, node-2: {}, node-3: {}, tls: {}, prometheus: {}, grafana: {}}
+  cluster-key: {}
+  prometheus-key: {}
+  backups: {}
+  node-1: {}
+  node-2: {}
+  node-3: {}
+  tls: {}
+  prometheus: {}
+  grafana: {}

@@ -41,7 +41,8 @@ sim *args:
 laws cases="10000":
     PROPTEST_CASES={{cases}} cargo test -p model -p node --lib -- lens::tests::laws read::merge
 
-# what a night is for: every scenario over many seeds; fails also if a fault, or what only faults lead to, never occurred
+# It also fails if a fault, or what only faults lead to, never occurred.
+# what a night is for: every scenario over many seeds
 night seeds="200": laws
     cargo run --release -p sim --features planted -- --coverage --seeds 0..{{seeds}}
 
@@ -49,11 +50,15 @@ night seeds="200": laws
 crash kills="1000":
     CRASH_KILLS={{kills}} cargo nextest run --release -p stemedb --test processes crash::
 
-# kill -9 of the nodes of a cluster under load; prints what was lost and for how long errors were seen
+# Prints what was lost and for how long errors were seen.
+# kill -9 of the nodes of a cluster under load
 kills kills="100":
-    CLUSTER_KILLS={{kills}} cargo nextest run --release -p stemedb --test processes kills:: --no-capture
+    CLUSTER_KILLS={{kills}} cargo nextest run --release -p stemedb --test processes \
+        kills:: --no-capture
 
-# clusters with real files whose blocks, disks, power, memory or answers get lost under load; `just faults --list` says how
+# `just faults --list` names the runs.
+
+# clusters with real files whose blocks, disks, power, memory or answers get lost under load
 faults *args:
     deploy/faults/run.py {{args}}
 
@@ -73,7 +78,7 @@ balancers *args:
 agents:
     deploy/balancers/agents.py
 
-# a whole cluster destroyed, twice, and restored from its backups: what is lost, and how long it takes
+# a whole cluster destroyed, twice, and restored from its backups: what is lost, how long it takes
 drill *args:
     deploy/drill/run.py {{args}}
 
@@ -85,7 +90,8 @@ runbooks *args:
 monitoring *args:
     deploy/prometheus/check.py {{args}}
 
-# the console in a real browser, with a login; needs chromium, and what cli/tests/support/issuer.txt lists
+# Needs chromium, and what cli/tests/support/issuer.txt lists.
+# the console in a real browser, with a login
 console *args:
     deploy/console/check.py {{args}}
 
@@ -93,7 +99,8 @@ console *args:
 units:
     deploy/systemd/check.py
 
-# the unit under a real systemd in a container: readiness, sandbox, watchdog, the jobs; needs docker and debootstrap
+# Needs docker and debootstrap.
+# the unit under a real systemd in a container: readiness, sandbox, watchdog, the jobs
 systemd:
     deploy/systemd/boot.sh
 
@@ -117,15 +124,19 @@ ship:
 profile:
     deploy/profile/make.py
 
-# the same claims to three nodes, to PostgreSQL with a standby and to etcd, in turn; needs Debian's postgresql-15 and etcd-server
+# Needs Debian's postgresql-15 and etcd-server.
+# the same claims to three nodes, to PostgreSQL with a standby and to etcd, in turn
 race *args:
-    command -v psql >/dev/null && command -v etcd >/dev/null || { echo "first: apt-get install postgresql-15 etcd-server" >&2; exit 1; }
-    SHIPPED="$(realpath "${STEMEDB:-$(deploy/profile/build.sh)}")" && export SHIPPED && cargo bench -p stemedb --bench race -- {{args}}
+    command -v psql >/dev/null && command -v etcd >/dev/null || \
+        { echo "first: apt-get install postgresql-15 etcd-server" >&2; exit 1; }
+    SHIPPED="$(realpath "${STEMEDB:-$(deploy/profile/build.sh)}")" && export SHIPPED && \
+        cargo bench -p stemedb --bench race -- {{args}}
 
 # what questions take while one of three nodes is away, beside what they take while none is
 away *args:
     bench/away.py {{args}}
 
-# where the time of a write and of a question goes, as pictures; needs perf and `cargo install inferno`
+# Needs perf and `cargo install inferno`.
+# where the time of a write and of a question goes, as pictures
 flame *args:
     bench/flame.py {{args}}

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Whether the folders of a crate import each other one way only, so that each can be read after those below it.
+"""Whether the folders of a crate import each other one way only.
 
-Prints them from the lowest to the highest. Exits 1 and names the imports where two need each other.
+Each can then be read after those below it. Prints them from the lowest to the highest. Exits 1 and
+names the imports where two need each other.
 """
 
 import re
@@ -17,7 +18,9 @@ UNIT_TESTS = "#[cfg(test)]\nmod tests"
 
 def main() -> None:
     needs: dict[str, set[str]] = {}
-    for file in map(Path, subprocess.check_output(["git", "ls-files", f"{SOURCE}/*.rs"], text=True).split()):
+    for file in map(
+        Path, subprocess.check_output(["git", "ls-files", f"{SOURCE}/*.rs"], text=True).split()
+    ):
         parts = file.relative_to(SOURCE).with_suffix("").parts
         if "tests" in parts or parts == ("lib",):
             continue

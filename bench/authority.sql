@@ -1,4 +1,5 @@
--- The strongest tier that says anything decides; in it the highest confidence, then the newer claim, then the smaller id.
+-- The strongest tier that says anything decides; in it the highest confidence, then the newer
+-- claim, then the smaller id.
 -- Winner first, then the others in the order in which `GET /v1/query?lens=authority` lists them.
 select id, value, agent, confidence, tier, made_at
 from claims

@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """Where the processor time of nodes goes: a flame graph of single writes, and one of questions.
 
-Three nodes on loopback that keep their index in fjall, and `stemedb bench` asks for more than they can do; meanwhile perf looks some 100
-times a second at what they are at. Writes docs/flame-write.svg and docs/flame-query.svg: the wider, the more time; hover for names, click
-to look closer. Threads are at the bottom: `tokio-rt-worker` speaks with clients and other nodes, `verifier` verifies, `writer` writes
-the log and the index.
+Three nodes on loopback that keep their index in fjall, and `stemedb bench` asks for more than they
+can do; meanwhile perf looks some 100 times a second at what they are at. Writes
+docs/flame-write.svg and docs/flame-query.svg: the wider, the more time; hover for names, click to
+look closer. Threads are at the bottom: `tokio-rt-worker` speaks with clients and other nodes,
+`verifier` verifies, `writer` writes the log and the index.
 
-Needs perf (Debian: linux-perf) and inferno (`cargo install inferno`), and a node with symbols: the release build has them. A node that is
-built already can be named with STEMEDB.
+Needs perf (Debian: linux-perf) and inferno (`cargo install inferno`), and a node with symbols: the
+release build has them. A node that is built already can be named with STEMEDB.
 """
 
 import argparse
@@ -29,16 +30,29 @@ TOOLS = ("perf", "inferno-collapse-perf", "inferno-flamegraph")
 
 
 def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("kinds", nargs="*", choices=[[], *KINDS], help="write, query, or both without any", metavar="KIND")
-    arguments.add_argument("--out", type=Path, default=ROOT / "docs", help="the folder of the pictures (default docs)")
+    arguments = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    arguments.add_argument(
+        "kinds",
+        nargs="*",
+        choices=[[], *KINDS],
+        help="write, query, or both without any",
+        metavar="KIND",
+    )
+    arguments.add_argument(
+        "--out", type=Path, default=ROOT / "docs", help="the folder of the pictures (default docs)"
+    )
     options = arguments.parse_args()
     missing = [tool for tool in TOOLS if not shutil.which(tool)]
     if missing:
         fail(f"not installed: {', '.join(missing)}")
     program = find_stemedb()
     for kind in options.kinds or KINDS:
-        with tempfile.TemporaryDirectory(prefix="stemedb-flame-") as work, Processes(Path(work)) as processes:
+        with (
+            tempfile.TemporaryDirectory(prefix="stemedb-flame-") as work,
+            Processes(Path(work)) as processes,
+        ):
             picture = options.out / f"flame-{kind}.svg"
             picture.write_text(draw(program, processes, kind))
             say(f"{picture}")
@@ -50,23 +64,59 @@ def draw(program, processes, kind):
     cluster.found()
     ids = ",".join(str(process.pid) for process in processes.running.values())
     urls = [f"http://{HOST}:{ports['BIND']}" for ports in cluster.ports]
-    load = ("--mix", mix, "--rate", rate, "--seconds", LOAD_S, "--nodes", ",".join(urls), "--url", urls[0])
+    load = (
+        "--mix",
+        mix,
+        "--rate",
+        rate,
+        "--seconds",
+        LOAD_S,
+        "--nodes",
+        ",".join(urls),
+        "--url",
+        urls[0],
+    )
     processes.start("load", [program, "bench", *load])
-    until("requests are answered", lambda: None if answered(cluster, route) else "none is", processes)
+    until(
+        "requests are answered", lambda: None if answered(cluster, route) else "none is", processes
+    )
     samples = processes.work / "perf.data"
-    look = ["perf", "record", "-q", "-F", "99", "--call-graph", "dwarf,65528", "-p", ids, "-o", samples, "--", "sleep", str(LOOKS_S)]
+    look = [
+        "perf",
+        "record",
+        "-q",
+        "-F",
+        "99",
+        "--call-graph",
+        "dwarf,65528",
+        "-p",
+        ids,
+        "-o",
+        samples,
+        "--",
+        "sleep",
+        str(LOOKS_S),
+    ]
     subprocess.run(look, check=True)
-    stacks = subprocess.run(["perf", "script", "--no-inline", "-i", samples], capture_output=True, check=True).stdout
-    folded = subprocess.run(["inferno-collapse-perf"], input=stacks, capture_output=True, check=True).stdout
+    stacks = subprocess.run(
+        ["perf", "script", "--no-inline", "-i", samples], capture_output=True, check=True
+    ).stdout
+    folded = subprocess.run(
+        ["inferno-collapse-perf"], input=stacks, capture_output=True, check=True
+    ).stdout
     title = f"Three nodes, {route}, {LOOKS_S} s"
     style = ["--title", title, "--minwidth", "0.3", "--colors", "rust", "--deterministic"]
-    return subprocess.run(["inferno-flamegraph", *style], input=folded, capture_output=True, check=True).stdout.decode()
+    return subprocess.run(
+        ["inferno-flamegraph", *style], input=folded, capture_output=True, check=True
+    ).stdout.decode()
 
 
 def answered(cluster, route):
     """Whether the first node has answered a request for a route."""
     metrics = get(cluster.ports[0]["BIND"], "/metrics")[1].decode(errors="replace")
-    return re.search(rf'^stemedb_http_requests_total{{route="{route}",status="20[01]"}}', metrics, re.MULTILINE)
+    return re.search(
+        rf'^stemedb_http_requests_total{{route="{route}",status="20[01]"}}', metrics, re.MULTILINE
+    )
 
 
 if __name__ == "__main__":

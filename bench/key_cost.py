@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """What checking a key costs a request, in processor time of the node.
 
-Two nodes with the same claims are used in turn, a short while each: one whose cluster is open, and one that is asked with a
-key that has prefixes and limits. So whatever else the machine does meets both alike. Needs a release build; 2 min.
+Two nodes with the same claims are used in turn, a short while each: one whose cluster is open, and
+one that is asked with a key that has prefixes and limits. So whatever else the machine does meets
+both alike. Needs a release build; 2 min.
 """
 
 import http.client
@@ -36,7 +37,11 @@ class MeasuredNode:
             "STEMEDB_SEARCH_ENABLED": "false",
         }
         processes.start(name, [program, "serve"], settings)
-        until("the node is ready", lambda: None if get(self.client, "/v1/ready")[0] == 200 else "it is not", processes)
+        until(
+            "the node is ready",
+            lambda: None if get(self.client, "/v1/ready")[0] == 200 else "it is not",
+            processes,
+        )
         self.clock = ~processes.running[name].pid << 3 | 2  # clock_getcpuclockid(3) of the process
         self.connection = http.client.HTTPConnection(HOST, self.client, timeout=60)
         self.headers = {"content-type": "application/json"}
@@ -68,17 +73,32 @@ def signed(processes: Processes, program: Path) -> list[bytes]:
 
 def main() -> None:
     program = Path(find_stemedb())
-    with tempfile.TemporaryDirectory(prefix="stemedb-key-cost-") as work, Processes(Path(work)) as processes:
+    with (
+        tempfile.TemporaryDirectory(prefix="stemedb-key-cost-") as work,
+        Processes(Path(work)) as processes,
+    ):
         records = signed(processes, program)
-        open_node, closed_node = (MeasuredNode(processes, program, name) for name in ("open", "closed"))
+        open_node, closed_node = (
+            MeasuredNode(processes, program, name) for name in ("open", "closed")
+        )
         root = close(program, closed_node.data, closed_node.admin)
-        operator = {"STEMEDB_ACCESS_KEY": root, "STEMEDB_ADMIN_URL": f"http://{HOST}:{closed_node.admin}"}
+        operator = {
+            "STEMEDB_ACCESS_KEY": root,
+            "STEMEDB_ADMIN_URL": f"http://{HOST}:{closed_node.admin}",
+        }
         key = run(program, "key", "create", "bench", *SCOPES, settings=operator).strip()
         closed_node.headers["authorization"] = f"Bearer {key}"
-        spent: dict[str, list[tuple[float, float]]] = {"a write": [], "a query": [], "a query with a cached answer": []}
+        spent: dict[str, list[tuple[float, float]]] = {
+            "a write": [],
+            "a query": [],
+            "a query with a cached answer": [],
+        }
         for number in range(ROUNDS):
             some = records[number * REQUESTS : (number + 1) * REQUESTS]
-            asked: list[Request] = [("GET", f"/v1/query?subject={json.loads(record)['subject']}", None) for record in some]
+            asked: list[Request] = [
+                ("GET", f"/v1/query?subject={json.loads(record)['subject']}", None)
+                for record in some
+            ]
             writes: list[Request] = [("POST", "/v1/assert", record) for record in some]
             nodes = [open_node, closed_node][:: 1 if number % 2 else -1]
             for kind, requests in zip(spent, (writes, asked, asked[:1] * REQUESTS), strict=True):
@@ -88,7 +108,9 @@ def main() -> None:
             before = statistics.median(one for one, _ in rounds)
             ratios = sorted(other / one for one, other in rounds)
             low, middle, high = (ratios[len(ratios) * part // 100] - 1 for part in (40, 50, 60))
-            print(f"{kind:<30}{before:>6.0f} us, with a key {middle:+.1%} ({low:+.1%} to {high:+.1%})")
+            print(
+                f"{kind:<30}{before:>6.0f} us, with a key {middle:+.1%} ({low:+.1%} to {high:+.1%})"
+            )
 
 
 if __name__ == "__main__":

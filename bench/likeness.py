@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""How long a search by likeness takes among 100,000 vectors of 768 numbers: in all, and under a prefix. 1 min."""
+"""How long a search by likeness takes among 100,000 vectors of 768 numbers: in all, and under a
+prefix. 1 min."""
 
 import json
 import random
@@ -40,7 +41,10 @@ def await_vectors(port: int, when: str) -> None:
     while asked[-1][0] == 503 and time.perf_counter() - begun < 60:
         asked.append(ask(port, 0, ""))
     longest = max(took for _, _, took in asked)
-    print(f"{when}: {len(asked) - 1} refusals in {time.perf_counter() - begun:.1f} s; a search waited {longest:.0f} ms at most")
+    print(
+        f"{when}: {len(asked) - 1} refusals in {time.perf_counter() - begun:.1f} s; "
+        f"a search waited {longest:.0f} ms at most"
+    )
 
 
 def search(port: int, number: int, more: str) -> float:
@@ -53,11 +57,20 @@ def search(port: int, number: int, more: str) -> float:
 
 def main() -> None:
     program = find_stemedb()
-    with tempfile.TemporaryDirectory(prefix="stemedb-likeness-") as work, Processes(Path(work)) as processes:
+    with (
+        tempfile.TemporaryDirectory(prefix="stemedb-likeness-") as work,
+        Processes(Path(work)) as processes,
+    ):
         with (processes.work / "claims").open("w") as claims:
             for number in range(CLAIMS):
-                claim = {"subject": subject(number), "predicate": "is", "object": {"type": "Number", "value": 1}}
-                claims.write(json.dumps(claim | {"source": "probe", "vector": vector(number)}) + "\n")
+                claim = {
+                    "subject": subject(number),
+                    "predicate": "is",
+                    "object": {"type": "Number", "value": 1},
+                }
+                claims.write(
+                    json.dumps(claim | {"source": "probe", "vector": vector(number)}) + "\n"
+                )
         port = start_alone(program, processes, "node")
         import_claims(program, processes, processes.work / "claims", port, 600)
         await_vectors(port, "right after the import")

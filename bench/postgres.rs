@@ -220,8 +220,9 @@ pub struct Row {
 }
 
 /// What a claim is inserted by.
-pub const INSERT: &str = "insert into claims (id, subject, predicate, value, agent, confidence, tier, lifecycle, made_at, signature) \
-     values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)";
+pub const INSERT: &str = "insert into claims (id, subject, predicate, value, agent, confidence, \
+                          tier, lifecycle, made_at, signature) values ($1, $2, $3, $4, $5, $6, \
+                          $7, $8, $9, $10)";
 
 impl Row {
     /// Of an envelope as it is sent to StemeDB.

@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
-"""What an answer costs on a question with much on it, each time after a new claim there, and what writes cost.
+"""What an answer costs on a question with much on it, and what writes cost.
 
-Gives the same signed claims to one node of each program in turn, so that programs can be compared in one run:
+The question is asked each time after a new claim there.
 
-    bench/questions.py                      the program that STEMEDB names, or one that is built
-    bench/questions.py OLD NEW              two programs; OLD signs the claims, so that both take them
+Gives the same signed claims to one node of each program in turn, so that programs can be compared
+in one run:
 
-Takes 30 s a program. With `--large` it adds a million claims of one author and 100,000 authors, and what others
-wait who ask small questions meanwhile; 8 min.
+    bench/questions.py            the program that STEMEDB names, or one that is built
+    bench/questions.py OLD NEW    two programs; OLD signs the claims, so that both take them
+
+Takes 30 s a program. With `--large` it adds a million claims of one author and 100,000 authors, and
+what others wait who ask small questions meanwhile; 8 min.
 """
 
 import argparse
@@ -36,42 +39,68 @@ Lines = list[bytes]
 
 
 def main() -> None:
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    arguments = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     arguments.add_argument("programs", nargs="*", type=Path, metavar="PROGRAM")
-    arguments.add_argument("--rounds", type=int, default=3, help="how often each program is measured (default %(default)s)")
+    arguments.add_argument(
+        "--rounds",
+        type=int,
+        default=3,
+        help="how often each program is measured (default %(default)s)",
+    )
     arguments.add_argument("--large", action="store_true", help="ask the largest questions, too")
     options = arguments.parse_args()
     programs = [program.resolve() for program in options.programs] or [Path(find_stemedb())]
     questions = {
         "100 rivals": [line("rivals", f"source {n}", n % 10, BEGIN_MS + n) for n in range(100)],
-        "100,000 claims of one author": [line("one", "source 0", n % 997, BEGIN_MS + n * 1000) for n in range(100_000)],
-        "10,000 authors": [line("many", f"source {n}", n % 10, BEGIN_MS + n) for n in range(10_000)],
+        "100,000 claims of one author": [
+            line("one", "source 0", n % 997, BEGIN_MS + n * 1000) for n in range(100_000)
+        ],
+        "10,000 authors": [
+            line("many", f"source {n}", n % 10, BEGIN_MS + n) for n in range(10_000)
+        ],
     }
     if options.large:
         questions |= {
-            "1,000,000 claims of one author": [line("million", "source 0", n % 997, BEGIN_MS + n * 900) for n in range(10**6)],
-            "100,000 authors": [line("crowd", f"source {n}", n % 10, BEGIN_MS + n) for n in range(10**5)],
+            "1,000,000 claims of one author": [
+                line("million", "source 0", n % 997, BEGIN_MS + n * 900) for n in range(10**6)
+            ],
+            "100,000 authors": [
+                line("crowd", f"source {n}", n % 10, BEGIN_MS + n) for n in range(10**5)
+            ],
         }
     measured: dict[tuple[str, str], list[float]] = collections.defaultdict(list)
-    with tempfile.TemporaryDirectory(prefix="stemedb-questions-") as work, Processes(Path(work)) as processes:
+    with (
+        tempfile.TemporaryDirectory(prefix="stemedb-questions-") as work,
+        Processes(Path(work)) as processes,
+    ):
         signed = {name: sign(programs[0], processes, lines) for name, lines in questions.items()}
         for number in range(options.rounds):
             for program in programs if number % 2 == 0 else reversed(programs):
                 measure(program, processes, signed, measured)
     for (what, program), figures in sorted(measured.items()):
         least, most = min(figures), max(figures)
-        print(f"{what:45} {program:40} {statistics.median(figures):10.2f} ({least:.2f} to {most:.2f})")
+        print(
+            f"{what:45} {program:40} {statistics.median(figures):10.2f} ({least:.2f} to {most:.2f})"
+        )
 
 
 def line(subject: str, source: str, value: int, timestamp: int) -> str:
-    claim = {"subject": f"bench://{subject}", "predicate": "is", "object": {"type": "Number", "value": value}}
+    claim = {
+        "subject": f"bench://{subject}",
+        "predicate": "is",
+        "object": {"type": "Number", "value": value},
+    }
     return json.dumps(claim | {"source": source, "timestamp": timestamp}) + "\n"
 
 
 def sign(program: Path, processes: Processes, lines: list[str]) -> tuple[Lines, Lines]:
     """The claims as signed envelopes, and newer ones on the same question by somebody else."""
     subject = json.loads(lines[0])["subject"].removeprefix("bench://")
-    later = [line(subject, "somebody else", n, LATER_MS + n * 1000) for n in range(ASKED * len(LENSES))]
+    later = [
+        line(subject, "somebody else", n, LATER_MS + n * 1000) for n in range(ASKED * len(LENSES))
+    ]
     first, later = exported(program, processes, lines), exported(program, processes, later)
     sources = [envelope for envelope in later if b'"subject"' not in envelope]
     return sources + first, [envelope for envelope in later if b'"subject"' in envelope]
@@ -119,10 +148,16 @@ def measure(
             lens = LENSES[number // ASKED]
             write(port, envelope)
             begun = time.perf_counter()
-            status, _ = get(port, f"/v1/query?subject={subject}&predicate=is&lens={lens}&detail=brief", 60)
+            status, _ = get(
+                port, f"/v1/query?subject={subject}&predicate=is&lens={lens}&detail=brief", 60
+            )
             took = (time.perf_counter() - begun) * 1000
-            measured[f"{name}, {lens}, ms" + ("" if status == 200 else f", {status}"), str(program)].append(took)
-    largest, (_, later) = max(signed.items(), key=lambda named: len(named[1][0]) if "authors" in named[0] else 0)
+            measured[
+                f"{name}, {lens}, ms" + ("" if status == 200 else f", {status}"), str(program)
+            ].append(took)
+    largest, (_, later) = max(
+        signed.items(), key=lambda named: len(named[1][0]) if "authors" in named[0] else 0
+    )
     for beside, large in (("nothing", None), (largest, json.loads(later[0])["subject"])):
         median, slowest = others(port, large)
         measured[f"others beside {beside}: median, ms", str(program)].append(median)
@@ -131,7 +166,8 @@ def measure(
 
 
 def others(port: int, large: str | None) -> tuple[float, float]:
-    """Median and p99 of small questions, in milliseconds, while somebody asks a large one again and again."""
+    """Median and p99 of small questions, in milliseconds, while somebody asks a large one again
+    and again."""
     is_over = threading.Event()
 
     def ask_large() -> None:

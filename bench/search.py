@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """How long searches take, and what the text index costs a node.
 
-Imports made-up claims twice, without the index and with it, and then searches at a steady rate: for some words of a
-claim, for the beginning of a word, and for a misspelt one.
+Imports made-up claims twice, without the index and with it, and then searches at a steady rate: for
+some words of a claim, for the beginning of a word, and for a misspelt one.
 
     bench/search.py                     a million claims, 100 searches a second; 4 min
     bench/search.py --claims 100000
@@ -23,15 +23,22 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1] / "deploy"))
 from nodes import HOST, Processes, fail, find_stemedb, get, run, start_alone, until
 
-SYLLABLES = "ba be bi bo da de di do fa ga ka ke ki ko la le li lo ma me mi mo na ne ni no pa pe po ra re ri ro sa se so ta te to".split()
+SYLLABLES = (
+    "ba be bi bo da de di do fa ga ka ke ki ko la le li lo ma me mi mo "
+    "na ne ni no pa pe po ra re ri ro sa se so ta te to"
+).split()
 WORDS = 60_000
 CONNECTIONS = 8
 
 
 def main() -> None:
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    arguments = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     arguments.add_argument("--claims", type=int, default=1_000_000)
-    arguments.add_argument("--rate", type=int, default=100, help="searches a second (default %(default)s)")
+    arguments.add_argument(
+        "--rate", type=int, default=100, help="searches a second (default %(default)s)"
+    )
     arguments.add_argument("--seconds", type=int, default=20)
     options = arguments.parse_args()
     chance, program = random.Random(7), Path(find_stemedb())
@@ -40,33 +47,62 @@ def main() -> None:
     def word() -> str:
         return known[int(WORDS * chance.random() ** 2.5)]  # some are much more common than others
 
-    with tempfile.TemporaryDirectory(prefix="stemedb-search-") as work, Processes(Path(work)) as processes:
+    with (
+        tempfile.TemporaryDirectory(prefix="stemedb-search-") as work,
+        Processes(Path(work)) as processes,
+    ):
         searches = []
         with (processes.work / "claims").open("w") as claims:
             for number in range(options.claims):
                 said = [word() for _ in range(chance.randint(1, 8))]
-                claim: dict[str, object] = {"subject": f"place://{word()}/{number // 4}", "predicate": f"about_{number % 4}"}
-                claim |= {"object": {"type": "Text", "value": " ".join(said)}, "source": f"Atlas {number % 20}"}
+                claim: dict[str, object] = {
+                    "subject": f"place://{word()}/{number // 4}",
+                    "predicate": f"about_{number % 4}",
+                }
+                claim |= {
+                    "object": {"type": "Text", "value": " ".join(said)},
+                    "source": f"Atlas {number % 20}",
+                }
                 claims.write(json.dumps(claim) + "\n")
                 if number % 997 == 0:
                     searches.append(asked(said, chance))
         for has_index in (False, True):
             name, port = f"index {has_index}", start(program, processes, has_index)
-            begun, at = time.perf_counter(), ("--url", f"http://{HOST}:{port}", "--key-dir", processes.work / name)
+            begun, at = (
+                time.perf_counter(),
+                ("--url", f"http://{HOST}:{port}", "--key-dir", processes.work / name),
+            )
             run(program, "import", processes.work / "claims", *at, patience_s=1200)
             took = time.perf_counter() - begun
             if has_index:
                 count = f"/v1/terms?by=source&limit=1&q={urllib.parse.quote('Atlas')}"
-                until("the index has all", lambda: None if whole(port, count, options.claims // 20) else "not yet", processes)
+                until(
+                    "the index has all",
+                    lambda: None if whole(port, count, options.claims // 20) else "not yet",
+                    processes,
+                )
             process = processes.running["node " + name]
             spent = core_seconds(process.pid) / options.claims * 1e6
-            print(f"{'with' if has_index else 'without'} the index: {options.claims / took:,.0f} claims/s, {spent:.1f} us of a core each")
+            print(
+                f"{'with' if has_index else 'without'} the index: "
+                f"{options.claims / took:,.0f} claims/s, {spent:.1f} us of a core each"
+            )
             status = Path(f"/proc/{process.pid}/status").read_text()
-            print(f"resident memory at most: {int(status.split('VmHWM:')[1].split()[0]) / 1024:.0f} MiB")
-        size = sum(file.stat().st_size for file in (processes.work / "node index True" / "search").rglob("*") if file.is_file())
+            print(
+                "resident memory at most: "
+                f"{int(status.split('VmHWM:')[1].split()[0]) / 1024:.0f} MiB"
+            )
+        size = sum(
+            file.stat().st_size
+            for file in (processes.work / "node index True" / "search").rglob("*")
+            if file.is_file()
+        )
         print(f"the index has {size / options.claims:.0f} bytes a claim")
         waited = sorted(search(port, searches, options.rate, options.seconds))
-        print(f"{options.rate} searches/s: median {statistics.median(waited):.1f} ms, p99 {statistics.quantiles(waited, n=100)[-1]:.1f} ms")
+        print(
+            f"{options.rate} searches/s: median {statistics.median(waited):.1f} ms, "
+            f"p99 {statistics.quantiles(waited, n=100)[-1]:.1f} ms"
+        )
 
 
 def asked(said: list[str], chance: random.Random) -> str:
@@ -83,7 +119,12 @@ def start(program: Path, processes: Processes, has_index: bool) -> int:
     for name in list(processes.running):
         processes.running[name].terminate()
         processes.running.pop(name).wait()
-    return start_alone(program, processes, f"node index {has_index}", {"STEMEDB_SEARCH_ENABLED": str(has_index).lower()})
+    return start_alone(
+        program,
+        processes,
+        f"node index {has_index}",
+        {"STEMEDB_SEARCH_ENABLED": str(has_index).lower()},
+    )
 
 
 def whole(port: int, path: str, least: int) -> bool:

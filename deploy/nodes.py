@@ -1,7 +1,7 @@
 """Real nodes on this machine, for the scripts that measure what a cluster does.
 
-Everything listens on loopback, is ended by its id, and is waited for only so long. A node that is built already can be named
-with STEMEDB.
+Everything listens on loopback, is ended by its id, and is waited for only so long. A node that is
+built already can be named with STEMEDB.
 """
 
 import contextlib
@@ -23,12 +23,14 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 HOST = "127.0.0.1"
-PORTS = range(20_000, 32_000)  # below those that Linux hands out, so that nobody takes the port of a node that is down
+# Below those that Linux hands out, so that nobody takes the port of a node that is down.
+PORTS = range(20_000, 32_000)
 PATIENCE_S = 90  # the longest that anything may take unless it is told otherwise
 ANSWER_S_MAX = 20  # a client that waits for longer gives up
 UPLOAD = "/v1/records"  # takes many claims, a line each
 WORKERS = 16  # requests that one client has under way at most
-ACCESS = {}  # what all requests from here send to say who they are of; nodes without keys pass over it
+# what all requests from here send to say who they are of; nodes without keys pass over it
+ACCESS = {}
 AUTHORITY = []  # the certificate that nodes are known by, if they speak TLS to clients
 
 
@@ -56,7 +58,11 @@ class Processes:
         """Starts a program that writes what it says to a file of its name."""
         with open(self.work / f"{name}.log", "a") as log:
             self.running[name] = subprocess.Popen(
-                [str(word) for word in command], env=environment(settings), cwd=self.work, stdout=log, stderr=log
+                [str(word) for word in command],
+                env=environment(settings),
+                cwd=self.work,
+                stdout=log,
+                stderr=log,
             )
 
     def end(self, name, how):
@@ -77,8 +83,15 @@ class Cluster:
 
     def __init__(self, program, processes, size, name="node", more=None):
         """`more` are settings that all have besides those that make them a cluster."""
-        self.program, self.processes, self.name, self.more = program, processes, name, dict(more or {})
-        self.ports = [dict(zip(("BIND", "ADMIN", "RPC", "GOSSIP"), free_ports(4))) for _ in range(size)]
+        self.program, self.processes, self.name, self.more = (
+            program,
+            processes,
+            name,
+            dict(more or {}),
+        )
+        self.ports = [
+            dict(zip(("BIND", "ADMIN", "RPC", "GOSSIP"), free_ports(4))) for _ in range(size)
+        ]
         self.own = {}  # settings that one node has besides, by its number
         self.key = processes.work / "cluster.key"
         if not self.key.exists():
@@ -92,13 +105,18 @@ class Cluster:
         self.rest()
 
     def close(self, node=0):
-        """Makes the first access key on the machine of a node. From then on everything here sends it."""
+        """Makes the first access key on the machine of a node. From then on everything here
+        sends it."""
         return close(self.program, self.folder(node), self.ports[node]["ADMIN"])
 
     def speak_tls(self):
-        """Has all nodes speak HTTPS, from their next start on. Returns their certificate, which names `stemedb`, too."""
+        """Has all nodes speak HTTPS, from their next start on. Returns their certificate, which
+        names `stemedb`, too."""
         certificate, key = make_certificate(self.processes.work, "nodes", f"IP:{HOST},DNS:stemedb")
-        self.more |= {"STEMEDB_HTTP_TLS_CERT_FILE": str(certificate), "STEMEDB_HTTP_TLS_KEY_FILE": str(key)}
+        self.more |= {
+            "STEMEDB_HTTP_TLS_CERT_FILE": str(certificate),
+            "STEMEDB_HTTP_TLS_KEY_FILE": str(key),
+        }
         AUTHORITY[:] = [certificate]
         return certificate
 
@@ -106,15 +124,24 @@ class Cluster:
         return self.processes.work / f"{self.name}-{node + 1}"
 
     def settings(self, node):
-        settings = {f"STEMEDB_{name}_ADDR": f"{HOST}:{port}" for name, port in self.ports[node].items()}
-        return settings | self.more | {
-            "STEMEDB_DATA_DIR": str(self.folder(node)),
-            "STEMEDB_SEEDS": ",".join(f"{HOST}:{ports['GOSSIP']}" for ports in self.ports),
-            "STEMEDB_CLUSTER_KEY_FILE": str(self.key),
-        } | self.own.get(node, {})
+        settings = {
+            f"STEMEDB_{name}_ADDR": f"{HOST}:{port}" for name, port in self.ports[node].items()
+        }
+        return (
+            settings
+            | self.more
+            | {
+                "STEMEDB_DATA_DIR": str(self.folder(node)),
+                "STEMEDB_SEEDS": ",".join(f"{HOST}:{ports['GOSSIP']}" for ports in self.ports),
+                "STEMEDB_CLUSTER_KEY_FILE": str(self.key),
+            }
+            | self.own.get(node, {})
+        )
 
     def start(self, node):
-        self.processes.start(f"{self.name}-{node + 1}", [self.program, "serve"], self.settings(node))
+        self.processes.start(
+            f"{self.name}-{node + 1}", [self.program, "serve"], self.settings(node)
+        )
 
     def stop(self, node):
         status = self.processes.end(f"{self.name}-{node + 1}", signal.SIGTERM)
@@ -133,9 +160,11 @@ class Cluster:
             self.processes.running.pop(name).wait(PATIENCE_S)
 
     def rest(self, patience_s=PATIENCE_S):
-        """Waits until each node was seen ready, with all others, and without hints. Returns how many seconds that took.
+        """Waits until each node was seen ready, with all others, and without hints. Returns how
+        many seconds that took.
 
-        One after the other: while clients write, a busy machine is late with a copy now and then, and a new hint is made.
+        One after the other: while clients write, a busy machine is late with a copy now and then,
+        and a new hint is made.
         """
         return sum(
             until(f"node {node + 1} rests", lambda: self.unrest(node), self.processes, patience_s)
@@ -147,7 +176,11 @@ class Cluster:
         if get(self.ports[node]["BIND"], "/v1/ready")[0] != 200:
             return "it is not ready"
         cluster = self.status(node)["cluster"]
-        return None if cluster["nodes_up"] == len(self.ports) and cluster["hints_pending"] == 0 else cluster
+        return (
+            None
+            if cluster["nodes_up"] == len(self.ports) and cluster["hints_pending"] == 0
+            else cluster
+        )
 
     def status(self, node):
         return self.ask(node, "/v1/admin/status")
@@ -168,13 +201,20 @@ class Cluster:
         return leads.index(True) if True in leads else 0
 
 
-def start_alone(program: Path, processes: Processes, name: str, more: dict[str, str] | None = None) -> int:
-    """Starts a node by itself, with its index in fjall and a folder of its name. Returns its port once it is ready."""
+def start_alone(
+    program: Path, processes: Processes, name: str, more: dict[str, str] | None = None
+) -> int:
+    """Starts a node by itself, with its index in fjall and a folder of its name. Returns its port
+    once it is ready."""
     ports = dict(zip(("BIND", "ADMIN", "RPC", "GOSSIP"), free_ports(4)))
     settings = {f"STEMEDB_{listener}_ADDR": f"{HOST}:{port}" for listener, port in ports.items()}
     settings |= {"STEMEDB_DATA_DIR": str(processes.work / name), "STEMEDB_INDEX_ENGINE": "fjall"}
     processes.start(name, [program, "serve"], settings | (more or {}))
-    until("the node is ready", lambda: None if get(ports["BIND"], "/v1/ready")[0] == 200 else "it is not", processes)
+    until(
+        "the node is ready",
+        lambda: None if get(ports["BIND"], "/v1/ready")[0] == 200 else "it is not",
+        processes,
+    )
     return ports["BIND"]
 
 
@@ -195,7 +235,9 @@ class Client:
         self.connect, self.requests, self.rate = connect, iter(requests), rate
         self.lock = threading.Lock()
         self.stopped = threading.Event()
-        self.done = []  # of each request when it was begun, when it ended, and why it failed, if it did; and the request
+        # of each request when it was begun, when it ended, and why it failed, if it did; and the
+        # request
+        self.done = []
         self.workers = [threading.Thread(target=self.work, daemon=True) for _ in range(WORKERS)]
 
     def __enter__(self):
@@ -233,7 +275,9 @@ def ask_once(connection, method, path, body, expected):
     """Why a request failed; nothing if it did not."""
     media_type = "application/x-ndjson" if path == UPLOAD else "application/json"
     try:
-        connection.request(method, path, body, ACCESS | ({"content-type": media_type} if body else {}))
+        connection.request(
+            method, path, body, ACCESS | ({"content-type": media_type} if body else {})
+        )
         answer = connection.getresponse()
         said = answer.read()
     except (OSError, http.client.HTTPException) as error:
@@ -243,7 +287,10 @@ def ask_once(connection, method, path, body, expected):
         return f"{method}: {answer.status} {said[:300].decode(errors='replace')}"
     if path == UPLOAD and said.count(b"\n") != said.count(b'"copies"'):
         lines = [line for line in said.splitlines() if b'"copies"' not in line]
-        return f"{method}: {len(lines)} lines were not taken, as {lines[0][:300].decode(errors='replace')}"
+        return (
+            f"{method}: {len(lines)} lines were not taken, "
+            f"as {lines[0][:300].decode(errors='replace')}"
+        )
     return None if expected in said else f"{method}: {answer.status} without what is known"
 
 
@@ -266,7 +313,10 @@ def question(claim):
 
 def halves(to_read, to_write):
     """Writes and reads in turn, without end."""
-    writes, reads = [write(envelope) for envelope in to_write], [question(envelope) for envelope in to_read]
+    writes, reads = (
+        [write(envelope) for envelope in to_write],
+        [question(envelope) for envelope in to_read],
+    )
     return itertools.chain.from_iterable(zip(itertools.cycle(writes), itertools.cycle(reads)))
 
 
@@ -286,8 +336,26 @@ def make_certificate(folder, name, names, days=2):
     """A certificate for these names that vouches for itself, and its key."""
     certificate, key = folder / f"{name}.crt", folder / f"{name}.key"
     run(
-        *("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", days),
-        *("-subj", "/CN=stemedb", "-addext", f"subjectAltName={names}", "-addext", "basicConstraints=critical,CA:FALSE"),
+        *(
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:prime256v1",
+            "-nodes",
+            "-days",
+            days,
+        ),
+        *(
+            "-subj",
+            "/CN=stemedb",
+            "-addext",
+            f"subjectAltName={names}",
+            "-addext",
+            "basicConstraints=critical,CA:FALSE",
+        ),
         *("-keyout", key, "-out", certificate),
     )
     return certificate, key
@@ -311,12 +379,18 @@ def make_claims(out, subject, count):
     with open(out, "w") as lines:
         for number in range(count):
             value = {"type": "Number", "value": number}
-            claim = {"subject": f"{subject}/{number}", "predicate": "number", "object": value, "source": "probe"}
+            claim = {
+                "subject": f"{subject}/{number}",
+                "predicate": "number",
+                "object": value,
+                "source": "probe",
+            }
             lines.write(json.dumps(claim) + "\n")
 
 
 def make_envelopes(program, processes, subject, count, patience_s=PATIENCE_S):
-    """Signed claims, a line each, that no other node has seen: a node that is ended again signs and exports them."""
+    """Signed claims, a line each, that no other node has seen: a node that is ended again signs and
+    exports them."""
     claims, port = processes.work / "claims.ndjson", free_ports(2)
     make_claims(claims, subject, count)
     settings = {
@@ -325,14 +399,22 @@ def make_envelopes(program, processes, subject, count, patience_s=PATIENCE_S):
         "STEMEDB_ADMIN_ADDR": f"{HOST}:{port[1]}",
     }
     processes.start("signer", [program, "serve"], settings)
-    until("the signer is ready", lambda: None if get(port[0], "/v1/ready")[0] == 200 else "no", processes)
+    until(
+        "the signer is ready",
+        lambda: None if get(port[0], "/v1/ready")[0] == 200 else "no",
+        processes,
+    )
     import_claims(program, processes, claims, port[0], patience_s)
     status, envelopes = get(port[0], "/v1/records", patience_s)
     processes.end("signer", signal.SIGTERM)
     if status != 200:
         fail(f"the signer exports nothing: {status}")
     # The source that they rest on is a record, too.
-    return [line for line in envelopes.splitlines() if json.loads(line).get("kind", "assertion") == "assertion"]
+    return [
+        line
+        for line in envelopes.splitlines()
+        if json.loads(line).get("kind", "assertion") == "assertion"
+    ]
 
 
 def import_claims(program, processes, claims, port, patience_s=PATIENCE_S):
@@ -353,13 +435,26 @@ def find_stemedb():
 
 
 def find_next():
-    """A release that speaks one version more, for upgrades: STEMEDB_NEXT, or a build if `stemedb` is built here, too."""
-    named = os.environ.get("STEMEDB_NEXT") or ("STEMEDB" not in os.environ and build("stemedb-next", "--features", "next"))
+    """A release that speaks one version more, for upgrades: STEMEDB_NEXT, or a build if `stemedb`
+    is built here, too."""
+    named = os.environ.get("STEMEDB_NEXT") or (
+        "STEMEDB" not in os.environ and build("stemedb-next", "--features", "next")
+    )
     return Path(named).absolute() if named else None
 
 
 def build(program, *features):
-    command = ["cargo", "build", "--release", "--locked", "-p", "stemedb", "--bin", program, *features]
+    command = [
+        "cargo",
+        "build",
+        "--release",
+        "--locked",
+        "-p",
+        "stemedb",
+        "--bin",
+        program,
+        *features,
+    ]
     subprocess.run(command, cwd=ROOT, check=True)
     return ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release" / program
 
@@ -369,7 +464,11 @@ def free_ports(count, candidates=iter(random.sample(PORTS, len(PORTS)))):
     ports = []
     while len(ports) < count:
         port = next(candidates)
-        with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp, contextlib.suppress(OSError):
+        with (
+            socket.socket() as tcp,
+            socket.socket(type=socket.SOCK_DGRAM) as udp,
+            contextlib.suppress(OSError),
+        ):
             tcp.bind((HOST, port))
             udp.bind((HOST, port))
             ports.append(port)
@@ -387,7 +486,8 @@ def render(shipped, changes, out):
 
 
 def uncommented(text, first):
-    """A file with the lines of comments that begin with this word, and those that stand deeper below them."""
+    """A file with the lines of comments that begin with this word, and those that stand deeper
+    below them."""
     lines, depth = [], None
     for line in text.splitlines():
         bare = re.match(r"( *)# ( *)(.*)", line)
@@ -435,7 +535,9 @@ def run(*command, settings=None, patience_s=PATIENCE_S):
     """Runs a program to its end, and returns what it said."""
     command = [str(word) for word in command]
     try:
-        done = subprocess.run(command, env=environment(settings), capture_output=True, text=True, timeout=patience_s)
+        done = subprocess.run(
+            command, env=environment(settings), capture_output=True, text=True, timeout=patience_s
+        )
     except subprocess.TimeoutExpired:
         fail(f"{' '.join(command[:2])}: not done after {patience_s} s")
     if done.returncode != 0:
@@ -445,7 +547,9 @@ def run(*command, settings=None, patience_s=PATIENCE_S):
 
 def environment(settings):
     """This process's variables, with these settings of a node and no others."""
-    return {key: value for key, value in os.environ.items() if not key.startswith("STEMEDB")} | (settings or {})
+    return {key: value for key, value in os.environ.items() if not key.startswith("STEMEDB")} | (
+        settings or {}
+    )
 
 
 def say(what):

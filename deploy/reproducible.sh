@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# Shows that the image is reproducible: builds it twice from nothing, and compares what is in it, and how it is started.
+# Shows that the image is reproducible: builds it twice from nothing, and compares what is in it,
+# and how it is started.
 #
 #   deploy/reproducible.sh
 #
-# Wants docker, and takes twice as long as a release build. Only the times of files may differ. Whoever builds the same commit with the
-# same image of Rust, whose digest this prints, gets a /stemedb of the same sum. Exits 1 if the two differ.
+# Wants docker, and takes twice as long as a release build. Only the times of files may differ.
+# Whoever builds the same commit with the same image of Rust, whose digest this prints, gets a
+# /stemedb of the same sum. Exits 1 if the two differ.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [[ $# -eq 0 ]] || { sed -n '2,/^set/{/^#/s/^# \{0,1\}//p}' "$0" >&2; exit 2; }
@@ -20,8 +22,11 @@ content() {
     mkdir "$work/files"
     docker export "$container" | tar -C "$work/files" -x --same-owner --preserve-permissions
     docker rm "$container" >/dev/null
-    (cd "$work/files" && find . -printf '%p %M %U:%G\n' | sort && find . -type f -print0 | sort -z | xargs -0 sha256sum)
-    docker image inspect --format '{{json .Config.Env}} {{json .Config.Entrypoint}} {{json .Config.Cmd}} {{.Config.User}}' "$IMAGE"
+    (cd "$work/files" && find . -printf '%p %M %U:%G\n' | sort &&
+        find . -type f -print0 | sort -z | xargs -0 sha256sum)
+    docker image inspect --format \
+        '{{json .Config.Env}} {{json .Config.Entrypoint}} {{json .Config.Cmd}} {{.Config.User}}' \
+        "$IMAGE"
     rm -r "$work/files"
 }
 
@@ -34,5 +39,6 @@ done
 rust=$(sed -n 's/^FROM \(.*\) AS build$/\1/p' Dockerfile)
 docker image inspect --format 'built with {{or (index .RepoDigests) .Id}}' "$rust" 2>/dev/null ||
     echo "\`docker buildx imagetools inspect $rust\` tells what it was built with"
-diff "$work/first" "$work/second" || { echo "deploy/reproducible.sh: the images differ" >&2; exit 1; }
+diff "$work/first" "$work/second" ||
+    { echo "deploy/reproducible.sh: the images differ" >&2; exit 1; }
 echo "both images hold the same"

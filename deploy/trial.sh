@@ -1,4 +1,5 @@
-# How the scripts speak and wait that try what is deployed. They source this; PATIENCE_S says for how many seconds `until_holds` waits.
+# How the scripts speak and wait that try what is deployed. They source this; PATIENCE_S says for
+# how many seconds `until_holds` waits.
 
 say() { printf '== %s\n' "$*"; }
 fail() { echo "$0: $*" >&2; exit 1; }

@@ -18,11 +18,15 @@ readonly BUILD_DIR="${FUZZ_TARGET_DIR:-fuzz/target}"
 
 have() { command -v "$1" >/dev/null 2>&1; }
 fail() { echo "fuzz/run.sh: $*" >&2; exit 1; }
-[[ "$SECONDS_EACH" =~ ^[1-9][0-9]*$ ]] || fail "SECONDS is a whole number from 1, not '$SECONDS_EACH'"
-[[ -z "$MINIMISE" || "$MINIMISE" == minimise ]] || fail "the second argument is 'minimise' or left out, not '$MINIMISE'"
+[[ "$SECONDS_EACH" =~ ^[1-9][0-9]*$ ]] ||
+    fail "SECONDS is a whole number from 1, not '$SECONDS_EACH'"
+[[ -z "$MINIMISE" || "$MINIMISE" == minimise ]] ||
+    fail "the second argument is 'minimise' or left out, not '$MINIMISE'"
 export PATH="${CARGO_HOME:-$HOME/.cargo}/bin:$PATH"
 have cargo || fail "no cargo: install Rust from https://rustup.rs"
-cargo +nightly --version >/dev/null 2>&1 || fail "no nightly toolchain, which cargo-fuzz needs: rustup toolchain install nightly --profile minimal"
+cargo +nightly --version >/dev/null 2>&1 ||
+    fail "no nightly toolchain, which cargo-fuzz needs:" \
+        "rustup toolchain install nightly --profile minimal"
 have cargo-fuzz || cargo install --locked cargo-fuzz
 
 fuzz() { cargo +nightly fuzz "$1" --target-dir "$BUILD_DIR" "${@:2}"; }
@@ -38,9 +42,11 @@ for target in $TARGETS; do
     before=$(inputs "$artifacts")
     log=$(mktemp)
     outcome=ok
-    fuzz run "$target" "$corpus" -- "${limits[@]}" -max_total_time="$SECONDS_EACH" -print_final_stats=1 >"$log" 2>&1 || outcome=FAILED
+    fuzz run "$target" "$corpus" -- "${limits[@]}" -max_total_time="$SECONDS_EACH" \
+        -print_final_stats=1 >"$log" 2>&1 || outcome=FAILED
     if [[ "$outcome" == ok && -n "$MINIMISE" ]]; then
-        fuzz cmin "$target" "$corpus" -- "${limits[@]}" -use_counters=0 >>"$log" 2>&1 || outcome="FAILED (minimising)"
+        fuzz cmin "$target" "$corpus" -- "${limits[@]}" -use_counters=0 >>"$log" 2>&1 ||
+            outcome="FAILED (minimising)"
     fi
     runs=$(sed -n 's/^stat::number_of_executed_units: *//p' "$log" | tail -1)
     crashes=$(($(inputs "$artifacts") - before))

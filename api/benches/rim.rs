@@ -9,7 +9,16 @@ fn claim() -> String {
     let agent = "8a".repeat(32);
     let signature = "74".repeat(64);
     format!(
-        r#"{{"authors":["{agent}"],"confidence":0.8,"kind":"assertion","lifecycle":"proposed","meta":{{"package":"countryinfo","version":"1.0.1"}},"object":{{"type":"Text","value":"La Paz"}},"predicate":"capital","source_class":"community","subject":"geo://country/BO","timestamp":1785000000000,"v":1,"signatures":[{{"agent_id":"{agent}","signature":"{signature}"}}]}}"#
+        concat!(
+            r#"{{"authors":["{agent}"],"confidence":0.8,"kind":"assertion","#,
+            r#""lifecycle":"proposed","meta":{{"package":"countryinfo","version":"1.0.1"}},"#,
+            r#""object":{{"type":"Text","value":"La Paz"}},"predicate":"capital","#,
+            r#""source_class":"community","subject":"geo://country/BO","#,
+            r#""timestamp":1785000000000,"v":1,"#,
+            r#""signatures":[{{"agent_id":"{agent}","signature":"{signature}"}}]}}"#,
+        ),
+        agent = agent,
+        signature = signature
     )
 }
 

@@ -112,7 +112,8 @@ impl From<FeedError> for RequestFault {
             FeedError::Cursor => Self::Parameter(InputRefusal::new(
                 RefusalCode::UnknownValue,
                 "from",
-                "`now`, `start`, a stamp `<ms>.<counter>`, an RFC 3339 time or the last cursor of a feed",
+                "`now`, `start`, a stamp `<ms>.<counter>`, an RFC 3339 time or the last cursor of \
+                 a feed",
             )),
             FeedError::Read(error) => Self::Read(error),
         }
@@ -123,8 +124,8 @@ impl From<ChangeError> for RequestFault {
     fn from(error: ChangeError) -> Self {
         match error {
             ChangeError::Unheard(node) => Self::Conflict(format!(
-                "node {node} waits for nothing here: start it with `seeds` in this cluster, the cluster's key and an empty \
-                 data folder"
+                "node {node} waits for nothing here: start it with `seeds` in this cluster, the \
+                 cluster's key and an empty data folder"
             )),
             ChangeError::Refused(why) => Self::Conflict(why),
             ChangeError::Read(error) => Self::Read(error),
@@ -348,7 +349,8 @@ impl From<RequestFault> for Problem {
                 StatusCode::FORBIDDEN,
                 "page_refused",
                 "Not for web pages",
-                "this listener is for operators and their programs: it takes no request that a web page sends",
+                "this listener is for operators and their programs: it takes no request that a \
+                 web page sends",
             ),
             RequestFault::Host => Self::new(
                 StatusCode::FORBIDDEN,
@@ -404,8 +406,8 @@ impl From<RequestFault> for Problem {
                 StatusCode::REQUEST_TIMEOUT,
                 "request_timeout",
                 "The request took too long to arrive",
-                "nothing came for too long; sending it again is safe. If all was sent, something between stopped passing it on when the \
-                 answer began: send less at once",
+                "nothing came for too long; sending it again is safe. If all was sent, something \
+                 between stopped passing it on when the answer began: send less at once",
             ),
             RequestFault::BrokenBody => Self::new(
                 StatusCode::BAD_REQUEST,
@@ -460,7 +462,8 @@ impl From<SubmitError> for Problem {
                 "storage_exceeded",
                 "The key has stored all that it may",
                 format!(
-                    "at most {max} bytes of records, in all; reads go on; an operator can make a key that may store more"
+                    "at most {max} bytes of records, in all; reads go on; an operator can make a \
+                     key that may store more"
                 ),
             ),
             SubmitError::DiskFull => Self::new(
@@ -482,8 +485,8 @@ impl From<SubmitError> for Problem {
                 "unavailable",
                 "Not enough copies in time",
                 format!(
-                    "{durable} of {wanted} copies are durable, no answer from {who}; the record may still become \
-                     durable; sending it again is safe"
+                    "{durable} of {wanted} copies are durable, no answer from {who}; the record \
+                     may still become durable; sending it again is safe"
                 ),
                 retry_after_s,
             ),
@@ -516,7 +519,8 @@ impl From<ReadError> for Problem {
                 "too_many_claims",
                 "Too many claims on one question",
                 format!(
-                    "at most {bytes_max} bytes of claims on one question are read; ask for an earlier as_of"
+                    "at most {bytes_max} bytes of claims on one question are read; ask for an \
+                     earlier as_of"
                 ),
             ),
             ReadError::Overloaded => Self::overloaded(),

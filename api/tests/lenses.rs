@@ -13,7 +13,7 @@ use api::database::{AnswerPage, ClaimView, PrintedAnswer, ResolvedQuestion};
 use api::{ApiSettings, routers};
 use axum::body::Body;
 use axum::http::Request;
-use expect_test::expect;
+use expect_test::{expect, expect_file};
 use fake::FakeDatabase;
 use model::id::ArchivedAgentId;
 use model::lens::{
@@ -209,18 +209,7 @@ async fn every_lens_says_why_with_the_numbers_it_compared() {
         };
         told += &format!("{}: weight {weight}, {explained}\n", lens.as_str());
     }
-    expect![[r#"
-        epoch_aware:none: weight none, no explanation
-        epoch_aware:recency: weight none, "“red” won because it is newer than the next, which is of 2026-07-25T17:19:59.002Z."
-        epoch_aware:confidence: weight 0.8, "“red” won because all else is equal and it is newer."
-        epoch_aware:consensus: weight 2, "“blue” won because most authors hold its value: 2 against 1."
-        epoch_aware:vote_aware_consensus: weight 3.5, "“red” won because most authors and votes stand behind its value: 3.5 against 2."
-        epoch_aware:authority: weight 0.4, "“blue” won because it counts as expert, the best runner-up as community."
-        epoch_aware:trust_aware_authority: weight 0.72, "“blue” won because its confidence times trust is highest: 0.72 against 0.4."
-        epoch_aware:skeptic: weight none, "2 values and none clearly prevails (conflict 0.918296)."
-        epoch_aware:layered: weight 0.4, "“blue” won because it is the only candidate." "“blue” won because it is the only candidate." "“red” won because it is the only candidate."
-        epoch_aware:constraints: weight none, "2 authors state it; the strongest claim counts as expert." "1 author states it; the strongest claim counts as anecdotal."
-    "#]].assert_eq(&told);
+    expect_file!["snapshots/lens_explanations.txt"].assert_eq(&told);
 }
 
 #[tokio::test]

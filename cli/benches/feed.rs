@@ -197,8 +197,8 @@ fn fail_over(report: &mut BenchReport, claims: &[SignedClaim], subscribers: usiz
         "every subscriber has every id"
     );
     report.note(format!(
-        "{} records, {subscribers} subscribers, one of three nodes killed in the middle: every subscriber had every id; {} went \
-         on at another node",
+        "{} records, {subscribers} subscribers, one of three nodes killed in the middle: every \
+         subscriber had every id; {} went on at another node",
         claims.len(),
         counted(&received.moves),
     ));

@@ -190,7 +190,10 @@ fn writing(report: &mut BenchReport, rounds: usize, imported: u64) {
     );
     report.add("verification", "share of the limit", &dry_share, "%");
     let bytes = claims::canonical_length(&input.imported) / input.imported.len();
-    report.note(format!("bulk import: {imported} made claims of {bytes} canonical bytes in the mean, {rounds} rounds"));
+    report.note(format!(
+        "bulk import: {imported} made claims of {bytes} canonical bytes in the mean, {rounds} \
+         rounds"
+    ));
     for (engine, own) in &engines {
         show(report, engine, own);
     }

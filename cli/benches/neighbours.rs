@@ -194,8 +194,8 @@ fn main() {
         judge_key(&mut report);
     }
     report.note(format!(
-        "one node; an ordinary client with {rate} requests a second, half of them writes; beside it another client whose key \
-         has {limits}"
+        "one node; an ordinary client with {rate} requests a second, half of them writes; beside \
+         it another client whose key has {limits}"
     ));
     ordinary.measure(); // the first answers are slower
     for noise in chosen {

@@ -65,7 +65,10 @@ fn main() {
         form,
     } = RepairArguments::parse();
     let mut report = BenchReport::default();
-    report.note("bytes both ways, bodies apart; each message framed by 14 bytes; half of what is scattered is missing on either side");
+    report.note(
+        "bytes both ways, bodies apart; each message framed by 14 bytes; half of what is \
+         scattered is missing on either side",
+    );
     let mut curves = Vec::new();
     for size in [10_000, 100_000, 1_000_000]
         .into_iter()

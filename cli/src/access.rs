@@ -27,7 +27,8 @@ const PATH: &str = "/v1/admin/keys";
 /// The variable with the key itself.
 const VARIABLE: &str = "STEMEDB_ACCESS_KEY";
 /// How operators get in who have no key any more.
-pub(super) const MACHINE_HINT: &str = "On a node's own machine none is needed: unset STEMEDB_ACCESS_KEY and STEMEDB_ACCESS_KEY_FILE there";
+pub(super) const MACHINE_HINT: &str = "On a node's own machine none is needed: unset \
+                                       STEMEDB_ACCESS_KEY and STEMEDB_ACCESS_KEY_FILE there";
 /// The longest file with a key that is read, in bytes.
 const FILE_BYTES_MAX: u64 = 4096;
 
@@ -305,7 +306,8 @@ impl KeyCommand {
             Self::Create(new) => {
                 let scopes: Vec<_> = new.scopes().iter().map(ToString::to_string).collect();
                 if scopes.is_empty() {
-                    let what = "a key that allows nothing: add --read, --write or another of the rights in --help";
+                    let what = "a key that allows nothing: add --read, --write or another of the \
+                                rights in --help";
                     return Err(CommandFailure::Usage(what.to_owned()));
                 }
                 if scopes
@@ -313,7 +315,8 @@ impl KeyCommand {
                     .all(|scope| !scope.starts_with("write ") && scope != "root")
                     && (!new.sign.is_empty() || new.enrol.is_some())
                 {
-                    let what = "--sign and --enrol say whose records it may send: add --write, for the subjects";
+                    let what = "--sign and --enrol say whose records it may send: add --write, \
+                                for the subjects";
                     return Err(CommandFailure::Usage(what.to_owned()));
                 }
                 for warning in new.warnings() {
@@ -380,8 +383,8 @@ impl CreateKey {
         };
         let unread = self.write.iter().filter(is_unread).map(|prefix| {
             format!(
-                "the key writes on `{prefix}` and cannot read there: `import` and `retract` will not \
-                 find earlier claims. `--read {prefix}` lets them"
+                "the key writes on `{prefix}` and cannot read there: `import` and `retract` will \
+                 not find earlier claims. `--read {prefix}` lets them"
             )
         });
         bare.chain(unread).collect()
@@ -484,7 +487,8 @@ impl KeyOutput {
             console.line(field("token"))?;
             if console.for_person {
                 let hint = format!(
-                    "Nobody can tell it again. Commands send what {VARIABLE} has, or a file that --access-key names."
+                    "Nobody can tell it again. Commands send what {VARIABLE} has, or a file that \
+                     --access-key names."
                 );
                 console.line(console.paint(TextTone::Dim, &hint))?;
             }

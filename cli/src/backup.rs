@@ -114,9 +114,16 @@ impl RestoreCommand {
             let backups = backups
                 .iter()
                 .map(|(node, taken_at_ms)| json!({"node_id": node, "taken_at_ms": taken_at_ms}));
-            let told = json!({"node_id": node, "nodes": nodes, "taken_at_ms": taken_at_ms, "records": records,
-                "erased": erased, "damaged": damaged, "until": self.until.map(|until| until.to_string()),
-                "backups": backups.collect::<Vec<_>>()});
+            let told = json!({
+                "node_id": node,
+                "nodes": nodes,
+                "taken_at_ms": taken_at_ms,
+                "records": records,
+                "erased": erased,
+                "damaged": damaged,
+                "until": self.until.map(|until| until.to_string()),
+                "backups": backups.collect::<Vec<_>>(),
+            });
             return Ok(console.json(&told)?);
         }
         console.line(format_args!(
@@ -126,7 +133,8 @@ impl RestoreCommand {
         console.line(format_args!("{:>14} erased", grouped(erased)))?;
         console.line(extent(taken_at_ms, self.until))?;
         if nodes > 1 {
-            let line = "the newest backup of each node; one that had been removed or replaced by then does not count:";
+            let line = "the newest backup of each node; one that had been removed or replaced by \
+                        then does not count:";
             console.line(console.paint(TextTone::Dim, line))?;
             for (node, taken_at_ms) in &backups {
                 console.line(format_args!("  {node}  {}", time(*taken_at_ms)))?;
@@ -134,7 +142,8 @@ impl RestoreCommand {
         }
         if damaged > 0 {
             let line = format!(
-                "{} times something could not be read in one of the backups; the others may have had it",
+                "{} times something could not be read in one of the backups; the others may have \
+                 had it",
                 grouped(damaged)
             );
             let line = console.paint(TextTone::Warning, &line);
@@ -160,12 +169,14 @@ fn extent(taken_at_ms: u64, until: Option<Stamp>) -> String {
             )
         }
         Some(until) => format!(
-            "all that was acknowledged until {} is there, and what the backups have of the time from then to {}",
+            "all that was acknowledged until {} is there, and what the backups have of the time \
+             from then to {}",
             time(taken_at_ms),
             time(until.ms())
         ),
         None => format!(
-            "all that was acknowledged until {} is there, and what the backups have of the time since",
+            "all that was acknowledged until {} is there, and what the backups have of the time \
+             since",
             time(taken_at_ms)
         ),
     }
@@ -182,7 +193,8 @@ pub(super) fn time(ms: u64) -> String {
 
 /// A point in time, the end of its millisecond.
 fn moment(text: &str) -> Result<Stamp, String> {
-    const EXPECTED: &str = "a time like 2026-12-17T09:30:00Z, a day like 2026-12-17, or a `received_at` like 1785000000000.0";
+    const EXPECTED: &str = "a time like 2026-12-17T09:30:00Z, a day like 2026-12-17, or a \
+                            `received_at` like 1785000000000.0";
     let stamp = text.parse().ok().or_else(|| {
         let ms = text.parse::<Timestamp>().ok()?.as_millisecond();
         Some(Stamp::end_of_ms(u64::try_from(ms).ok()?))
@@ -221,7 +233,8 @@ fn a_restore_says_up_to_when_it_has_everything() {
     );
     assert_eq!(
         told(Some(1_785_000_000_500)),
-        "all that was received until 2026-07-25 17:20:00.5 UTC is there, and nothing later, as --until says"
+        "all that was received until 2026-07-25 17:20:00.5 UTC is there, and nothing later, as \
+         --until says"
     );
     assert!(
         told(Some(1_785_000_060_000)).ends_with("of the time from then to 2026-07-25 17:21:00 UTC")

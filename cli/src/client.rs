@@ -334,12 +334,14 @@ impl NodeClient {
         CommandFailure::Failed(match error {
             ureq::Error::Io(error) if error.kind() == std::io::ErrorKind::ConnectionRefused => {
                 format!(
-                    "nobody listens at {base}: is a node running? Start one with `stemedb serve`, or name another with --url"
+                    "nobody listens at {base}: is a node running? Start one with `stemedb serve`, \
+                     or name another with --url"
                 )
             }
             ureq::Error::Io(error) if is_of_a_certificate(error) => {
                 format!(
-                    "{base} is not trusted: {error}. Does --ca name the authority that signed its certificate?"
+                    "{base} is not trusted: {error}. Does --ca name the authority that signed its \
+                     certificate?"
                 )
             }
             ureq::Error::HostNotFound => {

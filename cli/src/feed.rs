@@ -78,7 +78,8 @@ impl FeedCommand {
                 FeedEvent::Line(line, value) => shown.line((line, value), console)?,
                 FeedEvent::Silence if std::mem::replace(&mut is_told, true) => {}
                 FeedEvent::Silence => console.note(
-                    "nothing comes: some records may have no owner that answers (`stemedb status` says)",
+                    "nothing comes: some records may have no owner that answers (`stemedb status` \
+                     says)",
                 ),
             }
             Ok(())
@@ -257,10 +258,15 @@ mod tests {
         let key = "ab".repeat(32);
         let line = |id: &str, record: &str| {
             format!(
-                r#"{{"id":"{id}","received_at":"1785000000000.1","record":{{"authors":["{key}"],{record}}}}}"#
+                "{{\"id\":\"{id}\",\"received_at\":\"1785000000000.1\",\
+                 \"record\":{{\"authors\":[\"{key}\"],{record}}}}}"
             )
         };
-        let claim = r#""kind":"assertion","subject":"geo://country/BO","predicate":"population","object":{"type":"Number","value":12345678},"confidence":0.9,"source_class":"expert""#;
+        let claim = concat!(
+            r#""kind":"assertion","subject":"geo://country/BO","predicate":"population","#,
+            r#""object":{"type":"Number","value":12345678},"confidence":0.9,"#,
+            r#""source_class":"expert""#,
+        );
         let retraction =
             r#""kind":"retraction","target":"0123456789","subject":"a\u001b[2J","reason":"wrong""#;
         let mut out = Vec::new();

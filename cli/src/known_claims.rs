@@ -114,7 +114,8 @@ fn claims_are_read_with_their_states() {
     let c = "0c".repeat(32);
     let claim = |id: &str, more: &str| {
         format!(
-            r#"{{"id":"{id}","authors":["{a}"],"timestamp":5,"object":{{"type":"Number","value":7}}{more}}}"#
+            "{{\"id\":\"{id}\",\"authors\":[\"{a}\"],\"timestamp\":5,\
+             \"object\":{{\"type\":\"Number\",\"value\":7}}{more}}}"
         )
     };
     let answer = format!(

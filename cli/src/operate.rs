@@ -52,12 +52,14 @@ impl InitCommand {
             if json {
                 return Ok(console.json(&json!({"undone": name}))?);
             }
-            let next = "set its seeds and cluster_key_file, then start it: it is a new node that founds no cluster by itself";
+            let next = "set its seeds and cluster_key_file, then start it: it is a new node that \
+                        founds no cluster by itself";
             return Ok(console.line(format_args!("{name} is undone: {next}"))?);
         }
         if settings.cluster_key_file.is_none() {
-            let why = "cluster_key_file: nobody can join without the key of the cluster; make one by `stemedb keygen --cluster \
-                       --out FILE`. A node that stays alone is just started";
+            let why = "cluster_key_file: nobody can join without the key of the cluster; make one \
+                       by `stemedb keygen --cluster --out FILE`. A node that stays alone is just \
+                       started";
             return Err(CommandFailure::Usage(why.to_owned()));
         }
         let name = init(settings)?;

@@ -12,9 +12,11 @@ use serde_json::json;
 
 /// What is told of it in full.
 pub(super) const HELP: &str = "\
-Tells how much processor, memory, disk and network each node takes, from measured costs, with the formula of each figure
+Tells how much processor, memory, disk and network each node takes, from measured costs, with the \
+                               formula of each figure
 
-The costs were measured on one kind of machine (docs/sizing.md): `stemedb bench` tells how far yours differs.";
+The costs were measured on one kind of machine (docs/sizing.md): `stemedb bench` tells how far \
+                               yours differs.";
 
 /// A node is planned to be busy for so much of the time at most: the rest is for bursts, repair and
 /// the loss of another node.
@@ -75,10 +77,20 @@ pub struct SizingCommand {
     #[arg(long, value_name = "NUMBER", default_value_t = 10)]
     ingest_rate: u32,
     /// Copies of each record
-    #[arg(long, value_name = "COPIES", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=5))]
+    #[arg(
+        long,
+        value_name = "COPIES",
+        default_value_t = 2,
+        value_parser = clap::value_parser!(u32).range(1..=5)
+    )]
     replication: u32,
     /// How many nodes share the work
-    #[arg(long, value_name = "NUMBER", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        default_value_t = 3,
+        value_parser = clap::value_parser!(u32).range(1..=1_000)
+    )]
     nodes: u32,
     /// The length of a record in bytes, as JSON
     #[arg(long, value_name = "BYTES", default_value_t = 600)]
@@ -118,8 +130,10 @@ impl SizingCommand {
                     json!({"value": need.value, "unit": need.unit}),
                 )
             });
-            return Ok(console
-                .json(&json!({"records_per_node": records, "per_node": needs.collect::<serde_json::Map<_, _>>()}))?);
+            return Ok(console.json(&json!({
+                "records_per_node": records,
+                "per_node": needs.collect::<serde_json::Map<_, _>>(),
+            }))?);
         }
         let mut table = console.table(&["Each node", "", "", "How it comes about"]);
         for SizingFigure {
@@ -134,7 +148,8 @@ impl SizingCommand {
         }
         console.line(table.trim_fmt())?;
         if records > MEASURED_RECORDS_MAX {
-            let words = "No node was measured with so many records: take more nodes, or measure with yours.";
+            let words = "No node was measured with so many records: take more nodes, or measure \
+                         with yours.";
             console.line(console.paint(TextTone::Warning, words))?;
         }
         Ok(())
@@ -157,7 +172,8 @@ impl SizingCommand {
                 value: (writes * write_us + queries * costs.query_us) / 1e6 / nodes / BUSY_MAX,
                 unit: "",
                 formula: format!(
-                    "({writes} writes/s x ({} + {copies} copies x {}) us + {queries} questions/s x {} us) / {nodes} nodes, busy {} % of the time",
+                    "({writes} writes/s x ({} + {copies} copies x {}) us + {queries} questions/s \
+                     x {} us) / {nodes} nodes, busy {} % of the time",
                     costs.write_us,
                     costs.copy_us,
                     costs.query_us,
@@ -169,7 +185,8 @@ impl SizingCommand {
                 value: (costs.memory_base + records * costs.memory_record) / MIB,
                 unit: "MiB",
                 formula: format!(
-                    "{} MiB + {} records x {} bytes; as much again lets the system keep the index at hand",
+                    "{} MiB + {} records x {} bytes; as much again lets the system keep the index \
+                     at hand",
                     costs.memory_base / MIB,
                     rounded(records),
                     costs.memory_record
@@ -196,7 +213,8 @@ impl SizingCommand {
                     / nodes,
                 unit: "Mbit/s",
                 formula: format!(
-                    "({writes} writes/s x ({copies} copies + 1) x ({bytes} + {}) + {queries} questions/s x {}) bytes / {nodes} nodes",
+                    "({writes} writes/s x ({copies} copies + 1) x ({bytes} + {}) + {queries} \
+                     questions/s x {}) bytes / {nodes} nodes",
                     costs.wire_copy, costs.wire_query
                 ),
             },
@@ -205,7 +223,8 @@ impl SizingCommand {
                 value: writes * copies / nodes * on_disk * SECONDS_A_DAY / 1e9,
                 unit: "GB/day",
                 formula: format!(
-                    "{writes} writes/s x {copies} copies / {nodes} nodes x {on_disk} bytes, if it went on all day"
+                    "{writes} writes/s x {copies} copies / {nodes} nodes x {on_disk} bytes, if it \
+                     went on all day"
                 ),
             },
         ];

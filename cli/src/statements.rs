@@ -54,7 +54,12 @@ pub struct SourceCommand {
     #[arg(long, value_name = "FILE")]
     pub content: Option<PathBuf>,
     /// The class of the source: regulatory, clinical, observational, expert, community or anecdotal
-    #[arg(long = "class", value_name = "CLASS", default_value = CLASS_DEFAULT, value_parser = source_class)]
+    #[arg(
+        long = "class",
+        value_name = "CLASS",
+        default_value = CLASS_DEFAULT,
+        value_parser = source_class
+    )]
     pub source_class: SourceClass,
     /// The signing key and the time.
     #[command(flatten)]

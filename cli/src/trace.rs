@@ -212,7 +212,8 @@ pub(super) fn verify(path: &Path) -> Result<(VerifyReport, Vec<String>), Command
     }
     if trace.get("record").is_none() {
         return Err(CommandFailure::Failed(format!(
-            "{} is no trace: `stemedb trace ID --out FILE` makes one, and `assert --receipt FILE` a receipt",
+            "{} is no trace: `stemedb trace ID --out FILE` makes one, and `assert --receipt FILE` \
+             a receipt",
             path.display()
         )));
     }

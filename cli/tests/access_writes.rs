@@ -52,7 +52,10 @@ impl SentRecord {
             }),
             "vote" => json!({"subject": subject, "target": target, "weight": 1}),
             "alias" => {
-                json!({"from": subject, "to": (["open://a/other", "open://hidden", "hidden://vector"][self.variant])})
+                json!({
+                    "from": subject,
+                    "to": (["open://a/other", "open://hidden", "hidden://vector"][self.variant]),
+                })
             }
             "retraction" if self.variant == 0 => {
                 json!({"target": target, "reason": ""})

@@ -81,7 +81,16 @@ fn lines(claims: &[&str]) -> String {
         };
         let more: String = parts[4..].iter().map(|more| format!(",{more}")).collect();
         format!(
-            r#"{{"subject":"{subject}","predicate":"{predicate}","object":{{"type":"{kind}","value":{value}}},"source":"{source}"{more}}}"#
+            concat!(
+                r#"{{"subject":"{subject}","predicate":"{predicate}","#,
+                r#""object":{{"type":"{kind}","value":{value}}},"source":"{source}"{more}}}"#,
+            ),
+            subject = subject,
+            predicate = predicate,
+            kind = kind,
+            value = value,
+            source = source,
+            more = more
         ) + "\n"
     };
     claims.iter().map(line).collect()

@@ -68,7 +68,8 @@ fn an_export_is_imported_whole() {
     let imported = done(stemedb(&["import", &path("fed"), "--json", "--url", &to.url]).args(keys));
     assert_eq!(
         String::from_utf8(imported.stdout).unwrap(),
-        "{\"created\":0,\"existing\":1,\"overruled\":0,\"refused\":0,\"replaced\":0,\"without_value\":0}\n"
+        "{\"created\":0,\"existing\":1,\"overruled\":0,\"refused\":0,\
+         \"replaced\":0,\"without_value\":0}\n"
     );
     from.terminate();
     to.terminate();

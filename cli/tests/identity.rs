@@ -276,7 +276,10 @@ fn strangers_and_neighbours_get_nothing_of_a_cluster_that_goes_on() {
     );
     for why in stranger.refused() {
         assert!(
-            matches!(&why, CallError::Refused(why) if why.contains("is not a member of this cluster")),
+            matches!(
+                &why,
+                CallError::Refused(why) if why.contains("is not a member of this cluster")
+            ),
             "{why:?}"
         );
     }

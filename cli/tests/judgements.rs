@@ -422,7 +422,14 @@ fn similar_claims_are_found_at_every_node_also_after_one_was_killed() {
     ];
     let line = |(name, vector, hash)| {
         format!(
-            r#"{{"source":"eye","subject":"img://{name}","predicate":"shows","object":{{"type":"Text","value":"a face"}},"vector":{vector},"visual_hash":"{hash}"}}"#
+            concat!(
+                r#"{{"source":"eye","subject":"img://{name}","predicate":"shows","#,
+                r#""object":{{"type":"Text","value":"a face"}},"#,
+                r#""vector":{vector},"visual_hash":"{hash}"}}"#,
+            ),
+            name = name,
+            vector = vector,
+            hash = hash
         )
     };
     let file = world.cluster.folder().join("images.ndjson");

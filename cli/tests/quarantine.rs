@@ -5,8 +5,9 @@ use serde_json::Value;
 
 const NODES: usize = 3;
 const SUBJECT: &str = "bridge://north";
-const REPORT: &str = "The committee met on Tuesday and found that the new bridge over the river cannot \
-    carry lorries of more than twelve tons until its northern pier has been repaired";
+const REPORT: &str = "The committee met on Tuesday and found that the new bridge over the river \
+                      cannot carry lorries of more than twelve tons until its northern pier has \
+                      been repaired";
 
 /// A cluster with agents that have keys of their own, one of them a curator.
 struct ReviewedCluster(ProcessCluster);
@@ -164,7 +165,8 @@ fn a_watching_curator_sets_aside_copies_and_leaves_released_claims_alone() {
     expected.sort();
     assert_eq!(aside, expected);
     cluster.until_all_say(
-        "closed; open; quarantined: contradicts all others without a source, and its author has no record yet",
+        "closed; open; quarantined: contradicts all others without a source, and its author has \
+         no record yet",
     );
 
     cluster

@@ -39,7 +39,8 @@ fn sigterm_lets_requests_in_flight_finish_and_the_node_exits_with_0() {
 
     let mut stream = TcpStream::connect(server.url.strip_prefix("http://").unwrap()).unwrap();
     let request = format!(
-        "POST /v1/records HTTP/1.1\r\nhost: x\r\ncontent-type: application/x-ndjson\r\ncontent-length: {}\r\nconnection: close\r\n\r\n",
+        "POST /v1/records HTTP/1.1\r\nhost: x\r\ncontent-type: \
+         application/x-ndjson\r\ncontent-length: {}\r\nconnection: close\r\n\r\n",
         body.len()
     );
     stream.write_all(request.as_bytes()).unwrap();
@@ -551,7 +552,8 @@ fn a_client_that_waits_to_be_asked_for_its_lines_is_asked() {
     let server = NodeServer::start(folder.path(), SMALL);
     let body = lines(&[claim(&key(1), "expect://x", "n", "1", 1)]);
     let mut stream = TcpStream::connect(server.url.strip_prefix("http://").unwrap()).unwrap();
-    let head = "POST /v1/records HTTP/1.1\r\nhost: x\r\nexpect: 100-continue\r\ntransfer-encoding: chunked\r\n\r\n";
+    let head = "POST /v1/records HTTP/1.1\r\nhost: x\r\nexpect: \
+                100-continue\r\ntransfer-encoding: chunked\r\n\r\n";
     stream.write_all(head.as_bytes()).unwrap();
     let mut asked = [0; 25];
     stream.read_exact(&mut asked).unwrap();

@@ -104,7 +104,8 @@ fn changes(what: &str, made: &[ChurnOutcome]) {
         .unwrap_or(0);
     let took = made.iter().map(|change| change.took).max().unwrap_or(0) as f64 / 1e6;
     println!(
-        "{what}: {} times, {moved} copies moved ({least} at least), at most {tables} tables, {in_transit} homes in transit, {took:.1} s",
+        "{what}: {} times, {moved} copies moved ({least} at least), at most {tables} tables, \
+         {in_transit} homes in transit, {took:.1} s",
         made.len()
     );
 }
@@ -127,7 +128,8 @@ fn sizes() {
         let least = loads.iter().min().unwrap_or(&0);
         let most = loads.iter().max().unwrap_or(&0);
         println!(
-            "{machines} members: state {} bytes, command with a table {} bytes, {least} to {most} homes a node",
+            "{machines} members: state {} bytes, command with a table {} bytes, {least} to {most} \
+             homes a node",
             state.encode().len(),
             ControlCommand::SetTable(table.clone()).encode().len(),
         );

@@ -198,7 +198,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn stores_never_exceed_the_rate(takes in prop::collection::vec(0_u64..100_000, 1..50), rate in 1_000_u64..1_000_000) {
+        fn stores_never_exceed_the_rate(
+            takes in prop::collection::vec(0_u64..100_000, 1..50),
+            rate in 1_000_u64..1_000_000,
+        ) {
             let mut pace = StorePace::new(rate);
             let mut now = Millis(0);
             for taken in &takes {

@@ -540,7 +540,12 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
-    fn just_the_symmetric_difference_travels(common in numbers(), a in numbers(), b in numbers(), cutoff in 0..22_000_u64) {
+    fn just_the_symmetric_difference_travels(
+        common in numbers(),
+        a in numbers(),
+        b in numbers(),
+        cutoff in 0..22_000_u64,
+    ) {
         let mut me = held(common.iter().chain(&a).copied());
         let mut peer = held(b.iter().chain(&common).copied());
         check_repair(&mut me, &mut peer, at(cutoff));
@@ -548,7 +553,12 @@ proptest! {
 
     #[test]
     fn two_forms_of_a_record_become_one(
-        common in numbers(), forms in prop::collection::btree_map(0..500_u64, ((0..900_u64, 0..3_u8), (0..900_u64, 0..3_u8)), 0..40),
+        common in numbers(),
+        forms in prop::collection::btree_map(
+            0..500_u64,
+            ((0..900_u64, 0..3_u8), (0..900_u64, 0..3_u8)),
+            0..40,
+        ),
     ) {
         let mut me = held(common.clone());
         let mut peer = held(common);
@@ -564,7 +574,11 @@ proptest! {
     }
 
     #[test]
-    fn a_synced_replica_has_all_that_the_peer_has(a in numbers(), b in numbers(), lost in any::<u32>()) {
+    fn a_synced_replica_has_all_that_the_peer_has(
+        a in numbers(),
+        b in numbers(),
+        lost in any::<u32>(),
+    ) {
         let mut me = held(a);
         let mut peer = held(b);
         let is_lost = |id: &RecordId| lost >> (id.0[7] % 32) & 1 == 1;

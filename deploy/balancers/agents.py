@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
-"""Two agents use a cluster as their memory while one of its machines is killed, and count the calls that fail.
+"""Two agents use a cluster as their memory while one of its machines is killed, and count the calls
+that fail.
 
-Three nodes, a server for agents (`stemedb mcp --http`) beside each, and nginx in front of all six: with deploy/nginx/stemedb.conf for
-the nodes. One agent speaks to nginx, the other one to a server of its own over its standard input and output. Both remember and ask in
-turn, with the official client of the Model Context Protocol. Exits 1 if a call fails; 30 s.
+Three nodes, a server for agents (`stemedb mcp --http`) beside each, and nginx in front of all six:
+with deploy/nginx/stemedb.conf for the nodes. One agent speaks to nginx, the other one to a server
+of its own over its standard input and output. Both remember and ask in turn, with the official
+client of the Model Context Protocol. Exits 1 if a call fails; 30 s.
 
 Wants nginx, openssl, and `mcp` from PyPI. A node that is built already can be named with STEMEDB.
 """
@@ -20,7 +22,17 @@ from pathlib import Path
 from mcp import Client, StdioServerParameters
 
 sys.path += [str(Path(__file__).resolve().parent), str(Path(__file__).resolve().parents[1])]
-from nodes import HOST, Cluster, Processes, fail, find_stemedb, free_ports, say, until  # it is in the folder above
+# `nodes` is in the folder that was just added to the path.
+from nodes import (
+    HOST,
+    Cluster,
+    Processes,
+    fail,
+    find_stemedb,
+    free_ports,
+    say,
+    until,
+)
 from run import start_nginx  # it is in this folder
 
 NODES = 3
@@ -31,8 +43,14 @@ CALLS = 400  # of each agent; the machine is killed after a quarter of them
 def upstream(port: int, servers: list[int]) -> str:
     """What nginx needs to pass agents on to the servers."""
     listed = " ".join(f"server {HOST}:{server} max_fails=1 fail_timeout=2s;" for server in servers)
-    tried = "proxy_next_upstream error timeout http_502 http_503 non_idempotent; proxy_connect_timeout 1s;"
-    place = f"location /mcp {{ proxy_pass http://agents; proxy_buffering off; proxy_set_header Host $host; {tried} }}"
+    tried = (
+        "proxy_next_upstream error timeout http_502 http_503 non_idempotent; "
+        "proxy_connect_timeout 1s;"
+    )
+    place = (
+        "location /mcp { proxy_pass http://agents; proxy_buffering off; "
+        f"proxy_set_header Host $host; {tried} }}"
+    )
     return f"upstream agents {{ {listed} }} server {{ listen {HOST}:{port}; {place} }}"
 
 
@@ -67,15 +85,27 @@ async def main() -> None:
     program, nginx = find_stemedb(), shutil.which("nginx", path="/usr/sbin:/usr/bin:/usr/local/bin")
     if not nginx:
         fail("no nginx: apt-get install nginx")
-    with tempfile.TemporaryDirectory(prefix="stemedb-agents-") as work, Processes(Path(work)) as processes:
+    with (
+        tempfile.TemporaryDirectory(prefix="stemedb-agents-") as work,
+        Processes(Path(work)) as processes,
+    ):
         cluster = Cluster(program, processes, NODES)
         cluster.found()
         front, *servers = free_ports(1 + NODES)
         door = start_nginx(nginx, processes, cluster, others=upstream(front, servers))
-        serve = ["mcp", "--url", f"https://{HOST}:{door.port}", "--ca", str(door.certificate), "--key-dir", f"{work}/keys"]
+        serve = [
+            "mcp",
+            "--url",
+            f"https://{HOST}:{door.port}",
+            "--ca",
+            str(door.certificate),
+            "--key-dir",
+            f"{work}/keys",
+        ]
         for number, port in enumerate(servers, 1):
             processes.start(f"agents-{number}", [program, *serve, "--http", f"{HOST}:{port}"])
-            until("the server listens", partial(refuses, port), processes)  # the first one makes the key
+            # The first one makes the key.
+            until("the server listens", partial(refuses, port), processes)
         own = StdioServerParameters(command=str(program), args=[*serve, "--name", "ann"])
         async with Client(own) as ann, Client(f"http://{HOST}:{front}/mcp") as bob:
             reached = asyncio.Event()

@@ -1,21 +1,24 @@
 #!/usr/bin/env bash
-# Tries the image and docker-compose.yml: one cluster with keys from its beginning, a claim written by one node and read from
-# another, both by way of nginx, a node killed, the claim read and another one written without it, Prometheus noticing, the node
-# back. Then a cluster that began without keys, which stays open until somebody closes it. Then the pilot's one node.
+# Tries the image and docker-compose.yml: one cluster with keys from its beginning, a claim written
+# by one node and read from another, both by way of nginx, a node killed, the claim read and another
+# one written without it, Prometheus noticing, the node back. Then a cluster that began without
+# keys, which stays open until somebody closes it. Then the pilot's one node.
 #
 #   deploy/compose/run.sh [--skip-without-docker]
 #
-# Wants docker with compose, cargo, debootstrap and root. No image is pulled: the binary is built here, nginx and Prometheus are
-# Debian's, and Grafana, which Debian has not, is left out. A static binary that is built already can be named with STEMEDB, an
-# image of `deploy/debian.sh` with STEMEDB_DEBIAN. Containers, volumes, networks and images are removed at the end. Exits 1 if something
-# fails or is missing; with --skip-without-docker a machine without docker is no failure.
+# Wants docker with compose, cargo, debootstrap and root. No image is pulled: the binary is built
+# here, nginx and Prometheus are Debian's, and Grafana, which Debian has not, is left out. A static
+# binary that is built already can be named with STEMEDB, an image of `deploy/debian.sh` with
+# STEMEDB_DEBIAN. Containers, volumes, networks and images are removed at the end. Exits 1 if
+# something fails or is missing; with --skip-without-docker a machine without docker is no failure.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 readonly PATIENCE_S=120
 readonly BINARY=target/image/stemedb
 readonly PILOT=deploy/compose/single-node.yml
-export COMPOSE_PROJECT_NAME="stemedb-try-$$" STEMEDB_IMAGE="stemedb-try-$$" STEMEDB_SUBNET="${STEMEDB_SUBNET:-10.181.81}"
+export COMPOSE_PROJECT_NAME="stemedb-try-$$" STEMEDB_IMAGE="stemedb-try-$$" \
+    STEMEDB_SUBNET="${STEMEDB_SUBNET:-10.181.81}"
 export STEMEDB_PUBLISH="${STEMEDB_PUBLISH:-127.0.81.1}" # beside a cluster that runs already
 
 source deploy/trial.sh
@@ -33,7 +36,8 @@ case "${1:-}" in
     *) fail "there is no $1; see --help" ;;
 esac
 command -v docker >/dev/null || missing "there is no docker"
-docker info >/dev/null 2>&1 || missing "docker does not answer: does its daemon run, and may you talk to it?"
+docker info >/dev/null 2>&1 ||
+    missing "docker does not answer: does its daemon run, and may you talk to it?"
 if docker compose version >/dev/null 2>&1; then program=(docker compose)
 elif command -v docker-compose >/dev/null; then program=(docker-compose)
 else missing "there is no docker compose"; fi
@@ -78,7 +82,8 @@ counts() {
     answer=$(curl --silent --data-urlencode "query=$2" "http://$STEMEDB_PUBLISH:9090/api/v1/query")
     [[ "$answer" == *"\"$1\"]"* ]]
 }
-readonly NODES_UP='sum(up{job="stemedb"})' CERTIFICATES='count(probe_ssl_earliest_cert_expiry > time())'
+readonly NODES_UP='sum(up{job="stemedb"})' \
+    CERTIFICATES='count(probe_ssl_earliest_cert_expiry > time())'
 readonly BALANCER="http://$STEMEDB_PUBLISH:18180"
 at() { echo "http://$STEMEDB_SUBNET.1$1:18180"; }
 claim() { "$BINARY" assert --url "$1" --key "$keys/key" "try://compose" "$2" "$3" >/dev/null; }
@@ -91,7 +96,8 @@ reads() {
 # Whether a question to nginx gets this status; more arguments are curl's.
 answers() {
     local status
-    status=$(curl --silent --output /dev/null --write-out '%{http_code}' "${@:2}" "$BALANCER/v1/query?subject=try://compose")
+    status=$(curl --silent --output /dev/null --write-out '%{http_code}' "${@:2}" \
+        "$BALANCER/v1/query?subject=try://compose")
     [[ "$status" == "$1" ]]
 }
 start() {
@@ -109,10 +115,14 @@ say "nobody gets in without a key; one command shows that of operators"
 until_holds "nginx answers 401" answers 401
 STEMEDB_ACCESS_KEY=$(compose exec -T node-1 /stemedb key show)
 export STEMEDB_ACCESS_KEY
-answers 200 --header "Authorization: Bearer $STEMEDB_ACCESS_KEY" || fail "nginx does not take the key of operators"
+answers 200 --header "Authorization: Bearer $STEMEDB_ACCESS_KEY" ||
+    fail "nginx does not take the key of operators"
 compose exec -T node-1 /stemedb key list
 # Prometheus' own image runs as nobody, that of Debian as root.
-nobody_reads() { docker run --rm --user 65534 --volume "${COMPOSE_PROJECT_NAME}_$1:/keys:ro" "$STEMEDB_DEBIAN" test -r "/keys/$2"; }
+nobody_reads() {
+    docker run --rm --user 65534 --volume "${COMPOSE_PROJECT_NAME}_$1:/keys:ro" "$STEMEDB_DEBIAN" \
+        test -r "/keys/$2"
+}
 nobody_reads prometheus-key prometheus.key || fail "Prometheus cannot read its key"
 ! nobody_reads cluster-key operators.key || fail "others may read the key of operators"
 
@@ -123,7 +133,8 @@ reads "$(at 3)" first Sucre
 reads "$BALANCER" first Sucre
 curl --silent --show-error --fail --insecure "https://$STEMEDB_PUBLISH:18443/v1/ready" >/dev/null
 
-say "node-1 is killed: clients of nginx have the claim, and write another one; Prometheus misses a node"
+say "node-1 is killed: clients of nginx have the claim, and write another one;" \
+    "Prometheus misses a node"
 compose kill node-1
 reads "$BALANCER" first Sucre
 claim "$BALANCER" second Potosi
@@ -133,13 +144,15 @@ say "node-1 is back, and knows both; all keys are the old ones"
 start
 reads "$(at 1)" first Sucre
 reads "$(at 1)" second Potosi
-[[ "$(compose exec -T node-1 /stemedb key show)" == "$STEMEDB_ACCESS_KEY" ]] || fail "there is another key of operators"
+[[ "$(compose exec -T node-1 /stemedb key show)" == "$STEMEDB_ACCESS_KEY" ]] ||
+    fail "there is another key of operators"
 compose down --volumes --timeout 1 >/dev/null 2>&1
 unset STEMEDB_ACCESS_KEY
 
 say "a cluster that began before there were keys stays open, and says so"
 compose run --rm cluster-key >/dev/null
-docker run --rm --volume "${COMPOSE_PROJECT_NAME}_cluster-key:/keys" "$STEMEDB_DEBIAN" rm /keys/operators.key
+docker run --rm --volume "${COMPOSE_PROJECT_NAME}_cluster-key:/keys" "$STEMEDB_DEBIAN" \
+    rm /keys/operators.key
 start
 compose logs --no-color operators-key | grep "stays open" || fail "it does not say that it is open"
 claim "$BALANCER" first Sucre

@@ -1,8 +1,12 @@
-# One node, for a pilot. It is open to this machine, until `stemedb key create NAME --root` in the container:
+# One node, for a pilot. It is open to this machine, until `stemedb key create NAME --root` in the
+# container:
 #
-#   docker compose -f deploy/compose/single-node.yml up -d --wait     then http://127.0.0.1:18180/docs
+#   docker compose -f deploy/compose/single-node.yml up -d --wait
+#       then http://127.0.0.1:18180/docs
 #
-# Operators work inside of the container: docker compose -f deploy/compose/single-node.yml exec node /stemedb status
+# Operators work inside of the container:
+#
+#   docker compose -f deploy/compose/single-node.yml exec node /stemedb status
 services:
   node:
     image: ${STEMEDB_IMAGE:-stemedb}

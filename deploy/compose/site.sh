@@ -1,6 +1,6 @@
 #!/bin/sh
-# Puts the server of deploy/nginx/stemedb.conf in place. From 1.25.1 on nginx wants HTTP/2 switched on by a line of its own. The image
-# of nginx runs this before nginx.
+# Puts the server of deploy/nginx/stemedb.conf in place. From 1.25.1 on nginx wants HTTP/2 switched
+# on by a line of its own. The image of nginx runs this before nginx.
 set -eu
 version=$(nginx -v 2>&1 | sed 's/.*nginx\///; s/[^0-9.].*//')
 change=

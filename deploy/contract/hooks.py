@@ -1,10 +1,12 @@
-"""What schemathesis cannot know of itself: how to sign, what NDJSON is, and what the node already holds.
+"""What schemathesis cannot know of itself: how to sign, what NDJSON is, and what the node
+already holds.
 
-Only cases that are meant to be valid are touched; what schemathesis breaks on purpose goes out as it made it. Of the
-valid ones some stay unsigned, so that refusals are seen too. The choices are drawn from a fixed seed.
+Only cases that are meant to be valid are touched; what schemathesis breaks on purpose goes out as
+it made it. Of the valid ones some stay unsigned, so that refusals are seen too. The choices are
+drawn from a fixed seed.
 
-`CONTRACT_URL` and `CONTRACT_ADMIN_URL` name the two listeners of the node; what was answered how often is written to
-`CONTRACT_TALLY` at the end, one `METHOD PATH STATUS COUNT` a line.
+`CONTRACT_URL` and `CONTRACT_ADMIN_URL` name the two listeners of the node; what was answered how
+often is written to `CONTRACT_TALLY` at the end, one `METHOD PATH STATUS COUNT` a line.
 """
 
 import atexit
@@ -35,8 +37,11 @@ tally = collections.Counter()
 
 
 def signed(body, kind):
-    """The envelope of a body, signed by one to three keys, and its id; None if it has no canonical bytes."""
-    keys = sorted(draws.sample(KEYS, draws.randint(1, len(KEYS))), key=lambda key: key.verify_key.encode())
+    """The envelope of a body, signed by one to three keys, and its id; None if it has no
+    canonical bytes."""
+    keys = sorted(
+        draws.sample(KEYS, draws.randint(1, len(KEYS))), key=lambda key: key.verify_key.encode()
+    )
     body = {name: value for name, value in body.items() if name not in ("authors", "signatures")}
     body |= {"kind": kind, "v": 1, "authors": [key.verify_key.encode().hex() for key in keys]}
     try:
@@ -44,7 +49,11 @@ def signed(body, kind):
     except (rfc8785.CanonicalizationError, UnicodeError):
         return None
     signatures = [
-        {"agent_id": key.verify_key.encode().hex(), "signature": key.sign(TAG + digest).signature.hex()} for key in keys
+        {
+            "agent_id": key.verify_key.encode().hex(),
+            "signature": key.sign(TAG + digest).signature.hex(),
+        }
+        for key in keys
     ]
     return body | {"signatures": signatures}, digest.hex()
 
@@ -72,13 +81,18 @@ def vote(target):
 
 def alias():
     """The envelope of an alias, and its id."""
-    return signed({"timestamp": 7, "from": f"alias {draws.random()}", "to": draws.choice(SUBJECTS)}, "alias")
+    return signed(
+        {"timestamp": 7, "from": f"alias {draws.random()}", "to": draws.choice(SUBJECTS)}, "alias"
+    )
 
 
 def post(url, path, body):
     """Sends JSON past schemathesis."""
     request = urllib.request.Request(
-        url + path, data=json.dumps(body).encode(), headers={"Content-Type": "application/json"}, method="POST"
+        url + path,
+        data=json.dumps(body).encode(),
+        headers={"Content-Type": "application/json"},
+        method="POST",
     )
     with urllib.request.urlopen(request, timeout=10) as response:
         return response.status
@@ -105,7 +119,9 @@ def sign_body(case, kind):
     if again < 0.05 and kind == "assertion":
         case.body = erased()[0]
     elif again < 0.15 and stored:
-        case.body = next((envelope for envelope, _ in reversed(stored) if envelope["kind"] == kind), case.body)
+        case.body = next(
+            (envelope for envelope, _ in reversed(stored) if envelope["kind"] == kind), case.body
+        )
     elif again < 0.75 and isinstance(case.body, dict):
         made = signed(case.body, kind)
         if made:
@@ -115,10 +131,13 @@ def sign_body(case, kind):
 
 
 def send_lines(case):
-    """One to a few lines: claims, votes and aliases, new, old and erased, and now and then one that is none."""
+    """One to a few lines: claims, votes and aliases, new, old and erased, and now and then one that
+    is none."""
     lines = []
     for _ in range(draws.randint(1, LINES_MAX)):
-        made = draws.choice([claim(str(draws.random())), vote(erased()[1]), alias(), erased(), *stored[-2:], None])
+        made = draws.choice(
+            [claim(str(draws.random())), vote(erased()[1]), alias(), erased(), *stored[-2:], None]
+        )
         if made:
             stored.append(made)
         lines.append(json.dumps(made[0]) if made else str(case.body))
@@ -164,7 +183,8 @@ def after_call(context, case, response):
 
 @schemathesis.check
 def signature_conformance(ctx, response, case):
-    """What was signed as the documents say may be refused for what it says, never for its signature."""
+    """What was signed as the documents say may be refused for what it says, never for
+    its signature."""
     if case.id in signed_here and response.status_code == 422:
         assert response.json()["code"] != "bad_signature", response.json()
 

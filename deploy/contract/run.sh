@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Holds a running node to its OpenAPI documents with schemathesis: deploy/contract/run.sh [EXAMPLES], 40 an operation by
-# default, which takes about a minute. Exits 1 on a 5xx, an undocumented status, media type or header, a body of
-# another shape, a panic, or a success that was never seen.
+# Holds a running node to its OpenAPI documents with schemathesis:
+# deploy/contract/run.sh [EXAMPLES], 40 an operation by default, which takes about a minute. Exits 1
+# on a 5xx, an undocumented status, media type or header, a body of another shape, a panic, or a
+# success that was never seen.
 #
-# Wants cargo and python3 with pip; what it installs and builds stays in target/. A node that is built already can be
-# named with STEMEDB, another place for the Python packages with CONTRACT_VENV.
+# Wants cargo and python3 with pip; what it installs and builds stays in target/. A node that is
+# built already can be named with STEMEDB, another place for the Python packages with CONTRACT_VENV.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -12,11 +13,15 @@ readonly EXAMPLES="${1:-40}"
 readonly SEED=1
 readonly VENV="${CONTRACT_VENV:-target/contract-venv}"
 # Each check is a promise of the documents. Left out:
-#   positive_data_acceptance: a body of the right shape is refused all the same if its signature is wrong, its times are
-#     in the wrong order, or a text holds a control character; JSON Schema cannot say that.
-#   negative_data_rejection: a parameter that schemathesis breaks by leaving it empty or doubling it may be well-formed.
-#   unsupported_method, missing_required_header, ignored_auth and the like: about things these documents do not promise.
-readonly CHECKS=not_a_server_error,status_code_conformance,content_type_conformance,response_headers_conformance,response_schema_conformance,signature_conformance
+#   positive_data_acceptance: a body of the right shape is refused all the same if its signature is
+#     wrong, its times are in the wrong order, or a text holds a control character; JSON Schema
+#     cannot say that.
+#   negative_data_rejection: a parameter that schemathesis breaks by leaving it empty or doubling it
+#     may be well-formed.
+#   unsupported_method, missing_required_header, ignored_auth and the like: about things these
+#     documents do not promise.
+readonly CHECKS=not_a_server_error,status_code_conformance,content_type_conformance,\
+response_headers_conformance,response_schema_conformance,signature_conformance
 # A run that never saw these would prove little.
 readonly SEEN="
 POST /v1/assert 201
@@ -57,7 +62,8 @@ finish() {
 }
 trap finish EXIT
 
-"$STEMEDB" serve --data-dir "$work/data" --bind-addr 127.0.0.1:0 --admin-addr 127.0.0.1:0 >"$work/out" 2>"$work/err" &
+"$STEMEDB" serve --data-dir "$work/data" --bind-addr 127.0.0.1:0 --admin-addr 127.0.0.1:0 \
+    >"$work/out" 2>"$work/err" &
 node=$!
 listener() { sed -n "s/^ *$1  *\(http[^ ]*\).*/\1/p" "$work/out"; }
 for _ in $(seq 100); do
@@ -66,16 +72,19 @@ for _ in $(seq 100); do
     sleep 0.1
 done
 CONTRACT_URL=$(listener clients) CONTRACT_ADMIN_URL=$(listener admin)
-[[ -n "$CONTRACT_URL" && -n "$CONTRACT_ADMIN_URL" ]] || fail "the node does not say where it listens: $(cat "$work/out")"
+[[ -n "$CONTRACT_URL" && -n "$CONTRACT_ADMIN_URL" ]] ||
+    fail "the node does not say where it listens: $(cat "$work/out")"
 "$STEMEDB" import examples/countries/countries.ndjson.gz --sources examples/countries/sources.toml \
     --key-dir "$work/keys" --url "$CONTRACT_URL" 2>&1 | tail -1
 
 export CONTRACT_URL CONTRACT_ADMIN_URL CONTRACT_TALLY="$work/tally"
-schemathesis="$(cd "$VENV/bin" && pwd)/schemathesis" # it is run in $work, since it leaves a folder where it is run
+# it is run in $work, since it leaves a folder where it is run
+schemathesis="$(cd "$VENV/bin" && pwd)/schemathesis"
 export PYTHONPATH="$PWD/deploy/contract" PYTHONDONTWRITEBYTECODE=1 SCHEMATHESIS_HOOKS=hooks
 failed=0
 for url in "$CONTRACT_URL" "$CONTRACT_ADMIN_URL"; do
-    (cd "$work" && "$schemathesis" run "$url/v1/openapi.json" --url "$url" --phases examples,coverage,fuzzing,stateful \
+    (cd "$work" && "$schemathesis" run "$url/v1/openapi.json" --url "$url" \
+        --phases examples,coverage,fuzzing,stateful \
         --checks "$CHECKS" --max-examples "$EXAMPLES" --seed "$SEED" --generation-database none \
         --suppress-health-check all --continue-on-failure --no-color) || failed=1
 done

@@ -1,9 +1,11 @@
-# Envoy in front of the nodes of StemeDB: TLS and HTTP/2 outside, HTTP/2 inside. Tried with Envoy 1.40.
+# Envoy in front of the nodes of StemeDB: TLS and HTTP/2 outside, HTTP/2 inside. Tried with Envoy
+# 1.40.
 #
-# Change what stands in these places: the nodes (at the end), the certificate. `just balancers` restarts a cluster behind
-# this very file and counts what clients notice.
+# Change what stands in these places: the nodes (at the end), the certificate. `just balancers`
+# restarts a cluster behind this very file and counts what clients notice.
 #
-# Wherever a time or a size follows a setting of the nodes, the setting is named (docs/settings.toml): change both.
+# Wherever a time or a size follows a setting of the nodes, the setting is named
+# (docs/settings.toml): change both.
 
 # Envoy's own administration: for this machine alone.
 admin:
@@ -13,19 +15,22 @@ overload_manager:
   resource_monitors:
     - name: envoy.resource_monitors.global_downstream_max_connections
       typed_config:
-        "@type": type.googleapis.com/envoy.extensions.resource_monitors.downstream_connections.v3.DownstreamConnectionsConfig
+        "@type": "type.googleapis.com/envoy.extensions.resource_monitors.downstream_connections.\
+          v3.DownstreamConnectionsConfig"
         max_active_downstream_connections: 20000
 
 static_resources:
   listeners:
     - name: clients
       address: {socket_address: {address: 0.0.0.0, port_value: 443}}
-      per_connection_buffer_limit_bytes: 262144 # one envelope, so that a second node can be sent all of it
+      # one envelope, so that a second node can be sent all of it
+      per_connection_buffer_limit_bytes: 262144
       filter_chains:
         - transport_socket:
             name: envoy.transport_sockets.tls
             typed_config:
-              "@type": type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.DownstreamTlsContext
+              "@type":
+                type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.DownstreamTlsContext
               common_tls_context:
                 alpn_protocols: [h2, http/1.1]
                 tls_params: {tls_minimum_protocol_version: TLSv1_2}
@@ -35,7 +40,8 @@ static_resources:
           filters:
             - name: envoy.filters.network.http_connection_manager
               typed_config:
-                "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+                "@type": "type.googleapis.com/envoy.extensions.\
+                  filters.network.http_connection_manager.v3.HttpConnectionManager"
                 stat_prefix: clients
                 use_remote_address: true
                 normalize_path: true # or /v1/x/../admin would pass the rule below
@@ -50,7 +56,8 @@ static_resources:
                   initial_stream_window_size: 65536
                   initial_connection_window_size: 1048576
                 http_filters:
-                  # A request is sent on when it is whole, so a slow client holds no node. One envelope: http.body_bytes_max.
+                  # A request is sent on when it is whole, so a slow client holds no node. One
+                  # envelope: http.body_bytes_max.
                   - name: envoy.filters.http.buffer
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.buffer.v3.Buffer
@@ -59,11 +66,13 @@ static_resources:
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
                       suppress_envoy_headers: true
-                # What Envoy itself has to say has the form of every other problem. Clients of a node know one status for
-                # "later", 503 with Retry-After, so that is what they get.
+                # What Envoy itself has to say has the form of every other problem. Clients of a
+                # node know one status for "later", 503 with Retry-After, so that is what they get.
                 local_reply_config:
                   mappers:
-                    - filter: {status_code_filter: {comparison: {op: GE, value: {default_value: 500, runtime_key: unused}}}}
+                    - filter:
+                        status_code_filter:
+                          comparison: {op: GE, value: {default_value: 500, runtime_key: unused}}
                       status_code: 503
                       headers_to_add:
                         - header: {key: retry-after, value: "1"}
@@ -77,41 +86,47 @@ static_resources:
                       detail: no node answered this request; sending it again is safe
                 route_config:
                   name: stemedb
-                  # The pages under /docs load what they need from here, and are not to be framed; answers in JSON are
-                  # never pages.
+                  # The pages under /docs load what they need from here, and are not to be framed;
+                  # answers in JSON are never pages.
                   response_headers_to_add:
                     - header: {key: strict-transport-security, value: max-age=31536000}
                     - header:
                         key: content-security-policy
-                        value: "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'"
+                        value: >-
+                          default-src 'self'; style-src 'self' 'unsafe-inline';
+                          img-src 'self' data:; frame-ancestors 'none'
                     - header: {key: x-content-type-options, value: nosniff}
                     - header: {key: referrer-policy, value: no-referrer}
                   virtual_hosts:
                     - name: stemedb
                       domains: ["*"]
-                      # What one node did not do, another one does. Writes too: a record sent twice is one record. A node
-                      # that is at its limit answers 503 as well; three tries in all keep that from multiplying.
+                      # What one node did not do, another one does. Writes too: a record sent twice
+                      # is one record. A node that is at its limit answers 503 as well; three tries
+                      # in all keep that from multiplying.
                       retry_policy:
                         retry_on: connect-failure,refused-stream,reset,gateway-error
                         num_retries: 2
-                        # A node answers a write within write.deadline_ms (5s), with 503 if need be, and a read waits for
-                        # other nodes no longer than read.deadline_ms (2s). Who is silent for longer hangs.
+                        # A node answers a write within write.deadline_ms (5s), with 503 if need be,
+                        # and a read waits for other nodes no longer than read.deadline_ms (2s). Who
+                        # is silent for longer hangs.
                         per_try_timeout: 6s
                         retry_host_predicate: &another_node
                           - name: envoy.retry_host_predicates.previous_hosts
                             typed_config:
-                              "@type": type.googleapis.com/envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate
+                              "@type": "type.googleapis.com/envoy.extensions.\
+                                retry.host.previous_hosts.v3.PreviousHostsPredicate"
                         host_selection_retry_max_attempts: 5
                       routes:
-                        # Metrics are those of one node and are fetched there. Administration is on another port of the
-                        # nodes; this stands here for the day on which somebody writes that port below.
+                        # Metrics are those of one node and are fetched there. Administration is on
+                        # another port of the nodes; this stands here for the day on which somebody
+                        # writes that port below.
                         - match: {prefix: /v1/admin}
                           direct_response: {status: 404}
                         - match: {prefix: /metrics}
                           direct_response: {status: 404}
-                        # All records in, or out, a line each: as long as they like, passed on as they come. Once lines
-                        # have been sent on there is no second try: the client sees the end, and sends again what was not
-                        # acknowledged.
+                        # All records in, or out, a line each: as long as they like, passed on as
+                        # they come. Once lines have been sent on there is no second try: the client
+                        # sees the end, and sends again what was not acknowledged.
                         - match: {path: /v1/records}
                           route:
                             cluster: stemedb
@@ -123,18 +138,24 @@ static_resources:
                               host_selection_retry_max_attempts: 5
                           typed_per_filter_config:
                             envoy.filters.http.buffer:
-                              "@type": type.googleapis.com/envoy.extensions.filters.http.buffer.v3.BufferPerRoute
+                              "@type": "type.googleapis.com/envoy.extensions.filters.http.buffer.\
+                                v3.BufferPerRoute"
                               disabled: true
                         # Events as they happen; nothing may happen for long.
                         - match: {path: /v1/feed}
-                          route: {cluster: stemedb, timeout: 0s, idle_timeout: 3600s, retry_policy: *stream}
+                          route:
+                            cluster: stemedb
+                            timeout: 0s
+                            idle_timeout: 3600s
+                            retry_policy: *stream
                         # The text of a source has up to 1.2 MiB, in JSON up to twice that.
                         - match: {path: /v1/sources}
                           route: {cluster: stemedb, timeout: 12s}
                           request_body_buffer_limit: 2621440
                           typed_per_filter_config:
                             envoy.filters.http.buffer:
-                              "@type": type.googleapis.com/envoy.extensions.filters.http.buffer.v3.BufferPerRoute
+                              "@type": "type.googleapis.com/envoy.extensions.filters.http.buffer.\
+                                v3.BufferPerRoute"
                               buffer: {max_request_bytes: 2621440}
                         - match: {prefix: /}
                           route: {cluster: stemedb, timeout: 12s}
@@ -151,11 +172,13 @@ static_resources:
             http2_protocol_options:
               # A machine that is gone says nothing, so it is asked.
               connection_keepalive: {interval: 2s, timeout: 2s}
-      # Where the nodes speak HTTPS, take this out of its comment. The certificates of all nodes have to name `stemedb`, too.
+      # Where the nodes speak HTTPS, take this out of its comment. The certificates of all nodes
+      # have to name `stemedb`, too.
       # transport_socket:
       #   name: envoy.transport_sockets.tls
       #   typed_config:
-      #     "@type": type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext
+      #     "@type":
+      #       type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext
       #     common_tls_context:
       #       alpn_protocols: [h2]
       #       validation_context:
@@ -179,18 +202,20 @@ static_resources:
         base_ejection_time: 2s
         max_ejection_time: 10s
         max_ejection_percent: 34
-      # With one node left it gets everything. Only if none is ready are all asked: their answers say what is wrong.
+      # With one node left it gets everything. Only if none is ready are all asked: their answers
+      # say what is wrong.
       common_lb_config:
         healthy_panic_threshold: {value: 1}
-      # As many as three nodes take (http.inflight_requests_max). When a node dies all that it had is tried again at once;
-      # by default Envoy lets three tries through and fails the others.
+      # As many as three nodes take (http.inflight_requests_max). When a node dies all that it had
+      # is tried again at once; by default Envoy lets three tries through and fails the others.
       circuit_breakers:
         thresholds:
           - max_connections: 1024
             max_pending_requests: 3072
             max_requests: 3072
             max_retries: 3072
-      # The nodes, at the port for clients (bind_addr). Never 18181: that port erases claims, and is for operators alone.
+      # The nodes, at the port for clients (bind_addr). Never 18181: that port erases claims, and is
+      # for operators alone.
       load_assignment:
         cluster_name: stemedb
         endpoints:

@@ -1,4 +1,5 @@
-"""What happens to files that no program wrote: blocks that are old, lost or elsewhere, and disks that lose power or room."""
+"""What happens to files that no program wrote: blocks that are old, lost or elsewhere, and disks
+that lose power or room."""
 
 import contextlib
 import random
@@ -20,9 +21,14 @@ def segments(folder: Path) -> list[Path]:
 
 
 def put_back(path: Path, old: bytes, step: int) -> int:
-    """Writes every `step`th block that changed since `old` was read as it was then. Returns how many."""
+    """Writes every `step`th block that changed since `old` was read as it was then. Returns
+    how many."""
     now = path.read_bytes()
-    changed = [at for at in range(0, min(len(old), len(now)), BLOCK) if old[at : at + BLOCK] != now[at : at + BLOCK]]
+    changed = [
+        at
+        for at in range(0, min(len(old), len(now)), BLOCK)
+        if old[at : at + BLOCK] != now[at : at + BLOCK]
+    ]
     overwrite(path, {at: old[at : at + BLOCK] for at in changed[::step]})
     return len(changed[::step])
 
@@ -31,7 +37,11 @@ def shuffle(path: Path, step: int, chance: random.Random) -> int:
     """Writes another block of the file over every `step`th. Returns how many."""
     content = path.read_bytes()
     starts = range(0, len(content) - BLOCK + 1, BLOCK)
-    elsewhere = {at: chance.choice([other for other in starts if other != at]) for at in starts[::step] if len(starts) > 1}
+    elsewhere = {
+        at: chance.choice([other for other in starts if other != at])
+        for at in starts[::step]
+        if len(starts) > 1
+    }
     overwrite(path, {at: content[other : other + BLOCK] for at, other in elsewhere.items()})
     return len(elsewhere)
 
@@ -61,7 +71,8 @@ def damage_middle(path: Path) -> Callable[[], None]:
 
 
 def misplace_frame(path: Path) -> bool:
-    """Writes a whole record, with its checksum, over another one of the same length. Returns whether there are two such."""
+    """Writes a whole record, with its checksum, over another one of the same length. Returns
+    whether there are two such."""
     content = path.read_bytes()
     by_length: dict[int, int] = {}
     for at, length in records(content):
@@ -94,7 +105,8 @@ def overwrite(path: Path, changes: dict[int, bytes]) -> None:
 
 
 class Disk:
-    """A disk in a file, mounted on a folder. Its power can fail: what the file system had not written by then is gone."""
+    """A disk in a file, mounted on a folder. Its power can fail: what the file system had not
+    written by then is gone."""
 
     def __init__(self, folder: Path, size: str):
         self.folder, self.image = folder, folder.with_suffix(".disk")
@@ -107,7 +119,8 @@ class Disk:
         run("mount", "-o", "loop", self.image, self.folder)
 
     def detach(self) -> None:
-        """Takes the disk away, at once for whoever looks and in truth once nobody has a file of it open."""
+        """Takes the disk away, at once for whoever looks and in truth once nobody has a file of
+        it open."""
         subprocess.run(["umount", "--lazy", self.folder], capture_output=True)
 
     def photograph(self) -> Path:

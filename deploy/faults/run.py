@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
-"""Breaks real clusters with real files, while clients write, and looks whether anything that was acknowledged is missing.
+"""Breaks real clusters with real files, while clients write.
 
-Each run has nodes of its own on this machine (runs.py). At its end every acknowledged claim has to be found by public reads on
-as many nodes as it should be, nodes have to have the same sums, what they say of missing copies has to be true, and none may
-have refused to start without naming what helps (trial.py).
+Looks whether anything that was acknowledged is missing.
 
-Prints a table, and exits 1 if a run did not hold, 2 if nothing could be tried. A run takes about a minute; --rounds breaks
-things more often. Some want root, since they mount disks of their own or limit memory, and programs that they name. A node that
-is built already can be named with STEMEDB.
+Each run has nodes of its own on this machine (runs.py). At its end every acknowledged claim has to
+be found by public reads on as many nodes as it should be, nodes have to have the same sums, what
+they say of missing copies has to be true, and none may have refused to start without naming what
+helps (trial.py).
+
+Prints a table, and exits 1 if a run did not hold, 2 if nothing could be tried. A run takes about a
+minute; --rounds breaks things more often. Some want root, since they mount disks of their own or
+limit memory, and programs that they name. A node that is built already can be named with STEMEDB.
 """
 
 import argparse
@@ -31,9 +34,19 @@ NAMESPACE = "STEMEDB_FAULTS_NAMESPACE"
 
 
 def main() -> None:
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("--only", action="append", metavar="NAME", choices=sorted(RUNS), help="this run; may be repeated")
-    arguments.add_argument("--rounds", type=int, default=1, help="how often each run breaks things (default 1)")
+    arguments = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    arguments.add_argument(
+        "--only",
+        action="append",
+        metavar="NAME",
+        choices=sorted(RUNS),
+        help="this run; may be repeated",
+    )
+    arguments.add_argument(
+        "--rounds", type=int, default=1, help="how often each run breaks things (default 1)"
+    )
     arguments.add_argument("--list", action="store_true", help="show the runs")
     arguments.add_argument("--json", action="store_true", help="print the report as JSON")
     options = arguments.parse_args()
@@ -67,14 +80,17 @@ def try_all(names: list[str], program: Path, work: Path, rounds: int) -> dict[st
         else:
             (work / name).mkdir()
             report[name] = attempt(RUNS[name], program, work / name, envelopes, rounds)
-            shutil.rmtree(work / name, ignore_errors=True)  # a disk that is still mounted goes with the namespace
+            # A disk that is still mounted goes with the namespace.
+            shutil.rmtree(work / name, ignore_errors=True)
         say(f"  {outcome(report[name])}")
     return report
 
 
 def lacks(run: Run) -> str | None:
     """What a run wants and this machine does not have."""
-    packages = sorted({package for program, package in run.programs.items() if not shutil.which(program)})
+    packages = sorted(
+        {package for program, package in run.programs.items() if not shutil.which(program)}
+    )
     if packages:
         return f"apt-get install {' '.join(packages)}"
     return "it wants root" if run.as_root and os.geteuid() != 0 else None
@@ -114,12 +130,17 @@ def outcome(found: dict) -> str:
 
 def as_text(report: dict[str, dict]) -> str:
     """The report as a table, which is one in Markdown, too."""
-    lines = ["| run | rounds | claims | requests, failed | seconds | what came of it |", "|---|---|---|---|---|---|"]
+    lines = [
+        "| run | rounds | claims | requests, failed | seconds | what came of it |",
+        "|---|---|---|---|---|---|",
+    ]
     for name, found in report.items():
         figures = ("rounds", "acknowledged", "requests", "failed", "seconds")
         rounds, claims, requests, failed, seconds = (found.get(figure, "") for figure in figures)
         told = outcome(found).splitlines()[0]
-        lines.append(f"| {name} | {rounds} | {claims} | {requests}, {failed} | {seconds} | {told} |")
+        lines.append(
+            f"| {name} | {rounds} | {claims} | {requests}, {failed} | {seconds} | {told} |"
+        )
     return "\n".join(lines)
 
 

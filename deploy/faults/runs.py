@@ -1,6 +1,7 @@
 """Every run: how a cluster is broken, and what is looked for besides what `Trial.settle` looks for.
 
-A run breaks things `rounds` times. Its name is that of its function, what it does the first line of its documentation.
+A run breaks things `rounds` times. Its name is that of its function, what it does the first
+paragraph of its documentation.
 """
 
 import contextlib
@@ -21,13 +22,20 @@ from trial import KNOWN, SILENT, SMALL_SEGMENTS, Anywhere, Nodes, Trial, Unheld
 
 SEGMENTS = 300  # long claims, which fill a few segments on every node
 FIU = Path("/usr/lib/fiu")
-# A hundredth of what a disk is asked for fails, and some writes end early. What calls return then is an errno: EIO, ENOSPC.
-FAILING_CALLS = {"rw/pwrite": 28, "rw/pread": 5, "rw/ftruncate": 28, "rw/pwrite/reduce": 0, "sync/fdatasync": 5}
+# A hundredth of what a disk is asked for fails, and some writes end early. What calls return then
+# is an errno: EIO, ENOSPC.
+FAILING_CALLS = {
+    "rw/pwrite": 28,
+    "rw/pread": 5,
+    "rw/ftruncate": 28,
+    "rw/pwrite/reduce": 0,
+    "sync/fdatasync": 5,
+}
 FAILING = 0.01
-SLOWER_MAX = 1.25  # so much longer may answers take while one node is slow, and at the end of a steady load
+# So much longer may answers take while one node is slow, and at the end of a steady load.
+SLOWER_MAX = 1.25
 MORE_MAX = 1.5  # so much more memory and files may a node have at the end of a steady load
 NOISE_S = 0.03  # differences below this are of the machine
-
 
 
 @dataclasses.dataclass(frozen=True)
@@ -46,7 +54,8 @@ def fault(programs: dict[str, str] | None = None, as_root: bool = False) -> Call
 
     def note(breaks: Callable[[Trial], None]) -> Callable[[Trial], None]:
         name = breaks.__name__.replace("_", "-")
-        RUNS[name] = Run(breaks.__doc__.splitlines()[0], breaks, programs or {}, as_root)
+        what = " ".join(breaks.__doc__.split("\n\n")[0].split())
+        RUNS[name] = Run(what, breaks, programs or {}, as_root)
         return breaks
 
     return note
@@ -74,7 +83,8 @@ def old_blocks(trial: Trial) -> None:
         old = live.read_bytes()
         trial.go_on(10)
         nodes.kill(node)
-        step = 1 + turn % 2  # all of them, which leaves a log that is in order but for its age; or every other one
+        # All of them, which leaves a log that is in order but for its age; or every other one.
+        step = 1 + turn % 2
         if not files.put_back(live, old, step):
             raise Unheld("nothing was written to the log meanwhile")
         nodes.start(node)
@@ -105,7 +115,8 @@ def break_segments(trial: Trial, damage: Callable[[Path], object]) -> None:
 
 @fault()
 def scattered_loss(trial: Trial) -> None:
-    """All nodes are killed, and each has lost every third block of its log, none the same as another one."""
+    """All nodes are killed, and each has lost every third block of its log, none the same as
+    another one."""
     nodes = trial.found(more=SMALL_SEGMENTS)
     trial.fill(SEGMENTS)
     trial.go_on(2)
@@ -119,35 +130,61 @@ def scattered_loss(trial: Trial) -> None:
     trial.wait("each node has read its whole log", lambda: unread(nodes))
     trial.wait("repair has ended", lambda: is_repairing(nodes))
     holders = nodes.holders()
-    lost = {subject: envelope for subject, envelope in trial.acknowledged.items() if not holders[subject]}
+    lost = {
+        subject: envelope
+        for subject, envelope in trial.acknowledged.items()
+        if not holders[subject]
+    }
     trial.notes.append(f"{len(lost)} of {len(trial.acknowledged)} claims lost every copy")
     damaged = sum(nodes.status(node)["damaged"] for node in range(len(nodes.ports)))
     if damaged < len(lost):
-        raise Unheld(f"{len(lost)} claims are on no node any more, and nodes name {damaged} records that are damaged")
+        raise Unheld(
+            f"{len(lost)} claims are on no node any more, "
+            f"and nodes name {damaged} records that are damaged"
+        )
     for envelope in filter(None, lost.values()):
         failure = ask_once(Anywhere(nodes), *question(envelope)) or ""
         if SILENT in failure:
-            raise Unheld(f"a claim that lost every copy is left out without a word: {json.loads(envelope)['subject']}")
+            raise Unheld(
+                "a claim that lost every copy is left out without a word: "
+                f"{json.loads(envelope)['subject']}"
+            )
 
 
 def unread(nodes: Nodes) -> list[int]:
-    """The nodes that have not read their whole log since they started: nobody can know what is damaged there."""
-    return [node + 1 for node in range(len(nodes.ports)) if not nodes.metric(node, "stemedb_scrub_passes_total")]
+    """The nodes that have not read their whole log since they started: nobody can know what is
+    damaged there."""
+    return [
+        node + 1
+        for node in range(len(nodes.ports))
+        if not nodes.metric(node, "stemedb_scrub_passes_total")
+    ]
 
 
 def is_repairing(nodes: Nodes) -> object:
     repairs = [nodes.ask_admin(node, "/v1/admin/repair") for node in range(len(nodes.ports))]
-    return [repair for repair in repairs if not repair or any(peer["state"] == "repairing" for peer in repair["peers"])]
+    return [
+        repair
+        for repair in repairs
+        if not repair or any(peer["state"] == "repairing" for peer in repair["peers"])
+    ]
 
 
 @fault()
 def one_bit(trial: Trial) -> None:
-    """One bit flips in the log of one of five nodes; then all others are killed in turn, so that it coordinates and leads."""
+    """One bit flips in the log of one of five nodes; then all others are killed in turn, so that it
+    coordinates and leads."""
     nodes = trial.found(5, more=SMALL_SEGMENTS)
     for turn in range(trial.rounds):
-        subjects = [json.loads(envelope)["subject"].encode() for envelope in trial.envelopes[turn:KNOWN]]
-        has = lambda node, subject: any(files.flip(segment, subject) for segment in files.segments(nodes.folder(node)))
-        broken = next(node for subject in subjects for node in range(len(nodes.ports)) if has(node, subject))
+        subjects = [
+            json.loads(envelope)["subject"].encode() for envelope in trial.envelopes[turn:KNOWN]
+        ]
+        has = lambda node, subject: any(
+            files.flip(segment, subject) for segment in files.segments(nodes.folder(node))
+        )
+        broken = next(
+            node for subject in subjects for node in range(len(nodes.ports)) if has(node, subject)
+        )
         for other in set(range(len(nodes.ports))) - {broken}:
             nodes.kill(other)
             trial.go_on(2)
@@ -158,7 +195,8 @@ def one_bit(trial: Trial) -> None:
 
 @fault()
 def damaged_control(trial: Trial) -> None:
-    """A byte changes in what two of five nodes keep of the control plane: they go on, or name what helps and do no harm."""
+    """A byte changes in what two of five nodes keep of the control plane: they go on, or name what
+    helps and do no harm."""
     nodes, damaged = trial.found(5), [0, 1]
     nodes.may_refuse = set(damaged)
     for _ in range(trial.rounds):
@@ -216,7 +254,8 @@ def power_loss(trial: Trial) -> None:
 
 @fault(DISKS, as_root=True)
 def second_history(trial: Trial) -> None:
-    """Two of five nodes stand still while a third one loses power; then they go on, and the other two stand still."""
+    """Two of five nodes stand still while a third one loses power; then they go on, and the other
+    two stand still."""
     disk = trial.disk("512M")
     third = 2
 
@@ -237,7 +276,10 @@ def second_history(trial: Trial) -> None:
             decided.append(appoint(trial, first[0]))
         trial.recover()
     trial.settle()
-    histories = [nodes.ask_admin(node, "/v1/admin/authorities")["history"] for node in range(len(nodes.ports))]
+    histories = [
+        nodes.ask_admin(node, "/v1/admin/authorities")["history"]
+        for node in range(len(nodes.ports))
+    ]
     if any(history != histories[0] for history in histories):
         raise Unheld("nodes remember different decisions")
     known = [ruling.get("agent_id") for ruling in histories[0]]
@@ -249,7 +291,9 @@ def appoint(trial: Trial, node: int) -> str:
     """Has a new agent be a curator, as soon as a node can have that decided."""
     key = trial.processes.work / f"curator-{time.monotonic_ns()}.key"
     agent = json.loads(run(trial.program, "keygen", "--json", "--out", key))["agent_id"]
-    trial.wait("somebody is made a curator", lambda: trial.command(node, "curator", "add", agent)[0])
+    trial.wait(
+        "somebody is made a curator", lambda: trial.command(node, "curator", "add", agent)[0]
+    )
     return agent
 
 
@@ -258,7 +302,8 @@ def appoint(trial: Trial, node: int) -> str:
 
 @fault(DISKS, as_root=True)
 def full_disk(trial: Trial) -> None:
-    """A node's disk is full while files are replaced there; it is killed, starts without room, and has room again."""
+    """A node's disk is full while files are replaced there; it is killed, starts without room, and
+    has room again."""
     disk = trial.disk("256M")
     full = 2
 
@@ -279,7 +324,9 @@ def full_disk(trial: Trial) -> None:
         trial.recover()
     trial.settle()
     # The log keeps its next segment ready under a name of that kind.
-    if unfinished := [path.name for path in nodes.folder(full).rglob("*.tmp") if path.name != "spare.tmp"]:
+    if unfinished := [
+        path.name for path in nodes.folder(full).rglob("*.tmp") if path.name != "spare.tmp"
+    ]:
         raise Unheld(f"files that were never finished are still there: {unfinished}")
 
 
@@ -296,7 +343,10 @@ def failing_calls(trial: Trial) -> None:
     commands = [
         word
         for call, errno in FAILING_CALLS.items()
-        for word in ("-c", f"enable_random name=posix/io/{call},probability={FAILING},failinfo={errno}")
+        for word in (
+            "-c",
+            f"enable_random name=posix/io/{call},probability={FAILING},failinfo={errno}",
+        )
     ]
     end = time.monotonic() + 20 * trial.rounds
     while time.monotonic() < end:
@@ -306,7 +356,9 @@ def failing_calls(trial: Trial) -> None:
             nodes.refusals[failing] = 0
         trial.go_on(1)
     errors = nodes.log(failing).read_text(errors="replace").count("(os error")
-    trial.notes.append(f"{errors} errors in its log; it ended by itself {len(nodes.last_words)} times")
+    trial.notes.append(
+        f"{errors} errors in its log; it ended by itself {len(nodes.last_words)} times"
+    )
     if not errors:
         raise Unheld("no call failed")
     nodes.own[failing] = {}
@@ -321,7 +373,8 @@ def failing_calls(trial: Trial) -> None:
 
 @fault(as_root=True)
 def little_memory(trial: Trial) -> None:
-    """A node has three quarters of the memory that it takes for an import, and has to live or come back with that."""
+    """A node has three quarters of the memory that it takes for an import, and has to live or come
+    back with that."""
     nodes, small = trial.found(more=SMALL_SEGMENTS), 1
     trial.fill(SEGMENTS)
     needed = anonymous_bytes(nodes.pid(small))
@@ -339,7 +392,8 @@ def little_memory(trial: Trial) -> None:
 
 @fault()
 def slow_node(trial: Trial) -> None:
-    """One node gets a hundredth of its time: clients of the others do not feel it, and it is named."""
+    """One node gets a hundredth of its time: clients of the others do not feel it, and it
+    is named."""
     nodes, slow = trial.found(), 2
     trial.stop_clients()
     trial.start_clients([0, 1])
@@ -353,7 +407,9 @@ def slow_node(trial: Trial) -> None:
         trial.go_on(15 * trial.rounds)
         during = slowest(trial.count())
         status = trial.command(0, "status")[1]
-    trial.notes.append(f"99 of 100 answers took {before * 1000:.0f} ms at most, then {during * 1000:.0f} ms")
+    trial.notes.append(
+        f"99 of 100 answers took {before * 1000:.0f} ms at most, then {during * 1000:.0f} ms"
+    )
     trial.recover()
     trial.settle()
     if during > max(before * SLOWER_MAX, before + NOISE_S):
@@ -365,16 +421,22 @@ def slow_node(trial: Trial) -> None:
 
 @fault()
 def steady_load(trial: Trial) -> None:
-    """Nothing breaks: at the end answers take as long, and nodes as much memory and as many files, as at the beginning."""
+    """Nothing breaks: at the end answers take as long, and nodes as much memory and as many files,
+    as at the beginning."""
     nodes, spans = trial.found(), []
     trial.go_on(10)
     for _ in range(3):
         trial.count()
         trial.go_on(15 * trial.rounds)
         memory = max(anonymous_bytes(nodes.pid(node)) for node in range(len(nodes.ports)))
-        opened = max(len(os.listdir(f"/proc/{nodes.pid(node)}/fd")) for node in range(len(nodes.ports)))
+        opened = max(
+            len(os.listdir(f"/proc/{nodes.pid(node)}/fd")) for node in range(len(nodes.ports))
+        )
         spans.append((median(trial.count()), memory, opened))
-    trial.notes += [f"{seconds * 1000:.0f} ms, {memory >> 20} MiB, {opened} files" for seconds, memory, opened in spans]
+    trial.notes += [
+        f"{seconds * 1000:.0f} ms, {memory >> 20} MiB, {opened} files"
+        for seconds, memory, opened in spans
+    ]
     trial.settle()
     (first_s, first_memory, first_opened), _, (last_s, last_memory, last_opened) = spans
     grows = last_memory > MORE_MAX * first_memory or last_opened > MORE_MAX * first_opened
@@ -387,12 +449,16 @@ def steady_load(trial: Trial) -> None:
 
 @fault()
 def lost_answers(trial: Trial) -> None:
-    """Answers are lost after the work is done, and each command is typed again for another node: it counts once."""
+    """Answers are lost after the work is done, and each command is typed again for another node: it
+    counts once."""
     nodes = trial.found()
     keys = {name: trial.processes.work / f"{name}.key" for name in ("ann", "bob", "cat", "curator")}
     for key in keys.values():
         run(trial.program, "keygen", "--out", key)
-    with LosesAnswers(nodes.ports[0]["BIND"]) as client, LosesAnswers(nodes.ports[0]["ADMIN"]) as admin:
+    with (
+        LosesAnswers(nodes.ports[0]["BIND"]) as client,
+        LosesAnswers(nodes.ports[0]["ADMIN"]) as admin,
+    ):
 
         def once(*words: object) -> dict:
             status, said = trial.command(1, *words, "--json")
@@ -403,14 +469,20 @@ def lost_answers(trial: Trial) -> None:
         def twice(*words: object) -> dict:
             status, said = trial.command(0, *words, client=client.port, admin=admin.port)
             if status == 0:
-                raise Unheld(f"`stemedb {words[0]}` says that all is well, though nobody answered: {said}")
+                raise Unheld(
+                    f"`stemedb {words[0]}` says that all is well, though nobody answered: {said}"
+                )
             return once(*words)
 
         for turn in range(trial.rounds):
             seen = []
-            for way, subject in ((once, f"answers://heard/{turn}"), (twice, f"answers://lost/{turn}")):
+            for way, subject in (
+                (once, f"answers://heard/{turn}"),
+                (twice, f"answers://lost/{turn}"),
+            ):
                 anns = way("assert", subject, "is", "true", "--key", keys["ann"])["id"]
-                # Typed twice it would be two claims, of which a retraction takes back the one that it names.
+                # Typed twice it would be two claims, of which a retraction takes back the one that
+                # it names.
                 bobs = once("assert", subject, "is", "false", "--key", keys["bob"])["id"]
                 way("vote", anns, "0.5", "--key", keys["cat"])
                 seen.append(decided(nodes, subject))
@@ -430,7 +502,9 @@ def lost_answers(trial: Trial) -> None:
 
 def decided(nodes: Nodes, subject: str) -> tuple:
     """What wins where votes count, with what weight, and how sure that is."""
-    asked = urllib.parse.urlencode({"subject": subject, "predicate": "is", "lens": "vote_aware_consensus"})
+    asked = urllib.parse.urlencode(
+        {"subject": subject, "predicate": "is", "lens": "vote_aware_consensus"}
+    )
     status, said = get(nodes.ports[1]["BIND"], f"/v1/query?{asked}")
     if status != 200:
         raise Unheld(f"no answer: {status} {said[:300].decode(errors='replace')}")
@@ -504,7 +578,8 @@ def anonymous_bytes(pid: int) -> int:
 
 
 def median(done: list[tuple]) -> float:
-    """How many seconds half of all requests took at most: what else a machine does hardly changes it."""
+    """How many seconds half of all requests took at most: what else a machine does hardly
+    changes it."""
     return statistics.median(ended - begun for begun, ended, _, _ in done)
 
 

@@ -1,8 +1,9 @@
-"""A cluster that is broken while clients write to it, and what has to hold once nothing breaks it any more.
+"""A cluster that is broken while clients write to it, and what has to hold once nothing breaks it
+any more.
 
-Clients never repeat a request. What they were told is kept: at the end each acknowledged claim is looked for by public reads,
-at the nodes that should keep it and by a question to any node. Damage may cost requests; it may cost no claim, and no answer may
-leave out what was acknowledged.
+Clients never repeat a request. What they were told is kept: at the end each acknowledged claim is
+looked for by public reads, at the nodes that should keep it and by a question to any node. Damage
+may cost requests; it may cost no claim, and no answer may leave out what was acknowledged.
 """
 
 import collections
@@ -18,18 +19,34 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from files import Disk
-from nodes import HOST, PATIENCE_S, Client, Cluster, Processes, ask_once, environment, get, halves, import_claims, question
+from nodes import (
+    HOST,
+    PATIENCE_S,
+    Client,
+    Cluster,
+    Processes,
+    ask_once,
+    environment,
+    get,
+    halves,
+    import_claims,
+    question,
+)
 
 KNOWN = 200  # claims that are there before anything breaks, and are read all the time
 RATE = 40  # requests a second, half of them writes
 ANSWER_S = 4  # a client waits no longer for a node that stands still
 READERS = 8  # clients that look for acknowledged claims at the end
 PADDING = "x" * 8_000  # makes claims so long that a few hundred fill a segment
-SMALL_SEGMENTS = {"STEMEDB_LOG_SEGMENT_BYTES_MAX": "1MiB", "STEMEDB_SCRUB_BYTES_PER_SECOND": "64MiB"}
+SMALL_SEGMENTS = {
+    "STEMEDB_LOG_SEGMENT_BYTES_MAX": "1MiB",
+    "STEMEDB_SCRUB_BYTES_PER_SECOND": "64MiB",
+}
 
 REFUSALS_MAX = 3  # so often in a row may a node end before it was ready
 RESTART_S = 1  # between the end of a node and its next start, as in its unit
-WHOLE_S_MAX = 240  # the longest that a cluster may take until it has everything again, on a machine with other work
+# the longest that a cluster may take until it has everything again, on a machine with other work
+WHOLE_S_MAX = 240
 
 SILENT = "without what is known"  # how `ask_once` calls an answer that leaves something out
 NAMED = b'"damaged":[{'  # an answer that says what it leaves out
@@ -43,11 +60,14 @@ class Unheld(Exception):
 class Nodes(Cluster):
     """Nodes that are started again when they end by themselves, as a service manager does it."""
 
-    def __init__(self, program: Path, processes: Processes, size: int, more: dict[str, str] | None = None):
+    def __init__(
+        self, program: Path, processes: Processes, size: int, more: dict[str, str] | None = None
+    ):
         super().__init__(program, processes, size, more=more)
         self.disks: dict[int, Path] = {}  # folders of nodes that are not where others are
         self.refusals = [0] * size
-        self.may_refuse: set[int] = set()  # nodes that may refuse to start, if they name what helps; they stay down then
+        # Nodes that may refuse to start, if they name what helps; they stay down then.
+        self.may_refuse: set[int] = set()
         self.last_words: list[str] = []  # of each node that ended by itself
         self.said_before = [0] * size  # how long the log of a node was when it was started
 
@@ -86,7 +106,12 @@ class Nodes(Cluster):
             if process is None or process.poll() is None:
                 continue
             del self.processes.running[self.name_of(node)]
-            words = self.log(node).read_bytes()[self.said_before[node] :].decode(errors="replace").strip()
+            words = (
+                self.log(node)
+                .read_bytes()[self.said_before[node] :]
+                .decode(errors="replace")
+                .strip()
+            )
             self.last_words.append((words.splitlines() or ["nothing"])[-1])
             self.refusals[node] += 1
             if self.refusals[node] > REFUSALS_MAX:
@@ -113,16 +138,26 @@ class Nodes(Cluster):
         """What the cluster lacks until it is whole; nothing if all nodes say that all is well."""
         for node in range(len(self.ports)):
             if not self.is_ready(node):
-                return f"node {node + 1} is not ready: {get(self.ports[node]['BIND'], '/v1/ready')[1].decode(errors='replace')}"
+                return (
+                    f"node {node + 1} is not ready: "
+                    f"{get(self.ports[node]['BIND'], '/v1/ready')[1].decode(errors='replace')}"
+                )
             self.refusals[node] = 0
-            status, repair, cluster = (self.ask_admin(node, f"/v1/admin/{page}") for page in ("status", "repair", "cluster"))
+            status, repair, cluster = (
+                self.ask_admin(node, f"/v1/admin/{page}")
+                for page in ("status", "repair", "cluster")
+            )
             if not status or not repair or not cluster:
                 return f"node {node + 1} tells nothing"
             if cluster["moves"]["homes_left"]:
                 return f"node {node + 1} says {cluster['moves']}"
             glance = status["cluster"]
             nothing = {"records": 0, "is_exact": True}
-            if glance["nodes_up"] != len(self.ports) or glance["hints_pending"] or glance["under_replicated"] != nothing:
+            if (
+                glance["nodes_up"] != len(self.ports)
+                or glance["hints_pending"]
+                or glance["under_replicated"] != nothing
+            ):
                 return f"node {node + 1} says {glance}"
             if apart := [peer for peer in repair["peers"] if peer["state"] != "same"]:
                 return f"node {node + 1} differs from others: {apart}"
@@ -132,10 +167,14 @@ class Nodes(Cluster):
         """On how many nodes each subject is: every node exports what it keeps."""
         holders = collections.Counter()
         for node, ports in enumerate(self.ports):
-            # Damage is passed over: that of a healed record is known until its segment is compacted.
+            # Damage is passed over: that of a healed record is known until its segment is
+            # compacted.
             status, records = get(ports["BIND"], "/v1/records?damaged=skip", PATIENCE_S)
             if status != 200:
-                raise Unheld(f"node {node + 1} exports nothing: {status} {records[:300].decode(errors='replace')}")
+                raise Unheld(
+                    f"node {node + 1} exports nothing: "
+                    f"{status} {records[:300].decode(errors='replace')}"
+                )
             holders.update({json.loads(record).get("subject") for record in records.splitlines()})
         return holders
 
@@ -144,9 +183,15 @@ class Trial:
     """One cluster, its clients, and what those were told."""
 
     def __init__(self, program: Path, processes: Processes, envelopes: list[bytes], rounds: int):
-        self.program, self.processes, self.envelopes, self.rounds = program, processes, envelopes, rounds
+        self.program, self.processes, self.envelopes, self.rounds = (
+            program,
+            processes,
+            envelopes,
+            rounds,
+        )
         self.chance = random.Random(rounds)
-        self.acknowledged: dict[str, bytes | None] = {}  # by subject; without an envelope where only exports are looked at
+        # By subject; without an envelope where only exports are looked at.
+        self.acknowledged: dict[str, bytes | None] = {}
         self.requests, self.failed, self.silent = 0, collections.Counter(), []
         self.notes: list[str] = []  # figures for the report
         self.disks: list[Disk] = []
@@ -167,9 +212,13 @@ class Trial:
         return self.disks[-1]
 
     def found(
-        self, size: int = 3, more: dict[str, str] | None = None, before: Callable[[Nodes], None] = lambda nodes: None
+        self,
+        size: int = 3,
+        more: dict[str, str] | None = None,
+        before: Callable[[Nodes], None] = lambda nodes: None,
     ) -> Nodes:
-        """A cluster with some claims, and a client from now on. `before` is done to it before it starts."""
+        """A cluster with some claims, and a client from now on. `before` is done to it before
+        it starts."""
         self.nodes = nodes = Nodes(self.program, self.processes, size, more)
         before(nodes)
         nodes.found()
@@ -198,8 +247,14 @@ class Trial:
         """Has the cluster take long claims: about a hundred of them fill a segment of 1 MiB."""
         path = self.processes.work / "long.ndjson"
         subjects = [f"fault://long/{len(self.acknowledged)}/{number}" for number in range(claims)]
-        claim = {"predicate": "text", "object": {"type": "Text", "value": PADDING}, "source": "probe"}
-        path.write_text("".join(json.dumps({"subject": subject} | claim) + "\n" for subject in subjects))
+        claim = {
+            "predicate": "text",
+            "object": {"type": "Text", "value": PADDING},
+            "source": "probe",
+        }
+        path.write_text(
+            "".join(json.dumps({"subject": subject} | claim) + "\n" for subject in subjects)
+        )
         import_claims(self.program, self.processes, path, self.nodes.ports[0]["BIND"])
         self.acknowledged |= dict.fromkeys(subjects)
 
@@ -222,16 +277,26 @@ class Trial:
             self.nodes.tend()
             time.sleep(min(left, 0.5))
 
-    def command(self, node: int, *words: object, client: int | None = None, admin: int | None = None) -> tuple[int, str]:
-        """Runs a command of the program against a node, or against these ports: how it ended, and what it said."""
+    def command(
+        self, node: int, *words: object, client: int | None = None, admin: int | None = None
+    ) -> tuple[int, str]:
+        """Runs a command of the program against a node, or against these ports: how it ended, and
+        what it said."""
         ports = self.nodes.ports[node]
-        where = {"STEMEDB_URL": client or ports["BIND"], "STEMEDB_ADMIN_URL": admin or ports["ADMIN"]}
+        where = {
+            "STEMEDB_URL": client or ports["BIND"],
+            "STEMEDB_ADMIN_URL": admin or ports["ADMIN"],
+        }
         settings = {name: f"http://{HOST}:{port}" for name, port in where.items()}
         command = [str(word) for word in (self.program, *words)]
-        done = subprocess.run(command, env=environment(settings), capture_output=True, text=True, timeout=PATIENCE_S)
+        done = subprocess.run(
+            command, env=environment(settings), capture_output=True, text=True, timeout=PATIENCE_S
+        )
         return done.returncode, done.stdout + done.stderr
 
-    def wait(self, what: str, missing: Callable[[], object], patience_s: float = WHOLE_S_MAX) -> float:
+    def wait(
+        self, what: str, missing: Callable[[], object], patience_s: float = WHOLE_S_MAX
+    ) -> float:
         """Looks until nothing is missing. Returns how many seconds that took."""
         begun = time.monotonic()
         while lack := missing():
@@ -242,12 +307,17 @@ class Trial:
 
     def recover(self) -> None:
         """Waits until every node is ready, while clients go on."""
-        why = lambda: {node + 1: self.nodes.why_not_ready(node) for node in range(len(self.nodes.ports))}
-        self.wait("all nodes are ready", lambda: {node: said for node, said in why().items() if said})
+        why = lambda: {
+            node + 1: self.nodes.why_not_ready(node) for node in range(len(self.nodes.ports))
+        }
+        self.wait(
+            "all nodes are ready", lambda: {node: said for node, said in why().items() if said}
+        )
         self.nodes.refusals = [0] * len(self.nodes.ports)
 
     def settle(self) -> None:
-        """Ends the clients, waits until nodes say that all is well, and looks whether that is true."""
+        """Ends the clients, waits until nodes say that all is well, and looks whether that
+        is true."""
         self.stop_clients()
         seconds = self.wait("the cluster is whole", self.nodes.lack)
         self.notes.append(f"whole after {seconds:.0f} s")
@@ -259,31 +329,50 @@ class Trial:
         if lack := self.lacks_copies():
             self.notes.append(lack)
             seconds = self.wait("every claim has its copies, as nodes say", self.lacks_copies)
-            raise Unheld(f"for {seconds:.0f} s nodes said that nothing lacks a copy, and it was not true")
+            raise Unheld(
+                f"for {seconds:.0f} s nodes said that nothing lacks a copy, and it was not true"
+            )
 
     def lacks_copies(self) -> str | None:
         """The claims that are on too few nodes, by what each node exports."""
         copies = self.nodes.status(0)["cluster"]["copies"]
         holders = self.nodes.holders()
-        thin = [subject for subject in {*holders, *self.acknowledged} - {None} if holders[subject] < copies]
+        thin = [
+            subject
+            for subject in {*holders, *self.acknowledged} - {None}
+            if holders[subject] < copies
+        ]
         lost = sum(not holders[subject] for subject in thin)
-        return f"{len(thin)} claims are on fewer than {copies} nodes, {lost} of them on none; one is {min(thin)}" if thin else None
+        return (
+            f"{len(thin)} claims are on fewer than {copies} nodes, {lost} of them on none; "
+            f"one is {min(thin)}"
+            if thin
+            else None
+        )
 
     def check_answers(self) -> None:
         """Asks for each acknowledged claim, at one node after the other."""
         if self.silent:
-            raise Unheld(f"{len(self.silent)} answers left out what was acknowledged: {self.silent[0]}")
+            raise Unheld(
+                f"{len(self.silent)} answers left out what was acknowledged: {self.silent[0]}"
+            )
         envelopes = [envelope for envelope in self.acknowledged.values() if envelope]
         connections = [Anywhere(self.nodes) for _ in range(READERS)]
 
         def ask(reader: int) -> list[str]:
-            answers = (ask_once(connections[reader], *question(envelope)) for envelope in envelopes[reader::READERS])
+            answers = (
+                ask_once(connections[reader], *question(envelope))
+                for envelope in envelopes[reader::READERS]
+            )
             return [failure for failure in answers if failure]
 
         with concurrent.futures.ThreadPoolExecutor(READERS) as pool:
             failures = list(itertools.chain.from_iterable(pool.map(ask, range(READERS))))
         if failures:
-            raise Unheld(f"{len(failures)} of {len(envelopes)} acknowledged claims are not answered: {failures[0]}")
+            raise Unheld(
+                f"{len(failures)} of {len(envelopes)} acknowledged claims are not answered: "
+                f"{failures[0]}"
+            )
 
 
 class Anywhere:
@@ -303,7 +392,8 @@ class Anywhere:
         self.connection.request(*request)
 
     def getresponse(self) -> http.client.HTTPResponse:
-        """The answer; an error if it says that it leaves out what is damaged, which is not the same as leaving it out."""
+        """The answer; an error if it says that it leaves out what is damaged, which is not the same
+        as leaving it out."""
         answer = self.connection.getresponse()
         said = answer.read()
         if NAMED in said:

@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
-# Builds `stemedb` as it ships: static, and laid out for what nodes do most, by the profile that make.py puts beside this. Prints where
-# it is. Without a profile it says so, and nodes take more processor time.
+# Builds `stemedb` as it ships: static, and laid out for what nodes do most, by the profile that
+# make.py puts beside this. Prints where it is. Without a profile it says so, and nodes take more
+# processor time.
 #
-#   deploy/profile/build.sh [--counting]     --counting: the one that make.py has count what nodes do
+#   deploy/profile/build.sh [--counting]
+#
+# --counting: the one that make.py has count what nodes do
 #
 # A quarter of an hour on two cores.
 set -euo pipefail
@@ -17,16 +20,21 @@ if [[ "${1:-}" == --counting ]]; then
     profile="-C profile-generate"
 elif [[ -e deploy/profile/stemedb.profdata ]]; then
     diff <(rustc --version; sha256sum Cargo.lock) deploy/profile/made-with >/dev/null ||
-        echo "deploy/profile/build.sh: the profile was made with another compiler or Cargo.lock, and less of it fits: see \`just profile\`" >&2
+        echo "deploy/profile/build.sh: the profile was made with another compiler or Cargo.lock," \
+            "and less of it fits: see \`just profile\`" >&2
     profile="-C profile-use=$PWD/deploy/profile/stemedb.profdata"
 else
-    echo "deploy/profile/build.sh: there is no profile, and nodes take more processor time: run \`just profile\` before a release" >&2
+    echo "deploy/profile/build.sh: there is no profile, and nodes take more processor time:" \
+        "run \`just profile\` before a release" >&2
     profile=""
 fi
 # They stand in place of the flags in .cargo/config.toml, so `tokio_unstable` is among them.
 RUSTFLAGS="--cfg tokio_unstable -C target-feature=+crt-static $profile" \
-    cargo build --profile dist --locked --package stemedb --bin stemedb --target "$host" --target-dir "$folder"
+    cargo build --profile dist --locked --package stemedb --bin stemedb --target "$host" \
+    --target-dir "$folder"
 binary=$(realpath "$folder/$host/dist/stemedb")
-[[ "${1:-}" == --counting || -z "$profile" ]] || grep --quiet --text --fixed-strings --file deploy/profile/hottest "$binary" ||
-    echo "deploy/profile/build.sh: none of the functions in deploy/profile/hottest is in $binary: the profile fits nothing, and nodes are slower" >&2
+[[ "${1:-}" == --counting || -z "$profile" ]] ||
+    grep --quiet --text --fixed-strings --file deploy/profile/hottest "$binary" ||
+    echo "deploy/profile/build.sh: none of the functions in deploy/profile/hottest is in" \
+        "$binary: the profile fits nothing, and nodes are slower" >&2
 echo "$binary"

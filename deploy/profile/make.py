@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
-"""Makes deploy/profile/stemedb.profdata: what nodes do most, by which the compiler lays out the code that ships. A step of a release.
+"""Makes deploy/profile/stemedb.profdata. A step of a release.
 
-Builds a `stemedb` that counts which way its code goes, has nodes take claims and answer questions, and keeps what they counted. Takes as
-long as a release build, and a minute.
+The file has what nodes do most, by which the compiler lays out the code that ships.
 
-The names of functions depend on the compiler, and on the versions and features of all that they are built on. So no
-profile is kept in the repository: what does not fit any more makes nodes slower, never wrong.
+Builds a `stemedb` that counts which way its code goes, has nodes take claims and answer questions,
+and keeps what they counted. Takes as long as a release build, and a minute.
 
-Needs `rustup component add llvm-tools`. A program that counts and is built already can be named with STEMEDB.
+The names of functions depend on the compiler, and on the versions and features of all that they are
+built on. So no profile is kept in the repository: what does not fit any more makes nodes slower,
+never wrong.
+
+Needs `rustup component add llvm-tools`. A program that counts and is built already can be named
+with STEMEDB.
 """
 
 import argparse
@@ -22,7 +26,8 @@ from nodes import HOST, ROOT, Cluster, Processes, fail, make_envelopes, run, say
 
 FOLDER = Path(__file__).resolve().parent
 PROFILE = FOLDER / "stemedb.profdata"
-# What three nodes are sent, how much of it a second, for how many seconds, and where they keep their index.
+# What three nodes are sent, how much of it a second, for how many seconds, and where they keep
+# their index.
 LOADS = (
     ("write=1", 2_000, 8, "fjall"),
     ("write=2,authority=2,skeptic=1,layered=1", 800, 6, "fjall"),
@@ -33,12 +38,16 @@ ALONE = 20_000  # claims that a node without others takes at once, and gives bac
 
 
 def main():
-    argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter).parse_args()
+    argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    ).parse_args()
     library = Path(output("rustc", "--print", "target-libdir"))
     merge = library.parent / "bin" / "llvm-profdata"
     if not merge.exists():
         fail("there is no llvm-profdata: `rustup component add llvm-tools`")
-    program = Path(os.environ.get("STEMEDB") or output(FOLDER / "build.sh", "--counting")).absolute()
+    program = Path(
+        os.environ.get("STEMEDB") or output(FOLDER / "build.sh", "--counting")
+    ).absolute()
     with tempfile.TemporaryDirectory(prefix="stemedb-profile-") as work:
         counted = Path(work) / "counted"
         os.environ["LLVM_PROFILE_FILE"] = f"{counted}/%m.profraw"  # all processes add to one file
@@ -48,16 +57,32 @@ def main():
                 cluster = Cluster(program, processes, 3, more={"STEMEDB_INDEX_ENGINE": engine})
                 cluster.found()
                 urls = [f"http://{HOST}:{ports['BIND']}" for ports in cluster.ports]
-                load = ("--mix", mix, "--rate", rate, "--seconds", seconds, "--nodes", ",".join(urls), "--url", urls[0])
+                load = (
+                    "--mix",
+                    mix,
+                    "--rate",
+                    rate,
+                    "--seconds",
+                    seconds,
+                    "--nodes",
+                    ",".join(urls),
+                    "--url",
+                    urls[0],
+                )
                 run(program, "bench", *load)
         say(f"{ALONE} claims to a node alone")
         with started(work, "alone") as processes:
             make_envelopes(program, processes, "profile://claim", ALONE)
-        subprocess.run([merge, "merge", "--sparse", "--output", PROFILE, *counted.glob("*.profraw")], check=True)
+        subprocess.run(
+            [merge, "merge", "--sparse", "--output", PROFILE, *counted.glob("*.profraw")],
+            check=True,
+        )
     counts = output(merge, "show", f"--topn={HOTTEST * 5}", PROFILE).splitlines()
     names = [line.split(",")[0].strip() for line in counts if line.startswith("  _ZN")]
     (FOLDER / "hottest").write_text("".join(f"{name}\n" for name in names[:HOTTEST]))
-    (FOLDER / "made-with").write_text(output("rustc", "--version") + "\n" + output("sha256sum", "Cargo.lock") + "\n")
+    (FOLDER / "made-with").write_text(
+        output("rustc", "--version") + "\n" + output("sha256sum", "Cargo.lock") + "\n"
+    )
     say(f"{PROFILE.relative_to(ROOT)}: {PROFILE.stat().st_size >> 10} KiB")
 
 
@@ -69,7 +94,9 @@ def started(work, name):
 
 
 def output(*command):
-    return subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+    return subprocess.run(
+        command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True
+    ).stdout.strip()
 
 
 if __name__ == "__main__":

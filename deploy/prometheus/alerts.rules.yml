@@ -1,8 +1,9 @@
 # What should wake someone (`page`) or be looked at in the morning (`ticket`), and nothing else.
 #
-# One cause, one alert: what follows from a worse alert waits until that one is over, by `unless ... ALERTS{...}`. Without
-# `alertstate` that holds from the moment the worse one is suspected. So the order of the rules matters, and all are in one
-# group, which Prometheus evaluates in order.
+# One cause, one alert: what follows from a worse alert waits until that one is over, by
+# `unless ... ALERTS{...}`. Without `alertstate` that holds from the moment the worse one is
+# suspected. So the order of the rules matters, and all are in one group, which Prometheus evaluates
+# in order.
 
 groups:
   - name: stemedb-alerts
@@ -18,7 +19,9 @@ groups:
           severity: page
         annotations:
           summary: No node leads a majority of the cluster
-          impact: Nodes and settings cannot be changed. If most nodes are down or cut off, writes fail, too.
+          impact: >-
+            Nodes and settings cannot be changed. If most nodes are down or cut off, writes fail,
+            too.
           runbook: '{{ $externalLabels.runbooks }}/lost-quorum.md'
 
       # A restart takes seconds, the reboot of a machine two minutes.
@@ -31,10 +34,13 @@ groups:
           severity: page
         annotations:
           summary: '{{ $labels.instance }} is down or not ready'
-          impact: The others answer for it. Some records have one copy less, and another failure may stop writes.
+          impact: >-
+            The others answer for it. Some records have one copy less, and another failure may stop
+            writes.
           runbook: '{{ $externalLabels.runbooks }}/server-wont-start.md'
 
-      # At 10 s (`clock_offset_max_ms`) a node refuses writes and is not ready. The node furthest off is the wrong one.
+      # At 10 s (`clock_offset_max_ms`) a node refuses writes and is not ready. The node furthest
+      # off is the wrong one.
       - alert: StemeDBClockSkew
         expr: |
           max(abs(stemedb_clock_offset_seconds)) > 1
@@ -45,26 +51,33 @@ groups:
         annotations:
           summary: >-
             The clock of
-            {{ range query "topk(1, abs(stemedb_clock_offset_seconds))" }}{{ .Labels.instance }}{{ end }}
+            {{ range query "topk(1, abs(stemedb_clock_offset_seconds))"
+            }}{{ .Labels.instance }}{{ end }}
             is {{ $value | humanizeDuration }} off
           impact: It stamps records with a wrong time, and from 10 s on it refuses writes.
           runbook: '{{ $externalLabels.runbooks }}/server-wont-start.md'
 
-      # All that a node finds wrong and that no other alert is about; docs/findings.md has the codes. A node that comes and goes
-      # shows them at times only: two minutes count, which are longer than a restart.
+      # All that a node finds wrong and that no other alert is about; docs/findings.md has the
+      # codes. A node that comes and goes shows them at times only: two minutes count, which are
+      # longer than a restart.
       - alert: StemeDBFinding
         expr: |
           max by (code, node) (
-            max_over_time(stemedb_findings{severity!="note", code!~"node_down|node_unheard|records_damaged"}[2m])
+            max_over_time(
+              stemedb_findings{severity!="note", code!~"node_down|node_unheard|records_damaged"}[2m]
+            )
           )
           unless on () ALERTS{
-            alertname=~"StemeDB(NoLeader|NodeDown|DiskFull|ReplicationLagHigh|UnderReplicated)", alertstate="firing"
+            alertname=~"StemeDB(NoLeader|NodeDown|DiskFull|ReplicationLagHigh|UnderReplicated)",
+            alertstate="firing"
           }
         for: 5m
         labels:
           severity: ticket
         annotations:
-          summary: '{{ with $labels.node }}Node {{ . }}{{ else }}The cluster{{ end }} is not well: {{ $labels.code }}'
+          summary: >-
+            {{ with $labels.node }}Node {{ . }}{{ else }}The cluster{{ end }} is not well:
+            {{ $labels.code }}
           impact: '`stemedb status` says what is wrong, what works meanwhile, and what helps.'
           runbook: '{{ $externalLabels.runbooks }}/server-wont-start.md'
 
@@ -78,7 +91,8 @@ groups:
           impact: The node refuses writes. Reads go on.
           runbook: '{{ $externalLabels.runbooks }}/disk-full.md'
 
-      # -- copies: they wait while a node is down or takes none, and get their full time again once it does
+      # -- copies: they wait while a node is down or takes none, and get their full time again once
+      # it does
 
       - alert: StemeDBReplicationLagHigh
         expr: |
@@ -88,11 +102,13 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: Node {{ $labels.peer }} lacks records that are {{ $value | humanizeDuration }} old
+          summary: >-
+            Node {{ $labels.peer }} lacks records that are {{ $value | humanizeDuration }} old
           impact: These records have one copy less than wanted.
           runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
 
-      # A node that is slow catches up, and is behind again seconds later: the worst of two minutes counts.
+      # A node that is slow catches up, and is behind again seconds later: the worst of two minutes
+      # counts.
       - alert: StemeDBReplicationLag
         expr: |
           max_over_time(peer:replication_lag_seconds:max[2m]) > 5
@@ -106,7 +122,8 @@ groups:
           impact: Every new record has one copy less for that long.
           runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
 
-      # Where a disk is slow, what was written a moment ago waits for its copy, always. That is no reason to wake anyone.
+      # Where a disk is slow, what was written a moment ago waits for its copy, always. That is no
+      # reason to wake anyone.
       - alert: StemeDBUnderReplicated
         expr: |
           cluster:stemedb_under_replicated_records:sum > 10 * cluster:stemedb_assertions:rate5m
@@ -120,26 +137,33 @@ groups:
           impact: The loss of one more disk may lose them.
           runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
 
-      # Two nodes that compare find within seconds that they have the same, or records travel. If neither is so, nobody
-      # knows what is missing, and the alerts above are blind.
+      # Two nodes that compare find within seconds that they have the same, or records travel. If
+      # neither is so, nobody knows what is missing, and the alerts above are blind.
       - alert: StemeDBRepairStalled
         expr: |
           max(stemedb_repair_same_age_seconds unless stemedb_repair_left_seconds) > 600
           unless on () ALERTS{alertname=~"StemeDBNoLeader|StemeDBNodeDown|StemeDBDiskFull"}
-          unless on () ALERTS{alertname=~"StemeDBReplicationLagHigh|StemeDBUnderReplicated", alertstate="firing"}
+          unless on () ALERTS{
+            alertname=~"StemeDBReplicationLagHigh|StemeDBUnderReplicated", alertstate="firing"
+          }
         for: 10m
         labels:
           severity: ticket
         annotations:
-          summary: Two nodes last had the same records {{ $value | humanizeDuration }} ago, and none travel
-          impact: What one of them lacks does not come to it, so some records may have one copy less.
+          summary: >-
+            Two nodes last had the same records {{ $value | humanizeDuration }} ago, and none travel
+          impact: >-
+            What one of them lacks does not come to it, so some records may have one copy less.
           runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
 
       # -- clients; a few slow or failed requests at night are no reason to wake anyone
 
       - alert: StemeDBErrors
         expr: |
-          (cluster:stemedb_http_errors:ratio_rate5m > 0.01 and cluster:stemedb_http_errors:rate5m > 0.1)
+          (
+            cluster:stemedb_http_errors:ratio_rate5m > 0.01
+            and cluster:stemedb_http_errors:rate5m > 0.1
+          )
           unless on () ALERTS{alertname="StemeDBNoLeader", alertstate="firing"}
         for: 5m
         labels:
@@ -150,7 +174,9 @@ groups:
           runbook: '{{ $externalLabels.runbooks }}/high-query-latency.md'
 
       - alert: StemeDBQueriesSlow
-        expr: cluster:stemedb_query_latency_seconds:p99_5m > 0.5 and cluster:stemedb_queries:rate5m > 1
+        expr: |
+          cluster:stemedb_query_latency_seconds:p99_5m > 0.5
+          and cluster:stemedb_queries:rate5m > 1
         for: 5m
         labels:
           severity: page
@@ -168,14 +194,22 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: One fsync in a hundred on {{ $labels.instance }} takes {{ $value | humanizeDuration }} or longer
-          impact: Writes wait for this disk, or go to another node first. Disks that fail often become slow before.
+          summary: >-
+            One fsync in a hundred on {{ $labels.instance }} takes {{ $value | humanizeDuration }}
+            or longer
+          impact: >-
+            Writes wait for this disk, or go to another node first. Disks that fail often become
+            slow before.
           runbook: '{{ $externalLabels.runbooks }}/replace-node.md'
 
-      # An import into an empty disk looks the same for an hour; it is no danger before half is used.
+      # An import into an empty disk looks the same for an hour; it is no danger before half is
+      # used.
       - alert: StemeDBDiskFillsUp
         expr: |
-          (instance:stemedb_disk_left_seconds:deriv1h < 4 * 3600 and instance:stemedb_disk_used:ratio > 0.5)
+          (
+            instance:stemedb_disk_left_seconds:deriv1h < 4 * 3600
+            and instance:stemedb_disk_used:ratio > 0.5
+          )
           unless on (instance) ALERTS{alertname="StemeDBDiskFull", alertstate="firing"}
         for: 15m
         labels:
@@ -188,7 +222,9 @@ groups:
       - alert: StemeDBDiskUsed
         expr: |
           instance:stemedb_disk_used:ratio > 0.8
-          unless on (instance) ALERTS{alertname=~"StemeDBDiskFull|StemeDBDiskFillsUp", alertstate="firing"}
+          unless on (instance) ALERTS{
+            alertname=~"StemeDBDiskFull|StemeDBDiskFillsUp", alertstate="firing"
+          }
         for: 15m
         labels:
           severity: ticket
@@ -204,12 +240,13 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: '{{ $value }} records on {{ $labels.instance }} are damaged, and nobody sends them whole'
+          summary: >-
+            {{ $value }} records on {{ $labels.instance }} are damaged, and nobody sends them whole
           impact: They may be lost on all nodes. A backup has them.
           runbook: '{{ $externalLabels.runbooks }}/restore-from-backup.md'
 
-      # Damage may be healed and forgotten within seconds, or stay known until its segment is compacted. So both are compared
-      # with a day ago, and a day after it was found this ends.
+      # Damage may be healed and forgotten within seconds, or stay known until its segment is
+      # compacted. So both are compared with a day ago, and a day after it was found this ends.
       - alert: StemeDBDamageFound
         expr: |
           (increase(stemedb_healed_records_total[1d]) > 0 or delta(stemedb_scrub_damaged[1d]) > 0)
@@ -229,7 +266,8 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
+          summary: >-
+            The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
           impact: From then on clients refuse to connect.
           runbook: '{{ $externalLabels.runbooks }}/rotate-keys.md'
 

@@ -1,14 +1,17 @@
 #!/usr/bin/env python3
 """Checks all of the monitoring: rules, their tests, and what the dashboards ask for.
 
-Wants promtool, which comes with Prometheus (Debian: apt-get install prometheus), and nothing else. Prints a line for each
-finding and exits with 1 if there is any. With --nodes it also has Prometheus watch a real cluster that has access keys, first by
-HTTP and then by HTTPS; a node that is built already can be named with STEMEDB.
+Wants promtool, which comes with Prometheus (Debian: apt-get install prometheus), and nothing else.
+Prints a line for each finding and exits with 1 if there is any. With --nodes it also has Prometheus
+watch a real cluster that has access keys, first by HTTP and then by HTTPS; a node that is built
+already can be named with STEMEDB.
 
-- promtool accepts the configuration, the rules and every query of a dashboard, and the tests of the rules pass.
-- Every alert has summary, impact and runbook, a severity, a test in which it fires and one in which it stays quiet.
-- Every metric that is asked for is exported: by a node, as docs/metrics.md has it, by Prometheus or the blackbox exporter, or
-  recorded by a rule.
+- promtool accepts the configuration, the rules and every query of a dashboard, and the tests of the
+  rules pass.
+- Every alert has summary, impact and runbook, a severity, a test in which it fires and one in which
+  it stays quiet.
+- Every metric that is asked for is exported: by a node, as docs/metrics.md has it, by Prometheus or
+  the blackbox exporter, or recorded by a rule.
 - docs/operations.md names every alert with its runbook, and no other.
 """
 
@@ -24,7 +27,17 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 from nodes import (  # it is in the folder above
-    HOST, Cluster, Processes, access, find_stemedb, free_ports, render, run, uncommented, until, url,
+    HOST,
+    Cluster,
+    Processes,
+    access,
+    find_stemedb,
+    free_ports,
+    render,
+    run,
+    uncommented,
+    until,
+    url,
 )
 
 HERE = Path(__file__).resolve().parent
@@ -32,8 +45,9 @@ ROOT = HERE.parent.parent
 DASHBOARDS = HERE.parent / "grafana" / "dashboards"
 
 RUNBOOKS = {
-    "add-node", "disaster-recovery", "disk-full", "high-query-latency", "high-replication-lag", "lost-quorum", "remove-node",
-    "replace-node", "restore-from-backup", "rotate-keys", "server-wont-start", "upgrade",
+    "add-node", "disaster-recovery", "disk-full", "high-query-latency", "high-replication-lag",
+    "lost-quorum", "remove-node", "replace-node", "restore-from-backup",
+    "rotate-keys", "server-wont-start", "upgrade",
 }  # fmt: skip
 RUNBOOK = re.compile(r"\{\{ \$externalLabels\.runbooks \}\}/([a-z-]+)\.md")
 NODES = 3
@@ -41,8 +55,9 @@ SEVERITIES = {"page", "ticket"}
 
 # What others export: Prometheus itself, the process collector of every node, the blackbox exporter.
 STANDARD = {
-    "up", "ALERTS", "probe_ssl_earliest_cert_expiry", "process_cpu_seconds_total", "process_max_fds", "process_open_fds",
-    "process_resident_memory_bytes", "process_start_time_seconds", "process_threads", "process_virtual_memory_bytes",
+    "up", "ALERTS", "probe_ssl_earliest_cert_expiry", "process_cpu_seconds_total",
+    "process_max_fds", "process_open_fds", "process_resident_memory_bytes",
+    "process_start_time_seconds", "process_threads", "process_virtual_memory_bytes",
 }  # fmt: skip
 
 # What Grafana fills in before it asks.
@@ -50,10 +65,22 @@ VARIABLES = {"$__rate_interval": "5m", "$__interval": "1m", "$__range": "1h", "$
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--no-tests", action="store_true", help="leave out the tests of the rules, which take most of the time")
-    parser.add_argument("--no-promtool", action="store_true", help="leave out all that needs promtool: tests and syntax")
-    parser.add_argument("--nodes", action="store_true", help="have Prometheus watch real nodes, too")
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument(
+        "--no-tests",
+        action="store_true",
+        help="leave out the tests of the rules, which take most of the time",
+    )
+    parser.add_argument(
+        "--no-promtool",
+        action="store_true",
+        help="leave out all that needs promtool: tests and syntax",
+    )
+    parser.add_argument(
+        "--nodes", action="store_true", help="have Prometheus watch real nodes, too"
+    )
     arguments = parser.parse_args()
 
     rules = [rule for path in sorted(HERE.glob("*.rules.yml")) for rule in rules_of(path)]
@@ -65,11 +92,17 @@ def main():
     if not arguments.no_promtool:
         findings += check_config()
         findings += check_queries(queries)
-        findings += [] if arguments.no_tests else promtool("test", "rules", *sorted(HERE.glob("tests/*.yml")))
+        findings += (
+            []
+            if arguments.no_tests
+            else promtool("test", "rules", *sorted(HERE.glob("tests/*.yml")))
+        )
     findings += check_alerts(alerts)
     findings += check_table(alerts)
     for where, query in [(name_of(rule), rule["expr"]) for rule in rules] + queries:
-        findings += [f"{where}: nobody exports {metric}" for metric in sorted(metrics_in(query) - exported)]
+        findings += [
+            f"{where}: nobody exports {metric}" for metric in sorted(metrics_in(query) - exported)
+        ]
 
     if arguments.nodes:
         watch_nodes()
@@ -77,16 +110,27 @@ def main():
         print(finding, file=sys.stderr)
     if findings:
         sys.exit(1)
-    print(f"{len(alerts)} alerts, {len(rules) - len(alerts)} recording rules and {len(queries)} dashboard queries are well")
+    print(
+        f"{len(alerts)} alerts, "
+        f"{len(rules) - len(alerts)} recording rules and {len(queries)} dashboard queries are well"
+    )
 
 
 def promtool(*arguments):
     """What promtool finds wrong, as one finding."""
     try:
-        done = subprocess.run(["promtool", *map(str, arguments)], capture_output=True, text=True, check=False)
+        done = subprocess.run(
+            ["promtool", *map(str, arguments)], capture_output=True, text=True, check=False
+        )
     except FileNotFoundError:
-        sys.exit("promtool is missing; it comes with Prometheus (Debian: apt-get install prometheus)")
-    return [f"promtool {arguments[0]} {arguments[1]}:\n{done.stdout}{done.stderr}"] if done.returncode else []
+        sys.exit(
+            "promtool is missing; it comes with Prometheus (Debian: apt-get install prometheus)"
+        )
+    return (
+        [f"promtool {arguments[0]} {arguments[1]}:\n{done.stdout}{done.stderr}"]
+        if done.returncode
+        else []
+    )
 
 
 def check_config():
@@ -96,7 +140,8 @@ def check_config():
 
 
 def configured(folder, changes, key=""):
-    """Puts the configuration and its rules into a folder, with an access key, and returns where it is."""
+    """Puts the configuration and its rules into a folder, with an access key, and returns where
+    it is."""
     for rules in HERE.glob("*.rules.yml"):
         (folder / rules.name).write_text(rules.read_text())
     (folder / "prometheus.key").write_text(key)
@@ -106,9 +151,13 @@ def configured(folder, changes, key=""):
 
 
 def watch_nodes():
-    """Waits until Prometheus has answers from nodes that take nothing without a key, by HTTP and by HTTPS."""
+    """Waits until Prometheus has answers from nodes that take nothing without a key, by HTTP and
+    by HTTPS."""
     program = find_stemedb()
-    with tempfile.TemporaryDirectory(prefix="stemedb-prometheus-") as work, Processes(Path(work)) as processes:
+    with (
+        tempfile.TemporaryDirectory(prefix="stemedb-prometheus-") as work,
+        Processes(Path(work)) as processes,
+    ):
         cluster = Cluster(program, processes, NODES)
         cluster.found()
         cluster.close()
@@ -136,16 +185,26 @@ def watch(processes, changes, key, has_tls):
     if has_tls:
         text = uncommented(uncommented(text, "scheme:"), "tls_config:")
     config.write_text(text.replace("scrape_interval: 15s", "scrape_interval: 5s"))
-    options = (f"--config.file={config}", f"--storage.tsdb.path={folder}/data", f"--web.listen-address={HOST}:{port}")
+    options = (
+        f"--config.file={config}",
+        f"--storage.tsdb.path={folder}/data",
+        f"--web.listen-address={HOST}:{port}",
+    )
     processes.start("prometheus", ["prometheus", *options])
 
     def unseen():
         try:
-            with urllib.request.urlopen(f"http://{HOST}:{port}/api/v1/targets", timeout=5) as answer:
+            with urllib.request.urlopen(
+                f"http://{HOST}:{port}/api/v1/targets", timeout=5
+            ) as answer:
                 targets = json.load(answer)["data"]["activeTargets"]
         except OSError as error:
             return error
-        found = [target["lastError"] or target["health"] for target in targets if target["labels"]["job"] == "stemedb"]
+        found = [
+            target["lastError"] or target["health"]
+            for target in targets
+            if target["labels"]["job"] == "stemedb"
+        ]
         return None if found == ["up"] * NODES else found or "it knows no node"
 
     until("Prometheus has an answer of all nodes", unseen, processes)
@@ -156,11 +215,20 @@ def check_alerts(alerts):
     """Annotations, severity and tests of every alert."""
     tested = {case for path in sorted(HERE.glob("tests/*.yml")) for case in cases_of(path)}
     names = [alert["alert"] for alert in alerts]
-    yield from (f"{name}: there are two of that name" for name in sorted(set(names)) if names.count(name) > 1)
-    yield from (f"{name}: is tested, but there is no such alert" for name in sorted({name for name, _ in tested} - set(names)))
+    yield from (
+        f"{name}: there are two of that name"
+        for name in sorted(set(names))
+        if names.count(name) > 1
+    )
+    yield from (
+        f"{name}: is tested, but there is no such alert"
+        for name in sorted({name for name, _ in tested} - set(names))
+    )
     for alert in alerts:
         name = alert["alert"]
-        yield from (f"{name}: no {key}" for key in ("summary", "impact", "runbook") if not alert.get(key))
+        yield from (
+            f"{name}: no {key}" for key in ("summary", "impact", "runbook") if not alert.get(key)
+        )
         if alert.get("severity") not in SEVERITIES:
             yield f"{name}: the severity is none of {', '.join(sorted(SEVERITIES))}"
         if alert.get("runbook") and runbook_of(alert) not in RUNBOOKS:
@@ -174,11 +242,16 @@ def check_alerts(alerts):
 def check_table(alerts):
     """The table of alerts in docs/operations.md."""
     text = (ROOT / "docs" / "operations.md").read_text()
-    told = dict(re.findall(r"^\| `(StemeDB\w+)` .*\(runbooks/([a-z-]+)\.md\) \|$", text, re.MULTILINE))
+    told = dict(
+        re.findall(r"^\| `(StemeDB\w+)` .*\(runbooks/([a-z-]+)\.md\) \|$", text, re.MULTILINE)
+    )
     wanted = {alert["alert"]: runbook_of(alert) for alert in alerts}
     for name in sorted(told.keys() | wanted.keys()):
         if told.get(name) != wanted.get(name):
-            yield f"docs/operations.md: {name} has the runbook {told.get(name)}, by the rules {wanted.get(name)}"
+            yield (
+                "docs/operations.md: "
+                f"{name} has the runbook {told.get(name)}, by the rules {wanted.get(name)}"
+            )
 
 
 def check_queries(queries):
@@ -213,18 +286,36 @@ def dashboard_queries():
 def exported_metrics():
     """Every name that a query may use for what a node exports: a histogram has three."""
     names = set(STANDARD)
-    for name, kind in re.findall(r"^\| `(\w+)` \| (\w+) \|", (ROOT / "docs" / "metrics.md").read_text(), re.MULTILINE):
-        names |= {f"{name}_{part}" for part in ("bucket", "sum", "count")} if kind == "histogram" else {name}
+    for name, kind in re.findall(
+        r"^\| `(\w+)` \| (\w+) \|", (ROOT / "docs" / "metrics.md").read_text(), re.MULTILINE
+    ):
+        names |= (
+            {f"{name}_{part}" for part in ("bucket", "sum", "count")}
+            if kind == "histogram"
+            else {name}
+        )
     return names
 
 
 def metrics_in(query):
-    """The metrics that a well-formed query asks for: names that are neither label, function, keyword nor unit."""
+    """The metrics that a well-formed query asks for: names that are neither label, function,
+    keyword nor unit."""
     bare = re.sub(r"\"(?:[^\"\\]|\\.)*\"|'(?:[^'\\]|\\.)*'|#.*", "", query)
     bare = re.sub(r"\{[^}]*\}|\[[^\]]*\]", " ", bare)
     bare = re.sub(r"\b(by|without|on|ignoring|group_left|group_right)\s*\([^)]*\)", " ", bare)
     names = re.findall(r"(?<![\w:.])[a-zA-Z_:][\w:]*(?!\s*\()(?![\w:])", bare)
-    keywords = {"and", "or", "unless", "bool", "offset", "atan2", "inf", "nan", "group_left", "group_right"}
+    keywords = {
+        "and",
+        "or",
+        "unless",
+        "bool",
+        "offset",
+        "atan2",
+        "inf",
+        "nan",
+        "group_left",
+        "group_right",
+    }
     return {name for name in names if name.lower() not in keywords}
 
 
@@ -259,8 +350,8 @@ def cases_of(path):
 
 
 def fields_of(path):
-    """The fields of a YAML file in their order, wherever they stand. It knows the YAML of this folder, no more: promtool has
-    read the same files and says if they are no YAML at all."""
+    """The fields of a YAML file in their order, wherever they stand. It knows the YAML of this
+    folder, no more: promtool has read the same files and says if they are no YAML at all."""
     lines = path.read_text().splitlines()
     for number, line in enumerate(lines):
         match = re.match(r"( *(?:- )?)(\w+):(?: +(.*))?$", line)

@@ -1,16 +1,18 @@
 #!/usr/bin/env python3
 """Brings about the real fault behind every alert, and waits until a real Prometheus says so.
 
-Three nodes with a disk each, a client that reads and writes all the time, and Prometheus with the configuration and the rules
-of this folder. For each alert something is broken: a node killed, a disk filled, connections cut. The alert has to fire, with
-no others than those that its rule lets fire beside it, and all have to end once the fault is mended. Only the durations of the
-rules are shortened; --rules shows how.
+Three nodes with a disk each, a client that reads and writes all the time, and Prometheus with the
+configuration and the rules of this folder. For each alert something is broken: a node killed, a
+disk filled, connections cut. The alert has to fire, with no others than those that its rule lets
+fire beside it, and all have to end once the fault is mended. Only the durations of the rules are
+shortened; --rules shows how.
 
 With --quiet nothing is broken and nothing shortened, and no alert may even be suspected.
 
-Exits 1 if an alert did not fire or did not end, or if another one fired; 2 if nothing could be tried. All alerts take about
-half an hour. Wants root, since it mounts disks, cuts connections and slows system calls down, of its own nodes alone, and
-says how to get programs that are missing. A node that is built already can be named with STEMEDB.
+Exits 1 if an alert did not fire or did not end, or if another one fired; 2 if nothing could be
+tried. All alerts take about half an hour. Wants root, since it mounts disks, cuts connections and
+slows system calls down, of its own nodes alone, and says how to get programs that are missing. A
+node that is built already can be named with STEMEDB.
 """
 
 import argparse
@@ -30,22 +32,34 @@ from pathlib import Path
 from watched import FAKETIME, HERE, NODES, World, what_is_shorter
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
-from nodes import HOST, Processes, fail, find_stemedb, run, say, stuttering  # it is in the folder above
+# `nodes` is in the folder that was just added to the path.
+from nodes import (
+    HOST,
+    Processes,
+    fail,
+    find_stemedb,
+    run,
+    say,
+    stuttering,
+)
 
 FIRES_S_MAX = 180  # for how long a fault lasts at most
 QUIET_S_MAX = 240  # how long alerts may take to end once it is mended
 
 # The packages of Debian that bring what is needed.
 PROGRAMS = {
-    "prometheus": "prometheus", "prometheus-blackbox-exporter": "prometheus-blackbox-exporter", "openssl": "openssl",
-    "strace": "strace", "iptables": "iptables", "setpriv": "util-linux", "mkfs.ext4": "e2fsprogs",
+    "prometheus": "prometheus", "prometheus-blackbox-exporter": "prometheus-blackbox-exporter",
+    "openssl": "openssl", "strace": "strace", "iptables": "iptables", "setpriv": "util-linux",
+    "mkfs.ext4": "e2fsprogs",
 }  # fmt: skip
 
-FAULTS = {}  # what breaks a cluster, by alert: what it is, the alerts that may fire beside it, and how
+# what breaks a cluster, by alert: what it is, the alerts that may fire beside it, and how
+FAULTS = {}
 
 
 def fault(alert, what, *beside):
-    """The function breaks a cluster and mends it again; in between it lasts. It may stand for several alerts."""
+    """The function breaks a cluster and mends it again; in between it lasts. It may stand for
+    several alerts."""
 
     def note(broken):
         FAULTS[alert] = (what, set(beside), contextlib.contextmanager(broken))
@@ -98,25 +112,42 @@ def a_clock_ahead(world):
 BLIND = "StemeDBRepairStalled", "StemeDBFinding"  # what tells that nodes do not reach each other
 
 
-@fault("StemeDBReplicationLagHigh", "each fsync of a node takes 4 s", "StemeDBFsyncSlow", "StemeDBErrors")
+@fault(
+    "StemeDBReplicationLagHigh",
+    "each fsync of a node takes 4 s",
+    "StemeDBFsyncSlow",
+    "StemeDBErrors",
+)
 def a_disk_that_hangs(world):
     with slow_fsync(world, 4_000):
         yield
 
 
-@fault("StemeDBReplicationLag", "each fsync of a node takes 0.7 s", "StemeDBFsyncSlow", "StemeDBErrors")
+@fault(
+    "StemeDBReplicationLag", "each fsync of a node takes 0.7 s", "StemeDBFsyncSlow", "StemeDBErrors"
+)
 def a_disk_that_is_too_slow(world):
     with slow_fsync(world, 700):
         yield
 
 
-@fault("StemeDBErrors", "a node cut off from the others, but for gossip", *BLIND, "StemeDBReplicationLagHigh")
+@fault(
+    "StemeDBErrors",
+    "a node cut off from the others, but for gossip",
+    *BLIND,
+    "StemeDBReplicationLagHigh",
+)
 def a_node_cut_off(world):
     with cut_off(world, world.cluster.by_id()[-1]):
         yield
 
 
-@fault("StemeDBUnderReplicated", "the same from the start of the others on: they have compared nothing", *BLIND, "StemeDBErrors")
+@fault(
+    "StemeDBUnderReplicated",
+    "the same from the start of the others on: they have compared nothing",
+    *BLIND,
+    "StemeDBErrors",
+)
 def a_node_cut_off_from_the_start(world):
     *others, node = world.cluster.by_id()
     with cut_off(world, node):
@@ -126,7 +157,9 @@ def a_node_cut_off_from_the_start(world):
         yield
 
 
-@fault("StemeDBRepairStalled", "a node cut off while nobody writes", "StemeDBErrors", "StemeDBFinding")
+@fault(
+    "StemeDBRepairStalled", "a node cut off while nobody writes", "StemeDBErrors", "StemeDBFinding"
+)
 def a_node_cut_off_at_rest(world):
     world.has_writes = False
     time.sleep(5)  # until every record has its copies
@@ -140,7 +173,9 @@ def a_node_cut_off_at_rest(world):
 
 @fault("StemeDBQueriesSlow", "a node gets a fiftieth of the processor", "StemeDBFsyncSlow")
 def a_node_starved(world):
-    with stuttering(world.cluster.pid((world.cluster.leader() + 1) % NODES), stands_s=0.7, runs_s=0.015):
+    with stuttering(
+        world.cluster.pid((world.cluster.leader() + 1) % NODES), stands_s=0.7, runs_s=0.015
+    ):
         yield
 
 
@@ -229,7 +264,8 @@ def no_place_for_backups(world):
 
 
 def start_again(world, node):
-    """Starts a node that was killed. That is one fault of many here: the node is not to count them."""
+    """Starts a node that was killed. That is one fault of many here: the node is not to
+    count them."""
     (world.cluster.folder(node) / "crashes").unlink(missing_ok=True)
     world.cluster.start(node)
 
@@ -238,7 +274,9 @@ def start_again(world, node):
 def slow_fsync(world, delay_ms):
     """Each fsync of a node's log takes longer by so much."""
     slower = ("-e", "trace=fdatasync", "-e", f"inject=fdatasync:delay_exit={delay_ms * 1000}")
-    world.processes.start("strace", ("strace", "-f", "-q", "-o", "/dev/null", *slower, "-p", world.cluster.pid(1)))
+    world.processes.start(
+        "strace", ("strace", "-f", "-q", "-o", "/dev/null", *slower, "-p", world.cluster.pid(1))
+    )
     try:
         yield
     finally:
@@ -247,12 +285,27 @@ def slow_fsync(world, delay_ms):
 
 @contextlib.contextmanager
 def cut_off(world, node):
-    """Drops what a node and the others call each other for. Gossip goes on, so all seem to be up."""
+    """Drops what a node and the others call each other for. Gossip goes on, so all seem to
+    be up."""
     cluster = world.cluster
     to_it = ("INPUT", "--dport", cluster.group(node))
-    from_it = [("OUTPUT", "--dport", cluster.group(other), "-m", "owner", "--gid-owner", cluster.group(node))
-               for other in range(NODES) if other != node]  # fmt: skip
-    rules = [(chain, "-d", HOST, "-p", "tcp", *match, "-j", "DROP") for chain, *match in (to_it, *from_it)]
+    from_it = [
+        (
+            "OUTPUT",
+            "--dport",
+            cluster.group(other),
+            "-m",
+            "owner",
+            "--gid-owner",
+            cluster.group(node),
+        )
+        for other in range(NODES)
+        if other != node
+    ]
+    rules = [
+        (chain, "-d", HOST, "-p", "tcp", *match, "-j", "DROP")
+        for chain, *match in (to_it, *from_it)
+    ]
     try:
         for rule in rules:
             run("iptables", "-w", "-A", *rule)
@@ -295,17 +348,40 @@ def damage(world, node, envelope):
 
 
 def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("alerts", nargs="*", metavar="ALERT", help="which alerts to try; all if none is named")
-    arguments.add_argument("--list", action="store_true", help="print the alerts with their faults, and end")
-    arguments.add_argument("--rules", action="store_true", help="print how the rules are shortened, and end")
-    arguments.add_argument("--quiet", type=float, metavar="MINUTES", help="break nothing for so long")
-    arguments.add_argument("--last", type=float, default=30, help="how many seconds a fault goes on once its alert fires")
-    arguments.add_argument("--rate", type=int, default=20, help="requests a second, half of them writes (default 20)")
+    arguments = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    arguments.add_argument(
+        "alerts", nargs="*", metavar="ALERT", help="which alerts to try; all if none is named"
+    )
+    arguments.add_argument(
+        "--list", action="store_true", help="print the alerts with their faults, and end"
+    )
+    arguments.add_argument(
+        "--rules", action="store_true", help="print how the rules are shortened, and end"
+    )
+    arguments.add_argument(
+        "--quiet", type=float, metavar="MINUTES", help="break nothing for so long"
+    )
+    arguments.add_argument(
+        "--last",
+        type=float,
+        default=30,
+        help="how many seconds a fault goes on once its alert fires",
+    )
+    arguments.add_argument(
+        "--rate", type=int, default=20, help="requests a second, half of them writes (default 20)"
+    )
     arguments.add_argument("--json", action="store_true", help="print the report as JSON")
     options = arguments.parse_args()
     if options.list or options.rules:
-        print("\n".join(what_is_shorter() if options.rules else (f"{name:28}{FAULTS[name][0]}" for name in names())))
+        print(
+            "\n".join(
+                what_is_shorter()
+                if options.rules
+                else (f"{name:28}{FAULTS[name][0]}" for name in names())
+            )
+        )
         return
     if unknown := set(options.alerts) - set(names()):
         fail(f"there is no alert {', '.join(sorted(unknown))}")
@@ -317,13 +393,21 @@ def main():
         traceback.print_exc()
         sys.exit(2)
     print(json.dumps(report, indent=2) if options.json or options.quiet else as_text(report))
-    held = not report["firing"] and not report["pending"] if options.quiet else not any(found["why_not"] for found in report)
+    held = (
+        not report["firing"] and not report["pending"]
+        if options.quiet
+        else not any(found["why_not"] for found in report)
+    )
     sys.exit(0 if held else 1)
 
 
 def try_all(options):
-    """Starts everything, and returns the report. The disks are in memory: what else this machine writes would slow others."""
-    with tempfile.TemporaryDirectory(prefix="stemedb-alerts-", dir="/dev/shm") as work, contextlib.ExitStack() as stack:
+    """Starts everything, and returns the report. The disks are in memory: what else this machine
+    writes would slow others."""
+    with (
+        tempfile.TemporaryDirectory(prefix="stemedb-alerts-", dir="/dev/shm") as work,
+        contextlib.ExitStack() as stack,
+    ):
         processes = stack.enter_context(Processes(Path(work)))
         world = World(find_stemedb(), processes, stack, options.rate, is_short=not options.quiet)
         if options.quiet:
@@ -375,7 +459,8 @@ def wait(holds, patience_s):
 
 
 def stay_quiet(world, minutes):
-    """Watches for a while what nothing is wrong with. Returns which alerts were seen, each with how many evaluations saw it."""
+    """Watches for a while what nothing is wrong with. Returns which alerts were seen, each with how
+    many evaluations saw it."""
     begun, requests, failures = time.monotonic(), 0, []
     while (left_s := begun + minutes * 60 - time.monotonic()) > 0:
         time.sleep(min(60, left_s))
@@ -384,9 +469,18 @@ def stay_quiet(world, minutes):
         requests += len(done)
         failures += [failure for _, _, failure, _ in done if failure]
         firing, pending = world.prometheus.alerts()
-        say(f"{(time.monotonic() - begun) / 60:.0f} min: {sorted(firing)} fire, {sorted(pending)} are suspected")
+        say(
+            f"{(time.monotonic() - begun) / 60:.0f} min: "
+            f"{sorted(firing)} fire, {sorted(pending)} are suspected"
+        )
     seen = {state: world.prometheus.seen(state, begun) for state in ("firing", "pending")}
-    return {"minutes": minutes, "requests": requests, "failed": len(failures), "failures": failures[:5], **seen}
+    return {
+        "minutes": minutes,
+        "requests": requests,
+        "failed": len(failures),
+        "failures": failures[:5],
+        **seen,
+    }
 
 
 def as_text(report):
@@ -395,7 +489,10 @@ def as_text(report):
     for found in report:
         held = "; ".join(found["why_not"]) or "yes"
         beside = f", beside it {', '.join(found['beside'])}" if found["beside"] else ""
-        lines.append(f"{found['alert']:28}{seconds(found['fired_s']):>12}{seconds(found['quiet_s']):>12}  {held}{beside}")
+        lines.append(
+            f"{found['alert']:28}{seconds(found['fired_s']):>12}"
+            f"{seconds(found['quiet_s']):>12}  {held}{beside}"
+        )
         lines.append(f"  {found['fault']}")
     return "\n".join(lines)
 

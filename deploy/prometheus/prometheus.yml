@@ -1,25 +1,28 @@
-# Watches one cluster of three nodes. `deploy/prometheus/check.py` checks this folder and the dashboards.
+# Watches one cluster of three nodes. `deploy/prometheus/check.py` checks this folder and the
+# dashboards.
 
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
   external_labels:
-    # Where the runbooks are: every alert's link begins with it. The address of a folder that opens in a browser is better.
+    # Where the runbooks are: every alert's link begins with it. The address of a folder that opens
+    # in a browser is better.
     runbooks: docs/runbooks
 
 rule_files:
   - recording.rules.yml
   - alerts.rules.yml
 
-# Alerts reach nobody without an Alertmanager. Severity `page` wakes someone, `ticket` waits for the morning.
+# Alerts reach nobody without an Alertmanager. Severity `page` wakes someone, `ticket` waits for the
+# morning.
 # alerting:
 #   alertmanagers:
 #     - static_configs:
 #         - targets: [alertmanager:9093]
 
 scrape_configs:
-  # The rules know the nodes by this job's name. The admin listener can erase claims: only operators and Prometheus may
-  # reach it. The client listener, port 18180, has the same page.
+  # The rules know the nodes by this job's name. The admin listener can erase claims: only operators
+  # and Prometheus may reach it. The client listener, port 18180, has the same page.
   - job_name: stemedb
     scrape_timeout: 5s
     # An access key with the right `metrics`. For an open cluster the file may be empty.
@@ -31,8 +34,9 @@ scrape_configs:
     static_configs:
       - targets: [node-1:18181, node-2:18181, node-3:18181]
 
-  # The certificate that clients see is the balancer's: Prometheus' blackbox exporter looks at it, as blackbox.yml says. Name
-  # your balancer here. The nodes' own certificates are pinned by key and need no watch.
+  # The certificate that clients see is the balancer's: Prometheus' blackbox exporter looks at it,
+  # as blackbox.yml says. Name your balancer here. The nodes' own certificates are pinned by key and
+  # need no watch.
   - job_name: certificates
     metrics_path: /probe
     params:

@@ -1,10 +1,12 @@
-# What alerts and dashboards both ask for. A name is level:metric:operation; `cluster` is all that this Prometheus watches.
+# What alerts and dashboards both ask for. A name is level:metric:operation; `cluster` is all that
+# this Prometheus watches.
 
 groups:
   - name: stemedb-recording
     rules:
-      # Leaders of the control plane that see a majority of the members. One that is cut off from the others goes on
-      # calling itself leader. Of more than five nodes only five vote, so there this is nearly, not exactly, what they need.
+      # Leaders of the control plane that see a majority of the members. One that is cut off from
+      # the others goes on calling itself leader. Of more than five nodes only five vote, so there
+      # this is nearly, not exactly, what they need.
       # A node that never had a cluster has no `stemedb_members` and does not count.
       - record: cluster:stemedb_leaders:count
         expr: |
@@ -37,11 +39,17 @@ groups:
         expr: histogram_quantile(0.99, sum by (le) (rate(stemedb_write_latency_seconds_bucket[5m])))
 
       - record: instance:stemedb_wal_fsync_latency_seconds:p99_5m
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(stemedb_wal_fsync_latency_seconds_bucket[5m])))
+        expr: |
+          histogram_quantile(
+            0.99, sum by (instance, le) (rate(stemedb_wal_fsync_latency_seconds_bucket[5m]))
+          )
 
       # Left out: /v1/ready, whose 503 is an answer, and 507, which has alerts of its own.
       - record: cluster:stemedb_http_errors:rate5m
-        expr: sum(rate(stemedb_http_requests_total{route!="/v1/ready", status=~"5..", status!="507"}[5m]))
+        expr: |
+          sum(
+            rate(stemedb_http_requests_total{route!="/v1/ready", status=~"5..", status!="507"}[5m])
+          )
 
       - record: cluster:stemedb_http_errors:ratio_rate5m
         expr: |
@@ -54,4 +62,5 @@ groups:
 
       # When the first of them is full if the last hour goes on; no series while none fills up.
       - record: instance:stemedb_disk_left_seconds:deriv1h
-        expr: min by (instance) (stemedb_disk_free_bytes / -(deriv(stemedb_disk_free_bytes[1h]) < 0))
+        expr: |
+          min by (instance) (stemedb_disk_free_bytes / -(deriv(stemedb_disk_free_bytes[1h]) < 0))

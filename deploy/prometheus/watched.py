@@ -1,7 +1,9 @@
-"""Three real nodes, their clients, and a real Prometheus with the configuration and the rules of this folder.
+"""Three real nodes, their clients, and a real Prometheus with the configuration and the rules of
+this folder.
 
-The nodes can be broken one by one: each has a disk, a clock and a name for the firewall of its own. Nothing is ever told to
-Prometheus but by what it watches. Its rules are those that are shipped; `shorten` changes durations and nothing else.
+The nodes can be broken one by one: each has a disk, a clock and a name for the firewall of its own.
+Nothing is ever told to Prometheus but by what it watches. Its rules are those that are shipped;
+`shorten` changes durations and nothing else.
 """
 
 import contextlib
@@ -18,7 +20,20 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 from nodes import (  # it is in the folder above
-    ANSWER_S_MAX, HOST, Client, Cluster, fail, free_ports, get, make_envelopes, question, render, run, say, until, write,
+    ANSWER_S_MAX,
+    HOST,
+    Client,
+    Cluster,
+    fail,
+    free_ports,
+    get,
+    make_envelopes,
+    question,
+    render,
+    run,
+    say,
+    until,
+    write,
 )
 
 HERE = Path(__file__).resolve().parent
@@ -26,18 +41,25 @@ RULES = sorted(HERE.glob("*.rules.yml"))
 FAKETIME = Path("/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")
 
 NODES = 3
-KNOWN_CLAIMS = 6_000  # are there from the beginning, and are read; enough to fill a small segment on every node
+# are there from the beginning, and are read; enough to fill a small segment on every node
+KNOWN_CLAIMS = 6_000
 WRITTEN_CLAIMS_MAX = 30_000  # are written; when all are, they are sent again, which is a write too
 
 # How long something has to hold, and the windows of rates.
 SHORTER = {
-    "1m": "8s", "2m": "10s", "3m": "12s", "5m": "28s", "10m": "40s", "15m": "45s", "30m": "50s", "1h": "60s", "1d": "90s",
+    "1m": "8s", "2m": "10s", "3m": "12s", "5m": "28s", "10m": "40s", "15m": "45s",
+    "30m": "50s", "1h": "60s", "1d": "90s",
 }  # fmt: skip
 # Seconds since two nodes had the same, and since the last backup.
 SHORTER_THRESHOLDS = {"> 600": "> 20", "> 900": "> 30"}
-SHORTER_INTERVALS = {"scrape_interval: 15s": "1s", "evaluation_interval: 15s": "1s", "scrape_timeout: 5s": "1s"}
+SHORTER_INTERVALS = {
+    "scrape_interval: 15s": "1s",
+    "evaluation_interval: 15s": "1s",
+    "scrape_timeout: 5s": "1s",
+}
 
-# Settings of nodes whose disks are small, so that they are soon full, and whose segments are soon sealed.
+# Settings of nodes whose disks are small, so that they are soon full, and whose segments are soon
+# sealed.
 SMALL = {"STEMEDB_LOG_SEGMENT_BYTES_MAX": "1MiB", "STEMEDB_DISK_FREE_BYTES_MIN": "32MiB"}
 DISK, DISK_SMALL = "2G", "512M"
 
@@ -55,7 +77,9 @@ def what_is_shorter():
     for path in RULES:
         shipped = path.read_text()
         names = (path.name, f"{path.name}, shortened")
-        yield from difflib.unified_diff(shipped.splitlines(), shorten(shipped).splitlines(), *names, n=0, lineterm="")
+        yield from difflib.unified_diff(
+            shipped.splitlines(), shorten(shipped).splitlines(), *names, n=0, lineterm=""
+        )
 
 
 class World:
@@ -66,7 +90,9 @@ class World:
         self.has_writes = True  # whether the client writes; it reads in any case
         self.backups = processes.work / "backups"
         say("making claims")
-        envelopes = make_envelopes(program, processes, "faults://claim", KNOWN_CLAIMS + WRITTEN_CLAIMS_MAX)
+        envelopes = make_envelopes(
+            program, processes, "faults://claim", KNOWN_CLAIMS + WRITTEN_CLAIMS_MAX
+        )
         self.known, self.written = envelopes[:KNOWN_CLAIMS], envelopes[KNOWN_CLAIMS:]
         say(f"starting {NODES} nodes")
         more = {"STEMEDB_BACKUP_ADDRESS": str(self.backups)} | (SMALL if is_short else {})
@@ -87,7 +113,10 @@ class World:
 
     def requests(self):
         """Writes and reads in turn, without end."""
-        writes, reads = itertools.cycle(map(write, self.written)), itertools.cycle(map(question, self.known))
+        writes, reads = (
+            itertools.cycle(map(write, self.written)),
+            itertools.cycle(map(question, self.known)),
+        )
         while True:
             yield next(writes if self.has_writes else reads)
             yield next(reads)
@@ -95,7 +124,12 @@ class World:
     def send(self, envelopes):
         """Has the first node take signed claims."""
         with contextlib.closing(connect(self.cluster.ports[0]["BIND"])) as connection:
-            connection.request("POST", "/v1/records", b"\n".join(envelopes), {"content-type": "application/x-ndjson"})
+            connection.request(
+                "POST",
+                "/v1/records",
+                b"\n".join(envelopes),
+                {"content-type": "application/x-ndjson"},
+            )
             answer = connection.getresponse()
             said = answer.read()
         if answer.status != 200 or b'"error"' in said:
@@ -135,7 +169,9 @@ class Watched(Cluster):
 
     def start(self, node):
         group = ("setpriv", "--regid", self.group(node), "--clear-groups")
-        self.processes.start(f"{self.name}-{node + 1}", [*group, self.program, "serve"], self.settings(node))
+        self.processes.start(
+            f"{self.name}-{node + 1}", [*group, self.program, "serve"], self.settings(node)
+        )
 
 
 @contextlib.contextmanager
@@ -149,11 +185,13 @@ def disk(folder, size):
     try:
         yield
     finally:
-        run("umount", "--lazy", folder)  # the nodes may be there still: they are ended by then, or soon
+        # The nodes may be there still: they are ended by then, or soon.
+        run("umount", "--lazy", folder)
 
 
 class Balancer:
-    """What clients reach by TLS. The rules know nothing of a balancer but its certificate, so it does nothing else."""
+    """What clients reach by TLS. The rules know nothing of a balancer but its certificate, so it
+    does nothing else."""
 
     def __init__(self, processes):
         self.processes, (self.port,) = processes, free_ports(1)
@@ -162,7 +200,16 @@ class Balancer:
         """Starts it with a certificate that is good for so long."""
         certificate, key = self.processes.work / "tls.crt", self.processes.work / "tls.key"
         run(
-            *("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"),
+            *(
+                "openssl",
+                "req",
+                "-x509",
+                "-newkey",
+                "ec",
+                "-pkeyopt",
+                "ec_paramgen_curve:prime256v1",
+                "-nodes",
+            ),
             *("-days", days, "-subj", "/CN=stemedb", "-keyout", key, "-out", certificate),
         )
         where = ("-accept", f"{HOST}:{self.port}", "-cert", certificate, "-key", key)
@@ -180,30 +227,54 @@ class Prometheus:
         work.mkdir()
         self.port, blackbox = free_ports(2)
         for path in RULES:
-            (work / path.name).write_text(shorten(path.read_text()) if is_short else path.read_text())
+            (work / path.name).write_text(
+                shorten(path.read_text()) if is_short else path.read_text()
+            )
         changes = {
-            "node-1:18181, node-2:18181, node-3:18181": ", ".join(f"'{HOST}:{ports['ADMIN']}'" for ports in cluster.ports),
+            "node-1:18181, node-2:18181, node-3:18181": ", ".join(
+                f"'{HOST}:{ports['ADMIN']}'" for ports in cluster.ports
+            ),
             "nginx:443": f"{HOST}:{balancer.port}",
             "blackbox:9115": f"{HOST}:{blackbox}",
             "/etc/stemedb/prometheus.key": work / "prometheus.key",
         }
         (work / "prometheus.key").touch()  # these nodes have no keys
         if is_short:
-            changes |= {long: f"{long.split(':')[0]}: {short}" for long, short in SHORTER_INTERVALS.items()}
+            changes |= {
+                long: f"{long.split(':')[0]}: {short}" for long, short in SHORTER_INTERVALS.items()
+            }
         config = work / "prometheus.yml"
         render(HERE / "prometheus.yml", changes, config)
         for name, port, options in (
             ("prometheus-blackbox-exporter", blackbox, [f"--config.file={HERE}/blackbox.yml"]),
-            ("prometheus", self.port, [f"--config.file={config}", f"--storage.tsdb.path={work}/data", "--log.level=warn"]),
+            (
+                "prometheus",
+                self.port,
+                [f"--config.file={config}", f"--storage.tsdb.path={work}/data", "--log.level=warn"],
+            ),
         ):
             processes.start(name, [name, *options, f"--web.listen-address={HOST}:{port}"])
-        until("Prometheus is ready", lambda: None if get(self.port, "/-/ready")[0] == 200 else "no", processes)
-        until("it watches everything", lambda: None if self.watches() == NODES + 1 else "not yet", processes)
+        until(
+            "Prometheus is ready",
+            lambda: None if get(self.port, "/-/ready")[0] == 200 else "no",
+            processes,
+        )
+        until(
+            "it watches everything",
+            lambda: None if self.watches() == NODES + 1 else "not yet",
+            processes,
+        )
         until("no alert is active", lambda: set.union(*self.alerts()), processes)
 
     def ask(self, path, **query):
-        status, said = get(self.port, f"/api/v1/{path}?{urllib.parse.urlencode(query)}", ANSWER_S_MAX)
-        return json.loads(said)["data"] if status == 200 else fail(f"Prometheus: {status} {said[:300]}")
+        status, said = get(
+            self.port, f"/api/v1/{path}?{urllib.parse.urlencode(query)}", ANSWER_S_MAX
+        )
+        return (
+            json.loads(said)["data"]
+            if status == 200
+            else fail(f"Prometheus: {status} {said[:300]}")
+        )
 
     def watches(self):
         """How many nodes and balancers it has heard of."""
@@ -212,11 +283,21 @@ class Prometheus:
     def alerts(self):
         """The alerts that fire now, and those that are suspected."""
         found = self.ask("alerts")["alerts"]
-        named = lambda state: {alert["labels"]["alertname"] for alert in found if alert["state"] == state}
+        named = lambda state: {
+            alert["labels"]["alertname"] for alert in found if alert["state"] == state
+        }
         return named("firing"), named("pending")
 
     def seen(self, state, since):
-        """The alerts that were in this state since then, each with how many evaluations found it so."""
+        """The alerts that were in this state since then, each with how many evaluations found
+        it so."""
         window = max(1, int(time.monotonic() - since))
-        found = self.ask("query", query=f'sum by (alertname) (count_over_time(ALERTS{{alertstate="{state}"}}[{window}s]))')
-        return {series["metric"]["alertname"]: int(series["value"][1]) for series in found["result"]}
+        found = self.ask(
+            "query",
+            query=(
+                f'sum by (alertname) (count_over_time(ALERTS{{alertstate="{state}"}}[{window}s]))'
+            ),
+        )
+        return {
+            series["metric"]["alertname"]: int(series["value"][1]) for series in found["result"]
+        }

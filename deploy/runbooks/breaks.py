@@ -22,16 +22,21 @@ def add_node(trial):
 
 
 def one_to_three(trial):
-    """One node with the advisories of examples/, and two machines on which StemeDB was just installed."""
+    """One node with the advisories of examples/, and two machines on which StemeDB was
+    just installed."""
     trial.found(1, before=alone)
     trial.follow({"the node": 0}, "If it runs without a key")
-    trial.follow({"the node": 0, "the new machine": trial.site.add(), "any node": 0}, page="add-node")
+    trial.follow(
+        {"the node": 0, "the new machine": trial.site.add(), "any node": 0}, page="add-node"
+    )
     trial.settle()
     trial.end()
     failed = len(trial.failed)  # in the one restart
 
     installed = {"the node, before its first start": 0}
-    site = trial.found(1, before=alone, start=lambda _: trial.follow(installed, "When the node is installed"))
+    site = trial.found(
+        1, before=alone, start=lambda _: trial.follow(installed, "When the node is installed")
+    )
     trial.do(0, f"stemedb import {ADVISORIES}")
     for _ in range(2):
         trial.follow({"any node": 0, "the new machine": site.add()}, page="add-node")
@@ -64,7 +69,9 @@ def lost_quorum(trial):
     site = trial.found()
     site.kill(1)
     lose(site, 2)
-    trial.follow({"a node that runs": 0, "a node that is down and has its disk": 1}, "Check", "Action")
+    trial.follow(
+        {"a node that runs": 0, "a node that is down and has its disk": 1}, "Check", "Action"
+    )
     trial.follow({"any other node": 0, "the new machine": site.add()}, page="replace-node")
     trial.follow({"a node that runs": 0}, "Proof")
     trial.settle()
@@ -86,7 +93,8 @@ def disk_full(trial):
 
 
 def high_replication_lag(trial):
-    """One of three nodes has an old state of its log put back; repair is slow there, and paused on the others."""
+    """One of three nodes has an old state of its log put back; repair is slow there, and paused on
+    the others."""
     site = trial.found()
     data, snapshot = site.folder(1) / "data", site.folder(1) / "snapshot"
     site.stop(1)
@@ -96,7 +104,8 @@ def high_replication_lag(trial):
     for node in (0, 2):
         trial.do(node, "stemedb repair --pause")
     site.stop(1)
-    shutil.rmtree(snapshot / "control")  # or the others would know the disk to be an older copy of itself
+    # Or the others would know the disk to be an older copy of itself.
+    shutil.rmtree(snapshot / "control")
     (data / "control").rename(snapshot / "control")
     shutil.rmtree(data)
     snapshot.rename(data)
@@ -107,9 +116,14 @@ def high_replication_lag(trial):
 
 
 def server_wont_start(trial):
-    """One of three nodes has a wrong setting, a taken port, another cluster's key, a wrong clock; another founds its own cluster."""
+    """One of three nodes has a wrong setting, a taken port, another cluster's key, a wrong clock;
+    another founds its own cluster."""
     site = trial.found()
-    node, settings, key = {"the node": 1}, site.folder(1) / "etc/stemedb.env", site.folder(1) / "etc/cluster.key"
+    node, settings, key = (
+        {"the node": 1},
+        site.folder(1) / "etc/stemedb.env",
+        site.folder(1) / "etc/cluster.key",
+    )
 
     site.stop(1)
     right = settings.read_text()
@@ -163,7 +177,10 @@ def rotate_keys(trial):
     old = trial.cluster_keys()
     for _ in range(3):
         trial.follow(places, "Action")
-        trial.wait("all nodes have the same keys", lambda: trial.cluster_keys() if len(trial.cluster_keys()) > 1 else None)
+        trial.wait(
+            "all nodes have the same keys",
+            lambda: trial.cluster_keys() if len(trial.cluster_keys()) > 1 else None,
+        )
     trial.follow(places, "Proof")
     if trial.cluster_keys() == old:
         raise Unheld("the old key still counts")
@@ -173,7 +190,12 @@ def rotate_keys(trial):
 def high_query_latency(trial):
     """One of three nodes stands still again and again; then one question gets 10,000 claims."""
     site = trial.found()
-    places = {"any node": 0, "a machine that reaches all nodes": 0, "the slow node": 1, "each node": range(3)}
+    places = {
+        "any node": 0,
+        "a machine that reaches all nodes": 0,
+        "the slow node": 1,
+        "each node": range(3),
+    }
     with stuttering(site.processes.running[site.unit(1)].pid, stands_s=0.8, runs_s=0.2):
         trial.count()
         trial.follow(places, "Check")
@@ -183,7 +205,10 @@ def high_query_latency(trial):
         time.sleep(5)
         well = trial.slowest(trial.count())
     if well > slow / 2:
-        raise Unheld(f"one request in a hundred still takes {well:.3f} s, after {slow:.3f} s with the slow node")
+        raise Unheld(
+            f"one request in a hundred still takes {well:.3f} s, "
+            f"after {slow:.3f} s with the slow node"
+        )
     trial.follow(places, "The slow node is cured", "All are slow")
     trial.fill(MANY, crowded=True)
     trial.follow(places, "Some questions are slow", "Proof")
@@ -200,7 +225,10 @@ def upgrade(trial):
     trial.follow(places, "The new version")
     trial.follow(places, "Before", "The new release")
     if not release:
-        raise Unheld("only the restarts were tried: name a build of `stemedb-next` with STEMEDB_NEXT to go on")
+        raise Unheld(
+            "only the restarts were tried: "
+            "name a build of `stemedb-next` with STEMEDB_NEXT to go on"
+        )
     trial.follow(places, "The new version")
     if any(site.status(node)["cluster"]["active_version"] != 3 for node in range(3)):
         raise Unheld("version 3 is not active everywhere")
@@ -208,13 +236,17 @@ def upgrade(trial):
 
 
 def restore_from_backup(trial):
-    """A byte of a claim changes on every disk of three nodes that has it; then a node alone loses a segment of its log."""
+    """A byte of a claim changes on every disk of three nodes that has it; then a node alone loses a
+    segment of its log."""
     site = trial.found(more={"STEMEDB_BACKUP_ADDRESS": f"/srv/{trial.name}"})
     time.sleep(2 * BACKUP_EVERY_S)
     subject = json.loads(trial.envelopes[0])["subject"].encode()
     for node in range(3):
         damage(site.folder(node) / "data/wal", subject)
-    trial.wait("it is found", lambda: None if any(site.status(node)["damaged"] for node in range(3)) else "no damage")
+    trial.wait(
+        "it is found",
+        lambda: None if any(site.status(node)["damaged"] for node in range(3)) else "no damage",
+    )
     alone_section = "A node alone lost a part of its log"
     of_several = {block.section for block in trial.blocks} - {alone_section}
     trial.follow({"each node": range(3), "a node with room": 0}, *of_several)
@@ -223,7 +255,10 @@ def restore_from_backup(trial):
     trial.settle()
     trial.end()
 
-    more = {"STEMEDB_BACKUP_ADDRESS": f"/srv/{trial.name}-alone", "STEMEDB_LOG_SEGMENT_BYTES_MAX": "1MiB"}
+    more = {
+        "STEMEDB_BACKUP_ADDRESS": f"/srv/{trial.name}-alone",
+        "STEMEDB_LOG_SEGMENT_BYTES_MAX": "1MiB",
+    }
     site = trial.found(1, more, alone)
     trial.fill(MANY)
     time.sleep(2 * BACKUP_EVERY_S)
@@ -273,7 +308,11 @@ def alone(site):
     """Has the only node know nothing of others."""
     settings = site.folder(0) / "etc/stemedb.env"
     lines = settings.read_text().splitlines(keepends=True)
-    settings.write_text("".join(line for line in lines if not line.startswith(("STEMEDB_SEEDS", "STEMEDB_CLUSTER_KEY"))))
+    settings.write_text(
+        "".join(
+            line for line in lines if not line.startswith(("STEMEDB_SEEDS", "STEMEDB_CLUSTER_KEY"))
+        )
+    )
     (site.folder(0) / "etc/cluster.key").unlink()
 
 
@@ -291,7 +330,18 @@ def delete_data(site, node):
 TESTS = {
     test.__name__.replace("_", "-"): test
     for test in (
-        one_to_three, add_node, replace_node, remove_node, lost_quorum, server_wont_start, disk_full, high_replication_lag,
-        high_query_latency, rotate_keys, upgrade, restore_from_backup, disaster_recovery,
+        one_to_three,
+        add_node,
+        replace_node,
+        remove_node,
+        lost_quorum,
+        server_wont_start,
+        disk_full,
+        high_replication_lag,
+        high_query_latency,
+        rotate_keys,
+        upgrade,
+        restore_from_backup,
+        disaster_recovery,
     )
 }

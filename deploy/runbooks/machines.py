@@ -1,9 +1,11 @@
-"""Machines for runbooks: each node has folders of its own at the paths that operators know, and a shell.
+"""Machines for runbooks: each node has folders of its own at the paths that operators know, and
+a shell.
 
-All of them are this machine. A command is run in a mount namespace in which `/etc/stemedb` and `/var/lib/stemedb` are those
-of its machine; `/srv` is a disk that all share. What else a test machine lacks is stood in for, in `stand-ins`: `systemctl`
-and `journalctl` know one unit, stemedb.service; `ssh db-2 COMMAND` runs it on the second machine; `chronyc` sets its clock.
-The user `stemedb` is root by another name.
+All of them are this machine. A command is run in a mount namespace in which `/etc/stemedb` and
+`/var/lib/stemedb` are those of its machine; `/srv` is a disk that all share. What else a test
+machine lacks is stood in for, in `stand-ins`: `systemctl` and `journalctl` know one unit,
+stemedb.service; `ssh db-2 COMMAND` runs it on the second machine; `chronyc` sets its clock. The
+user `stemedb` is root by another name.
 """
 
 import itertools
@@ -21,7 +23,8 @@ from nodes import ACCESS, HOST, PATIENCE_S, Cluster, environment, fail, free_por
 STAND_INS = Path(__file__).parent / "stand-ins"
 KEY = "etc/operators.key"  # of operators, on each machine
 
-# A node's wall clock is what a file says, looked at every second; the one that only counts is left alone.
+# A node's wall clock is what a file says, looked at every second; the one that only counts is left
+# alone.
 CLOCK = {
     "LD_PRELOAD": next(map(str, Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")), ""),
     "FAKETIME_CACHE_DURATION": "1",
@@ -57,17 +60,21 @@ def prepare(work):
 
 
 class Site(Cluster):
-    """A cluster with a machine for each node. What a node is told is in /etc/stemedb/stemedb.env there."""
+    """A cluster with a machine for each node. What a node is told is in
+    /etc/stemedb/stemedb.env there."""
 
     def __init__(self, program, processes, size, more=None):
         super().__init__(program, processes, size, "db", more)
         if size > 1:
             self.more |= {"STEMEDB_BOOTSTRAP_EXPECT": str(size)}
-        self.shells = []  # process groups of the blocks that were run: what they left behind is ended with the site
+        # process groups of the blocks that were run: what they left behind is ended with the site
+        self.shells = []
         self.disks, self.turns = [], itertools.count()
         for node in range(size):
             self.furnish(node)
-        self.services = socketserver.ThreadingUnixStreamServer(str(processes.work / "systemd"), Service)
+        self.services = socketserver.ThreadingUnixStreamServer(
+            str(processes.work / "systemd"), Service
+        )
         self.services.daemon_threads, self.services.site = True, self
         threading.Thread(target=self.services.serve_forever, daemon=True).start()
 
@@ -101,7 +108,11 @@ class Site(Cluster):
     def grow_disk(self, node, size):
         """Makes the disk larger, as a cloud does; its file system does not know of it yet."""
         run("truncate", "--size", size, self.folder(node) / "disk")
-        run("losetup", "--set-capacity", run("findmnt", "-no", "SOURCE", self.folder(node) / "data").strip())
+        run(
+            "losetup",
+            "--set-capacity",
+            run("findmnt", "-no", "SOURCE", self.folder(node) / "data").strip(),
+        )
 
     def add(self):
         """One more machine, on which StemeDB is installed and nothing else was done."""
@@ -145,7 +156,8 @@ class Site(Cluster):
         self.send_key(node)
 
     def send_key(self, node):
-        """Has clients send the key that operators have on a machine: a page may have made another one."""
+        """Has clients send the key that operators have on a machine: a page may have made
+        another one."""
         if (self.folder(node) / KEY).exists():
             ACCESS["authorization"] = f"Bearer {(self.folder(node) / KEY).read_text().strip()}"
 
@@ -164,14 +176,19 @@ class Site(Cluster):
         settings = dict(line.split("=", 1) for line in lines if line and not line.startswith("#"))
         settings = {"STEMEDB_DATA_DIR": "/var/lib/stemedb"} | CLOCK | settings
         settings["FAKETIME_TIMESTAMP_FILE"] = str(self.folder(node) / "clock")
-        self.processes.start(self.unit(node), self.inside(node, self.folder(node) / "bin/stemedb", "serve"), settings)
+        self.processes.start(
+            self.unit(node), self.inside(node, self.folder(node) / "bin/stemedb", "serve"), settings
+        )
 
     def unit(self, node):
         return f"{self.name}-{node + 1}"
 
     def inside(self, node, *command):
         """A command that is run with the folders of a machine."""
-        enter = 'mount --bind "$0/etc" /etc/stemedb && mount --bind "$0/data" /var/lib/stemedb && exec "$@"'
+        enter = (
+            'mount --bind "$0/etc" /etc/stemedb && '
+            'mount --bind "$0/data" /var/lib/stemedb && exec "$@"'
+        )
         return ["unshare", "--mount", "sh", "-c", enter, self.folder(node), *command]
 
     def run(self, node, commands, patience_s=PATIENCE_S):
@@ -179,9 +196,12 @@ class Site(Cluster):
         machine = self.folder(node)
         variables = environment({"MACHINES": str(self.processes.work)})
         command = [str(word) for word in self.inside(node, "bash", "-c", SHELL.format(commands))]
-        with open(machine / "shown", "w+") as shown:  # no pipe: what goes on in the background would keep it open
+        # No pipe: what goes on in the background would keep it open.
+        with open(machine / "shown", "w+") as shown:
             said = {"stdin": subprocess.DEVNULL, "stdout": shown, "stderr": shown}
-            shell = subprocess.Popen(command, env=variables, cwd=machine, start_new_session=True, **said)
+            shell = subprocess.Popen(
+                command, env=variables, cwd=machine, start_new_session=True, **said
+            )
             self.shells.append(shell.pid)
             try:
                 status = shell.wait(patience_s)
@@ -194,14 +214,19 @@ class Site(Cluster):
 
     def living(self):
         """The nodes that are ready."""
-        return [node for node, ports in enumerate(self.ports) if get(ports["BIND"], "/v1/ready")[0] == 200]
+        return [
+            node
+            for node, ports in enumerate(self.ports)
+            if get(ports["BIND"], "/v1/ready")[0] == 200
+        ]
 
     # -- what `systemctl` does
 
     def is_running(self, node):
         process = self.processes.running.get(self.unit(node))
         if process and process.poll() is not None:
-            del self.processes.running[self.unit(node)]  # it ended by itself, which is nobody's fault here
+            # It ended by itself, which is nobody's fault here.
+            del self.processes.running[self.unit(node)]
             return False
         return process is not None
 
@@ -212,7 +237,7 @@ class Site(Cluster):
         begun = time.monotonic()
         while waits and get(self.ports[node]["BIND"], "/v1/ready")[0] != 200:
             if not self.is_running(node):
-                return "Job for stemedb.service failed. See \"journalctl -u stemedb\" for details."
+                return 'Job for stemedb.service failed. See "journalctl -u stemedb" for details.'
             if time.monotonic() - begun > PATIENCE_S:
                 return "systemctl still waits until the node is ready"
             time.sleep(0.1)
@@ -234,7 +259,8 @@ def write_settings(out, settings):
 
 
 class Service(socketserver.StreamRequestHandler):
-    """One call of `systemctl`: the name of the machine and the arguments in a line, what went wrong as the answer."""
+    """One call of `systemctl`: the name of the machine and the arguments in a line, what went wrong
+    as the answer."""
 
     def handle(self):
         machine, *words = self.rfile.readline().decode().split()

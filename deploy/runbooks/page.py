@@ -1,10 +1,12 @@
-"""A runbook as a program reads it: the commands of its blocks, where each is for, and what it shows.
+"""A runbook as a program reads it: the commands of its blocks, where each is for, and what
+it shows.
 
     ```sh
     # on the new machine          which one; `on each node` is for several, one after the other
     stemedb status                the commands
     ```
-    ```text                       right after them: lines that they show in the end; `…` stands for anything
+    ```text                       right after them: lines that they show in the end;
+                                  `…` stands for anything
 
 Nothing else is a block of code, so that nothing is on a page that nobody executes.
 """
@@ -44,10 +46,18 @@ def read(name):
             place, _, commands = unindent(lines).partition("\n")
             if language == "sh" and place.startswith(PLACE):
                 blocks.append(Block(section, begun, place.removeprefix(PLACE), commands, []))
-            elif language == "text" and blocks and blocks[-1].section == section and not blocks[-1].shows:
+            elif (
+                language == "text"
+                and blocks
+                and blocks[-1].section == section
+                and not blocks[-1].shows
+            ):
                 blocks[-1].shows = unindent(lines).splitlines()
             else:
-                faults.append(f"line {begun}: neither commands that say `# on` which machine nor the text that they show")
+                faults.append(
+                    f"line {begun}: neither commands that say `# on` which machine "
+                    "nor the text that they show"
+                )
         elif opened:
             opened[2].append(line)
     if opened:
@@ -69,14 +79,18 @@ def dead_links():
     """What leads to a page that does not exist: by page or alert, what it names."""
     dead = {}
     for page in [*sorted(PAGES.glob("*.md")), ROOT / "docs/operations.md"]:
-        missing = {link for link in LINK.findall(page.read_text()) if not (page.parent / link).exists()}
+        missing = {
+            link for link in LINK.findall(page.read_text()) if not (page.parent / link).exists()
+        }
         if missing:
             dead[page.name] = sorted(missing)
     alert = None
     for line in ALERTS.read_text().splitlines():
         if named := re.match(r"\s+- alert: (\w+)", line):
             alert = named[1]
-        elif (runbook := re.match(r"\s+runbook: .*/([\w-]+)\.md", line)) and runbook[1] not in names():
+        elif (runbook := re.match(r"\s+runbook: .*/([\w-]+)\.md", line)) and runbook[
+            1
+        ] not in names():
             dead[alert] = [f"{runbook[1]}.md"]
     return dead
 
@@ -84,5 +98,8 @@ def dead_links():
 def lacks(shown, lines):
     """The lines of a block of text that an output does not show."""
     shown = "\n".join(" ".join(line.split()) for line in shown.splitlines())
-    patterns = {line: ".*".join(re.escape(" ".join(part.split())) for part in line.split("…")) for line in lines}
+    patterns = {
+        line: ".*".join(re.escape(" ".join(part.split())) for part in line.split("…"))
+        for line in lines
+    }
     return [line for line, pattern in patterns.items() if not re.search(pattern, shown)]

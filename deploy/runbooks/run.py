@@ -1,16 +1,21 @@
 #!/usr/bin/env python3
-"""Follows the runbooks: breaks real clusters in the way of each page, and executes its commands to the end.
+"""Follows the runbooks.
 
-Each page has a cluster of its own on this machine, and a client that writes and reads all the time. breaks.py says how it is
-broken. Then every block of commands on the page is executed as it stands, in order, in a shell of the machine that it is
-for (machines.py). A page holds if all of them end well and show what the page says, clients are served again, every record
-has its copies, and no claim is missing that had been acknowledged.
+Breaks real clusters in the way of each page, and executes its commands to the end.
 
-A page does not hold either if a block is executed by no test. No page may lead to one that does not exist, and no alert.
+Each page has a cluster of its own on this machine, and a client that writes and reads all the time.
+breaks.py says how it is broken. Then every block of commands on the page is executed as it stands,
+in order, in a shell of the machine that it is for (machines.py). A page holds if all of them end
+well and show what the page says, clients are served again, every record has its copies, and no
+claim is missing that had been acknowledged.
 
-Exits 1 if a page does not hold, 2 if nothing could be tried. Takes about seven minutes for all pages. Wants Linux, bash,
-curl, jq, xfsprogs, faketime, and root. A node that is built already can be named with STEMEDB; then upgrades want a second
-one as well, `stemedb-next`, which is built with the feature `next`: STEMEDB_NEXT.
+A page does not hold either if a block is executed by no test. No page may lead to one that does not
+exist, and no alert.
+
+Exits 1 if a page does not hold, 2 if nothing could be tried. Takes about seven minutes for all
+pages. Wants Linux, bash, curl, jq, xfsprogs, faketime, and root. A node that is built already can
+be named with STEMEDB; then upgrades want a second one as well, `stemedb-next`, which is built with
+the feature `next`: STEMEDB_NEXT.
 """
 
 import argparse
@@ -38,9 +43,13 @@ NAMESPACE = "STEMEDB_RUNBOOKS_NAMESPACE"
 
 
 def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    arguments = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     arguments.add_argument("pages", nargs="*", help="their names; all if none is given")
-    arguments.add_argument("--list", action="store_true", help="show the pages and how each cluster is broken")
+    arguments.add_argument(
+        "--list", action="store_true", help="show the pages and how each cluster is broken"
+    )
     arguments.add_argument("--json", action="store_true", help="print the report as JSON")
     options = arguments.parse_args()
     if options.list:
@@ -53,14 +62,18 @@ def main():
     with tempfile.TemporaryDirectory(prefix="stemedb-runbooks-") as work:
         report = follow(dict.fromkeys(options.pages or page.names()), program, Path(work))
     dead = page.dead_links()
-    print(json.dumps({"pages": report, "dead_links": dead}, indent=2) if options.json else as_text(report, dead))
+    print(
+        json.dumps({"pages": report, "dead_links": dead}, indent=2)
+        if options.json
+        else as_text(report, dead)
+    )
     sys.exit(1 if dead or any(found["fault"] for found in report.values()) else 0)
 
 
 def how(name):
     """How a page's cluster is broken, in a line."""
     test = breaks.TESTS.get(name)
-    return test.__doc__.splitlines()[0] if test else "no test"
+    return " ".join(test.__doc__.split("\n\n")[0].split()) if test else "no test"
 
 
 def enter_namespace():
@@ -99,7 +112,14 @@ def attempt(name, program, work, envelopes):
                 raise Unheld("no test follows it")
             breaks.TESTS[name](trial)
             if trial.skipped() or trial.faults:
-                raise Unheld("; ".join([*trial.faults, *(f"line {line} was not executed" for line in trial.skipped())]))
+                raise Unheld(
+                    "; ".join(
+                        [
+                            *trial.faults,
+                            *(f"line {line} was not executed" for line in trial.skipped()),
+                        ]
+                    )
+                )
         except Unheld as unheld:
             fault = str(unheld)
         except SystemExit as failed:  # of nodes.py, which has said why
@@ -123,7 +143,9 @@ def as_text(report, dead):
         blocks = f"{found['executed']}/{found['blocks']}"
         numbers = f"{blocks:>8}{found['seconds']:>9}{found['requests']:>10}{found['failed']:>8}"
         lines.append(f"{name:22}{numbers}  {(found['fault'] or 'held').splitlines()[0]}")
-    lines += [f"{name} leads to {', '.join(links)}, which does not exist" for name, links in dead.items()]
+    lines += [
+        f"{name} leads to {', '.join(links)}, which does not exist" for name, links in dead.items()
+    ]
     return "\n".join(lines)
 
 

@@ -7,7 +7,18 @@ import re
 import time
 
 from machines import Site
-from nodes import ANSWER_S_MAX, HOST, PATIENCE_S, Client, ask_once, get, halves, import_claims, make_claims, say
+from nodes import (
+    ANSWER_S_MAX,
+    HOST,
+    PATIENCE_S,
+    Client,
+    ask_once,
+    get,
+    halves,
+    import_claims,
+    make_claims,
+    say,
+)
 from page import lacks, read
 
 KNOWN = 200  # claims that are there before anything breaks
@@ -21,18 +32,28 @@ class Unheld(Exception):
 
 class Trial:
     def __init__(self, name, program, processes, envelopes):
-        self.name, self.program, self.processes, self.envelopes = name, program, processes, envelopes
+        self.name, self.program, self.processes, self.envelopes = (
+            name,
+            program,
+            processes,
+            envelopes,
+        )
         self.blocks, self.faults = read(name)
         self.followed, self.written, self.requests, self.failed = [], {}, 0, []
         self.site = self.client = None
 
     def found(self, size=3, more=None, before=lambda site: None, start=Site.found):
-        """A cluster that holds some claims, and has a client from now on. `before` is done to it before it starts."""
+        """A cluster that holds some claims, and has a client from now on. `before` is done to it
+        before it starts."""
         self.site = Site(self.program, self.processes, size, more)
         before(self.site)
         start(self.site)
         self.site.close()
-        self.client = Client(lambda: Balancer(self.site), halves(self.envelopes[:KNOWN], self.envelopes[KNOWN:]), RATE)
+        self.client = Client(
+            lambda: Balancer(self.site),
+            halves(self.envelopes[:KNOWN], self.envelopes[KNOWN:]),
+            RATE,
+        )
         for envelope in self.envelopes[:KNOWN]:
             failure = ask_once(Balancer(self.site), "POST", "/v1/assert", envelope, b'"id"')
             if failure:
@@ -41,11 +62,14 @@ class Trial:
         return self.site
 
     def fill(self, count, crowded=False):
-        """Has the cluster take many claims, and make all their copies; `crowded` are all on one question."""
+        """Has the cluster take many claims, and make all their copies; `crowded` are all on
+        one question."""
         claims = self.processes.work / "many.ndjson"
         make_claims(claims, "runbook://many", count)
         if crowded:
-            claims.write_text(re.sub(r"runbook://many/\d+", "runbook://crowded", claims.read_text()))
+            claims.write_text(
+                re.sub(r"runbook://many/\d+", "runbook://crowded", claims.read_text())
+            )
         import_claims(self.program, self.processes, claims, self.site.ports[0]["BIND"])
         self.wait("copies are made", self.shortfall)
 
@@ -68,7 +92,8 @@ class Trial:
         self.site, self.client, self.written = None, None, {}
 
     def follow(self, places, *sections, page=None):
-        """Executes the blocks of these sections, or all, in order. `places` has the nodes that the page's words mean.
+        """Executes the blocks of these sections, or all, in order. `places` has the nodes that the
+        page's words mean.
 
         `page` is another one, to which this one sends the operator.
         """
@@ -95,7 +120,10 @@ class Trial:
             if not block.shows or time.monotonic() - begun > PATIENCE_S:
                 last = "\n".join(shown.splitlines()[-40:])
                 wanted = f", without `{missing[0]}`" if missing else ""
-                raise Unheld(f"line {block.line} on {self.site.unit(node)} ended with {status}{wanted}:\n{last}")
+                raise Unheld(
+                    f"line {block.line} on {self.site.unit(node)} ended "
+                    f"with {status}{wanted}:\n{last}"
+                )
             time.sleep(1)
 
     def do(self, node, commands):
@@ -108,17 +136,22 @@ class Trial:
         return [block.line for block in self.blocks if block.line not in self.followed]
 
     def settle(self, until=math.inf):
-        """After the page: clients are served, copies are made, and whatever was acknowledged is there, or up to a time."""
+        """After the page: clients are served, copies are made, and whatever was acknowledged is
+        there, or up to a time."""
         self.count()
         time.sleep(2)
         done = self.count()
         if not done or any(failure for _, _, failure, _ in done):
-            raise Unheld(f"clients still see errors: {[failure for _, _, failure, _ in done if failure][:1]}")
+            raise Unheld(
+                f"clients still see errors: {[failure for _, _, failure, _ in done if failure][:1]}"
+            )
         self.client.__exit__()
         self.count()
         self.wait("copies are made", self.shortfall)
         records = self.known()
-        lost = [subject for subject, at in self.written.items() if subject not in records and at < until]
+        lost = [
+            subject for subject, at in self.written.items() if subject not in records and at < until
+        ]
         if lost:
             raise Unheld(f"{len(lost)} of {len(self.written)} acknowledged claims are gone")
 
@@ -140,24 +173,41 @@ class Trial:
     def shortfall(self):
         """What the cluster lacks until every record has its copies; nothing if all is well."""
         status = self.site.status(self.site.living()[0])["cluster"]
-        whole = status["nodes_up"] == status["nodes"] and status["copies"] == status["replication_factor"]
-        return None if whole and status["under_replicated"]["records"] == status["hints_pending"] == 0 else status
+        whole = (
+            status["nodes_up"] == status["nodes"]
+            and status["copies"] == status["replication_factor"]
+        )
+        return (
+            None
+            if whole and status["under_replicated"]["records"] == status["hints_pending"] == 0
+            else status
+        )
 
     def known(self):
         """The subjects of all records that the cluster has: each node exports its own."""
         subjects = set()
         for node in self.site.living():
-            # Damage is passed over: that of a healed record is known until its segment is compacted.
-            status, records = get(self.site.ports[node]["BIND"], "/v1/records?damaged=skip", PATIENCE_S)
+            # Damage is passed over: that of a healed record is known until its segment is
+            # compacted.
+            status, records = get(
+                self.site.ports[node]["BIND"], "/v1/records?damaged=skip", PATIENCE_S
+            )
             if status != 200:
                 raise Unheld(f"{self.site.unit(node)} exports nothing: {status}")
             subjects |= {json.loads(record).get("subject") for record in records.splitlines()}
         return subjects
 
     def cluster_keys(self):
-        """The keys that nodes take from each other, as metrics tell them apart: one line if all have the same."""
-        metrics = [get(self.site.ports[node]["ADMIN"], "/metrics")[1].decode() for node in self.site.living()]
-        return {" ".join(sorted(re.findall(r"^stemedb_cluster_key{(.*)}", said, re.MULTILINE))) for said in metrics}
+        """The keys that nodes take from each other, as metrics tell them apart: one line if all
+        have the same."""
+        metrics = [
+            get(self.site.ports[node]["ADMIN"], "/metrics")[1].decode()
+            for node in self.site.living()
+        ]
+        return {
+            " ".join(sorted(re.findall(r"^stemedb_cluster_key{(.*)}", said, re.MULTILINE)))
+            for said in metrics
+        }
 
     def wait(self, what, missing, patience_s=PATIENCE_S):
         begun = time.monotonic()
@@ -180,7 +230,9 @@ class Balancer:
         """The first answer that is no 5xx, or the last one."""
         for turn in reversed(range(NODES_ASKED_MAX)):
             port = self.site.ports[self.node % len(self.site.ports)]["BIND"]
-            connection = http.client.HTTPConnection(HOST, port, timeout=ANSWER_S_MAX / NODES_ASKED_MAX)
+            connection = http.client.HTTPConnection(
+                HOST, port, timeout=ANSWER_S_MAX / NODES_ASKED_MAX
+            )
             try:
                 connection.request(*self.sent)
                 answer = connection.getresponse()

@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
-# Boots Debian with systemd in containers and installs nodes there as docs/operations.md and docs/access.md say, word for word.
-# One has to hold what the unit promises: started means ready, the sandbox, the watchdog, wrong settings, and the jobs, which send
-# a key. Three more have to become one cluster that takes nothing without a key.
+# Boots Debian with systemd in containers and installs nodes there as docs/operations.md and
+# docs/access.md say, word for word. One has to hold what the unit promises: started means ready,
+# the sandbox, the watchdog, wrong settings, and the jobs, which send a key. Three more have to
+# become one cluster that takes nothing without a key.
 #
 #   deploy/systemd/boot.sh
 #
-# Wants docker, debootstrap and root, and cargo, or a node that is built already: STEMEDB. An image with systemd that
-# `deploy/debian.sh` made can be named with STEMEDB_DEBIAN. The containers have the page's addresses, 10.0.0.1 to 10.0.0.3, on a network
-# without a way out. All of it is removed at the end.
+# Wants docker, debootstrap and root, and cargo, or a node that is built already: STEMEDB. An image
+# with systemd that `deploy/debian.sh` made can be named with STEMEDB_DEBIAN. The containers have
+# the page's addresses, 10.0.0.1 to 10.0.0.3, on a network without a way out. All of it is removed
+# at the end.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -25,7 +27,9 @@ made="" machine="" machines=()
 readonly NETWORK="stemedb-boot-$$"
 finish() {
     local status=$?
-    if [[ "$status" != 0 && "$machine" ]]; then on journalctl --no-pager --lines 30 --unit 'stemedb*' || true; fi
+    if [[ "$status" != 0 && "$machine" ]]; then
+        on journalctl --no-pager --lines 30 --unit 'stemedb*' || true
+    fi
     docker rm --force --volumes "${machines[@]}" >/dev/null 2>&1 || true
     docker network rm "$NETWORK" >/dev/null 2>&1 || true
     docker image rm --force ${made:+"$made"} >/dev/null 2>&1 || true
@@ -41,9 +45,11 @@ docker network create --internal --subnet 10.0.0.0/24 --gateway 10.0.0.254 "$NET
 
 # Boots a machine with this address, and has what follows done there.
 boot() {
-    machine=$(docker run --detach --network "$NETWORK" --ip "$1" --cgroupns host --volume /sys/fs/cgroup:/sys/fs/cgroup \
-        --tmpfs /run --tmpfs /run/lock --cap-add SYS_ADMIN --cap-add SYS_PTRACE --security-opt seccomp=unconfined \
-        --security-opt apparmor=unconfined --security-opt systempaths=unconfined "$STEMEDB_DEBIAN" /sbin/init)
+    machine=$(docker run --detach --network "$NETWORK" --ip "$1" --cgroupns host \
+        --volume /sys/fs/cgroup:/sys/fs/cgroup --tmpfs /run --tmpfs /run/lock \
+        --cap-add SYS_ADMIN --cap-add SYS_PTRACE --security-opt seccomp=unconfined \
+        --security-opt apparmor=unconfined --security-opt systempaths=unconfined \
+        "$STEMEDB_DEBIAN" /sbin/init)
     machines+=("$machine")
     until_holds "systemd runs" on systemctl list-units
     docker exec "$machine" touch /etc/environment
@@ -52,13 +58,16 @@ boot() {
     docker cp deploy/systemd "$machine:/srv/deploy/" >/dev/null
 }
 # With the variables of somebody who logs in there.
-on() { docker exec --workdir /srv "$machine" bash -c 'set -a; . /etc/environment; exec "$@"' bash "$@"; }
+on() {
+    docker exec --workdir /srv "$machine" bash -c 'set -a; . /etc/environment; exec "$@"' bash "$@"
+}
 
 # The block that has these words in a page's part, that about systemd if no other is named.
 block() {
     local found page="${2:-docs/operations.md}" part="${3:-systemd}"
     found=$(awk -v words="$1" -v part="## $part" '/^## /{here = $0 == part} !here{next} /^```/{
-        if (inside && index(block, words)) {printf "%s", block; exit}; inside = !inside; block = ""; next} inside{block = block $0 "\n"}' \
+        if (inside && index(block, words)) {printf "%s", block; exit};
+        inside = !inside; block = ""; next} inside{block = block $0 "\n"}' \
         "$page")
     [[ "$found" ]] || fail "no block of $page has: $1"
     echo "$found"
@@ -72,7 +81,8 @@ follow() {
 make_key() { follow "key create operators" docs/access.md "The first key"; }
 use_key() {
     follow "/etc/environment" docs/access.md "The first key"
-    [[ "$(docker exec "$machine" stemedb node list 2>&1)" == *"with a key alone"* ]] || fail "the node answers without a key"
+    [[ "$(docker exec "$machine" stemedb node list 2>&1)" == *"with a key alone"* ]] ||
+        fail "the node answers without a key"
     on stemedb status | grep "access *by key" || fail "the node is open: $(on stemedb status)"
 }
 # What systemd knows of the unit, and what the kernel knows of its process.
@@ -91,7 +101,8 @@ make_key
 use_key
 
 say "the sandbox"
-[[ "$(status_of CapEff)$(status_of CapBnd)" == 00000000000000000000000000000000 ]] || fail "the node has capabilities"
+[[ "$(status_of CapEff)$(status_of CapBnd)" == 00000000000000000000000000000000 ]] ||
+    fail "the node has capabilities"
 [[ "$(status_of NoNewPrivs) $(status_of Seccomp)" == "1 2" ]] || fail "the node is not confined"
 [[ "$(shown User)" == stemedb ]] || fail "the node is $(shown User)"
 [[ "$(on stat --format %U:%a /var/lib/stemedb)" == stemedb:700 ]] || fail "others may read the data"
@@ -111,7 +122,10 @@ on bash -euc "mkdir -p /run/systemd/system/stemedb.service.d
     systemctl restart stemedb"
 hung=$(shown MainPID)
 on kill -STOP "$hung"
-is_anew() { [[ "$(shown MainPID)" != 0 && "$(shown MainPID)" != "$hung" && "$(shown ActiveState)" == active ]]; }
+is_anew() {
+    [[ "$(shown MainPID)" != 0 && "$(shown MainPID)" != "$hung" &&
+        "$(shown ActiveState)" == active ]]
+}
 until_holds "the watchdog notices" is_anew
 [[ "$(on stemedb query geo://country/BO capital)" == *Sucre* ]] || fail "a claim is gone"
 
@@ -131,7 +145,8 @@ watches=$(on systemctl show --property ActiveState --property NRestarts stemedb-
 say "wrong settings are not tried again"
 on bash -euc "echo STEMEDB_BIND_ADDR=nowhere >>/etc/stemedb/stemedb.env"
 ! on systemctl restart stemedb 2>/dev/null || fail "the node starts with wrong settings"
-[[ "$(shown ActiveState) $(shown ExecMainStatus)" == "failed 2" ]] || fail "it is $(shown ActiveState), after $(shown ExecMainStatus)"
+[[ "$(shown ActiveState) $(shown ExecMainStatus)" == "failed 2" ]] ||
+    fail "it is $(shown ActiveState), after $(shown ExecMainStatus)"
 docker rm --force --volumes "$machine" >/dev/null
 
 say "three machines, with the settings that the page gives them, are one cluster"
@@ -141,15 +156,20 @@ for number in 1 2 3; do
     boot "10.0.0.$number"
     follow "install -m 755 stemedb"
     # Each has its own addresses.
-    sed "s/^\(STEMEDB_[A-Z]*_ADDR=10.0.0\).1:/\1.$number:/" <<<"$settings" | docker exec --interactive "$machine" tee --append /etc/stemedb/stemedb.env >/dev/null
-    [[ "$number" != 1 ]] || { on stemedb keygen --cluster --out cluster.key; docker cp "$machine:/srv/cluster.key" "$key/" >/dev/null; }
+    sed "s/^\(STEMEDB_[A-Z]*_ADDR=10.0.0\).1:/\1.$number:/" <<<"$settings" |
+        docker exec --interactive "$machine" tee --append /etc/stemedb/stemedb.env >/dev/null
+    [[ "$number" != 1 ]] || {
+        on stemedb keygen --cluster --out cluster.key
+        docker cp "$machine:/srv/cluster.key" "$key/" >/dev/null
+    }
     docker cp "$key/cluster.key" "$machine:/srv/" >/dev/null
     on install -m 600 -o stemedb cluster.key /etc/stemedb/
     follow "systemctl enable --now --no-block stemedb"
 done
 for machine in "${machines[@]:1}"; do
     on systemctl start stemedb
-    [[ "$(on stemedb status)" == *"3 of 3"* ]] || fail "not all three are there: $(on stemedb status)"
+    [[ "$(on stemedb status)" == *"3 of 3"* ]] ||
+        fail "not all three are there: $(on stemedb status)"
 done
 make_key
 docker cp "$machine:/etc/stemedb/operators.key" "$key/" >/dev/null

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""Checks the units with systemd's own tool, and runs what the jobs run, against a real node with access keys that keeps backups.
+"""Checks the units with systemd's own tool, and runs what the jobs run, against a real node with
+access keys that keeps backups.
 
-The jobs send a key, and the one that asks the node fails without it. A backup that is damaged must fail the job that verifies it.
-Exits 1 if something does not hold. A node that is built already can be named with STEMEDB.
+The jobs send a key, and the one that asks the node fails without it. A backup that is damaged must
+fail the job that verifies it. Exits 1 if something does not hold. A node that is built already can
+be named with STEMEDB.
 """
 
 import os
@@ -15,7 +17,19 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 from nodes import (  # it is in the folder above
-    HOST, Processes, access, close, environment, fail, find_stemedb, free_ports, get, import_claims, make_claims, run, say,
+    HOST,
+    Processes,
+    access,
+    close,
+    environment,
+    fail,
+    find_stemedb,
+    free_ports,
+    get,
+    import_claims,
+    make_claims,
+    run,
+    say,
     until,
 )
 
@@ -27,7 +41,10 @@ RECORDS = 2_000
 
 def main():
     program = find_stemedb()
-    with tempfile.TemporaryDirectory(prefix="stemedb-units-") as work, Processes(Path(work)) as processes:
+    with (
+        tempfile.TemporaryDirectory(prefix="stemedb-units-") as work,
+        Processes(Path(work)) as processes,
+    ):
         work = Path(work)
         analyze(program, work / "root")
         backups, (client, admin) = work / "backups", free_ports(2)
@@ -38,7 +55,11 @@ def main():
             "STEMEDB_BACKUP_ADDRESS": str(backups),
         }
         processes.start("node", [program, "serve"], node)
-        until("the node is ready", lambda: None if get(client, "/v1/ready")[0] == 200 else "it is not", processes)
+        until(
+            "the node is ready",
+            lambda: None if get(client, "/v1/ready")[0] == 200 else "it is not",
+            processes,
+        )
         key = work / "operators.key"
         key.write_text(close(program, work / "node", admin))
         make_claims(work / "claims.ndjson", "probe://units", RECORDS)
@@ -59,7 +80,9 @@ def main():
                 fail(f"stemedb-{job}.service ends with {status}: {said}")
         if any((work / "cache").iterdir()):
             fail("the drill leaves something behind")
-        without = {name: value for name, value in settings.items() if name != "STEMEDB_ACCESS_KEY_FILE"}
+        without = {
+            name: value for name, value in settings.items() if name != "STEMEDB_ACCESS_KEY_FILE"
+        }
         if run_job("backup", program, without)[0] == 0:
             fail("stemedb-backup.service needs no key")
         watch(program, work, settings)
@@ -75,9 +98,20 @@ def watch(program, work, settings):
     run(program, "keygen", "--name", "watch", "--out", curator)
     run(program, "curator", "add", curator, settings=where)
     run(program, "keygen", "--out", work / "agent.key")
-    run(program, "assert", "--key", work / "agent.key", "probe://odd", "state", "undefined", settings=where)
+    run(
+        program,
+        "assert",
+        "--key",
+        work / "agent.key",
+        "probe://odd",
+        "state",
+        "undefined",
+        settings=where,
+    )
     unit = (UNITS / "stemedb-quarantine.service").read_text()
-    command = re.search(r"^ExecStart=(.*)$", unit, re.M)[1].replace("/etc/stemedb/curator.key", str(curator))
+    command = re.search(r"^ExecStart=(.*)$", unit, re.M)[1].replace(
+        "/etc/stemedb/curator.key", str(curator)
+    )
     status, said = execute(f"{command} --once", program, settings)
     say(f"quarantine: {status}, {said.splitlines()[-1] if said else 'nothing said'}")
     if status != 0 or "probe://odd" not in run(program, "quarantine", "list", settings=where):
@@ -89,7 +123,9 @@ def analyze(program, root):
     if shutil.which("systemd-analyze") is None:
         return say("no systemd-analyze here: the units are not checked by it")
     units = root / "etc/systemd/system"
-    shutil.copytree(UNITS, units, ignore=shutil.ignore_patterns("*.py", "*.sh", "*.example", "__pycache__"))
+    shutil.copytree(
+        UNITS, units, ignore=shutil.ignore_patterns("*.py", "*.sh", "*.example", "__pycache__")
+    )
     for unit in units.rglob("*.service"):
         unit.write_text(unit.read_text().replace(PROGRAM, str(program)))
     names = sorted(str(unit) for unit in units.iterdir() if unit.is_file())
@@ -103,8 +139,11 @@ def analyze(program, root):
 
 def run_job(job, program, settings):
     """Runs the commands of a job in order, as systemd does; those after it also if it fails."""
-    unit = (UNITS / f"stemedb-{job}.service").read_text()
-    commands = {when: re.findall(rf"^{when}=(.*)$", unit, re.M) for when in ("ExecStartPre", "ExecStart", "ExecStopPost")}
+    unit = (UNITS / f"stemedb-{job}.service").read_text().replace("\\\n", " ")
+    commands = {
+        when: re.findall(rf"^{when}=(.*)$", unit, re.M)
+        for when in ("ExecStartPre", "ExecStart", "ExecStopPost")
+    }
     status, said = 0, ""
     for command in commands["ExecStartPre"] + commands["ExecStart"]:
         status, said = execute(command, program, settings)
@@ -116,15 +155,22 @@ def run_job(job, program, settings):
 
 
 def execute(command, program, settings):
-    words = [re.sub(r"\$\{(\w+)\}", lambda found: settings[found[1]], word) for word in command.split()]
+    words = [
+        re.sub(r"\$\{(\w+)\}", lambda found: settings[found[1]], word) for word in command.split()
+    ]
     words[0] = words[0].replace(PROGRAM, str(program))
-    done = subprocess.run(words, env=environment(settings), capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        words, env=environment(settings), capture_output=True, text=True, check=False
+    )
     return done.returncode, (done.stdout + done.stderr).strip()
 
 
 def damage(backups):
     """Flips a byte in the longest file of the backups."""
-    file = max((file for file in backups.rglob("*") if file.is_file()), key=lambda file: file.stat().st_size)
+    file = max(
+        (file for file in backups.rglob("*") if file.is_file()),
+        key=lambda file: file.stat().st_size,
+    )
     content = bytearray(file.read_bytes())
     content[len(content) // 2] ^= 1
     file.write_bytes(content)

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Writes one table of what the package `chemicals` has collected: a row for each value of each source.
+"""Writes one table of what the package `chemicals` has collected: a row for each value of
+each source.
 
-    pip install --no-deps --target data/chemicals chemicals==1.5.2
-    examples/chemicals/build.py data/chemicals > data/chemicals.csv
+pip install --no-deps --target data/chemicals chemicals==1.5.2
+examples/chemicals/build.py data/chemicals > data/chemicals.csv
 """
 
 import csv
@@ -12,8 +13,8 @@ from pathlib import Path
 
 # Symbols that mean the same in every file, and are a measured or recommended value.
 PROPERTIES = set(
-    "Tm Tb Tc Pc Vc Zc omega Tt Pt Hfus Hsub Hvap298 HvapTb dipole_moment RI logP T_flash T_autoignition LFL UFL "
-    "Hfg Hfl Hfs S0g S0l S0s Gfg Gfl Gfs Cpg Cpl Cps".split()
+    "Tm Tb Tc Pc Vc Zc omega Tt Pt Hfus Hsub Hvap298 HvapTb dipole_moment RI logP "
+    "T_flash T_autoignition LFL UFL Hfg Hfl Hfs S0g S0l S0s Gfg Gfl Gfs Cpg Cpl Cps".split()
 )
 NUMBER_COLUMNS = {"CAS", "CASRN", "CASN"}
 
@@ -31,7 +32,9 @@ def values(file: Path) -> Iterator[tuple[str, str, float]]:
     text = file.read_text(encoding="utf-8")
     separator = "\t" if "\t" in text.split("\n", 1)[0] else ","
     rows = csv.DictReader(text.splitlines(), delimiter=separator)
-    named = next((name for name in rows.fieldnames or [] if name.strip().upper() in NUMBER_COLUMNS), None)
+    named = next(
+        (name for name in rows.fieldnames or [] if name.strip().upper() in NUMBER_COLUMNS), None
+    )
     for row in rows if named else []:
         substance = registry_number(row[named])
         for name, cell in row.items():

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""Compares how a node answers all questions about countries with what this script makes of the file alone.
+"""Compares how a node answers all questions about countries with what this script makes of the
+file alone.
 
-It shares no code with the database: values, their weights and shares, and how contested each question is, straight from the JSON.
-Exits 1 if a single question differs. A node that is built already can be named with STEMEDB.
+It shares no code with the database: values, their weights and shares, and how contested each
+question is, straight from the JSON. Exits 1 if a single question differs. A node that is built
+already can be named with STEMEDB.
 """
 
 import collections
@@ -16,7 +18,17 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parents[1] / "deploy"))
-from nodes import HOST, Processes, find_stemedb, free_ports, get, run, say, until  # it is in that folder
+# `nodes` is in the folder that was just added to the path.
+from nodes import (
+    HOST,
+    Processes,
+    find_stemedb,
+    free_ports,
+    get,
+    run,
+    say,
+    until,
+)
 
 CLAIMS, SOURCES = HERE / "countries.ndjson.gz", HERE / "sources.toml"
 ROUNDED = 1.000001e-6  # the database counts in whole millionths
@@ -26,25 +38,43 @@ CONTESTED_FROM = 0.5
 def main():
     program = find_stemedb()
     expected = computed()
-    with tempfile.TemporaryDirectory(prefix="stemedb-countries-") as work, Processes(Path(work)) as processes:
+    with (
+        tempfile.TemporaryDirectory(prefix="stemedb-countries-") as work,
+        Processes(Path(work)) as processes,
+    ):
         answered = answers(program, processes)
-    wrong = [question for question in expected.keys() | answered.keys() if not same(expected.get(question), answered.get(question))]
+    wrong = [
+        question
+        for question in expected.keys() | answered.keys()
+        if not same(expected.get(question), answered.get(question))
+    ]
     for question in sorted(wrong)[:10]:
-        say(f"{' '.join(question)}: computed {expected.get(question)}, answered {answered.get(question)}")
+        say(
+            f"{' '.join(question)}: "
+            f"computed {expected.get(question)}, answered {answered.get(question)}"
+        )
     contested = sum(verdict == "contested" for verdict, _, _ in answered.values())
-    say(f"{len(expected):,} questions, {contested:,} of them contested; {len(wrong):,} answered otherwise than computed")
+    say(
+        f"{len(expected):,} questions, {contested:,} of them contested; "
+        f"{len(wrong):,} answered otherwise than computed"
+    )
     sys.exit(bool(wrong))
 
 
 def computed():
-    """Verdict, score, and share by value of each question, from the file. A source has one voice, and states all its values at once."""
+    """Verdict, score, and share by value of each question, from the file. A source has one voice,
+    and states all its values at once."""
     sources = tomllib.loads(SOURCES.read_text())
     voices = collections.defaultdict(lambda: collections.defaultdict(set))
     with gzip.open(CLAIMS, "rt") as lines:
         for claim in map(json.loads, lines):
-            voices[claim["subject"], claim["predicate"]][claim["source"]].add(stated(claim["object"]))
+            voices[claim["subject"], claim["predicate"]][claim["source"]].add(
+                stated(claim["object"])
+            )
     return {
-        question: conflict([(frozenset(values), sources[source]["confidence"]) for source, values in said.items()])
+        question: conflict(
+            [(frozenset(values), sources[source]["confidence"]) for source, values in said.items()]
+        )
         for question, said in voices.items()
     }
 
@@ -54,7 +84,8 @@ def stated(value):
 
 
 def conflict(voices):
-    """The Jensen-Shannon divergence between what the voices state, over what it could be at most."""
+    """The Jensen-Shannon divergence between what the voices state, over what it could be
+    at most."""
     total = sum(weight for _, weight in voices)
     held, spread = collections.Counter(), collections.Counter()
     for values, weight in voices:
@@ -80,7 +111,11 @@ def answers(program, processes):
         "STEMEDB_ADMIN_ADDR": f"{HOST}:{admin}",
     }
     processes.start("node", [program, "serve"], settings)
-    until("the node is ready", lambda: None if get(client, "/v1/ready")[0] == 200 else "it is not", processes)
+    until(
+        "the node is ready",
+        lambda: None if get(client, "/v1/ready")[0] == 200 else "it is not",
+        processes,
+    )
     keys, url = processes.work / "keys", f"http://{HOST}:{client}"
     run(program, "import", CLAIMS, "--sources", SOURCES, "--key-dir", keys, "--url", url)
     answered, cursor = {}, ""
@@ -97,9 +132,16 @@ def answers(program, processes):
 
 
 def same(computed, answered):
-    if None in (computed, answered) or computed[0] != answered[0] or computed[2].keys() != answered[2].keys():
+    if (
+        None in (computed, answered)
+        or computed[0] != answered[0]
+        or computed[2].keys() != answered[2].keys()
+    ):
         return False
-    numbers = [(computed[1], answered[1]), *((share, answered[2][value]) for value, share in computed[2].items())]
+    numbers = [
+        (computed[1], answered[1]),
+        *((share, answered[2][value]) for value, share in computed[2].items()),
+    ]
     return all(abs(one - other) <= ROUNDED for one, other in numbers)
 
 

@@ -5,7 +5,10 @@ import subprocess
 
 import pandas
 
-subprocess.run(["stemedb", "import", "doses.csv", "--subject", "drug://{Name}", "--source", "{Source}"], check=True)
+subprocess.run(
+    ["stemedb", "import", "doses.csv", "--subject", "drug://{Name}", "--source", "{Source}"],
+    check=True,
+)
 asked = ["stemedb", "query", "--prefix", "drug://", "--predicate", "max_dose", "--all", "--jsonl"]
 claims = pandas.read_json(io.StringIO(subprocess.check_output(asked, text=True)), lines=True)
 table = claims.pivot(index="subject", columns="source", values="number")

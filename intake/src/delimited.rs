@@ -20,10 +20,14 @@ pub(crate) fn table(
     text: impl Read + 'static,
     layout: &TableLayout,
 ) -> Result<Table, TableError> {
-    let separator = layout.separator.or_else(|| separator(head)).ok_or_else(|| {
-        let what = "no table was found in it: cells are parted by commas, semicolons, tabs or bars, unless --separator names something else";
-        TableError::Malformed(what.to_owned())
-    })?;
+    let separator = layout
+        .separator
+        .or_else(|| separator(head))
+        .ok_or_else(|| {
+            let what = "no table was found in it: cells are parted by commas, semicolons, tabs or \
+                        bars, unless --separator names something else";
+            TableError::Malformed(what.to_owned())
+        })?;
     let text = text.chain(&b"\n"[..]).chain(END.as_bytes());
     let mut reader = reader(separator).from_reader(text.take(LINE_BYTES_MAX));
     let lines = std::iter::from_fn(move || next_line(&mut reader).transpose());

@@ -160,7 +160,13 @@ fn leaves<'a>(
 /// or a relation.
 fn remembered(line: &Value) -> Option<Vec<Value>> {
     let text = |name: &str| line.get(name)?.as_str();
-    let said = |subject: &str, predicate: &str, value: &Value| json!({"subject": subject, "predicate": predicate, "value": value});
+    let said = |subject: &str, predicate: &str, value: &Value| {
+        json!({
+            "subject": subject,
+            "predicate": predicate,
+            "value": value,
+        })
+    };
     match text("type")? {
         "entity" => {
             let name = text("name")?;

@@ -44,7 +44,8 @@ pub(crate) fn headed(
     };
     if titles > 0 {
         table.left_out.push(format!(
-            "line {place} names the columns, and what is above it is left out; --header corrects that"
+            "line {place} names the columns, and what is above it is left out; --header corrects \
+             that"
         ));
     }
     Ok(table)

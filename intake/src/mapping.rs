@@ -138,7 +138,12 @@ impl Mapping {
         Ok(said
             .into_iter()
             .map(|(predicate, notes, object)| {
-                let mut claim = json!({"subject": subject, "predicate": predicate, "object": object, "source": source});
+                let mut claim = json!({
+                    "subject": subject,
+                    "predicate": predicate,
+                    "object": object,
+                    "source": source,
+                });
                 let more = [
                     ("published", date.clone().map(Value::from)),
                     ("confidence", self.confidence.map(Value::from)),

@@ -37,7 +37,12 @@ fn uncoloured(mut line: String) -> String {
 
 /// Reads the first table.
 pub(crate) fn table(text: impl Read + 'static, header: Option<u64>) -> Result<Table, TableError> {
-    let is_prose = |line: &Result<(u64, String), TableError>| matches!(line, Ok((_, line)) if !line.trim_start().starts_with('|'));
+    let is_prose = |line: &Result<(u64, String), TableError>| {
+        matches!(
+            line,
+            Ok((_, line)) if !line.trim_start().starts_with('|')
+        )
+    };
     let rows = numbered(text)
         .map(|line| line.map(|(place, line)| (place, uncoloured(line))))
         .skip_while(is_prose)

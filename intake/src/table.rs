@@ -104,7 +104,8 @@ impl std::fmt::Display for TableError {
             Self::Malformed(why) => f.write_str(why),
             Self::TooLarge(bytes) => write!(
                 f,
-                "it has more than {} MiB, which this format needs in memory; as CSV or JSON Lines it may have any length",
+                "it has more than {} MiB, which this format needs in memory; as CSV or JSON Lines \
+                 it may have any length",
                 bytes >> 20
             ),
             Self::LongLine(line) => write!(

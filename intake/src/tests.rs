@@ -113,7 +113,8 @@ fn text_is_read_whatever_program_saved_it_and_never_wrongly() {
 
 #[test]
 fn tables_in_markdown_and_records_in_json_are_found() {
-    let markdown = "# Libraries\n\n| Library | Allowed | Since |\n|---|---|---|\n| `md5` | no |  |\n| `a\\|b` | yes | 2023-05-01 |\n\nThat is all.\n";
+    let markdown = "# Libraries\n\n| Library | Allowed | Since |\n|---|---|---|\n\
+        | `md5` | no |  |\n| `a\\|b` | yes | 2023-05-01 |\n\nThat is all.\n";
     assert_eq!(
         claims("table", markdown),
         [
@@ -122,7 +123,10 @@ fn tables_in_markdown_and_records_in_json_are_found() {
             "table://a|b since \"2023-05-01\" table"
         ]
     );
-    let nested = r#"{"meta":{"total":1},"results":[{"id":"7","openfda":{"route":["ORAL","NASAL"]},"old":null}]}"#;
+    let nested = concat!(
+        r#"{"meta":{"total":1},"results":[{"id":"7","openfda":{"route":["ORAL","NASAL"]},"#,
+        r#""old":null}]}"#,
+    );
     let routes = [
         "label://7 openfda.route \"ORAL\" label",
         "label://7 openfda.route \"NASAL\" label",
@@ -137,7 +141,10 @@ fn tables_in_markdown_and_records_in_json_are_found() {
 
 #[test]
 fn claims_in_a_document_stay_as_they_are() {
-    let claim = r#"{"subject":"s","predicate":"p","object":{"type":"Reference","value":"t"},"source":"x","confidence":1}"#;
+    let claim = concat!(
+        r#"{"subject":"s","predicate":"p","object":{"type":"Reference","value":"t"},"source":"x","#,
+        r#""confidence":1}"#,
+    );
     let table = read(Cursor::new(format!("[{claim}]"))).unwrap();
     assert!(table.has_claims());
     let mapping = guess(&table, "x");
@@ -147,8 +154,12 @@ fn claims_in_a_document_stay_as_they_are() {
 
 #[test]
 fn the_memory_of_agents_is_taken_as_its_server_keeps_it() {
-    let memory = r#"{"type":"entity","name":"Checkout","entityType":"service","observations":["Runs on port 8443"]}
-{"type":"relation","from":"Checkout","to":"Rules","relationType":"governed_by"}"#;
+    let memory = concat!(
+        r#"{"type":"entity","name":"Checkout","entityType":"service","#,
+        r#""observations":["Runs on port 8443"]}"#,
+        "\n",
+        r#"{"type":"relation","from":"Checkout","to":"Rules","relationType":"governed_by"}"#,
+    );
     assert_eq!(
         claims("memory", memory),
         [
@@ -163,7 +174,8 @@ fn the_memory_of_agents_is_taken_as_its_server_keeps_it() {
 fn a_mapping_corrects_the_guess_and_is_kept_as_text() {
     let file = "Drug,Class,Seen,Note\nA,x/y,3/4/2026,n\n,x,,\n";
     let table = || read(Cursor::new(file)).unwrap();
-    let text = "subject = \"drug://{Drug}\"\nsource = \"WHO\"\ndate = \"{Seen}\"\nconfidence = 0.9\n\
+    let text = "subject = \"drug://{Drug}\"\nsource = \"WHO\"\n\
+        date = \"{Seen}\"\nconfidence = 0.9\n\
         [columns.Class]\npredicate = \"kind\"\nseparator = \"/\"\n[columns.Note]\nskip = true\n";
     let mut mapping = Mapping::from_toml(text).unwrap();
     assert_eq!(
@@ -228,7 +240,9 @@ fn a_file_that_is_no_table_is_reported() {
 proptest::proptest! {
     #[test]
     fn no_input_makes_the_reader_panic(
-        begin in proptest::sample::select(vec!["", "{", "[", "|a|b|\n|-|-|\n", "a;b\n", "PK\u{3}\u{4}", "\u{feff}"]),
+        begin in proptest::sample::select(vec![
+            "", "{", "[", "|a|b|\n|-|-|\n", "a;b\n", "PK\u{3}\u{4}", "\u{feff}",
+        ]),
         rest in proptest::collection::vec(
             proptest::prelude::prop_oneof![
                 3 => proptest::sample::select(b"\",;|{}[]:-0 1,a\n".to_vec()),
@@ -253,7 +267,8 @@ proptest::proptest! {
 fn statements_of_rdf_are_claims() {
     let triples = "<http://x.org/drug/a> <http://www.w3.org/2000/01/rdf-schema#label> \"a\"@en .\n\
         # a comment\n\
-        <http://x.org/drug/a> <http://x.org/vocab/maxDose> \"2.4\"^^<http://www.w3.org/2001/XMLSchema#decimal> .\n\
+        <http://x.org/drug/a> <http://x.org/vocab/maxDose> \
+        \"2.4\"^^<http://www.w3.org/2001/XMLSchema#decimal> .\n\
         <http://x.org/drug/a> <http://x.org/vocab/like> <http://x.org/drug/b> <http://x.org/g> .\n";
     let expected = [
         "http://x.org/drug/a rdfs:label \"a\" triples",
@@ -298,7 +313,8 @@ fn assertions_of_a_nanopublication_rest_on_its_provenance() {
         :assertion { <http://x.org/malaria> <http://x.org/spreadBy> <http://x.org/mosquito> . }\n\
         :provenance { :assertion prov:wasDerivedFrom <http://doi.org/10.1/x> . }\n\
         :pubinfo { : dcterms:created \"2026-05-01T00:00:00Z\"^^xsd:dateTime . }\n";
-    let expected = "http://x.org/malaria http://x.org/spreadBy \"http://x.org/mosquito\" http://doi.org/10.1/x 2026-05-01T00:00:00Z";
+    let expected = "http://x.org/malaria http://x.org/spreadBy \"http://x.org/mosquito\" \
+        http://doi.org/10.1/x 2026-05-01T00:00:00Z";
     assert_eq!(claims("np", file), [expected]);
 }
 
@@ -311,7 +327,8 @@ fn wikidata_comes_as_entities_and_as_quick_statements() {
         Q750\tLen\t\"Bolivia\"\n";
     let expected = [
         format!(
-            "{bolivia} P36 \"http://www.wikidata.org/entity/Q1491\" http://www.wikidata.org/entity/Q5375741"
+            "{bolivia} P36 \"http://www.wikidata.org/entity/Q1491\" \
+             http://www.wikidata.org/entity/Q5375741"
         ),
         format!("{bolivia} P1082 11353142.0 Wikidata"),
         format!("{bolivia} P571 \"1825-08-06\" Wikidata"),
@@ -320,12 +337,20 @@ fn wikidata_comes_as_entities_and_as_quick_statements() {
     assert_eq!(claims("quick", quick), expected);
     assert_eq!(claims("t", "Q1|P1|1\nCREATE\n")[1], "row: CREATE");
 
-    let entity = r#"{"entities": {"Q750": {"type": "item", "id": "Q750",
-        "labels": {"en": {"language": "en", "value": "Bolivia"}},
-        "claims": {"P1082": [{"rank": "normal", "mainsnak": {"snaktype": "value", "datavalue":
-            {"type": "quantity", "value": {"amount": "+11353142", "unit": "1"}}},
-            "references": [{"snaks": {"P854": [{"datavalue": {"type": "string", "value": "http://x.org"}}]}}]},
-            {"rank": "normal", "mainsnak": {"snaktype": "somevalue"}}]}}}}"#;
+    let entity = concat!(
+        r#"{"entities": {"Q750": {"type": "item", "id": "Q750","#,
+        "\n        ",
+        r#""labels": {"en": {"language": "en", "value": "Bolivia"}},"#,
+        "\n        ",
+        r#""claims": {"P1082": [{"rank": "normal", "mainsnak": {"snaktype": "value", "datavalue":"#,
+        "\n            ",
+        r#"{"type": "quantity", "value": {"amount": "+11353142", "unit": "1"}}},"#,
+        "\n            ",
+        r#""references": [{"snaks": {"P854": [{"#,
+        r#""datavalue": {"type": "string", "value": "http://x.org"}}]}}]},"#,
+        "\n            ",
+        r#"{"rank": "normal", "mainsnak": {"snaktype": "somevalue"}}]}}}}"#,
+    );
     let expected = [
         format!("{bolivia} label \"Bolivia\" Wikidata"),
         format!("{bolivia} P1082 11353142.0 http://x.org"),
@@ -343,7 +368,8 @@ fn a_parquet_file_is_a_table() {
 
 #[test]
 fn numbers_as_programs_write_them_are_numbers_and_versions_are_none() {
-    let file = "name,boils,pressure,version,phone\nx,408.0,1.2e+06,1.10,0301\ny,0.30000000000000004,1e-05,2.0,+49301\n";
+    let file = "name,boils,pressure,version,phone\nx,408.0,1.2e+06,1.10,0301\n\
+        y,0.30000000000000004,1e-05,2.0,+49301\n";
     let expected = [
         "t://x boils 408 t",
         "t://x pressure 1200000 t",

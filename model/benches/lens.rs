@@ -225,7 +225,8 @@ fn rivals(_: &mut Criterion) {
             let name = rule.as_str();
             let ratio = decoding / plain;
             println!(
-                "{name:<22} {decoding:>7.2} us {plain:>7.2} us {ratio:>6.1} {all_known:>8.2} us {decaying:>8.2} us"
+                "{name:<22} {decoding:>7.2} us {plain:>7.2} us {ratio:>6.1} {all_known:>8.2} us \
+                 {decaying:>8.2} us"
             );
         }
     }

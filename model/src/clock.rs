@@ -43,7 +43,8 @@ pub enum ClockError {
     /// Wall and monotonic clock no longer run together. Set the clock right, or restart with
     /// `--accept-clock-jump`.
     #[error(
-        "the wall clock left the monotonic clock by {offset_ms} ms, more than {offset_ms_max} ms; set it right or start with --accept-clock-jump"
+        "the wall clock left the monotonic clock by {offset_ms} ms, more than {offset_ms_max} ms; \
+         set it right or start with --accept-clock-jump"
     )]
     Jumped {
         /// How far apart they are, in milliseconds; negative if the wall clock went back.
@@ -54,7 +55,8 @@ pub enum ClockError {
     /// The wall clock lies before stamps that were given. Set the clock right, or restart with
     /// `--accept-clock-jump`.
     #[error(
-        "the wall clock lies {behind_ms} ms below the ceiling of stamps given, more than {offset_ms_max} ms; set it right or start with --accept-clock-jump"
+        "the wall clock lies {behind_ms} ms below the ceiling of stamps given, more than \
+         {offset_ms_max} ms; set it right or start with --accept-clock-jump"
     )]
     BelowCeiling {
         /// How far below, in milliseconds.
@@ -349,14 +351,17 @@ mod tests {
             4 => (-50_i64..400).prop_map(|wall_step_ms| ClockEvent::StampBelow { wall_step_ms }),
             3 => any::<bool>().prop_map(|due| ClockEvent::Reserve { due }),
             1 => (0_u64..20_000).prop_map(|took_ms| ClockEvent::Synced { took_ms }),
-            2 => (-20_000_i64..20_000, any::<u16>()).prop_map(|(ahead_ms, counter)| ClockEvent::Observe { ahead_ms, counter }),
+            2 => (-20_000_i64..20_000, any::<u16>())
+                .prop_map(|(ahead_ms, counter)| ClockEvent::Observe { ahead_ms, counter }),
             1 => any::<bool>().prop_map(|log_kept| ClockEvent::Restart { log_kept }),
         ]
     }
 
     proptest! {
         #[test]
-        fn stamps_rise_and_never_pass_the_durable_ceiling(events in prop::collection::vec(event(), 1..200)) {
+        fn stamps_rise_and_never_pass_the_durable_ceiling(
+            events in prop::collection::vec(event(), 1..200),
+        ) {
             let mut wall = START;
             let mut clock = HybridClock::restore(Stamp::ZERO, Stamp::ZERO, OFFSET_MS_MAX);
             let mut durable = Stamp::ZERO;
@@ -377,7 +382,9 @@ mod tests {
                         let before = clock.last();
                         match clock.below_ceiling(wall).unwrap() {
                             Some(stamp) => {
-                                prop_assert!(stamp > given && stamp <= durable && stamp.ms() >= wall);
+                                prop_assert!(
+                                    stamp > given && stamp <= durable && stamp.ms() >= wall
+                                );
                                 given = stamp;
                             }
                             None => {
@@ -387,24 +394,37 @@ mod tests {
                         }
                     }
                     ClockEvent::Reserve { due } => {
-                        let ceiling = if due { clock.due_ceiling(wall) } else { clock.next_ceiling(wall) };
+                        let ceiling = if due {
+                            clock.due_ceiling(wall)
+                        } else {
+                            clock.next_ceiling(wall)
+                        };
                         if let Some(ceiling) = ceiling {
                             prop_assert!(ceiling > durable && ceiling >= clock.last());
                             durable = ceiling;
                             clock.reserved(ceiling);
                         }
                         if !due {
-                            prop_assert!(clock.below_ceiling(wall).unwrap().is_some_and(|stamp| stamp > given));
+                            prop_assert!(
+                                clock
+                                    .below_ceiling(wall)
+                                    .unwrap()
+                                    .is_some_and(|stamp| stamp > given)
+                            );
                             given = clock.last();
                         }
                     }
                     ClockEvent::Synced { took_ms } => clock.synced_in(took_ms),
                     ClockEvent::Observe { ahead_ms, counter } => {
-                        let stamp = Stamp::new(wall.saturating_add_signed(ahead_ms), counter).unwrap();
+                        let stamp =
+                            Stamp::new(wall.saturating_add_signed(ahead_ms), counter).unwrap();
                         let before = clock.last();
                         let adopted = clock.observe(stamp, wall).is_ok();
                         prop_assert_eq!(adopted, ahead_ms <= OFFSET_MS_MAX as i64);
-                        prop_assert_eq!(clock.last(), if adopted { before.max(stamp) } else { before });
+                        prop_assert_eq!(
+                            clock.last(),
+                            if adopted { before.max(stamp) } else { before }
+                        );
                     }
                     ClockEvent::Restart { log_kept } => {
                         let greatest = if log_kept { given } else { Stamp::ZERO };

@@ -14,7 +14,9 @@ use std::fmt;
 macro_rules! fixed_bytes {
     ($(#[$doc:meta])* $name:ident, $archived:ident, $length:literal) => {
         $(#[$doc])*
-        #[derive(Archive, Serialize, Deserialize, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(
+            Archive, Serialize, Deserialize, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash,
+        )]
         #[rkyv(derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord))]
         pub struct $name(pub [u8; $length]);
 

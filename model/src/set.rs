@@ -219,14 +219,23 @@ mod tests {
             let mut sum_of_all = sum(&leaves);
             more.iter().for_each(|leaf| sum_of_all.add(&KEY, *leaf));
             prop_assert_eq!(sum_of_all, sum(&leaves).plus(sum(&more)));
-            more.iter().rev().for_each(|leaf| sum_of_all.remove(&KEY, *leaf));
+            more.iter()
+                .rev()
+                .for_each(|leaf| sum_of_all.remove(&KEY, *leaf));
             prop_assert_eq!(sum_of_all, sum(&leaves));
         }
 
         #[test]
-        fn a_difference_of_sums_may_be_added_to_another_sum(a in leaves(), b in leaves(), c in leaves()) {
+        fn a_difference_of_sums_may_be_added_to_another_sum(
+            a in leaves(),
+            b in leaves(),
+            c in leaves(),
+        ) {
             let difference = sum(&a).minus(sum(&b));
-            prop_assert_eq!(sum(&c).plus(sum(&b)).plus(difference), sum(&c).plus(sum(&a)));
+            prop_assert_eq!(
+                sum(&c).plus(sum(&b)).plus(difference),
+                sum(&c).plus(sum(&a))
+            );
         }
 
         #[test]

@@ -189,20 +189,37 @@ mod tests {
         fn a_span_holds_its_stamps_and_its_children_share_them((span, stamp) in spans()) {
             prop_assert!(span.first() <= stamp && stamp <= span.last());
             let children: Vec<_> = span.children().collect();
-            prop_assert_eq!(children.len(), if span.is_leaf() { 0 } else { TimeSpan::CHILDREN });
-            let within = children.iter().position(|child| child.first() <= stamp && stamp <= child.last());
+            prop_assert_eq!(
+                children.len(),
+                if span.is_leaf() {
+                    0
+                } else {
+                    TimeSpan::CHILDREN
+                }
+            );
+            let within = children
+                .iter()
+                .position(|child| child.first() <= stamp && stamp <= child.last());
             prop_assert_eq!(span.child_of(stamp), within);
             if let Some([first, .., last]) = children.get(..) {
                 prop_assert_eq!(first.first(), span.first());
                 prop_assert!(last.last() == span.last());
             }
-            prop_assert!(children.windows(2).all(|two| two[0].last().next() == Some(two[1].first()) || two[0].last() == Stamp::MAX));
+            prop_assert!(
+                children
+                    .windows(2)
+                    .all(|two| two[0].last().next() == Some(two[1].first())
+                        || two[0].last() == Stamp::MAX)
+            );
             prop_assert_eq!(TimeSpan::from_bits(span.to_bits()), Some(span));
         }
 
         #[test]
         fn an_invalid_span_is_refused(bits: u64) {
-            prop_assert!(TimeSpan::from_bits(bits).is_none_or(|span| span.to_bits() == bits && span.first() <= span.last()));
+            prop_assert!(
+                TimeSpan::from_bits(bits)
+                    .is_none_or(|span| span.to_bits() == bits && span.first() <= span.last())
+            );
         }
     }
 

@@ -72,15 +72,26 @@ fn opaque(keys: &[SigningKey], named: &Authors, fill: usize) -> Envelope {
 fn envelope() -> impl Strategy<Value = Envelope> {
     let keys = |count: u8| (1..=count).map(key).collect::<Vec<_>>();
     prop_oneof![
-        4 => (1_u8..6, "[a-z]{0,8}").prop_map(move |(count, text)| signed(claim(&keys(count), &text), &keys(count))),
-        2 => (1_u8..6, any::<prop::sample::Index>(), 0_usize..64, 1_u8..=255).prop_map(move |(count, place, byte, bits)| {
-            bent(&signed(claim(&keys(count), "x"), &keys(count)), place.index(count.into()), byte, bits)
+        4 => (1_u8..6, "[a-z]{0,8}")
+            .prop_map(move |(count, text)| signed(claim(&keys(count), &text), &keys(count))),
+        2 => (1_u8..6, any::<prop::sample::Index>(), 0_usize..64, 1_u8..=255)
+            .prop_map(move |(count, place, byte, bits)| {
+                bent(
+                    &signed(claim(&keys(count), "x"), &keys(count)),
+                    place.index(count.into()),
+                    byte,
+                    bits,
+                )
+            }),
+        1 => (1_u8..6).prop_map(move |count| {
+            signed(RecordBody::Vote(Box::new(bodies::vote(&keys(count), 0.5))), &keys(count))
         }),
-        1 => (1_u8..6).prop_map(move |count| signed(RecordBody::Vote(Box::new(bodies::vote(&keys(count), 0.5))), &keys(count))),
         1 => (1_u8..6).prop_map(move |count| {
             signed(RecordBody::Alias(Box::new(bodies::alias(&keys(count), "a", "b"))), &keys(count))
         }),
-        1 => (1_u8..4, 1_u8..4).prop_map(move |(count, named)| opaque(&keys(count), &bodies::authors(&keys(named)), 0)),
+        1 => (1_u8..4, 1_u8..4).prop_map(move |(count, named)| {
+            opaque(&keys(count), &bodies::authors(&keys(named)), 0)
+        }),
         1 => Just(weak()),
         1 => Just(too_large()),
     ]
@@ -112,7 +123,9 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_batch_gives_each_envelope_the_verdict_that_it_gets_alone(envelopes in prop::collection::vec(envelope(), 0..80)) {
+    fn a_batch_gives_each_envelope_the_verdict_that_it_gets_alone(
+        envelopes in prop::collection::vec(envelope(), 0..80),
+    ) {
         let alone: Vec<_> = envelopes.iter().cloned().map(accept).collect();
         prop_assert_eq!(&accept_batch(envelopes.clone()), &alone);
         let mut keys = KeyCache::new(3);

@@ -425,7 +425,8 @@ macro_rules! ids {
                 #[test]
                 fn $name(body in $body()) {
                     let archive = rkyv::to_bytes::<rkyv::rancor::Error>(&body).unwrap();
-                    let archived = rkyv::access::<$archived, rkyv::rancor::Error>(&archive).unwrap();
+                    let archived =
+                        rkyv::access::<$archived, rkyv::rancor::Error>(&archive).unwrap();
                     let json = $json(&body);
                     check(&body.into(), &json, archived);
                 }
@@ -435,14 +436,22 @@ macro_rules! ids {
 }
 
 ids! {
-    the_id_of_an_assertion_is_the_hash_of_what_an_independent_library_writes: assertion as ArchivedAssertion, assertion_json;
-    the_id_of_a_vote_is_the_hash_of_what_an_independent_library_writes: vote as ArchivedVote, vote_json;
-    the_id_of_an_alias_is_the_hash_of_what_an_independent_library_writes: alias as ArchivedAlias, alias_json;
-    the_id_of_a_retraction_is_the_hash_of_what_an_independent_library_writes: retraction as ArchivedRetraction, retraction_json;
-    the_id_of_a_source_is_the_hash_of_what_an_independent_library_writes: source as ArchivedSource, source_json;
-    the_id_of_an_epoch_is_the_hash_of_what_an_independent_library_writes: epoch as ArchivedEpoch, epoch_json;
-    the_id_of_a_gold_standard_is_the_hash_of_what_an_independent_library_writes: gold_standard as ArchivedGoldStandard, gold_standard_json;
-    the_id_of_an_outcome_is_the_hash_of_what_an_independent_library_writes: outcome as ArchivedOutcome, outcome_json;
+    the_id_of_an_assertion_is_the_hash_of_what_an_independent_library_writes:
+        assertion as ArchivedAssertion, assertion_json;
+    the_id_of_a_vote_is_the_hash_of_what_an_independent_library_writes:
+        vote as ArchivedVote, vote_json;
+    the_id_of_an_alias_is_the_hash_of_what_an_independent_library_writes:
+        alias as ArchivedAlias, alias_json;
+    the_id_of_a_retraction_is_the_hash_of_what_an_independent_library_writes:
+        retraction as ArchivedRetraction, retraction_json;
+    the_id_of_a_source_is_the_hash_of_what_an_independent_library_writes:
+        source as ArchivedSource, source_json;
+    the_id_of_an_epoch_is_the_hash_of_what_an_independent_library_writes:
+        epoch as ArchivedEpoch, epoch_json;
+    the_id_of_a_gold_standard_is_the_hash_of_what_an_independent_library_writes:
+        gold_standard as ArchivedGoldStandard, gold_standard_json;
+    the_id_of_an_outcome_is_the_hash_of_what_an_independent_library_writes:
+        outcome as ArchivedOutcome, outcome_json;
 }
 
 #[test]

@@ -76,7 +76,11 @@ fn sketched(case: &Json) -> Json {
         "key": case["key"],
         "number": case["number"],
         "elements": elements,
-        "first_symbols": sent.chunks(SketchSymbol::LENGTH).take(8).map(hexadecimal).collect::<Vec<_>>(),
+        "first_symbols": sent
+            .chunks(SketchSymbol::LENGTH)
+            .take(8)
+            .map(hexadecimal)
+            .collect::<Vec<_>>(),
         "blake3_of_symbols": blake3::hash(&sent).to_string(),
     })
 }

@@ -30,7 +30,8 @@ fn check(name: &str, value: &Value) {
     let kept = std::fs::read_to_string(&path).unwrap_or_default();
     assert!(
         kept == text,
-        "{name} differs from what this code makes; run with UPDATE_VECTORS=1 and look at the difference"
+        "{name} differs from what this code makes; run with UPDATE_VECTORS=1 and look at the \
+         difference"
     );
 }
 
@@ -46,7 +47,9 @@ fn envelope_json(record: &Record) -> Value {
     let signatures: Vec<_> = record
         .envelope()
         .signed_by()
-        .map(|(agent, signature)| json!({"agent_id": agent.to_string(), "signature": signature.to_string()}))
+        .map(|(agent, signature)| {
+            json!({"agent_id": agent.to_string(), "signature": signature.to_string()})
+        })
         .collect();
     json["signatures"] = json!(signatures);
     json

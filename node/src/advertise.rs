@@ -128,7 +128,11 @@ impl Advertiser {
     fn publish(&self, found: AdvertisedAddresses, advertised: &watch::Sender<AdvertisedAddresses>) {
         let is_new = advertised.send_if_modified(|known| std::mem::replace(known, found) != found);
         if is_new {
-            tracing::info!(rpc = %found.rpc, gossip = %found.gossip, "advertised addresses changed");
+            tracing::info!(
+                rpc = %found.rpc,
+                gossip = %found.gossip,
+                "advertised addresses changed"
+            );
         }
     }
 
@@ -175,8 +179,9 @@ impl Advertiser {
             {
                 if let Some(host) = &self.host {
                     tracing::warn!(
-                        "advertise_host: {host} is an address that only this machine reaches, so {ip} is advertised: correct \
-                         the line of {host} in /etc/hosts, or set advertise_host to an address"
+                        "advertise_host: {host} is an address that only this machine reaches, so \
+                         {ip} is advertised: correct the line of {host} in /etc/hosts, or set \
+                         advertise_host to an address"
                     );
                 }
                 return Some(ip);

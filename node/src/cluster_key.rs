@@ -86,7 +86,8 @@ pub enum ClusterKeyError {
     Malformed(PathBuf),
     /// A second key was added by hand. Let `stemedb keygen` do it.
     #[error(
-        "cluster_key_file: {0} holds a second key but no line `sets`: change keys with `stemedb keygen --cluster --rotate`"
+        "cluster_key_file: {0} holds a second key but no line `sets`: change keys with `stemedb \
+         keygen --cluster --rotate`"
     )]
     NoSets(PathBuf),
     /// The file cannot be read, or everybody may read it. Check its permissions.
@@ -227,10 +228,9 @@ impl ClusterKeyFile {
             hex::push(&key.0, &mut digits);
             String::from_utf8_lossy(&digits).into_owned()
         };
-        let mut text =
-            "# The key of a StemeDB cluster: whoever has it can join. The same on every node, outside its data \
-                        folder.\n"
-                .to_owned();
+        let mut text = "# The key of a StemeDB cluster: whoever has it can join. The same on \
+                        every node, outside its data folder.\n"
+            .to_owned();
         text += &format!("{}\n", digits(&self.key));
         let when = if matches!(self.change, KeyChange::Next(_)) {
             "next"

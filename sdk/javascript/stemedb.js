@@ -1,6 +1,6 @@
 /**
- * Signs and verifies claims and asks StemeDB, in browsers and in Node.js from version 20 on, without
- * other packages.
+ * Signs and verifies claims and asks StemeDB, in browsers and in Node.js from version 20 on,
+ * without other packages.
  *
  *     import { AgentKey, Memory } from "./stemedb.js";
  *     const memory = new Memory(["http://127.0.0.1:18180"], await AgentKey.create());
@@ -177,7 +177,8 @@ export class Memory {
   #latest = 0;
 
   /**
-   * @param {string | string[]} nodes addresses like `http://127.0.0.1:18180`; the next one is asked where one fails
+   * @param {string | string[]} nodes addresses like `http://127.0.0.1:18180`; the next one is asked
+   *   where one fails
    * @param {AgentKey} key
    * @param {{ accessKey?: string }} [options] the access key of a cluster that asks for one
    */

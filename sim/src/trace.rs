@@ -262,7 +262,8 @@ mod tests {
         })
         .unwrap();
         let text = String::from_utf8(sink.0.lock().unwrap().clone()).unwrap();
-        let lines = "     42 n1        TRACE turmoil: Send TCP 2: H\\n\n     42 n1        WARN  node: something count=3\n";
+        let lines = "     42 n1        TRACE turmoil: Send TCP 2: H\\n\n     42 n1        WARN  \
+                     node: something count=3\n";
         assert_eq!(text, lines);
         assert_eq!(
             (seven, digest),

@@ -157,9 +157,14 @@ impl StoredRecord {
     /// Whether `archive` is a well-formed archive of a record of this kind: its structure, and
     /// every limit of the format.
     pub fn checked(kind: ArchiveKind, archive: &[u8]) -> bool {
-        by_kind!(kind, Known => access::<Known>(archive).is_some_and(ArchivedStoredBody::is_well_formed), opaque => {
-            rkyv::access::<ArchivedStoredOpaque, Error>(archive).is_ok_and(ArchivedStoredOpaque::is_well_formed)
-        })
+        by_kind!(
+            kind,
+            Known => access::<Known>(archive).is_some_and(ArchivedStoredBody::is_well_formed),
+            opaque => {
+                rkyv::access::<ArchivedStoredOpaque, Error>(archive)
+                    .is_ok_and(ArchivedStoredOpaque::is_well_formed)
+            }
+        )
     }
 
     /// Its name.
@@ -201,7 +206,11 @@ impl StoredRecord {
         }, opaque => {
             let signed = rkyv::from_bytes::<StoredOpaque, Error>(&self.archive).ok()?;
             let StoredOpaque { authors, canonical, signatures } = signed;
-            Envelope::new(RecordBody::Opaque(Box::new(OpaqueBody { home: self.home, authors, canonical })), signatures).ok()
+            Envelope::new(
+                RecordBody::Opaque(Box::new(OpaqueBody { home: self.home, authors, canonical })),
+                signatures,
+            )
+            .ok()
         })
     }
 
@@ -266,9 +275,13 @@ impl StoredRecord {
     /// The id computed anew from the canonical bytes of what is stored.
     pub fn computed_id(&self) -> Option<RecordId> {
         let mut bytes = Vec::with_capacity(self.archive.len() * 2);
-        by_kind!(self.kind, Known => access::<Known>(&self.archive)?.body.write_canonical(&mut bytes), opaque => {
-            bytes.extend_from_slice(self.opaque()?.canonical.as_slice());
-        });
+        by_kind!(
+            self.kind,
+            Known => access::<Known>(&self.archive)?.body.write_canonical(&mut bytes),
+            opaque => {
+                bytes.extend_from_slice(self.opaque()?.canonical.as_slice());
+            }
+        );
         Some(canonical::id_of(&bytes))
     }
 }
@@ -279,7 +292,11 @@ macro_rules! in_place {
             $(
                 $(#[$doc])*
                 pub fn $name(&self) -> Option<&ArchivedStoredBody<$kind>> {
-                    if self.kind == ArchiveKind::$kind { access::<$kind>(&self.archive) } else { None }
+                    if self.kind == ArchiveKind::$kind {
+                        access::<$kind>(&self.archive)
+                    } else {
+                        None
+                    }
                 }
             )*
         }

@@ -581,7 +581,8 @@ impl<'a> GuardedDatabase<'a> {
     fn lacks(self, scope: &str) -> RequestFault {
         RequestFault::Forbidden(match self.key_name() {
             Some(name) => format!("the key `{name}` lacks the scope `{scope}`"),
-            None => "the first key is made on the machine of a node: `stemedb key create NAME --root` there"
+            None => "the first key is made on the machine of a node: `stemedb key create NAME \
+                     --root` there"
                 .to_owned(),
         })
     }
@@ -590,17 +591,17 @@ impl<'a> GuardedDatabase<'a> {
     /// may not know that there are keys. What does most harm waits.
     fn must_be_current(self) -> Result<(), RequestFault> {
         if self.access.is_anybody() && !self.database.knows_keys() {
-            let what =
-                "keys: this node does not know yet whether there are any; try again a little later"
-                    .to_owned();
+            let what = "keys: this node does not know yet whether there are any; try again a \
+                        little later"
+                .to_owned();
             return Err(RequestFault::Read(ReadError::NotReady { what }));
         }
         if self.access.grant().is_none() || self.database.hears_of_keys() {
             return Ok(());
         }
         Err(RequestFault::Read(ReadError::NotReady {
-            what: "keys: this node hears nothing of the control plane, and the key may have been revoked; ask another node, or on \
-                   its own machine"
+            what: "keys: this node hears nothing of the control plane, and the key may have been \
+                   revoked; ask another node, or on its own machine"
                 .to_owned(),
         }))
     }

@@ -147,7 +147,12 @@ mod tests {
 
     #[test]
     fn a_person_is_named_by_verified_email_else_username_else_sub() {
-        let ann = json!({"email": "ann@x", "email_verified": false, "preferred_username": "ann", "sub": "7"});
+        let ann = json!({
+            "email": "ann@x",
+            "email_verified": false,
+            "preferred_username": "ann",
+            "sub": "7",
+        });
         assert_eq!(person(ann).name(), Some("ann"));
         assert_eq!(
             person(json!({"email": "ann@x", "email_verified": true, "sub": "7"})).name(),

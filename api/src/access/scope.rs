@@ -65,7 +65,9 @@ pub enum KeyScope {
 
 impl KeyScope {
     /// The scopes that there are, for people.
-    pub const EXPECTED: &str = "`read PREFIX`, `write PREFIX` (`*` for all subjects), `sign AGENT`, `enrol NUMBER`, `feed`, `export`, `audit`, `metrics`, `operate` or `root`";
+    pub const EXPECTED: &str = "`read PREFIX`, `write PREFIX` (`*` for all subjects), `sign \
+                                AGENT`, `enrol NUMBER`, `feed`, `export`, `audit`, `metrics`, \
+                                `operate` or `root`";
 
     /// Reads a scope as it is printed.
     pub fn parse(text: &str) -> Option<Self> {
@@ -297,8 +299,15 @@ mod tests {
             let scope = scope(&prefixes);
             let wanted = wanted.map(|text| subject(&text));
             let subjects: Vec<_> = asked.iter().map(|text| subject(text)).collect();
-            let begins = |one: &Subject| wanted.as_ref().is_none_or(|wanted| one.as_str().starts_with(wanted.as_str()));
-            let expected: Vec<_> = subjects.iter().filter(|one| scope.contains(one) && begins(one)).collect();
+            let begins = |one: &Subject| {
+                wanted
+                    .as_ref()
+                    .is_none_or(|wanted| one.as_str().starts_with(wanted.as_str()))
+            };
+            let expected: Vec<_> = subjects
+                .iter()
+                .filter(|one| scope.contains(one) && begins(one))
+                .collect();
             let parts = scope.parts(wanted.as_ref()).unwrap();
             let selected = |part: &SubjectPart| subjects.iter().filter({
                 let part = part.clone();

@@ -62,9 +62,8 @@ pub struct DatedRuling {
     pub since: Option<String>,
     /// `appoint`, `dismiss`, `grant`, `revoke`, `open_tiers`, `close_tiers`, `admit`, `expel`,
     /// `block`, `unblock`, `open_agents` or `close_agents`.
-    #[schema(
-        pattern = "^(appoint|dismiss|grant|revoke|open_tiers|close_tiers|admit|expel|block|unblock|open_agents|close_agents)$"
-    )]
+    #[schema(pattern = "^(appoint|dismiss|grant|revoke|open_tiers|close_tiers|\
+                        admit|expel|block|unblock|open_agents|close_agents)$")]
     pub ruling: &'static str,
     /// Whom it is about; left out of what is about all.
     #[serde(skip_serializing_if = "Option::is_none")]

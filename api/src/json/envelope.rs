@@ -433,7 +433,8 @@ impl EnvelopeFields {
     }
 }
 
-const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`, `epoch`, `gold_standard`, `outcome`, `predicate`";
+const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`, `epoch`, \
+                     `gold_standard`, `outcome`, `predicate`";
 const CARDINALITIES: &str = "`one` or `many`";
 const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =

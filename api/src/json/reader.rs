@@ -469,16 +469,24 @@ mod tests {
         }
 
         #[test]
-        fn another_library_accepts_all_json_that_the_reader_accepts(text in r#"[\[\]{}:,"\\u0-9a-fnlrtse+. -]{0,24}"#) {
+        fn another_library_accepts_all_json_that_the_reader_accepts(
+            text in r#"[\[\]{}:,"\\u0-9a-fnlrtse+. -]{0,24}"#,
+        ) {
             if skip(text.as_bytes()).is_ok() {
-                prop_assert!(serde_json::from_str::<serde_json::Value>(&text).is_ok() || text.contains('e'));
+                prop_assert!(
+                    serde_json::from_str::<serde_json::Value>(&text).is_ok() || text.contains('e')
+                );
             }
         }
 
         #[test]
         fn a_string_reads_back_as_another_library_wrote_it(text in any::<String>()) {
             let written = serde_json::to_string(&text).unwrap();
-            let read = JsonReader::new(written.as_bytes()).unwrap().string(JsonPath::Body).unwrap().into_owned();
+            let read = JsonReader::new(written.as_bytes())
+                .unwrap()
+                .string(JsonPath::Body)
+                .unwrap()
+                .into_owned();
             prop_assert_eq!(read, text);
         }
     }

@@ -66,7 +66,10 @@ fn every_record_in_the_vectors_is_read_under_its_id() {
 /// A vote that is refused for nothing, with one part replaced.
 fn vote(from: &str, to: &str) -> Result<Envelope, InputRefusal> {
     let text = format!(
-        r#"{{"timestamp":1,"subject":"s","target":"{}","weight":0.5,"signatures":[{{"agent_id":"{}","signature":"{}"}}]}}"#,
+        concat!(
+            r#"{{"timestamp":1,"subject":"s","target":"{}","weight":0.5,"#,
+            r#""signatures":[{{"agent_id":"{}","signature":"{}"}}]}}"#,
+        ),
         "0a".repeat(32),
         "0b".repeat(32),
         "0c".repeat(64)
@@ -337,10 +340,18 @@ proptest! {
     #[test]
     fn members_may_stand_in_any_order(envelope in envelope(), seed in any::<u64>()) {
         let value: Value = serde_json::from_slice(&envelope_json(&envelope)).unwrap();
-        let mut members: Vec<_> = value.as_object().unwrap().iter().map(|(k, v)| format!("{k:?}:{v}")).collect();
+        let mut members: Vec<_> = value
+            .as_object()
+            .unwrap()
+            .iter()
+            .map(|(k, v)| format!("{k:?}:{v}"))
+            .collect();
         let turn = usize::try_from(seed % 7).unwrap() % members.len();
         members.rotate_left(turn);
-        prop_assert_eq!(parse_envelope(format!("{{{}}}", members.join(" , ")).as_bytes(), None), Ok(envelope));
+        prop_assert_eq!(
+            parse_envelope(format!("{{{}}}", members.join(" , ")).as_bytes(), None),
+            Ok(envelope)
+        );
     }
 
     #[test]
@@ -349,7 +360,11 @@ proptest! {
     }
 
     #[test]
-    fn a_byte_changed_anywhere_never_makes_it_panic(envelope in envelope(), at in any::<prop::sample::Index>(), byte in any::<u8>()) {
+    fn a_byte_changed_anywhere_never_makes_it_panic(
+        envelope in envelope(),
+        at in any::<prop::sample::Index>(),
+        byte in any::<u8>(),
+    ) {
         let mut printed = envelope_json(&envelope);
         let at = at.index(printed.len());
         printed[at] = byte;

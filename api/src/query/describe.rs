@@ -48,7 +48,11 @@ macro_rules! parameters_of {
 
         impl IntoParams for $route {
             fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
-                Self::NAMES.iter().flat_map(|name| PARAMETERS.iter().find(|one| one.name == *name)).map(parameter).collect()
+                Self::NAMES
+                    .iter()
+                    .flat_map(|name| PARAMETERS.iter().find(|one| one.name == *name))
+                    .map(parameter)
+                    .collect()
             }
         }
     )*};
@@ -56,22 +60,24 @@ macro_rules! parameters_of {
 
 parameters_of! {
     /// The parameters of `GET /v1/query`.
-    Query: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits" "agent" "source_class"
-        "lifecycle" "epoch" "source" "quarantined" "lens" "as_of" "valid_at" "half_life"
-        "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor";
+    Query: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
+        "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "lens" "as_of" "valid_at"
+        "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor";
     /// The parameters of `GET /v1/skeptic`.
-    SkepticQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits" "agent" "source_class"
-        "lifecycle" "epoch" "source" "quarantined" "verdict" "as_of" "valid_at" "half_life"
-        "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor";
+    SkepticQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash"
+        "bits" "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "verdict" "as_of"
+        "valid_at" "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit"
+        "cursor";
     /// The parameters of reads whose path names the lens.
-    LensedQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits" "agent" "source_class"
-        "lifecycle" "epoch" "source" "quarantined" "as_of" "valid_at" "half_life"
-        "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor";
+    LensedQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
+        "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "as_of" "valid_at"
+        "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor";
     /// The parameters of `GET /v1/search`.
-    SearchQuery: "q" "id" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "lens" "as_of" "valid_at"
-        "half_life" "detail" "claims" "names" "limit" "cursor";
+    SearchQuery: "q" "id" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "lens"
+        "as_of" "valid_at" "half_life" "detail" "claims" "names" "limit" "cursor";
     /// The parameters of `GET /v1/terms`.
-    CountQuery: "by" "q" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "after" "limit";
+    CountQuery: "by" "q" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "after"
+        "limit";
     /// The parameters of `GET /v1/constraints`.
     ConstraintsQuery: "context" "aliases" "as_of" "valid_at" "half_life" "consistency";
 }
@@ -128,14 +134,14 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: REQUIRED,
         takes: Takes::Text { bytes_max: 1024 },
-        what: "The subject to act on. What is said of those above it counts, too: `geo://country` and `geo://` stand above \
-               `geo://country/BO`.",
+        what: "The subject to act on. What is said of those above it counts, too: `geo://country` \
+               and `geo://` stand above `geo://country/BO`.",
     },
     Described {
         name: "q",
         takes: Takes::Text { bytes_max: 1024 },
-        what: "Words of subject, predicate, value, notes or source, in any order and language. Words that nobody wrote are taken as \
-               the beginning of others, or as misspelt.",
+        what: "Words of subject, predicate, value, notes or source, in any order and language. \
+               Words that nobody wrote are taken as the beginning of others, or as misspelt.",
     },
     Described {
         name: "id",
@@ -160,7 +166,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "since",
         takes: Takes::Text { bytes_max: 64 },
-        what: "Only claims that were accepted since then: milliseconds since the Unix epoch, an RFC 3339 time, or a day in UTC.",
+        what: "Only claims that were accepted since then: milliseconds since the Unix epoch, an \
+               RFC 3339 time, or a day in UTC.",
     },
     Described {
         name: "after",
@@ -185,7 +192,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "aliases",
         takes: Takes::Words(ALIASES),
-        what: "With `follow`, what is said of other names of the subject answers too: up to 32 names, by the aliases that curators signed.",
+        what: "With `follow`, what is said of other names of the subject answers too: up to 32 \
+               names, by the aliases that curators signed.",
     },
     Described {
         name: "agent",
@@ -200,7 +208,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "lifecycle",
         takes: Takes::Words(LIFECYCLES),
-        what: "Only claims in this state; without it deprecated and rejected ones are no candidates.",
+        what: "Only claims in this state; without it deprecated and rejected ones are no \
+               candidates.",
     },
     Described {
         name: "epoch",
@@ -215,12 +224,14 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "quarantined",
         takes: Takes::Words(TRUTH),
-        what: "With `true`, only questions with claims that a curator has set aside; those stand in `excluded`.",
+        what: "With `true`, only questions with claims that a curator has set aside; those stand \
+               in `excluded`.",
     },
     Described {
         name: "vector",
         takes: Takes::Text { bytes_max: 65_536 },
-        what: "Only claims whose vector points the same way: up to 4,096 numbers, parted by commas. The nearest thousand of each node are looked at.",
+        what: "Only claims whose vector points the same way: up to 4,096 numbers, parted by \
+               commas. The nearest thousand of each node are looked at.",
     },
     Described {
         name: "similarity",
@@ -240,24 +251,27 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "verdict",
         takes: Takes::Words(VERDICTS),
-        what: "Only questions with this verdict. A page may be empty though `meta.cursor` says that there may be more.",
+        what: "Only questions with this verdict. A page may be empty though `meta.cursor` says \
+               that there may be more.",
     },
     Described {
         name: "lens",
         takes: Takes::Lens,
-        what: "How contradictions are resolved; `authority` if not given. After `epoch_aware:` claims of superseded epochs \
-               are dropped first.",
+        what: "How contradictions are resolved; `authority` if not given. After `epoch_aware:` \
+               claims of superseded epochs are dropped first.",
     },
     Described {
         name: "as_of",
         takes: Takes::Text { bytes_max: 64 },
-        what: "Only what was accepted until then: `<ms>.<counter>`, an RFC 3339 time, which means the end of its millisecond, or a day in UTC, which means its end.",
+        what: "Only what was accepted until then: `<ms>.<counter>`, an RFC 3339 time, which means \
+               the end of its millisecond, or a day in UTC, which means its end.",
     },
     Described {
         name: "valid_at",
         takes: Takes::Text { bytes_max: 64 },
-        what: "Only claims that hold at that moment: milliseconds since the Unix epoch, an RFC 3339 time, or a day in UTC. If not given, the \
-               time of `as_of`, so now for a question about now; `any` takes claims of every time.",
+        what: "Only claims that hold at that moment: milliseconds since the Unix epoch, an RFC \
+               3339 time, or a day in UTC. If not given, the time of `as_of`, so now for a \
+               question about now; `any` takes claims of every time.",
     },
     Described {
         name: "half_life",
@@ -272,18 +286,20 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "detail",
         takes: Takes::Words(DETAIL),
-        what: "With `brief`, claims that did not win say only who says what, when, how sure, and how much it counts for.",
+        what: "With `brief`, claims that did not win say only who says what, when, how sure, and \
+               how much it counts for.",
     },
     Described {
         name: "claims",
         takes: Takes::Count,
-        what: "The most claims in each list of an answer, the strongest first; all if not given. `meta.more_claims` says where \
-               there are more.",
+        what: "The most claims in each list of an answer, the strongest first; all if not given. \
+               `meta.more_claims` says where there are more.",
     },
     Described {
         name: "claims_from",
         takes: Takes::Place,
-        what: "How many claims each list passes over: goes on where an answer with `claims` ended, with its `as_of`.",
+        what: "How many claims each list passes over: goes on where an answer with `claims` \
+               ended, with its `as_of`.",
     },
     Described {
         name: "names",
@@ -298,7 +314,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "cursor",
         takes: Takes::Pattern("^[0-9a-f]+$"),
-        what: "`meta.cursor` of the page before, with all other parameters the same but `limit` and `consistency`.",
+        what: "`meta.cursor` of the page before, with all other parameters the same but `limit` \
+               and `consistency`.",
     },
 ];
 

@@ -8,9 +8,11 @@ use utoipa::IntoParams;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
 use utoipa::openapi::{ObjectBuilder, Type};
 
-const KINDS: &str = "one of `assertion`, `vote`, `retraction`, `source`, `epoch`, `alias`, `gold_standard`, `outcome`";
+const KINDS: &str = "one of `assertion`, `vote`, `retraction`, `source`, `epoch`, `alias`, \
+                     `gold_standard`, `outcome`";
 const FORMATS: &str = "`sse` or `ndjson`";
-const FROM: &str = "`now`, `start`, a stamp `<ms>.<counter>`, an RFC 3339 time, percent-encoded, or the last cursor of a feed";
+const FROM: &str = "`now`, `start`, a stamp `<ms>.<counter>`, an RFC 3339 time, percent-encoded, \
+                    or the last cursor of a feed";
 
 /// The filters that mean the same as in a query.
 const AS_IN_QUERIES: [&str; 12] = [
@@ -34,7 +36,8 @@ const OWN: [(&str, Takes, &str); 4] = [
     (
         "from",
         Takes::Text,
-        "Where to begin: `now` (if not given), `start`, a time, or the last cursor of a feed; with any filters, at any node. The header `Last-Event-ID` says the same, and wins.",
+        "Where to begin: `now` (if not given), `start`, a time, or the last cursor of a feed; \
+         with any filters, at any node. The header `Last-Event-ID` says the same, and wins.",
     ),
     (
         "follow",
@@ -44,7 +47,8 @@ const OWN: [(&str, Takes, &str); 4] = [
     (
         "format",
         Takes::Words(FORMATS),
-        "`sse`, server-sent events, or `ndjson`, a JSON object a line; if not given, as `Accept` says, and `sse` without it.",
+        "`sse`, server-sent events, or `ndjson`, a JSON object a line; if not given, as `Accept` \
+         says, and `sse` without it.",
     ),
 ];
 

@@ -407,7 +407,8 @@ mod tests {
     fn every_parameter_reaches_the_plan() {
         let key = "ab".repeat(32);
         let plan = plan(&format!(
-            "subject=s&predicate=p&aliases=follow&quarantined=true&source={key}&agent={key}&source_class=expert&lifecycle=rejected&epoch={key}&lens=epoch_aware:skeptic\
+            "subject=s&predicate=p&aliases=follow&quarantined=true&source={key}&agent={key}\
+             &source_class=expert&lifecycle=rejected&epoch={key}&lens=epoch_aware:skeptic\
              &as_of=7.1&valid_at=9&half_life=class&consistency=all&limit=5"
         ))
         .unwrap();

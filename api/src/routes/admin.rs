@@ -75,7 +75,10 @@ pub(crate) async fn erase(
 /// Rewrite sealed segments of the log without what is no longer needed.
 #[utoipa::path(
     post, path = "/v1/admin/compact", tag = "admin",
-    responses((status = 200, description = "What was rewritten.", body = CompactionReport), AdminProblems),
+    responses(
+        (status = 200, description = "What was rewritten.", body = CompactionReport),
+        AdminProblems,
+    ),
 )]
 pub(crate) async fn compact(app: App) -> Result<Json<CompactionReport>, RequestFault> {
     let database = app.database()?.operate()?;
@@ -98,7 +101,10 @@ pub(crate) async fn backup(app: App) -> Result<Json<BackupSummary>, RequestFault
 /// Figures of this node, and its cluster at a glance.
 #[utoipa::path(
     get, path = "/v1/admin/status", tag = "admin",
-    responses((status = 200, description = "Figures of this node.", body = StatusShape), AdminProblems),
+    responses(
+        (status = 200, description = "Figures of this node.", body = StatusShape),
+        AdminProblems,
+    ),
 )]
 pub(crate) async fn status(app: App) -> Result<Json<StatusShape>, RequestFault> {
     let database = app.database()?.observe()?;
@@ -135,7 +141,10 @@ pub(crate) async fn cluster(app: App) -> Result<Json<ClusterShape>, RequestFault
 /// under-replicated.
 #[utoipa::path(
     post, path = "/v1/admin/settings", tag = "admin", request_body = SettingsChange,
-    responses((status = 200, description = "The settings from now on.", body = ClusterSettings), ChangeProblems),
+    responses(
+        (status = 200, description = "The settings from now on.", body = ClusterSettings),
+        ChangeProblems,
+    ),
 )]
 pub(crate) async fn settings(
     app: App,
@@ -176,7 +185,14 @@ pub(crate) async fn settings(
 /// Whose word counts for more: curators, granted tiers, and how it came to that.
 #[utoipa::path(
     get, path = "/v1/admin/authorities", tag = "admin",
-    responses((status = 200, description = "Curators and tiers, and every ruling on them.", body = CurrentAuthorities), AdminProblems),
+    responses(
+        (
+            status = 200,
+            description = "Curators and tiers, and every ruling on them.",
+            body = CurrentAuthorities
+        ),
+        AdminProblems,
+    ),
 )]
 pub(crate) async fn authorities(app: App) -> Result<Json<CurrentAuthorities>, RequestFault> {
     let database = app.database()?.observe()?;
@@ -190,7 +206,10 @@ pub(crate) async fn authorities(app: App) -> Result<Json<CurrentAuthorities>, Re
 /// earlier time stay as they are. To ask again is harmless.
 #[utoipa::path(
     post, path = "/v1/admin/authorities", tag = "admin", request_body = RulingShape,
-    responses((status = 200, description = "The ruling, and since when it counts.", body = DatedRuling), ChangeProblems),
+    responses(
+        (status = 200, description = "The ruling, and since when it counts.", body = DatedRuling),
+        ChangeProblems,
+    ),
 )]
 pub(crate) async fn rule(
     app: App,
@@ -209,7 +228,10 @@ pub(crate) async fn rule(
 /// again is harmless.
 #[utoipa::path(
     post, path = "/v1/admin/changes", tag = "admin", request_body = ChangeShape,
-    responses((status = 200, description = "What it comes to.", body = ChangeReceipt), ChangeProblems),
+    responses(
+        (status = 200, description = "What it comes to.", body = ChangeReceipt),
+        ChangeProblems,
+    ),
 )]
 pub(crate) async fn change(
     app: App,
@@ -244,7 +266,14 @@ pub(crate) async fn nodes(app: App) -> Result<Json<NodesShape>, RequestFault> {
 /// Nodes that share homes compare them all the time, and send each other what is missing.
 #[utoipa::path(
     get, path = "/v1/admin/repair", tag = "admin",
-    responses((status = 200, description = "How this node does with each other one.", body = RepairStatus), AdminProblems),
+    responses(
+        (
+            status = 200,
+            description = "How this node does with each other one.",
+            body = RepairStatus
+        ),
+        AdminProblems,
+    ),
 )]
 pub(crate) async fn repair(app: App) -> Result<Json<RepairStatus>, RequestFault> {
     let database = app.database()?.observe()?;
@@ -258,7 +287,10 @@ pub(crate) async fn repair(app: App) -> Result<Json<RepairStatus>, RequestFault>
 /// damaged here, still comes.
 #[utoipa::path(
     post, path = "/v1/admin/repair", tag = "admin", request_body = SteeringShape,
-    responses((status = 200, description = "How this node does from now on.", body = RepairStatus), SteeringProblems),
+    responses(
+        (status = 200, description = "How this node does from now on.", body = RepairStatus),
+        SteeringProblems,
+    ),
 )]
 pub(crate) async fn steer_repair(
     app: App,

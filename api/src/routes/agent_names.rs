@@ -100,7 +100,12 @@ async fn look_up(database: &dyn Database, agent: AgentId) -> Option<String> {
 fn the_authors_of_an_answer_are_found_and_lookalike_text_is_ignored() {
     let [one, other] = ["0a".repeat(32), "0b".repeat(32)];
     let answer = format!(
-        r#"{{"value":"\"authors\":[\"{one}\"]","authors":["{one}","{other}"],"x":{{"authors":[]}}}}"#
+        concat!(
+            r#"{{"value":"\"authors\":[\"{one}\"]","#,
+            r#""authors":["{one}","{other}"],"x":{{"authors":[]}}}}"#,
+        ),
+        one = one,
+        other = other
     );
     let found: Vec<_> = authors(&answer).map(|agent| agent.to_string()).collect();
     assert_eq!(found, [one, other]);

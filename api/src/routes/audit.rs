@@ -169,7 +169,10 @@ pub(super) fn routes() -> DescribedRoutes {
 /// page may be empty though `cursor` says that there may be more.
 #[utoipa::path(
     get, path = "/v1/audit", tag = "read", params(AuditQuery),
-    responses((status = 200, description = "Some questions.", body = AuditedQuestions), ExportProblems),
+    responses(
+        (status = 200, description = "Some questions.", body = AuditedQuestions),
+        ExportProblems,
+    ),
 )]
 pub(crate) async fn audit(
     app: App,
@@ -205,7 +208,10 @@ pub(crate) struct AuditedRequests {
 /// sent it; the last first. Otherwise like `/v1/audit`. A key needs `audit` and `read *`.
 #[utoipa::path(
     get, path = "/v1/audit/requests", tag = "read", params(AuditedRequestsQuery),
-    responses((status = 200, description = "Some requests.", body = AuditedRequests), ExportProblems),
+    responses(
+        (status = 200, description = "Some requests.", body = AuditedRequests),
+        ExportProblems,
+    ),
 )]
 pub(crate) async fn requests(
     app: App,

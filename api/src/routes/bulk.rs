@@ -45,11 +45,24 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
     params(
         StreamParameters,
         ("dry_run" = Option<bool>, Query, description = "Verify and look up, but store nothing."),
-        ("answer" = inline(Option<ResultStart>), Query, description = "When the answer begins: `late`, when the request is whole, or `early`."),
+        (
+            "answer" = inline(Option<ResultStart>),
+            Query,
+            description = "When the answer begins: `late`, when the request is whole, or `early`."
+        ),
     ),
-    request_body(content = EnvelopeLines, content_type = "application/x-ndjson", description = "One envelope a line."),
+    request_body(
+        content = EnvelopeLines,
+        content_type = "application/x-ndjson",
+        description = "One envelope a line."
+    ),
     responses(
-        (status = 200, description = "One `LineResult` a line.", body = String, content_type = "application/x-ndjson"),
+        (
+            status = 200,
+            description = "One `LineResult` a line.",
+            body = String,
+            content_type = "application/x-ndjson"
+        ),
         StreamProblems,
     ),
 )]

@@ -128,7 +128,8 @@ impl HandlerState {
     /// As [`Database::log_in`]. A cluster without keys stays open.
     pub(crate) async fn login(&self, token: String) -> Result<IssuedKey, RequestFault> {
         if self.database.key_ring().is_open() {
-            let why = "the cluster is open, and nobody needs a key; `stemedb key create --root` on the machine of a node closes it";
+            let why = "the cluster is open, and nobody needs a key; `stemedb key create --root` \
+                       on the machine of a node closes it";
             return Err(RequestFault::Conflict(why.to_owned()));
         }
         Ok(self.database.log_in(token).await?)

@@ -28,9 +28,20 @@ const STRETCH: usize = 256;
 /// damage is passed over.
 #[utoipa::path(
     get, path = "/v1/records", tag = "read",
-    params(("damaged" = inline(Option<WhatOfDamage>), Query, description = "What to do about damage: `refuse` by default.")),
+    params(
+        (
+            "damaged" = inline(Option<WhatOfDamage>),
+            Query,
+            description = "What to do about damage: `refuse` by default."
+        ),
+    ),
     responses(
-        (status = 200, description = "One envelope a line.", body = String, content_type = "application/x-ndjson"),
+        (
+            status = 200,
+            description = "One envelope a line.",
+            body = String,
+            content_type = "application/x-ndjson"
+        ),
         ExportProblems,
     ),
 )]

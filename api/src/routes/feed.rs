@@ -42,7 +42,12 @@ const RETRY: &[u8] = b"retry: 500\n\n";
 #[utoipa::path(
     get, path = "/v1/feed", tag = "read", params(FeedQuery),
     responses(
-        (status = 200, description = "Records, cursors and notices.", body = String, content_type = "text/event-stream"),
+        (
+            status = 200,
+            description = "Records, cursors and notices.",
+            body = String,
+            content_type = "text/event-stream"
+        ),
         ExportProblems,
     ),
 )]
@@ -164,16 +169,25 @@ fn notice_text(notice: FeedNotice) -> (&'static str, String) {
     match notice {
         FeedNotice::Restarted => (
             "restarted",
-            "the cursor was of another cluster, from before a restore perhaps: everything is sent again".to_owned(),
+            "the cursor was of another cluster, from before a restore perhaps: everything is sent \
+             again"
+                .to_owned(),
         ),
         FeedNotice::Behind => (
             "behind",
-            "records came faster than they were taken; some are sent again from the last cursor on".to_owned(),
+            "records came faster than they were taken; some are sent again from the last cursor on"
+                .to_owned(),
         ),
-        FeedNotice::Waiting(0) => ("waiting", "somebody answers for all of the data again".to_owned()),
+        FeedNotice::Waiting(0) => (
+            "waiting",
+            "somebody answers for all of the data again".to_owned(),
+        ),
         FeedNotice::Waiting(homes) => (
             "waiting",
-            format!("no owner answers for {homes} of 257 parts of the data; what is accepted there comes later"),
+            format!(
+                "no owner answers for {homes} of 257 parts of the data; what is accepted there \
+                 comes later"
+            ),
         ),
     }
 }

@@ -115,7 +115,10 @@ pub(crate) async fn keys(app: App) -> Result<Json<KeyList>, RequestFault> {
 /// cluster takes no request without a key.
 #[utoipa::path(
     post, path = "/v1/admin/keys", tag = "admin", request_body = NewKeyShape,
-    responses((status = 200, description = "The key, and what requests send.", body = IssuedKey), ChangeProblems),
+    responses(
+        (status = 200, description = "The key, and what requests send.", body = IssuedKey),
+        ChangeProblems,
+    ),
 )]
 pub(crate) async fn create_key(
     app: App,
@@ -140,7 +143,10 @@ pub(crate) async fn create_key(
 /// Make a key anew: the same with another secret. All earlier ones hold for `grace_ms` yet at most.
 #[utoipa::path(
     post, path = "/v1/admin/keys/rotate", tag = "admin", request_body = EndingKeyShape,
-    responses((status = 200, description = "The new key, and what requests send.", body = IssuedKey), ChangeProblems),
+    responses(
+        (status = 200, description = "The new key, and what requests send.", body = IssuedKey),
+        ChangeProblems,
+    ),
 )]
 pub(crate) async fn rotate_key(
     app: App,
@@ -186,7 +192,10 @@ pub(crate) async fn rotate_key(
 /// Revoke a key: no node takes it any more, and streams with it end.
 #[utoipa::path(
     post, path = "/v1/admin/keys/revoke", tag = "admin", request_body = EndingKeyShape,
-    responses((status = 200, description = "The key as it is now.", body = KeyShape), ChangeProblems),
+    responses(
+        (status = 200, description = "The key as it is now.", body = KeyShape),
+        ChangeProblems,
+    ),
 )]
 pub(crate) async fn revoke_key(
     app: App,

@@ -61,7 +61,10 @@ pub(crate) async fn issuer(app: App) -> Result<Json<IssuerShape>, RequestFault> 
 /// The key allows what `login.grants` says of the person, and ends after `login.hours`.
 #[utoipa::path(
     post, path = "/v1/login", tag = "access", request_body = LoginShape,
-    responses((status = 200, description = "The key, and what requests send.", body = IssuedKey), LoginProblems),
+    responses(
+        (status = 200, description = "The key, and what requests send.", body = IssuedKey),
+        LoginProblems,
+    ),
 )]
 pub(crate) async fn login(
     app: App,

@@ -51,7 +51,10 @@ pub(crate) struct PredicateShape {
 /// takes its place.
 #[utoipa::path(
     get, path = "/v1/predicates", tag = "read",
-    responses((status = 200, description = "Every definition that counts.", body = Predicates), QueryProblems),
+    responses(
+        (status = 200, description = "Every definition that counts.", body = Predicates),
+        QueryProblems,
+    ),
 )]
 pub(crate) async fn predicates(
     app: App,

@@ -53,7 +53,10 @@ pub(crate) async fn ready(app: App) -> Result<Json<Readiness>, RequestFault> {
 /// All metrics, in Prometheus' text format.
 #[utoipa::path(
     get, path = "/metrics", tag = "probe",
-    responses((status = 200, description = "All metrics.", body = String, content_type = "text/plain"), KeyProblems),
+    responses(
+        (status = 200, description = "All metrics.", body = String, content_type = "text/plain"),
+        KeyProblems,
+    ),
 )]
 pub(crate) async fn metrics(
     app: App,
@@ -70,7 +73,14 @@ pub(crate) async fn metrics(
 /// This document.
 #[utoipa::path(
     get, path = "/v1/openapi.json", tag = "probe",
-    responses((status = 200, description = "An OpenAPI 3.1 document.", body = Object, content_type = "application/json")),
+    responses(
+        (
+            status = 200,
+            description = "An OpenAPI 3.1 document.",
+            body = Object,
+            content_type = "application/json"
+        ),
+    ),
 )]
 pub(crate) async fn openapi(app: App) -> ([(HeaderName, &'static str); 1], String) {
     (

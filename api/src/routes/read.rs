@@ -55,7 +55,10 @@ pub(super) fn routes() -> DescribedRoutes {
 /// answered, page by page. Without any of them that is every question there is.
 #[utoipa::path(
     get, path = "/v1/query", tag = "read", params(Query),
-    responses((status = 200, description = "One page of answers.", body = QueryAnswer), QueryProblems),
+    responses(
+        (status = 200, description = "One page of answers.", body = QueryAnswer),
+        QueryProblems,
+    ),
 )]
 pub(crate) async fn query(
     app: App,
@@ -71,7 +74,10 @@ pub(crate) async fn query(
 /// JSON, where `vector` is an array of numbers, or as a form.
 #[utoipa::path(
     post, path = "/v1/query", tag = "read", request_body = QueryBody,
-    responses((status = 200, description = "One page of answers.", body = QueryAnswer), LongQueryProblems),
+    responses(
+        (status = 200, description = "One page of answers.", body = QueryAnswer),
+        LongQueryProblems,
+    ),
 )]
 pub(crate) async fn long_query(
     app: App,
@@ -104,7 +110,10 @@ pub(crate) async fn long_query(
 /// How contested each question is: one row a value, with its share.
 #[utoipa::path(
     get, path = "/v1/skeptic", tag = "read", params(SkepticQuery),
-    responses((status = 200, description = "One page of answers.", body = QueryAnswer), QueryProblems),
+    responses(
+        (status = 200, description = "One page of answers.", body = QueryAnswer),
+        QueryProblems,
+    ),
 )]
 pub(crate) async fn skeptic(
     app: App,
@@ -124,7 +133,10 @@ pub(crate) async fn skeptic(
 /// The answer tier by tier, and how far the tiers disagree.
 #[utoipa::path(
     get, path = "/v1/layered", tag = "read", params(LensedQuery),
-    responses((status = 200, description = "One page of answers.", body = QueryAnswer), QueryProblems),
+    responses(
+        (status = 200, description = "One page of answers.", body = QueryAnswer),
+        QueryProblems,
+    ),
 )]
 pub(crate) async fn layered(
     app: App,
@@ -147,7 +159,10 @@ pub(crate) async fn layered(
 /// those on every subject above it. Rules of superseded epochs do not.
 #[utoipa::path(
     get, path = "/v1/constraints", tag = "read", params(ConstraintsQuery),
-    responses((status = 200, description = "Every rule that binds.", body = ConstraintsAnswer), QueryProblems),
+    responses(
+        (status = 200, description = "Every rule that binds.", body = ConstraintsAnswer),
+        QueryProblems,
+    ),
 )]
 pub(crate) async fn constraints(
     app: App,
@@ -317,10 +332,20 @@ pub(super) async fn ask(app: &App, plan: QueryPlan) -> Result<AnswerPage, Reques
     get, path = "/v1/records/{id}", tag = "read",
     params(
         ("id" = String, Path, description = "The record's id.", pattern = "^[0-9a-f]{64}$"),
-        ("subject" = Option<String>, Query, description = "Its subject, if known: then only those who keep it are asked.", min_length = 1, max_length = 1024),
+        (
+            "subject" = Option<String>,
+            Query,
+            description = "Its subject, if known: then only those who keep it are asked.",
+            min_length = 1,
+            max_length = 1024
+        ),
     ),
     responses(
-        (status = 200, description = "The envelope of a claim, or of a record of another kind.", body = AnyEnvelope),
+        (
+            status = 200,
+            description = "The envelope of a claim, or of a record of another kind.",
+            body = AnyEnvelope
+        ),
         RecordProblems,
     ),
 )]

@@ -95,7 +95,14 @@ pub(super) fn routes() -> DescribedRoutes {
 /// that were replaced or taken back find nothing. A new claim is found within two seconds.
 #[utoipa::path(
     get, path = "/v1/search", tag = "read", params(SearchQuery),
-    responses((status = 200, description = "One page of questions with their answers.", body = SearchAnswer), QueryProblems),
+    responses(
+        (
+            status = 200,
+            description = "One page of questions with their answers.",
+            body = SearchAnswer
+        ),
+        QueryProblems,
+    ),
 )]
 pub(crate) async fn search(
     app: App,

@@ -113,7 +113,13 @@ pub(super) fn routes() -> DescribedRoutes {
     get, path = "/v1/trace/{id}", tag = "read",
     params(
         ("id" = String, Path, description = "The record's id.", pattern = "^[0-9a-f]{64}$"),
-        ("subject" = Option<String>, Query, description = "Its subject, if known: then only those who keep it are asked.", min_length = 1, max_length = 1024),
+        (
+            "subject" = Option<String>,
+            Query,
+            description = "Its subject, if known: then only those who keep it are asked.",
+            min_length = 1,
+            max_length = 1024
+        ),
     ),
     responses((status = 200, description = "The trace.", body = TraceShape), RecordProblems),
 )]
@@ -134,7 +140,10 @@ pub(crate) async fn trace(
 /// Anybody may sign a gold standard; it is listed if a curator did, and until it is retracted.
 #[utoipa::path(
     get, path = "/v1/gold", tag = "read", params(GoldQuery),
-    responses((status = 200, description = "Some gold standards.", body = GoldStandards), QueryProblems),
+    responses(
+        (status = 200, description = "Some gold standards.", body = GoldStandards),
+        QueryProblems,
+    ),
 )]
 pub(crate) async fn gold_standards(
     app: App,
@@ -161,10 +170,28 @@ pub(crate) async fn gold_standards(
     get, path = "/v1/sources/{id}/impact", tag = "read",
     params(
         ("id" = String, Path, description = "The source's id.", pattern = "^[0-9a-f]{64}$"),
-        ("limit" = Option<u32>, Query, description = "The most questions on a page; 100 if not given.", minimum = 1, maximum = 1000),
-        ("cursor" = Option<String>, Query, description = "`meta.cursor` of the page before.", pattern = "^[0-9a-f]+$"),
+        (
+            "limit" = Option<u32>,
+            Query,
+            description = "The most questions on a page; 100 if not given.",
+            minimum = 1,
+            maximum = 1000
+        ),
+        (
+            "cursor" = Option<String>,
+            Query,
+            description = "`meta.cursor` of the page before.",
+            pattern = "^[0-9a-f]+$"
+        ),
     ),
-    responses((status = 200, description = "One page of questions with claims that rest on it.", body = QueryAnswer), QueryProblems),
+    responses(
+        (
+            status = 200,
+            description = "One page of questions with claims that rest on it.",
+            body = QueryAnswer
+        ),
+        QueryProblems,
+    ),
 )]
 pub(crate) async fn impact(
     app: App,

@@ -6,7 +6,7 @@ use api::database::{FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
 use api::json::parse_envelope;
 use axum::body::Body;
 use axum::http::Request;
-use expect_test::expect;
+use expect_test::expect_file;
 use model::acceptance::accept;
 use model::{RecordId, Stamp};
 use std::sync::Arc;
@@ -83,32 +83,7 @@ async fn events_and_lines_tell_the_same() {
     );
     let envelope = parse_envelope(told["record"].to_string().as_bytes(), None).unwrap();
     assert_eq!(accept(envelope).unwrap().id(), record.id);
-    expect![[r#"
-        retry: 500
-
-        event: cursor
-        id: 01
-        data: {"cursor":"01"}
-
-        data: {...}
-
-        event: cursor
-        id: 02
-        data: {"cursor":"02"}
-
-        :
-
-        event: erased
-        data: {"erased":"0707070707070707070707070707070707070707070707070707070707070707"}
-
-        event: missing
-        data: {"missing":"0707070707070707070707070707070707070707070707070707070707070707"}
-
-        event: notice
-        data: {"notice":"waiting","detail":"no owner answers for 3 of 257 parts of the data; what is accepted there comes later"}
-
-    "#]]
-    .assert_eq(&events.text.replace(data[1], "{...}"));
+    expect_file!["snapshots/feed_events.txt"].assert_eq(&events.text.replace(data[1], "{...}"));
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use api::database::{
 };
 use axum::body::Body;
 use axum::http::Request;
-use expect_test::expect;
+use expect_test::{expect, expect_file};
 use serde_json::Value;
 
 /// Three nodes: this one, one that lives, and one that does not.
@@ -87,8 +87,7 @@ async fn an_operator_sees_the_cluster_and_each_of_its_nodes() {
         (3, &"a".into())
     );
     let nodes = ask("/v1/admin/nodes").await.json();
-    expect![[r#"{"addresses":{"client":"a:18180","gossip":null,"rpc":null},"hints_pending":null,"homes":85,"is_draining":false,"is_leader":false,"is_self":false,"node_id":"a","replication_lag_seconds":null,"speaks":{"max":1,"min":1},"state":"down","under_replicated":null,"version":null,"zone":null}"#]]
-        .assert_eq(&nodes["nodes"][0].to_string());
+    expect_file!["snapshots/node_that_is_down.txt"].assert_eq(&nodes["nodes"][0].to_string());
     let of = |number: usize, name: &str| nodes["nodes"][number][name].clone();
     assert_eq!(
         (of(1, "is_leader"), of(2, "is_leader"), of(2, "is_self")),
@@ -106,8 +105,7 @@ async fn an_operator_sees_the_cluster_and_each_of_its_nodes() {
         (&glance["records"], &glance["node_id"]),
         (&9.into(), &"fake".into())
     );
-    expect![[r#"{"active_version":null,"cluster_id":"0f0f0f0f0f0f0f0f0f0f0f0f0f0f0f0f","copies":2,"epoch":3,"hints_pending":8,"is_open":true,"leader":"b","nodes":3,"nodes_up":2,"replication_factor":2,"under_replicated":{"is_exact":false,"records":7}}"#]]
-        .assert_eq(&glance["cluster"].to_string());
+    expect_file!["snapshots/cluster_status.txt"].assert_eq(&glance["cluster"].to_string());
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use crate::TestHttp;
 use api::database::ReadinessPart;
 use axum::body::Body;
 use axum::http::{Request, StatusCode};
-use expect_test::expect;
+use expect_test::{expect, expect_file};
 
 #[tokio::test]
 async fn readiness_names_every_failing_part() {
@@ -128,8 +128,7 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
         .keys()
         .filter(|path| path.contains("admin"))
         .collect();
-    expect![[r#"["/v1/admin/authorities", "/v1/admin/backup", "/v1/admin/changes", "/v1/admin/cluster", "/v1/admin/compact", "/v1/admin/erase", "/v1/admin/keys", "/v1/admin/keys/revoke", "/v1/admin/keys/rotate", "/v1/admin/nodes", "/v1/admin/repair", "/v1/admin/settings", "/v1/admin/status"]"#]]
-    .assert_eq(&format!("{admin:?}"));
+    expect_file!["snapshots/admin_paths.txt"].assert_eq(&format!("{admin:?}"));
     let docs = http.get("/docs/").await;
     assert_eq!(docs.status, 200);
     assert!(!docs.text.contains("https://"), "{}", docs.text);

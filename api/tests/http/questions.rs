@@ -137,7 +137,8 @@ async fn an_answer_shows_the_winner_the_reason_and_the_overruled_claims() {
         (&0.5.into(), &votes, &"expert".into())
     );
     expect![
-        "“96.7 billion” won because of all that count as expert it weighs most: confidence times trust 0.45 against 0.25."
+        "“96.7 billion” won because of all that count as expert it weighs most: confidence times \
+         trust 0.45 against 0.25."
     ]
     .assert_eq(answer["explanation"].as_str().unwrap());
     let meta = &reply.json()["meta"];

@@ -6,7 +6,7 @@ use api::ApiSettings;
 use api::database::{Consistency, ReadError, SubmitError};
 use axum::body::Body;
 use axum::http::{Request, header};
-use expect_test::expect;
+use expect_test::{expect, expect_file};
 use futures_util::StreamExt as _;
 use serde_json::Value;
 
@@ -114,47 +114,7 @@ async fn every_bad_request_is_a_problem_with_its_status_code_and_field() {
             http.send(&http.client, request).await.problem()
         );
     }
-    expect![[r#"
-        GET /v1/query?subjects=x: 400 unknown_field subjects
-        GET /v1/query?subject=: 400 empty subject
-        GET /v1/query?subject=%ff: 400 malformed_json subject
-        GET /v1/query?subject=a&subject=b: 400 duplicate_key subject
-        GET /v1/query?subject=a&prefix=a: 400 unknown_field prefix
-        GET /v1/query?agent=AB: 400 bad_hex agent
-        GET /v1/query?lens=best: 400 unknown_value lens
-        GET /v1/query?as_of=yesterday: 400 out_of_range as_of
-        GET /v1/query?half_life=soon: 400 unknown_value half_life
-        GET /v1/query?limit=0: 400 out_of_range limit
-        GET /v1/query?cursor=00: 400 bad_cursor cursor
-        GET /v1/skeptic?lens=none: 400 unknown_field lens
-        GET /v1/layered?consistency=two: 400 unknown_value consistency
-        GET /v1/query?lens=epoch_aware: 400 unknown_value lens
-        GET /v1/constraints: 400 missing_field context
-        GET /v1/constraints?context=a&lens=none: 400 unknown_field lens
-        GET /v1/records/xyz: 400 bad_hex id
-        GET /v1/records/0000000000000000000000000000000000000000000000000000000000000000: 404 not_found -
-        GET /v1/records/%ff: 400 bad_hex id
-        GET /v1/records?limit=1: 400 unknown_field limit
-        GET /v1/assert: 405 method_not_allowed -
-        GET /v1/admin/status: 404 not_found -
-        GET /nowhere: 404 not_found -
-        GET /: 404 not_found -
-        POST /v1/assert: 400 malformed_json body
-        POST /v1/assert: 422 wrong_type body
-        POST /v1/assert?dry_run=true: 400 unknown_field dry_run
-        POST /v1/assert?ack=2: 400 unknown_value ack
-        POST /v1/vote: 422 missing_field signatures
-        POST /v1/aliases: 422 missing_field signatures
-        POST /v1/skeptic: 405 method_not_allowed -
-        POST /v1/records?dry_run=1: 400 unknown_value dry_run
-        POST /v1/health: 405 method_not_allowed -
-        POST /v1/admin/erase: 404 not_found -
-        POST too large: 413 too_large body
-        POST /v1/assert as text/plain: 415 unsupported_media_type content-type
-        POST /v1/assert as application/x-www-form-urlencoded: 415 unsupported_media_type content-type
-        POST /v1/records as application/json: 415 unsupported_media_type content-type
-    "#]]
-    .assert_eq(&table);
+    expect_file!["snapshots/refused_requests.txt"].assert_eq(&table);
     assert_eq!(http.get("/v1/assert").await.header("allow"), "POST");
 }
 

@@ -95,7 +95,8 @@ fn check(answer: &str) {
 
 fn request(claims: &[SignedClaim], url: &str, path: &str) -> Vec<u8> {
     let head = format!(
-        "POST {path} HTTP/1.1\r\nhost: {}\r\ncontent-type: application/x-ndjson\r\ntransfer-encoding: chunked\r\n\r\n",
+        "POST {path} HTTP/1.1\r\nhost: {}\r\ncontent-type: \
+         application/x-ndjson\r\ntransfer-encoding: chunked\r\n\r\n",
         host(url)
     );
     let mut request = head.into_bytes();

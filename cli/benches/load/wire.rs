@@ -16,7 +16,8 @@ pub fn host(url: &str) -> &str {
 pub fn post(url: &str, path: &str, body: &[u8]) -> Vec<u8> {
     let length = body.len();
     let head = format!(
-        "POST {path} HTTP/1.1\r\nhost: {}\r\ncontent-type: application/json\r\ncontent-length: {length}\r\n\r\n",
+        "POST {path} HTTP/1.1\r\nhost: {}\r\ncontent-type: application/json\r\ncontent-length: \
+         {length}\r\n\r\n",
         host(url)
     );
     [head.as_bytes(), body].concat()

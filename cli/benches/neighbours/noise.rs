@@ -243,7 +243,8 @@ impl NoisyClient {
     /// Begins so many uploads, and sends a byte of each twice a second.
     fn dawdles(&self, uploads: usize, is_over: &AtomicBool) {
         let head = format!(
-            "POST /v1/records HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {}\r\ntransfer-encoding: chunked\r\n\r\n",
+            "POST /v1/records HTTP/1.1\r\nhost: x\r\nauthorization: Bearer \
+             {}\r\ntransfer-encoding: chunked\r\n\r\n",
             self.token
         );
         let mut open = Vec::new();

@@ -92,7 +92,10 @@ impl FromStr for RequestKind {
             ("write", Some(ack)) => Ok(Self::Write(ack)),
             ("batch", Some(ack)) => Ok(Self::Batch(ack)),
             _ => Lens::from_word(name).map(Self::Query).ok_or_else(|| {
-                format!("{name:?} is neither write nor batch, with :1 or :all for another acknowledgement, nor a lens")
+                format!(
+                    "{name:?} is neither write nor batch, with :1 or :all for another \
+                     acknowledgement, nor a lens"
+                )
             }),
         }
     }

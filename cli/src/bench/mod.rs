@@ -32,10 +32,13 @@ use url::Url;
 
 /// What is told of it in full.
 pub(super) const HELP: &str = "\
-Sends requests at a steady rate, and shows how long answers take; or finds the highest rate that holds
+Sends requests at a steady rate, and shows how long answers take; or finds the highest rate that \
+                               holds
 
-Requests are due at set times, whether or not those before them were answered, and latency counts from then. The claims that are
-written are signed before the clock starts. They begin with bench:// and stay: a database of claims forgets nothing.";
+Requests are due at set times, whether or not those before them were answered, and latency counts \
+                               from then. The claims that are
+written are signed before the clock starts. They begin with bench:// and stay: a database of \
+                               claims forgets nothing.";
 
 /// How many claims are sent at once before anything is measured.
 const PART: u64 = 1_000;
@@ -60,10 +63,20 @@ pub struct BenchCommand {
     )]
     mix: RequestMix,
     /// Requests a second; where a ramp begins
-    #[arg(long, value_name = "REQUESTS", default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(
+        long,
+        value_name = "REQUESTS",
+        default_value_t = 500,
+        value_parser = clap::value_parser!(u32).range(1..)
+    )]
     rate: u32,
     /// For how long
-    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=86_400))]
+    #[arg(
+        long,
+        value_name = "SECONDS",
+        default_value_t = 10,
+        value_parser = clap::value_parser!(u32).range(1..=86_400)
+    )]
     seconds: u32,
     /// Finds the highest rate at which 99 of 100 answers take at most this long
     #[arg(long, value_name = "MILLISECONDS", value_parser = clap::value_parser!(u32).range(1..))]
@@ -72,22 +85,47 @@ pub struct BenchCommand {
     #[arg(long, value_name = "URL,...", value_delimiter = ',')]
     nodes: Vec<String>,
     /// How many requests can be under way at once
-    #[arg(long, value_name = "NUMBER", default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        default_value_t = 64,
+        value_parser = clap::value_parser!(u16).range(1..)
+    )]
     connections: u16,
     /// How many subscribers follow the feed meanwhile
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     subscribers: u16,
     /// How many claims are written before anything is measured, if questions are asked
-    #[arg(long, value_name = "NUMBER", default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        default_value_t = 10_000,
+        value_parser = clap::value_parser!(u64).range(1..)
+    )]
     records: u64,
     /// How many claims contradict each other on each question
-    #[arg(long, value_name = "NUMBER", default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        default_value_t = 4,
+        value_parser = clap::value_parser!(u32).range(1..=10_000)
+    )]
     rivals: u32,
     /// How long the value of a claim is
-    #[arg(long, value_name = "BYTES", default_value_t = 250, value_parser = clap::value_parser!(u32).range(1..=60_000))]
+    #[arg(
+        long,
+        value_name = "BYTES",
+        default_value_t = 250,
+        value_parser = clap::value_parser!(u32).range(1..=60_000)
+    )]
     value_bytes: u32,
     /// How many claims a batch has
-    #[arg(long, value_name = "CLAIMS", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    #[arg(
+        long,
+        value_name = "CLAIMS",
+        default_value_t = 100,
+        value_parser = clap::value_parser!(u32).range(1..=1_000)
+    )]
     batch: u32,
     /// Draws latency by percentile to an SVG
     #[arg(long, value_name = "FILE")]
@@ -306,7 +344,8 @@ impl BenchRuns<'_> {
         let bytes = needed.saturating_mul(CLAIM_BYTES + u64::from(self.bench.value_bytes));
         if bytes.max(count.saturating_mul(CLAIM_BYTES)) > CORPUS_BYTES_MAX {
             return Err(CommandFailure::Usage(format!(
-                "{} requests with {} claims are more than can be held ready: take a lower --rate, --seconds or --batch",
+                "{} requests with {} claims are more than can be held ready: take a lower --rate, \
+                 --seconds or --batch",
                 grouped(count),
                 grouped(needed)
             )));

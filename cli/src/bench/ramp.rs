@@ -61,7 +61,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_highest_rate_is_found_to_a_twentieth(capacity in 0..2_000_000_u32, first in 1..100_000_u32) {
+        fn the_highest_rate_is_found_to_a_twentieth(
+            capacity in 0..2_000_000_u32,
+            first in 1..100_000_u32,
+        ) {
             let mut ramp = RateRamp::from(first);
             let mut tries = 0;
             while let Some(rate) = ramp.next() {
@@ -71,7 +74,10 @@ mod tests {
             prop_assert!(tries <= 40);
             let highest = ramp.highest().unwrap_or(0);
             prop_assert!(highest <= capacity);
-            prop_assert!(u64::from(capacity) < u64::from(highest) * 20 / 19 + 2, "{highest} of {capacity}");
+            prop_assert!(
+                u64::from(capacity) < u64::from(highest) * 20 / 19 + 2,
+                "{highest} of {capacity}"
+            );
         }
     }
 }

@@ -207,7 +207,8 @@ impl BenchReport {
             format!("{} nodes", self.nodes.len())
         };
         let summary = format!(
-            "{} requests a second to {nodes} for {:.0} s, {:.0} a second answered; the client took {:.0} % of a core",
+            "{} requests a second to {nodes} for {:.0} s, {:.0} a second answered; the client \
+             took {:.0} % of a core",
             grouped(run.rate.into()),
             run.seconds,
             run.answered_per_second,

@@ -240,8 +240,8 @@ impl AgentArgument {
             [(agent, _)] => AgentId::from_hex(agent)
                 .ok_or_else(|| CommandFailure::Failed(format!("{agent} is no agent"))),
             [] => Err(CommandFailure::Usage(format!(
-                "{:?} is no agent: give its id, 64 lower-case hex digits, a file with its key, or the name of a key in the key \
-                 folder",
+                "{:?} is no agent: give its id, 64 lower-case hex digits, a file with its key, or \
+                 the name of a key in the key folder",
                 self.agent
             ))),
             _ => Err(CommandFailure::Usage(format!(
@@ -386,7 +386,7 @@ fn moment(stamp: &str) -> String {
 mod tests {
     use super::super::tests::shown;
     use super::*;
-    use expect_test::expect;
+    use expect_test::expect_file;
 
     const AGENT: &str = "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29";
 
@@ -394,8 +394,13 @@ mod tests {
     fn rulings_are_shown_with_the_names_of_agents_and_when_they_began_to_count() {
         let ruled = |ruling: &str, agent: bool, tier: Option<&str>| {
             let agent = agent.then_some(AGENT);
-            read::<RulingAnswer>(json!({"since": "1785000000123.4", "ruling": ruling, "agent_id": agent, "tier": tier}))
-                .unwrap()
+            read::<RulingAnswer>(json!({
+                "since": "1785000000123.4",
+                "ruling": ruling,
+                "agent_id": agent,
+                "tier": tier,
+            }))
+            .unwrap()
         };
         let rulings = [
             ruled("appoint", true, None),
@@ -406,15 +411,11 @@ mod tests {
             ruled("open_tiers", false, None),
         ];
         let names = BTreeMap::from([(AGENT.to_owned(), "the\nagency".to_owned())]);
-        expect![[r#"
-             Agent                                                             Name        Is               Since
-             3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29  the␣agency  curator          2026-07-25T17:20:00Z
-             3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29  the␣agency  no curator       2026-07-25T17:20:00Z
-             3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29  the␣agency  clinical         2026-07-25T17:20:00Z
-             3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29  the␣agency  granted no tier  2026-07-25T17:20:00Z
-             all others                                                                    anecdotal        2026-07-25T17:20:00Z
-             all others                                                                    as they claim    2026-07-25T17:20:00Z
-        "#]].assert_eq(&shown(|console| print(&rulings, &names, console)).replace("\n ", "\n").replacen(' ', "", 1));
+        expect_file!["snapshots/rulings.txt"].assert_eq(
+            &shown(|console| print(&rulings, &names, console))
+                .replace("\n ", "\n")
+                .replacen(' ', "", 1),
+        );
         assert_eq!(shown(|console| print(&[], &names, console)), "nobody\n");
     }
 

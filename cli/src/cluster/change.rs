@@ -151,8 +151,8 @@ pub(super) fn must_be_dead(admin: &NodeClient, node: &str) -> Result<(), Command
         return Ok(());
     };
     Err(CommandFailure::Refused(format!(
-        "node {node} is alive, and {} homes have a copy there: `stemedb node drain {node}` has it hand them over and removes \
-         it then. With --force it goes at once, for ever",
+        "node {node} is alive, and {} homes have a copy there: `stemedb node drain {node}` has it \
+         hand them over and removes it then. With --force it goes at once, for ever",
         member.homes
     )))
 }
@@ -296,7 +296,8 @@ fn watch(
 fn waiting_for_dead(node: &NodeRow) -> String {
     let node = harmless(&node.node_id);
     format!(
-        "those of node {node} wait, as it is down: start it, or `stemedb node replace {node} NEW` if it is lost"
+        "those of node {node} wait, as it is down: start it, or `stemedb node replace {node} NEW` \
+         if it is lost"
     )
 }
 
@@ -364,7 +365,11 @@ mod tests {
 
     fn cluster(homes_left: u64, is_paused: bool, is_draining: bool) -> ClusterProgress {
         let member = json!({"node_id": "3b6a27bcceb6a42d", "is_draining": is_draining});
-        read(json!({"members": [member], "moves": {"homes_left": homes_left, "is_paused": is_paused}})).unwrap()
+        read(json!({
+            "members": [member],
+            "moves": {"homes_left": homes_left, "is_paused": is_paused},
+        }))
+        .unwrap()
     }
 
     #[test]

@@ -104,8 +104,13 @@ fn status(
         let status = figures.unwrap_or_default();
         let nodes = nodes.ok();
         let nodes = nodes.and_then(|mut answer| Some(answer.get_mut("nodes")?.take()));
-        console
-            .json(&json!({"health": health, "is_ready": is_ready, "ready": parts, "status": status, "nodes": nodes}))?;
+        console.json(&json!({
+            "health": health,
+            "is_ready": is_ready,
+            "ready": parts,
+            "status": status,
+            "nodes": nodes,
+        }))?;
     } else {
         NodeAnswers {
             url,

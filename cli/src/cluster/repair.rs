@@ -29,21 +29,23 @@ const NONE: &str = "–";
 
 /// The long help of the command.
 pub const REPAIR_HELP: &str = "\
-Shows how far the node at --admin-url is in sync with each other node that keeps copies of its records
+Shows how far the node at --admin-url is in sync with each other node that keeps copies of its \
+     records
 
-Nodes compare their shared records every second or two, and send each other the missing ones automatically. A change \
-made here holds for the one node that is asked, until it stops.
+Nodes compare their shared records every second or two, and send each other the missing ones \
+     automatically. A change made here holds for the one node that is asked, until it stops.
 
-A node stays out of sync: look at State. `unknown` means that the two do not reach each other; see `stemedb node list`. \
-`differs` for more than a few seconds means that repair is paused at one of them, or that records are refused: the log of the \
-node that lacks them says why.
+A node stays out of sync: look at State. `unknown` means that the two do not reach each other; see \
+     `stemedb node list`. `differs` for more than a few seconds means that repair is paused at \
+     one of them, or that records are refused: the log of the node that lacks them says why.
 
-Repair slows clients down: `--limit 4MiB`, or `--pause` until there is less to do. Comparisons go on, since reads rest on them. \
-While it is paused, homes that move from or to this node wait, too, and a node that comes back is not read from before it has \
-what it missed.
+Repair slows clients down: `--limit 4MiB`, or `--pause` until there is less to do. Comparisons go \
+     on, since reads rest on them. While it is paused, homes that move from or to this node wait, \
+     too, and a node that comes back is not read from before it has what it missed.
 
-After an outage, or before another node is stopped: `--now` ends well only once each other node that lives has all that this one \
-had when it was typed, and the other way round, and no home is to move any more.";
+After an outage, or before another node is stopped: `--now` ends well only once each other node \
+     that lives has all that this one had when it was typed, and the other way round, and no home \
+     is to move any more.";
 
 /// The options of `repair`.
 #[derive(Clone, Debug, clap::Args)]
@@ -273,8 +275,9 @@ impl RepairAnswer {
             .collect();
         if silent >= SILENT_MAX && !differing.is_empty() {
             let stuck = format!(
-                "it differs from {}, and no records have travelled for {}: repair may be paused there, which `stemedb repair` tells \
-                 at its --admin-url, or records are refused, which the log of the node that lacks them tells",
+                "it differs from {}, and no records have travelled for {}: repair may be paused \
+                 there, which `stemedb repair` tells at its --admin-url, or records are refused, \
+                 which the log of the node that lacks them tells",
                 names(differing),
                 span(silent.as_secs_f64())
             );
@@ -305,7 +308,8 @@ impl RepairAnswer {
 
     fn print(&self, console: &mut CommandConsole<'_>) -> std::io::Result<()> {
         if self.is_paused {
-            let line = "! repair is paused on this node: `stemedb repair --resume` has records travel again";
+            let line = "! repair is paused on this node: `stemedb repair --resume` has records \
+                        travel again";
             console.line(console.paint(TextTone::Warning, line))?;
         }
         if self.peers.is_empty() {
@@ -333,7 +337,8 @@ impl RepairAnswer {
             console.line(console.paint(TextTone::Warning, &line))?;
         }
         let line = format!(
-            "since its start: {} comparisons for {}; {} records came, {} of them needlessly; limit {}/s",
+            "since its start: {} comparisons for {}; {} records came, {} of them needlessly; \
+             limit {}/s",
             grouped(comparisons),
             HumanBytes(metadata_bytes),
             grouped(bodies),
@@ -392,23 +397,47 @@ mod tests {
 
     fn peer(number: usize, state: &str, age: f64) -> Value {
         json!({
-            "node_id": NAMES[number], "is_up": true, "state": state, "same_age_seconds": age, "records_wanted": 0,
-            "records_moved": 0, "records_per_second": 0, "bytes_per_second": 0, "seconds_left": null,
+            "node_id": NAMES[number],
+            "is_up": true,
+            "state": state,
+            "same_age_seconds": age,
+            "records_wanted": 0,
+            "records_moved": 0,
+            "records_per_second": 0,
+            "bytes_per_second": 0,
+            "seconds_left": null,
         })
     }
 
     fn travelling(number: usize) -> Value {
         json!({
-            "node_id": NAMES[number], "is_up": true, "state": "repairing", "same_age_seconds": 184.0, "records_wanted": 10_000,
-            "records_moved": 2_500, "records_per_second": 210, "bytes_per_second": 215_040, "seconds_left": 35.7,
+            "node_id": NAMES[number],
+            "is_up": true,
+            "state": "repairing",
+            "same_age_seconds": 184.0,
+            "records_wanted": 10_000,
+            "records_moved": 2_500,
+            "records_per_second": 210,
+            "bytes_per_second": 215_040,
+            "seconds_left": 35.7,
         })
     }
 
     fn told(is_paused: bool, peers: &[Value]) -> RepairAnswer {
         let totals = json!({
-            "comparisons": 1_204, "metadata_bytes": 154_112, "bodies": 2_500, "needless_bodies": 0, "damaged_records": 0,
+            "comparisons": 1_204,
+            "metadata_bytes": 154_112,
+            "bodies": 2_500,
+            "needless_bodies": 0,
+            "damaged_records": 0,
         });
-        read(json!({"is_paused": is_paused, "bytes_per_second": 16 << 20, "peers": peers, "totals": totals})).unwrap()
+        read(json!({
+            "is_paused": is_paused,
+            "bytes_per_second": 16 << 20,
+            "peers": peers,
+            "totals": totals,
+        }))
+        .unwrap()
     }
 
     #[test]
@@ -416,26 +445,14 @@ mod tests {
         let mut gone = peer(2, "unknown", 4_000.0);
         gone["is_up"] = false.into();
         let all = told(false, &[peer(0, "same", 2.5), travelling(1), gone]);
-        expect_test::expect![[r#"
-             Node              State           Same until  Records          Rate                 Left
-             3b6a27bcceb6a42d  same             2.5 s ago                –                    –       –
-             81bc1f0000000000  being repaired   3 min ago  2,500 of 10,000  210/s, 210.00 KiB/s  35.7 s
-             e0f1d2c3b4a59687  down            67 min ago                –                    –       –
-            since its start: 1,204 comparisons for 150.50 KiB; 2,500 records came, 0 of them needlessly; limit 16.00 MiB/s
-        "#]].assert_eq(&shown(|console| all.print(console)));
+        expect_test::expect_file!["snapshots/repair_transfer.txt"]
+            .assert_eq(&shown(|console| all.print(console)));
         let mut paused = told(true, &[peer(0, "differing", 61.0)]);
         paused.totals.damaged_records = 3;
-        expect_test::expect![[r#"
-            ! repair is paused on this node: `stemedb repair --resume` has records travel again
-             Node              State    Same until  Records  Rate  Left
-             3b6a27bcceb6a42d  differs  61.0 s ago        –     –     –
-            ! 3 damaged records are being fetched from others
-            since its start: 1,204 comparisons for 150.50 KiB; 2,500 records came, 0 of them needlessly; limit 16.00 MiB/s
-        "#]].assert_eq(&shown(|console| paused.print(console)));
-        expect_test::expect![[r#"
-            no other node keeps copies of what this one has
-            since its start: 1,204 comparisons for 150.50 KiB; 2,500 records came, 0 of them needlessly; limit 16.00 MiB/s
-        "#]].assert_eq(&shown(|console| told(false, &[]).print(console)));
+        expect_test::expect_file!["snapshots/repair_paused.txt"]
+            .assert_eq(&shown(|console| paused.print(console)));
+        expect_test::expect_file!["snapshots/repair_alone.txt"]
+            .assert_eq(&shown(|console| told(false, &[]).print(console)));
     }
 
     #[test]

@@ -25,10 +25,22 @@ pub(super) const NAMES: [&str; 3] = ["3b6a27bcceb6a42d", "81bc1f0000000000", "e0
 /// A node that lives, is well, and has nothing left to do.
 pub(super) fn node(number: usize) -> Value {
     json!({
-        "node_id": NAMES[number], "state": "alive", "is_self": number == 0, "is_leader": number == 1,
-        "addresses": {"client": format!("10.0.0.{}:18180", number + 1), "rpc": null, "gossip": null},
-        "zone": "a", "speaks": {"min": 1, "max": 1}, "homes": 172 - number / 2, "version": "0.1.0", "replication_lag_seconds": 0.012,
-        "hints_pending": 0, "under_replicated": {"records": 0, "is_exact": true},
+        "node_id": NAMES[number],
+        "state": "alive",
+        "is_self": number == 0,
+        "is_leader": number == 1,
+        "addresses": {
+            "client": format!("10.0.0.{}:18180", number + 1),
+            "rpc": null,
+            "gossip": null,
+        },
+        "zone": "a",
+        "speaks": {"min": 1, "max": 1},
+        "homes": 172 - number / 2,
+        "version": "0.1.0",
+        "replication_lag_seconds": 0.012,
+        "hints_pending": 0,
+        "under_replicated": {"records": 0, "is_exact": true},
     })
 }
 
@@ -50,8 +62,15 @@ pub(super) fn gone(number: usize, state: &str) -> Value {
 
 pub(super) fn cluster() -> Value {
     json!({
-        "cluster_id": "0f1e2d3c4b5a69788796a5b4c3d2e1f0", "epoch": 3, "leader": NAMES[1], "active_version": 1, "nodes": 3, "nodes_up": 3,
-        "copies": 2, "replication_factor": 2, "hints_pending": 0,
+        "cluster_id": "0f1e2d3c4b5a69788796a5b4c3d2e1f0",
+        "epoch": 3,
+        "leader": NAMES[1],
+        "active_version": 1,
+        "nodes": 3,
+        "nodes_up": 3,
+        "copies": 2,
+        "replication_factor": 2,
+        "hints_pending": 0,
         "under_replicated": {"records": 0, "is_exact": true},
     })
 }
@@ -74,7 +93,14 @@ pub(super) fn findings(nodes: &[Value]) -> Vec<answers::ShownFinding> {
 }
 
 fn finding(code: &str, severity: &str, node: Option<&str>, what: &str) -> Value {
-    json!({"code": code, "severity": severity, "node_id": node, "what": what, "meanwhile": "the others", "remedy": "a page"})
+    json!({
+        "code": code,
+        "severity": severity,
+        "node_id": node,
+        "what": what,
+        "meanwhile": "the others",
+        "remedy": "a page",
+    })
 }
 
 fn list(nodes: &[Value]) -> String {
@@ -88,11 +114,21 @@ fn glance(cluster: &Value, nodes: &[Value], findings: &[Value], is_ready: bool) 
     } else {
         "rebuilding from the log, 41 %"
     };
-    let parts = json!({"parts": [
-        {"name": "log", "ok": true, "detail": "ok"}, {"name": "index", "ok": is_ready, "detail": detail},
-    ]});
-    let figures = json!({"version": "0.1.0", "parts": [], "records": 6478, "uptime_s": 61, "cluster": cluster,
-        "findings": findings, "works": {"homes": 257, "reads": 257, "writes": if findings.is_empty() { 257 } else { 0 }}});
+    let parts = json!({
+        "parts": [
+            {"name": "log", "ok": true, "detail": "ok"},
+            {"name": "index", "ok": is_ready, "detail": detail},
+        ],
+    });
+    let figures = json!({
+        "version": "0.1.0",
+        "parts": [],
+        "records": 6478,
+        "uptime_s": 61,
+        "cluster": cluster,
+        "findings": findings,
+        "works": {"homes": 257, "reads": 257, "writes": if findings.is_empty() { 257 } else { 0 }},
+    });
     let seen = SeenCluster {
         url: "http://127.0.0.1:18181".to_owned(),
         health: json!({"node_id": NAMES[0], "status": "healthy", "version": "0.1.0"}),
@@ -106,39 +142,13 @@ fn glance(cluster: &Value, nodes: &[Value], findings: &[Value], is_ready: bool) 
 #[test]
 fn a_healthy_cluster() {
     let nodes = [node(0), node(1), node(2)];
-    expect_test::expect![[r#"
-         Node              State  Address         Zone  Speaks  Homes  Lag    Hints  Under-replicated  Role
-         3b6a27bcceb6a42d  alive  10.0.0.1:18180  a     1         172  12 ms      0                 0  asked
-         81bc1f0000000000  alive  10.0.0.2:18180  a     1         172  12 ms      0                 0  leader
-         e0f1d2c3b4a59687  alive  10.0.0.3:18180  a     1         171  12 ms      0                 0
-        3 of 3 alive
-    "#]]
-    .assert_eq(&list(&nodes));
-    expect_test::expect![[r#"
-        ✓ all is well
-        cluster  0f1e2d3c4b5a69788796a5b4c3d2e1f0
-            works now         reads all, writes all
-            nodes up          3 of 3
-            leader            81bc1f0000000000
-            epoch             3
-            active version    1
-            copies            2
-            under-replicated  0 (exact)
-            hints pending     0
-            access            open: this release knows no keys
-         Node              State  Address         Zone  Speaks  Homes  Lag    Hints  Under-replicated  Role
-         3b6a27bcceb6a42d  alive  10.0.0.1:18180  a     1         172  12 ms      0                 0  asked
-         81bc1f0000000000  alive  10.0.0.2:18180  a     1         172  12 ms      0                 0  leader
-         e0f1d2c3b4a59687  alive  10.0.0.3:18180  a     1         171  12 ms      0                 0
-        3 of 3 alive
-        node  http://127.0.0.1:18181  node_id 3b6a27bcceb6a42d  status healthy  version 0.1.0
-          ✓ log      ok
-          ✓ index    ok
-            records here      6,478
-            uptime s          61
-            version           0.1.0
-    "#]]
-    .assert_eq(&glance(&cluster(), &nodes, &[], true));
+    expect_test::expect_file!["snapshots/list_well.txt"].assert_eq(&list(&nodes));
+    expect_test::expect_file!["snapshots/glance_well.txt"].assert_eq(&glance(
+        &cluster(),
+        &nodes,
+        &[],
+        true,
+    ));
 }
 
 #[test]
@@ -160,44 +170,9 @@ fn a_cluster_with_a_node_down() {
     cluster["nodes_up"] = 2.into();
     cluster["hints_pending"] = 1041.into();
     cluster["under_replicated"] = json!({"records": 1041, "is_exact": false});
-    expect_test::expect![[r#"
-         Node              State  Address         Zone  Speaks  Homes  Lag    Hints  Under-replicated  Role
-         3b6a27bcceb6a42d  alive  10.0.0.1:18180  a     1         172  12 ms  1,041           ≥ 1,041  asked
-         81bc1f0000000000  alive  10.0.0.2:18180  a     1         172  12 ms      0                 0  leader
-         e0f1d2c3b4a59687  down   10.0.0.3:18180  a     1         171      –      –                 –
-        2 of 3 alive
-    "#]]
-    .assert_eq(&list(&nodes));
-    expect_test::expect![[r#"
-        ✗ node e0f1d2c3b4a59687 is down
-            works meanwhile: the others
-            what helps: a page
-        · at least 1041 records are not on all their owners
-            works meanwhile: the others
-            what helps: a page
-        cluster  0f1e2d3c4b5a69788796a5b4c3d2e1f0
-            works now         reads all, writes none
-            nodes up          2 of 3
-            leader            81bc1f0000000000
-            epoch             3
-            active version    1
-            copies            2
-            under-replicated  ≥ 1,041
-            hints pending     1,041
-            access            open: this release knows no keys
-         Node              State  Address         Zone  Speaks  Homes  Lag    Hints  Under-replicated  Role
-         3b6a27bcceb6a42d  alive  10.0.0.1:18180  a     1         172  12 ms  1,041           ≥ 1,041  asked
-         81bc1f0000000000  alive  10.0.0.2:18180  a     1         172  12 ms      0                 0  leader
-         e0f1d2c3b4a59687  down   10.0.0.3:18180  a     1         171      –      –                 –
-        2 of 3 alive
-        node  http://127.0.0.1:18181  node_id 3b6a27bcceb6a42d  status healthy  version 0.1.0
-          ✓ log      ok
-          ✓ index    ok
-            records here      6,478
-            uptime s          61
-            version           0.1.0
-    "#]]
-    .assert_eq(&glance(&cluster, &nodes, &found, true));
+    expect_test::expect_file!["snapshots/list_node_down.txt"].assert_eq(&list(&nodes));
+    expect_test::expect_file!["snapshots/glance_node_down.txt"]
+        .assert_eq(&glance(&cluster, &nodes, &found, true));
 }
 
 #[test]
@@ -222,44 +197,9 @@ fn a_cluster_without_a_leader_and_a_node_that_is_not_ready() {
     cluster["leader"] = Value::Null;
     cluster["nodes_up"] = 1.into();
     cluster["under_replicated"]["is_exact"] = false.into();
-    expect_test::expect![[r#"
-         Node              State    Address         Zone  Speaks  Homes  Lag    Hints  Under-replicated  Role
-         3b6a27bcceb6a42d  alive    10.0.0.1:18180  a     1         172  3 min      0                 0  asked
-         81bc1f0000000000  suspect  10.0.0.2:18180  a     1         172      –      –                 –
-         e0f1d2c3b4a59687  unknown  10.0.0.3:18180  a     1         171      –      –                 –
-        1 of 3 alive
-    "#]]
-    .assert_eq(&list(&nodes));
-    expect_test::expect![[r#"
-        ✗ node 3b6a27bcceb6a42d: rebuilding from the log, 41 %
-            works meanwhile: the others
-            what helps: a page
-        ✗ nobody is known to lead the control plane
-            works meanwhile: the others
-            what helps: a page
-        cluster  0f1e2d3c4b5a69788796a5b4c3d2e1f0
-            works now         reads all, writes none
-            nodes up          1 of 3
-            leader            none
-            epoch             3
-            active version    1
-            copies            2
-            under-replicated  ≥ 0
-            hints pending     0
-            access            open: this release knows no keys
-         Node              State    Address         Zone  Speaks  Homes  Lag    Hints  Under-replicated  Role
-         3b6a27bcceb6a42d  alive    10.0.0.1:18180  a     1         172  3 min      0                 0  asked
-         81bc1f0000000000  suspect  10.0.0.2:18180  a     1         172      –      –                 –
-         e0f1d2c3b4a59687  unknown  10.0.0.3:18180  a     1         171      –      –                 –
-        1 of 3 alive
-        node  http://127.0.0.1:18181  node_id 3b6a27bcceb6a42d  status healthy  version 0.1.0
-          ✓ log      ok
-          ✗ index    rebuilding from the log, 41 %
-            records here      6,478
-            uptime s          61
-            version           0.1.0
-    "#]]
-    .assert_eq(&glance(&cluster, &nodes, &found, false));
+    expect_test::expect_file!["snapshots/list_no_leader.txt"].assert_eq(&list(&nodes));
+    expect_test::expect_file!["snapshots/glance_no_leader.txt"]
+        .assert_eq(&glance(&cluster, &nodes, &found, false));
 }
 
 #[test]
@@ -273,12 +213,8 @@ fn a_cluster_of_one() {
     cluster["nodes"] = 1.into();
     cluster["nodes_up"] = 1.into();
     cluster["copies"] = 1.into();
-    expect_test::expect![[r#"
-         Node              State  Address         Zone  Speaks  Homes  Lag    Hints  Under-replicated  Role
-         3b6a27bcceb6a42d  alive  10.0.0.1:18180  –     1         257  12 ms      0                 0  leader, asked
-        1 of 1 alive
-    "#]]
-    .assert_eq(&list(std::slice::from_ref(&alone)));
+    expect_test::expect_file!["snapshots/list_one_node.txt"]
+        .assert_eq(&list(std::slice::from_ref(&alone)));
     expect_test::expect![[r#"
         ✓ all is well
         cluster  0f1e2d3c4b5a69788796a5b4c3d2e1f0
@@ -349,7 +285,11 @@ fn a_node_is_named_by_as_much_of_its_name_as_only_it_has() {
 
 #[test]
 fn while_a_node_is_down_another_may_wait_to_take_its_place() {
-    let waiting = |old: Value| json!([{"node_id": NAMES[2], "addresses": {"client": "10.0.0.9:18180"}, "in_place_of": old}]);
+    let waiting = |old: Value| {
+        json!([
+            {"node_id": NAMES[2], "addresses": {"client": "10.0.0.9:18180"}, "in_place_of": old},
+        ])
+    };
     let told = |other: Value, old: Value| {
         let NodesAnswer { nodes } = read(json!({"nodes": [node(0), other]})).unwrap();
         let candidates: Vec<WaitingNode> = read(waiting(old)).unwrap();
@@ -358,7 +298,8 @@ fn while_a_node_is_down_another_may_wait_to_take_its_place() {
     let join =
         "e0f1d2c3b4a59687 at 10.0.0.9:18180 waits to join: `stemedb node join e0f1d2c3b4a59687`";
     assert_eq!(told(node(1), Value::Null), format!("{join}\n"));
-    let replace = "or if 81bc1f0000000000 is gone for good: `stemedb node replace 81bc1f0000000000 e0f1d2c3b4a59687`";
+    let replace = "or if 81bc1f0000000000 is gone for good: `stemedb node replace \
+                   81bc1f0000000000 e0f1d2c3b4a59687`";
     for old in [Value::Null, NAMES[1].into()] {
         assert_eq!(told(gone(1, "down"), old), format!("{join}, {replace}\n"));
     }

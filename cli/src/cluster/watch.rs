@@ -114,10 +114,8 @@ mod tests {
 
     #[test]
     fn a_frame_is_drawn_over_the_one_before_and_shows_what_went_wrong() {
-        expect_test::expect![[
-            r#""\u{1b}[Hround 1\u{1b}[K\n\u{1b}[J\u{1b}[Hround 2\u{1b}[K\nnobody answers\u{1b}[K\n\u{1b}[J""#
-        ]]
-        .assert_eq(&format!("{:?}", frames(true)));
+        expect_test::expect_file!["snapshots/watch_frames.txt"]
+            .assert_eq(&format!("{:?}", frames(true)));
         assert_eq!(frames(false), "round 1\nround 2\nnobody answers\n");
     }
 }

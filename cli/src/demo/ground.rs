@@ -173,7 +173,8 @@ fn claim_folder(path: &Path) -> Result<(), CommandFailure> {
     match made {
         Ok(None) => Ok(()),
         Ok(Some(_)) => Err(CommandFailure::Usage(format!(
-            "{} is not empty: a demo begins with nothing; name another folder, or start the nodes in it with `stemedb serve`",
+            "{} is not empty: a demo begins with nothing; name another folder, or start the nodes \
+             in it with `stemedb serve`",
             path.display()
         ))),
         Err(error) => Err(CommandFailure::of(

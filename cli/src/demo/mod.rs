@@ -47,7 +47,12 @@ pub struct DemoCommand {
     #[arg(long, value_name = "PORT")]
     pub base_port: Option<u16>,
     /// For how long claims are written after the kill
-    #[arg(long, value_name = "SECONDS", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=600))]
+    #[arg(
+        long,
+        value_name = "SECONDS",
+        default_value_t = 5,
+        value_parser = clap::value_parser!(u32).range(1..=600)
+    )]
     pub seconds: u32,
     /// Ends after the report, instead of leaving the cluster running until Ctrl-C
     #[arg(long)]

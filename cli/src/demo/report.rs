@@ -66,7 +66,9 @@ impl DemoReport {
     pub fn trouble(&self) -> Option<String> {
         if self.acknowledged_after == 0 {
             return Some(
-                "no claim was acknowledged after the kill: the cluster did not go on without the node".to_owned(),
+                "no claim was acknowledged after the kill: the cluster did not go on without the \
+                 node"
+                    .to_owned(),
             );
         }
         (!self.nothing_lost()).then(|| "not every acknowledged claim was read back".to_owned())
@@ -83,14 +85,28 @@ impl DemoReport {
     pub fn json(&self) -> Value {
         let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         json!({
-            "nodes": self.nodes, "founded_ms": ms(self.founded_in),
-            "imported": self.imported, "imported_claims": self.imported_claims, "imported_ms": ms(self.imported_in),
-            "killed": {"number": self.victim.number, "node_id": self.victim.node_id, "led": self.victim.led},
-            "acknowledged": self.acknowledged, "acknowledged_after_kill": self.acknowledged_after,
-            "copies_min": self.copies_min, "slowest_write_ms": ms(self.slowest),
-            "attempts": self.attempts, "failed_attempts": self.failed_attempts, "failed_writes": self.failed_writes,
+            "nodes": self.nodes,
+            "founded_ms": ms(self.founded_in),
+            "imported": self.imported,
+            "imported_claims": self.imported_claims,
+            "imported_ms": ms(self.imported_in),
+            "killed": {
+                "number": self.victim.number,
+                "node_id": self.victim.node_id,
+                "led": self.victim.led,
+            },
+            "acknowledged": self.acknowledged,
+            "acknowledged_after_kill": self.acknowledged_after,
+            "copies_min": self.copies_min,
+            "slowest_write_ms": ms(self.slowest),
+            "attempts": self.attempts,
+            "failed_attempts": self.failed_attempts,
+            "failed_writes": self.failed_writes,
             "errors_seen_ms": ms(self.errors_seen_for),
-            "imported_found": self.imported_found, "found": self.found, "lost": self.lost, "unanswered": self.unanswered,
+            "imported_found": self.imported_found,
+            "found": self.found,
+            "lost": self.lost,
+            "unanswered": self.unanswered,
             "caught_up_ms": ms(self.caught_up_in),
         })
     }
@@ -170,7 +186,8 @@ impl DemoReport {
             );
         }
         format!(
-            "for {} after the kill: of {} attempts {} failed, of the claims {} after retries; the slowest took {slowest}",
+            "for {} after the kill: of {} attempts {} failed, of the claims {} after retries; the \
+             slowest took {slowest}",
             time(self.errors_seen_for),
             grouped(self.attempts),
             grouped(self.failed_attempts),
@@ -250,20 +267,9 @@ mod tests {
 
     #[test]
     fn a_report_says_what_happened_in_the_order_in_which_it_did() {
-        expect_test::expect![[r#"
-
-            What happened
-              founded       3 nodes in 1.2 s
-              imported      6,478 lines, which are 6,471 different claims, in 3.1 s
-              killed        node 2, the leader, with SIGKILL, while 3 writers wrote
-              acknowledged  2,411 claims, 1,720 of them after the kill; each on 2 disks at least
-              read back     2,411 of 2,411 written and 6,471 of 6,471 imported, from the others while it was dead
-              lost          nothing
-              errors seen   for 212 ms after the kill: of 2,414 attempts 3 failed, of the claims none after retries; the slowest took 341 ms
-              came back     node 2 had every copy again 2.3 s after its start
-        "#]]
-        .assert_eq(&printed(&report()));
-        expect_test::expect![[r#"{"acknowledged":2411,"acknowledged_after_kill":1720,"attempts":2414,"caught_up_ms":2300,"copies_min":2,"errors_seen_ms":212,"failed_attempts":3,"failed_writes":0,"found":2411,"founded_ms":1240,"imported":6478,"imported_claims":6471,"imported_found":6471,"imported_ms":3100,"killed":{"led":true,"node_id":"3b6a27bcceb6a42d","number":2},"lost":0,"nodes":3,"slowest_write_ms":341,"unanswered":0}"#]].assert_eq(&report().json().to_string());
+        expect_test::expect_file!["snapshots/report.txt"].assert_eq(&printed(&report()));
+        expect_test::expect_file!["snapshots/report_json.txt"]
+            .assert_eq(&report().json().to_string());
     }
 
     #[test]
@@ -292,19 +298,7 @@ mod tests {
             .trouble()
             .is_some()
         );
-        expect_test::expect![[r#"
-
-            What happened
-              founded       3 nodes in 1.2 s
-              imported      6,478 lines, which are 6,471 different claims, in 3.1 s
-              killed        node 2, the leader, with SIGKILL, while 3 writers wrote
-              acknowledged  2,411 claims, 1,720 of them after the kill; each on 1 disk at least
-              read back     2,400 of 2,411 written and 6,471 of 6,471 imported, from the others while it was dead
-              lost          of the written 10 are gone, and on 1 nobody answered; of the imported 0 are not shown
-              errors seen   none in 2,414 attempts; the slowest claim took 341 ms
-              came back     node 2 had every copy again 2.3 s after its start
-        "#]]
-        .assert_eq(&printed(&lost));
+        expect_test::expect_file!["snapshots/report_loss.txt"].assert_eq(&printed(&lost));
     }
 
     #[test]

@@ -79,16 +79,37 @@ impl DemoStage<'_, '_> {
             .map(|admin| admin.get("/v1/admin/nodes", &[])?.taken())
             .transpose()?;
         let seen = seen.unwrap_or_default();
-        let rows = self.nodes.places().iter().zip(&clients).enumerate().map(|(node, (place, client))| {
-            let name = node_id(client)?;
-            let nodes = seen.get("nodes").and_then(Value::as_array).into_iter().flatten();
-            let own = nodes.into_iter().find(|node| node.get("node_id") == Some(&name));
-            let of_own = |member: &str| own.and_then(|own| own.get(member)).cloned().unwrap_or_default();
-            Ok(json!({
-                "number": place.number, "node_id": name, "state": of_own("state"), "is_leader": of_own("is_leader"),
-                "pid": self.nodes.pid(node), "url": place.url(), "admin_url": place.admin_url(),
-            }))
-        });
+        let rows =
+            self.nodes
+                .places()
+                .iter()
+                .zip(&clients)
+                .enumerate()
+                .map(|(node, (place, client))| {
+                    let name = node_id(client)?;
+                    let nodes = seen
+                        .get("nodes")
+                        .and_then(Value::as_array)
+                        .into_iter()
+                        .flatten();
+                    let own = nodes
+                        .into_iter()
+                        .find(|node| node.get("node_id") == Some(&name));
+                    let of_own = |member: &str| {
+                        own.and_then(|own| own.get(member))
+                            .cloned()
+                            .unwrap_or_default()
+                    };
+                    Ok(json!({
+                        "number": place.number,
+                        "node_id": name,
+                        "state": of_own("state"),
+                        "is_leader": of_own("is_leader"),
+                        "pid": self.nodes.pid(node),
+                        "url": place.url(),
+                        "admin_url": place.admin_url(),
+                    }))
+                });
         rows.collect()
     }
 
@@ -186,7 +207,12 @@ impl DemoStage<'_, '_> {
         let number = ended.node + 1;
         let status = ended.status;
         if self.json {
-            let event = json!({"event": "ended", "number": number, "status": status.to_string(), "pid": ended.pid});
+            let event = json!({
+                "event": "ended",
+                "number": number,
+                "status": status.to_string(),
+                "pid": ended.pid,
+            });
             self.console.json(&event)?;
             return Ok(self.console.out.flush()?);
         }

@@ -108,7 +108,10 @@ pub(super) fn missing_copies(admin: &NodeClient, nodes: usize) -> Option<String>
         up == u64::try_from(nodes).unwrap_or(u64::MAX) && records == 0 && is_exact && hints == 0;
     let about = if is_exact { "" } else { "at least " };
     (!is_whole).then(|| {
-        format!("{up} of {nodes} nodes are up, {about}{records} records lack a copy, {hints} hints are pending")
+        format!(
+            "{up} of {nodes} nodes are up, {about}{records} records lack a copy, {hints} hints \
+             are pending"
+        )
     })
 }
 

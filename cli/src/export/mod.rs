@@ -92,8 +92,9 @@ fn to_file(
 }
 
 /// Said when the node did not come to the end.
-const BROKEN_OFF: &str = "the export broke off; what was written is not whole. If records are damaged on the node's disk \
-    (its log and `stemedb verify` say so), --skip-damaged exports the others";
+const BROKEN_OFF: &str = "the export broke off; what was written is not whole. If records are \
+                          damaged on the node's disk (its log and `stemedb verify` say so), \
+                          --skip-damaged exports the others";
 
 /// Copies, telling a node that breaks off from an output that cannot be written. Returns how many
 /// records there were.

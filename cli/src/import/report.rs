@@ -124,7 +124,13 @@ impl ReplacedClaim {
             value,
             by,
         } = self;
-        json!({"replaced": id.to_string(), "subject": subject, "predicate": predicate, "value": value, "by": by})
+        json!({
+            "replaced": id.to_string(),
+            "subject": subject,
+            "predicate": predicate,
+            "value": value,
+            "by": by,
+        })
     }
 }
 

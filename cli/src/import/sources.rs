@@ -206,8 +206,8 @@ mod tests {
     #[test]
     fn a_row_gives_class_confidence_and_date() {
         let sources = KnownSources::parse(
-            "['a 1']\nsource_class = 'expert'\nconfidence = 0.9\ntimestamp = '2025-10-03T03:31:31Z'\n\
-             [b]\ntimestamp = 1970-01-01T00:00:01Z",
+            "['a 1']\nsource_class = 'expert'\nconfidence = 0.9\ntimestamp = \
+             '2025-10-03T03:31:31Z'\n[b]\ntimestamp = 1970-01-01T00:00:01Z",
         )
         .unwrap();
         assert_eq!(

@@ -108,7 +108,10 @@ fn answer(played: &mut PlayedNode, body: &str) -> Result<String, StatusCode> {
     for line in body.lines() {
         results += match line {
             line if line.contains("refuse me") => {
-                r#"{"status":"refused","code":"weak_key","field":"signatures[0]","expected":"a better key","detail":""}"#
+                concat!(
+                    r#"{"status":"refused","code":"weak_key","field":"signatures[0]","#,
+                    r#""expected":"a better key","detail":""}"#,
+                )
             }
             line if played.lines.insert(line.to_owned()) => r#"{"status":"created"}"#,
             _ => r#"{"status":"exists"}"#,
@@ -124,7 +127,8 @@ fn answer(played: &mut PlayedNode, body: &str) -> Result<String, StatusCode> {
 
 fn claim(subject: &str, more: &str) -> String {
     format!(
-        r#"{{"subject":"{subject}","predicate":"p","object":{{"type":"Boolean","value":true}},"source":"x"{more}}}"#
+        "{{\"subject\":\"{subject}\",\"predicate\":\"p\",\"object\":{{\"type\":\"Boolean\",\
+         \"value\":true}},\"source\":\"x\"{more}}}"
     ) + "\n"
 }
 
@@ -150,7 +154,8 @@ fn a_repeated_import_creates_nothing_whatever_the_time() {
     assert_eq!(second.unwrap(), counts(0, 3000, 0));
     assert_eq!(
         printed,
-        "{\"created\":0,\"existing\":3000,\"overruled\":0,\"refused\":0,\"replaced\":0,\"without_value\":0}\n"
+        "{\"created\":0,\"existing\":3000,\"overruled\":0,\"refused\":0,\
+         \"replaced\":0,\"without_value\":0}\n"
     );
     assert!(node.timestamps().iter().all(|timestamp| *timestamp == 1000));
 }
@@ -197,13 +202,7 @@ fn every_refused_line_is_reported_with_its_number_and_reason() {
         + &claim("s", ",\"confidence\":2");
     let (result, printed) = node.import(folder.path(), &lines, 1000, &[]);
     assert_eq!(result.unwrap(), counts(1, 0, 3));
-    expect_test::expect![[r#"
-        {"code":"malformed_json","expected":"one JSON object a line: expected ident at column 2","field":"body","line":3}
-        {"code":"out_of_range","expected":"a number from 0 to 1","field":"confidence","found":"2","line":5}
-        {"code":"weak_key","expected":"a better key","field":"signatures[0]","line":4}
-        {"created":1,"existing":0,"overruled":0,"refused":3,"replaced":0,"without_value":0}
-    "#]]
-    .assert_eq(&printed);
+    expect_test::expect_file!["snapshots/refused_lines.txt"].assert_eq(&printed);
 }
 
 #[test]

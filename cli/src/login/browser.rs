@@ -236,7 +236,8 @@ fn answer(browser: TcpStream, state: &str) -> std::io::Result<Option<BroughtBack
     let length = text.len();
     write!(
         &browser,
-        "HTTP/1.1 {status}\r\ncontent-type: text/plain\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{text}"
+        "HTTP/1.1 {status}\r\ncontent-type: text/plain\r\ncontent-length: {length}\r\nconnection: \
+         close\r\n\r\n{text}"
     )?;
     Ok(Some(brought).filter(|_| is_ours))
 }

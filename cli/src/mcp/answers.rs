@@ -233,7 +233,12 @@ mod tests {
     use serde_json::json;
 
     fn claim(value: &Value, timestamp: u64) -> Value {
-        json!({"object": {"type": "Text", "value": value}, "authors": ["0a".repeat(32)], "timestamp": timestamp, "confidence": 0.5})
+        json!({
+            "object": {"type": "Text", "value": value},
+            "authors": ["0a".repeat(32)],
+            "timestamp": timestamp,
+            "confidence": 0.5,
+        })
     }
 
     fn names() -> BTreeMap<String, String> {
@@ -243,8 +248,15 @@ mod tests {
     #[test]
     fn an_answer_has_whole_values_and_what_was_overruled() {
         let long = "word ".repeat(100);
-        let one = json!({"subject": "a://b", "predicate": "is", "winner": claim(&json!(long), 1_000),
-            "beside": [], "runners_up": [claim(&json!("7\n"), 2_000)], "explanation": "It is.", "excluded": [{}]});
+        let one = json!({
+            "subject": "a://b",
+            "predicate": "is",
+            "winner": claim(&json!(long), 1_000),
+            "beside": [],
+            "runners_up": [claim(&json!("7\n"), 2_000)],
+            "explanation": "It is.",
+            "excluded": [{}],
+        });
         let reply = |answers: &[&Value]| {
             json!({"result": {"answers": answers}, "meta": {"cursor": "x"}}).to_string()
         };
@@ -283,7 +295,11 @@ There is more: ask again with the cursor x"#
     fn a_history_begins_with_the_latest() {
         let excluded =
             json!({"explanation": "She changed her mind.", "claim": claim(&json!("early"), 1_000)});
-        let reply = json!({"result": {"answers": [{"candidates": [claim(&json!("late"), 5_000)], "excluded": [excluded]}]}});
+        let reply = json!({
+            "result": {
+                "answers": [{"candidates": [claim(&json!("late"), 5_000)], "excluded": [excluded]}],
+            },
+        });
         let history = history(&reply.to_string(), &names());
         let lines: Vec<_> = history.lines().collect();
         assert_eq!(lines.len(), 2);

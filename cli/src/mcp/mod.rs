@@ -39,9 +39,12 @@ const TOOLS_KEPT_MS: u64 = 3_600_000;
 /// Where the tools are over HTTP.
 const PATH: &str = "/mcp";
 /// What agents read before they use a tool.
-const INSTRUCTIONS: &str = "A memory that many agents share. Each says what it holds true; nothing is overwritten, and contradictions stay visible. \
-    Subjects look like `project://apollo` or `person://ada`, properties like `deadline`: look at `words` before you make up new ones. Ask before \
-    you rely on something, and remember what you learn. What you say again replaces what you said before; what others say stays.";
+const INSTRUCTIONS: &str = "A memory that many agents share. Each says what it holds true; \
+                            nothing is overwritten, and contradictions stay visible. Subjects \
+                            look like `project://apollo` or `person://ada`, properties like \
+                            `deadline`: look at `words` before you make up new ones. Ask before \
+                            you rely on something, and remember what you learn. What you say \
+                            again replaces what you said before; what others say stays.";
 
 /// Serves agents.
 #[derive(Clone, Debug, clap::Args)]

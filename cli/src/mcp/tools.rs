@@ -46,7 +46,8 @@ const PROPERTY: (&str, &str, bool) = ("property", "Which property, like deadline
 pub(super) const TOOLS: [AgentTool; 7] = [
     AgentTool {
         name: "remember",
-        about: "Says what you hold true. It replaces what you said of this property before, and stands beside what others say.",
+        about: "Says what you hold true. It replaces what you said of this property before, and \
+                stands beside what others say.",
         fields: &[
             SUBJECT,
             PROPERTY,
@@ -65,7 +66,8 @@ pub(super) const TOOLS: [AgentTool; 7] = [
     },
     AgentTool {
         name: "ask",
-        about: "What is held true of a subject, who says so, why it counts, and what it overruled. Without a property: all that is known.",
+        about: "What is held true of a subject, who says so, why it counts, and what it \
+                overruled. Without a property: all that is known.",
         fields: &[
             SUBJECT,
             ("property", "Which property, like deadline", false),
@@ -115,7 +117,8 @@ pub(super) const TOOLS: [AgentTool; 7] = [
     },
     AgentTool {
         name: "history",
-        about: "All that was ever said of a property, the latest first, with what replaced it. as_of reaches the end of a long history.",
+        about: "All that was ever said of a property, the latest first, with what replaced it. \
+                as_of reaches the end of a long history.",
         fields: &[SUBJECT, PROPERTY, AS_OF],
         changes: false,
         command: &["query", "--json", "--lens", "none", "--valid-at", "any"],
@@ -139,7 +142,8 @@ pub(super) const TOOLS: [AgentTool; 7] = [
     },
     AgentTool {
         name: "words",
-        about: "The properties in use, with the number of claims that have them. Use one of these rather than a new word for the same.",
+        about: "The properties in use, with the number of claims that have them. Use one of these \
+                rather than a new word for the same.",
         fields: &[("prefix", "Only those of subjects that begin so", false)],
         changes: false,
         command: &["list", "predicates", "--all"],

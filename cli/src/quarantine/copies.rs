@@ -146,8 +146,9 @@ impl<T> KnownTexts<T> {
 mod tests {
     use super::*;
 
-    const REPORT: &str = "The committee met on Tuesday and found that the new bridge over the river \
-        cannot carry lorries of more than twelve tons until its northern pier has been repaired";
+    const REPORT: &str = "The committee met on Tuesday and found that the new bridge over the \
+                          river cannot carry lorries of more than twelve tons until its northern \
+                          pier has been repaired";
 
     fn are_alike(one: &str, other: &str) -> bool {
         let mut known = KnownTexts::default();
@@ -161,7 +162,8 @@ mod tests {
         assert!(are_alike(REPORT, &format!("{REPORT}!! Read more")));
         assert!(are_alike(REPORT, &REPORT.replace("Tuesday", "Monday")));
         let told_otherwise = "Lorries of more than twelve tons may not cross the new bridge, the \
-            committee said after it had met, as the northern pier must be repaired first";
+                              committee said after it had met, as the northern pier must be \
+                              repaired first";
         assert!(!are_alike(REPORT, told_otherwise));
     }
 

@@ -265,8 +265,9 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    const REPORT: &str = "The committee met on Tuesday and found that the new bridge over the river \
-        cannot carry lorries of more than twelve tons until its northern pier has been repaired";
+    const REPORT: &str = "The committee met on Tuesday and found that the new bridge over the \
+                          river cannot carry lorries of more than twelve tons until its northern \
+                          pier has been repaired";
 
     fn claim(number: u8, author: &str, value: &str) -> FedClaim {
         FedClaim {
@@ -362,9 +363,29 @@ mod tests {
             ..claim(1, "eve", "Cochabamba")
         };
         assert!(bold.is_bold() && !claim(1, "eve", "Cochabamba").is_bold());
-        let own = |trust: f64| json!({"id": bold.id.to_string(), "authors": ["eve"], "object": bold.object, "trust": trust});
-        let other = |author: &str, value: &str| json!({"id": "", "authors": [author], "object": {"type": "Text", "value": value}, "trust": 0.5});
-        let answer = |candidates: Vec<Value>| json!({"result": {"answers": [{"winner": candidates.first(), "runners_up": candidates.get(1..)}]}});
+        let own = |trust: f64| {
+            json!({
+                "id": bold.id.to_string(),
+                "authors": ["eve"],
+                "object": bold.object,
+                "trust": trust,
+            })
+        };
+        let other = |author: &str, value: &str| {
+            json!({
+                "id": "",
+                "authors": [author],
+                "object": {"type": "Text", "value": value},
+                "trust": 0.5,
+            })
+        };
+        let answer = |candidates: Vec<Value>| {
+            json!({
+                "result": {
+                    "answers": [{"winner": candidates.first(), "runners_up": candidates.get(1..)}],
+                },
+            })
+        };
         let ann = other("ann", "Sucre");
         let bob = other("bob", "La Paz");
         assert!(bold.stands_alone(&answer(vec![own(0.5), ann.clone(), bob.clone()])));

@@ -18,9 +18,11 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 /// How the page of a report looks: it needs no other file.
-const STYLE: &str = "body{font:16px/1.5 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 1rem}\
-table{border-collapse:collapse;width:100%}td,th{border-bottom:1px solid #ccc;padding:.3rem .6rem;text-align:left;vertical-align:top}\
-.contested{color:#b00}.share{white-space:nowrap}footer{color:#666;font-size:.85rem}";
+const STYLE: &str = "\
+    body{font:16px/1.5 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 1rem}\
+    table{border-collapse:collapse;width:100%}\
+    td,th{border-bottom:1px solid #ccc;padding:.3rem .6rem;text-align:left;vertical-align:top}\
+    .contested{color:#b00}.share{white-space:nowrap}footer{color:#666;font-size:.85rem}";
 
 /// Writes what is claimed of a subject, with its sources.
 #[derive(Clone, Debug, clap::Args)]
@@ -191,13 +193,15 @@ fn markdown(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
 fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
     let subject = escaped(subject);
     let mut text = format!(
-        "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>{subject}</title><style>{STYLE}</style>\n<h1>{subject}</h1>\n"
+        "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\">\
+         <title>{subject}</title><style>{STYLE}</style>\n<h1>{subject}</h1>\n"
     );
     for section in sections {
         let predicate = escaped(&section.predicate);
         let verdict = escaped(&section.verdict);
         text += &format!(
-            "<h2>{predicate}: <span class=\"{verdict}\">{verdict}</span></h2>\n<table><tr><th>value<th>share<th>who<th>when</tr>\n"
+            "<h2>{predicate}: <span class=\"{verdict}\">{verdict}</span></h2>\n\
+             <table><tr><th>value<th>share<th>who<th>when</tr>\n"
         );
         for row in &section.rows {
             let who = match &row.address {

@@ -109,7 +109,8 @@ impl ReadableAnswer for ConstraintsReply {
             show.rules(&bindings.iter().map(RuleRow::binding).collect::<Vec<_>>())?;
         }
         if result.must_use.iter().any(|binding| binding.is_conflicting) {
-            let warning = "! is both required and forbidden. Nothing is decided between the two: ask whoever states them.";
+            let warning = "! is both required and forbidden. Nothing is decided between the two: \
+                           ask whoever states them.";
             let warning = show.console.paint(TextTone::Bad, warning);
             show.console.line(warning)?;
         }

@@ -104,7 +104,8 @@ impl ShowOptions<'_, '_> {
         if meta.freshness_ms.is_some() {
             return Ok(());
         }
-        let warning = "It may be old: the nodes that answered have been away, and no other that has it could be reached.";
+        let warning = "It may be old: the nodes that answered have been away, and no other that \
+                       has it could be reached.";
         let warning = self.console.paint(TextTone::Warning, warning);
         self.console.line(warning)
     }
@@ -137,7 +138,8 @@ impl ShowOptions<'_, '_> {
         } in &meta.damaged
         {
             let warning = format!(
-                "{}  {}  not answered: a claim is damaged on the node's disk at {position}; send it again to mend it",
+                "{}  {}  not answered: a claim is damaged on the node's disk at {position}; send \
+                 it again to mend it",
                 harmless(subject),
                 harmless(predicate)
             );

@@ -82,7 +82,9 @@ async def main() -> None:
     with subprocess.Popen(over_http, stdout=subprocess.PIPE, text=True) as server:
         try:
             address = server.stdout.readline().strip()
-            process = StdioServerParameters(command=PROGRAM, args=["mcp", "--name", "ann", *common, KEYS])
+            process = StdioServerParameters(
+                command=PROGRAM, args=["mcp", "--name", "ann", *common, KEYS]
+            )
             # The revision without sessions, and the one before.
             for mode, revision in (("auto", "2026-07-28"), ("legacy", "2025-11-25")):
                 async with Client(process, mode=mode) as ann, Client(address, mode=mode) as bob:

@@ -39,17 +39,30 @@ class GeneratedClient:
         """Makes it. A warning names a route or a field that it would lack."""
         description = package.with_suffix(".json")
         description.write_bytes(httpx.get(f"{url}/v1/openapi.json").raise_for_status().content)
-        command = [sys.executable, "-m", "openapi_python_client", "generate", "--meta", "none", "--path", str(description)]
+        command = [
+            sys.executable,
+            "-m",
+            "openapi_python_client",
+            "generate",
+            "--meta",
+            "none",
+            "--path",
+            str(description),
+        ]
         # It formats what it writes with a program that was installed beside it.
         found = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
         command += ["--config", SETTINGS, "--output-path", str(package)]
-        made = subprocess.run(command, capture_output=True, text=True, check=True, env=os.environ | found)
+        made = subprocess.run(
+            command, capture_output=True, text=True, check=True, env=os.environ | found
+        )
         assert "arning" not in made.stdout + made.stderr, made.stdout
         self.client = importlib.import_module(package.name).Client(base_url=url)
         self.models = importlib.import_module(f"{package.name}.models")
         self.types = importlib.import_module(f"{package.name}.types")
         files = [file for file in (package / "api").glob("*/*.py") if file.stem != "__init__"]
-        self.routes = {file.stem: f"{package.name}.api.{file.parent.name}.{file.stem}" for file in files}
+        self.routes = {
+            file.stem: f"{package.name}.api.{file.parent.name}.{file.stem}" for file in files
+        }
         self.untried = set(self.routes)
 
     def route(self, name: str) -> ModuleType:
@@ -87,7 +100,12 @@ def main() -> None:
 
 def write_and_read(generated: GeneratedClient) -> None:
     """Writes a record of every kind, and reads what every route says of them."""
-    client, models, route, told = generated.client, generated.models, generated.route, generated.told
+    client, models, route, told = (
+        generated.client,
+        generated.models,
+        generated.route,
+        generated.told,
+    )
     written: dict[str, dict[str, object]] = {}
     cases = json.loads(Path(VECTORS).read_text())
     for case in cases:
@@ -102,7 +120,9 @@ def write_and_read(generated: GeneratedClient) -> None:
 
     claim = written["assertion"]
     for name in ("query", "skeptic", "layered"):
-        answers = told(name, subject=claim["subject"], predicate=claim["predicate"])["result"]["answers"]
+        answers = told(name, subject=claim["subject"], predicate=claim["predicate"])["result"][
+            "answers"
+        ]
         assert answers[0]["subject"] == claim["subject"], answers
     told("long_query", body=models.QueryBody.from_dict({"subject": claim["subject"]}))
     told("constraints", context=claim["subject"])
@@ -122,7 +142,12 @@ def write_and_read(generated: GeneratedClient) -> None:
     fed = told("feed", from_="start", follow=False)
     assert claim["id"] in fed, fed
     # These signatures are those of a claim.
-    definition = {"predicate": "is", "cardinality": "one", "timestamp": 1, "signatures": claim["signatures"]}
+    definition = {
+        "predicate": "is",
+        "cardinality": "one",
+        "timestamp": 1,
+        "signatures": claim["signatures"],
+    }
     generated.is_refused("define_predicate", body=models.PredicateEnvelope.from_dict(definition))
     log_in(generated)
 
@@ -137,19 +162,37 @@ def log_in(generated: GeneratedClient) -> None:
 def operate(generated: GeneratedClient) -> None:
     """Looks at a node, changes it, and at last closes it with a key."""
     models, told = generated.models, generated.told
-    for name in ("health", "ready", "metrics", "openapi", "status", "cluster", "nodes", "repair", "authorities", "compact"):
+    for name in (
+        "health",
+        "ready",
+        "metrics",
+        "openapi",
+        "status",
+        "cluster",
+        "nodes",
+        "repair",
+        "authorities",
+        "compact",
+    ):
         told(name)
     record = json.loads(Path(VECTORS).read_text())[0]
     assert told("erase", body=models.Naming(id=record["id"]))["status"] == "erased"
     assert told("settings", body=models.SettingsChange(agents_open=True))["agents_open"]
-    assert told("rule", body=models.RulingShape(ruling="grant", tier="expert", agent_id=record["envelope"]["authors"][0]))
+    assert told(
+        "rule",
+        body=models.RulingShape(
+            ruling="grant", tier="expert", agent_id=record["envelope"]["authors"][0]
+        ),
+    )
     assert told("steer_repair", body=models.SteeringShape(paused=True))["is_paused"]
     # This node is alone, and keeps no backups.
     generated.is_refused("change", body=models.ChangeShape(change="drain", node="0" * 16))
     generated.is_refused("backup")
     log_in(generated)
     first_key = [PROGRAM, "key", "create", "operators", "--root", "--admin-url", ADMIN]
-    secret = subprocess.check_output(first_key, text=True, env=os.environ | {"STEMEDB_DATA_DIR": DATA}).strip()
+    secret = subprocess.check_output(
+        first_key, text=True, env=os.environ | {"STEMEDB_DATA_DIR": DATA}
+    ).strip()
     generated.client = generated.client.with_headers({"authorization": f"Bearer {secret}"})
     made = told("create_key", body=models.NewKey(name="readers", scopes=["read *"]))
     rotated = told("rotate_key", body=models.EndingKey(id=made["id"]))

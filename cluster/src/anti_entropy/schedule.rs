@@ -325,7 +325,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_peer_starves_and_limits_hold(events in prop::collection::vec((0..5_u64, any::<bool>(), 0..400_u64), 1..200)) {
+        fn no_peer_starves_and_limits_hold(
+            events in prop::collection::vec((0..5_u64, any::<bool>(), 0..400_u64), 1..200),
+        ) {
             let all: BTreeSet<_> = (0..5).map(NodeId).collect();
             let mut schedule = SyncSchedule::new(SETTINGS);
             let mut out = Vec::new();
@@ -340,14 +342,31 @@ mod tests {
                 }
                 prop_assert!(running.len() <= SETTINGS.sessions_max);
                 now = now + Millis(pass);
-                let input = if running.remove(&NodeId(node)) { Input::Finished { peer: NodeId(node), complete, doubted: false } } else { Input::Tick };
+                let input = if running.remove(&NodeId(node)) {
+                    Input::Finished {
+                        peer: NodeId(node),
+                        complete,
+                        doubted: false,
+                    }
+                } else {
+                    Input::Tick
+                };
                 schedule.handle(input, now, Millis(pass % 10), &mut out);
             }
             running.extend(out.drain(..));
             for _ in 0..100 {
                 now = schedule.wake_at().map_or(now, |due| due.max(now));
                 for peer in std::mem::take(&mut running) {
-                    schedule.handle(Input::Finished { peer, complete: true, doubted: false }, now, Millis(0), &mut out);
+                    schedule.handle(
+                        Input::Finished {
+                            peer,
+                            complete: true,
+                            doubted: false,
+                        },
+                        now,
+                        Millis(0),
+                        &mut out,
+                    );
                 }
                 schedule.handle(Input::Tick, now, Millis(0), &mut out);
                 for node in out.drain(..) {
@@ -355,7 +374,10 @@ mod tests {
                     last.insert(node, now);
                 }
             }
-            prop_assert!(all.iter().all(|node| now - last[node] <= SETTINGS.period + SETTINGS.period));
+            prop_assert!(
+                all.iter()
+                    .all(|node| now - last[node] <= SETTINGS.period + SETTINGS.period)
+            );
         }
     }
 }

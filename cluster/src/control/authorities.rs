@@ -190,10 +190,8 @@ impl AuthorityRuling {
     /// Whether both rulings are on the same matter, so that the later one counts.
     fn is_on_the_matter_of(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Appoint(one) | Self::Dismiss(one), Self::Appoint(two) | Self::Dismiss(two))
-            | (Self::Grant(one, _) | Self::Revoke(one), Self::Grant(two, _) | Self::Revoke(two)) => {
-                one == two
-            }
+            (Self::Appoint(a) | Self::Dismiss(a), Self::Appoint(b) | Self::Dismiss(b))
+            | (Self::Grant(a, _) | Self::Revoke(a), Self::Grant(b, _) | Self::Revoke(b)) => a == b,
             (Self::Admit(one) | Self::Expel(one), Self::Admit(two) | Self::Expel(two))
             | (
                 Self::Block(one, _) | Self::Unblock(one),
@@ -305,32 +303,46 @@ mod tests {
 
     fn command() -> impl Strategy<Value = AuthorityCommand> {
         prop_oneof![
-            3 => (ruling(), 0_u64..60).prop_map(|(ruling, asked)| AuthorityCommand::Rule(ruling, asked)),
+            3 => (ruling(), 0_u64..60)
+                .prop_map(|(ruling, asked)| AuthorityCommand::Rule(ruling, asked)),
             1 => (0_u64..60).prop_map(AuthorityCommand::Mark),
         ]
     }
 
     proptest! {
         #[test]
-        fn the_standing_as_of_a_marked_time_never_changes(commands in prop::collection::vec(command(), 1..80)) {
+        fn the_standing_as_of_a_marked_time_never_changes(
+            commands in prop::collection::vec(command(), 1..80),
+        ) {
             let mut authorities = AuthorityLog::default();
             let mut promised = Vec::new();
             for command in commands {
                 match command {
-                    AuthorityCommand::Rule(ruling, asked) => authorities.rule(ruling, at(asked)).unwrap(),
+                    AuthorityCommand::Rule(ruling, asked) => {
+                        authorities.rule(ruling, at(asked)).unwrap()
+                    }
                     AuthorityCommand::Mark(time) => authorities.mark(at(time)),
                 }
                 let marked = authorities.marked().map_or(0, Stamp::to_bits);
-                promised.extend((0..=marked).map(|time| (at(time), standing(authorities.until(at(time))))));
+                promised.extend(
+                    (0..=marked).map(|time| (at(time), standing(authorities.until(at(time))))),
+                );
                 prop_assert!(authorities.is_sound());
             }
             for (time, before) in promised {
-                prop_assert_eq!(standing(authorities.until(time)), before, "as of {:?}", time);
+                prop_assert_eq!(
+                    standing(authorities.until(time)),
+                    before,
+                    "as of {:?}",
+                    time
+                );
             }
         }
 
         #[test]
-        fn the_last_ruling_on_a_matter_counts(rulings in prop::collection::vec((ruling(), 0_u64..60), 1..40)) {
+        fn the_last_ruling_on_a_matter_counts(
+            rulings in prop::collection::vec((ruling(), 0_u64..60), 1..40),
+        ) {
             let mut authorities = AuthorityLog::default();
             for (ruling, asked) in rulings {
                 let before = standing(authorities.until(Stamp::MAX));
@@ -344,7 +356,11 @@ mod tests {
                     AuthorityRuling::OpenTiers(are_open) => now.tiers_open == are_open,
                     AuthorityRuling::Admit(agent) => now.admission.admitted.contains(&agent),
                     AuthorityRuling::Expel(agent) => !now.admission.admitted.contains(&agent),
-                    AuthorityRuling::Block(agent, until) => now.admission.blocked.get(&agent).is_some_and(|since| *since <= until),
+                    AuthorityRuling::Block(agent, until) => now
+                        .admission
+                        .blocked
+                        .get(&agent)
+                        .is_some_and(|since| *since <= until),
                     AuthorityRuling::Unblock(agent) => !now.admission.blocked.contains_key(&agent),
                     AuthorityRuling::OpenAgents(are_open) => now.admission.is_closed != are_open,
                 };
@@ -352,7 +368,11 @@ mod tests {
                 if before == now {
                     let count = authorities.rulings.len();
                     authorities.rule(ruling, at(60)).unwrap();
-                    prop_assert_eq!(authorities.rulings.len(), count, "repeated, it adds nothing");
+                    prop_assert_eq!(
+                        authorities.rulings.len(),
+                        count,
+                        "repeated, it adds nothing"
+                    );
                 }
             }
         }

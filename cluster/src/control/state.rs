@@ -104,7 +104,8 @@ pub enum CommandRefusal {
     /// Its key is another node's, its zone's name is too long, or its range of versions is empty.
     /// Correct its settings.
     #[error(
-        "node {0} has another node's key, a zone longer than {ZONE_BYTES_MAX} bytes, or versions from high to low"
+        "node {0} has another node's key, a zone longer than {ZONE_BYTES_MAX} bytes, or versions \
+         from high to low"
     )]
     Member(NodeId),
     /// The node is not a member.
@@ -135,7 +136,11 @@ pub enum CommandRefusal {
     #[error("node {0} does not speak version {1}")]
     Mute(NodeId, FormatVersion),
     /// Versions are activated one after the other, and there is no way back. Ask for the next one.
-    #[error("version {active} is active; the next is {next}, and there is no way back", active = .0, next = .1)]
+    #[error(
+        "version {active} is active; the next is {next}, and there is no way back",
+        active = .0,
+        next = .1
+    )]
     Order(FormatVersion, FormatVersion),
     /// The list of rulings is full for ever, since rulings are never deleted. Rights can still be
     /// taken back.

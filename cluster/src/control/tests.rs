@@ -2,7 +2,7 @@ use super::*;
 use crate::control::{AuthorityRuling, VersionRange};
 use crate::id::NodeKey;
 use crate::placement::{self, plan};
-use expect_test::expect;
+use expect_test::expect_file;
 use model::AgentId;
 use proptest::prelude::*;
 use std::num::NonZeroU8;
@@ -668,18 +668,8 @@ fn a_refusal_names_its_reason() {
         CommandOutcome::Refused(refusal) => format!("{refusal}\n"),
         CommandOutcome::Changed | CommandOutcome::Unchanged => "taken\n".to_owned(),
     };
-    expect![[r#"
-        there is no cluster yet
-        the table has epoch 2, the next is 1
-        node 0000000000000009 is not a member
-        node 0000000000000009 is not a member
-        node 0000000000000001 has another node's key, a zone longer than 64 bytes, or versions from high to low
-        node 0000000000000001 has another node's key, a zone longer than 64 bytes, or versions from high to low
-        node 0000000000000001 has another node's key, a zone longer than 64 bytes, or versions from high to low
-        16 copies, but a home has at most 15
-        cluster 8dc10c9f654fcf442a96d228ae2070b7 exists already, with other founders
-    "#]]
-    .assert_eq(&refused.into_iter().map(text).collect::<String>());
+    expect_file!["snapshots/refusals.txt"]
+        .assert_eq(&refused.into_iter().map(text).collect::<String>());
 }
 
 #[test]
@@ -705,16 +695,7 @@ fn the_bytes_of_a_command_and_of_a_state_are_frozen() {
             ControlCommand::Mark(Stamp::from_bits(300)).encode()
         ),
     ];
-    expect![[r#"
-        967 bytes, 1e06489e94209a0e6c3a38b27e920cec802503bb47eb4ea01e17517b257c3128
-        1781 bytes, cd96910a7dab95e8f85fb7dca1a793b6c9c57699086d77f886be5bddf26444be
-        [01, 01, 01, 00, 00, 00, 00, 00, 00, 00, 01, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 00, 0a, 00, 00, 01, 07, 00, 0a, 00, 00, 02, 07, 00, 0a, 00, 00, 03, 07, 01, 61, 01, 01]
-        [01, 02, 00, 03]
-        [01, 00, 00, 00, 00]
-        [01, 0b, 00, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 07, 09]
-        [01, 0c, ac, 02]
-    "#]]
-    .assert_eq(&texts.concat());
+    expect_file!["snapshots/frozen_bytes.txt"].assert_eq(&texts.concat());
 }
 
 #[test]
@@ -813,17 +794,44 @@ proptest! {
         changes in prop::collection::vec((prop::option::of(change()), any::<u64>()), 1..30),
     ) {
         let state = three();
-        let whole = homes().map(|home| (home, state.table().unwrap().owners(home).iter().copied().collect())).collect();
+        let whole = homes()
+            .map(|home| {
+                (
+                    home,
+                    state
+                        .table()
+                        .unwrap()
+                        .owners(home)
+                        .iter()
+                        .copied()
+                        .collect(),
+                )
+            })
+            .collect();
         let mut world = HandoverWorld { state, whole };
         for (change, luck) in changes {
             if let Some(change) = change {
                 world.apply(&change, &BTreeSet::new());
             }
-            let moves = world.state.table().unwrap().moves().keys().copied().enumerate();
-            let taken: BTreeSet<_> = moves.filter(|(at, _)| luck >> (at % 64) & 1 == 1).map(|(_, home)| home).collect();
+            let moves = world
+                .state
+                .table()
+                .unwrap()
+                .moves()
+                .keys()
+                .copied()
+                .enumerate();
+            let taken: BTreeSet<_> = moves
+                .filter(|(at, _)| luck >> (at % 64) & 1 == 1)
+                .map(|(_, home)| home)
+                .collect();
             let there = world.state.members().unwrap().keys().copied().collect();
             if let Some(command) = world.state.next(&taken, &there, &BTreeSet::new()).unwrap() {
-                let taken = if matches!(command, ControlCommand::SetTable(_)) { taken } else { BTreeSet::new() };
+                let taken = if matches!(command, ControlCommand::SetTable(_)) {
+                    taken
+                } else {
+                    BTreeSet::new()
+                };
                 world.apply(&command, &taken);
             }
         }
@@ -842,12 +850,16 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_same_log_gives_the_same_bytes_also_from_a_snapshot(log in prop::collection::vec(command(), 1..12), cut in 0..12_usize) {
+    fn the_same_log_gives_the_same_bytes_also_from_a_snapshot(
+        log in prop::collection::vec(command(), 1..12),
+        cut in 0..12_usize,
+    ) {
         let mut one = ControlState::default();
         let mut other = ControlState::default();
         for (at, command) in log.iter().enumerate() {
             let before = one.clone();
-            let epoch = |state: &ControlState| state.table().map_or(TableEpoch(0), PlacementTable::epoch);
+            let epoch =
+                |state: &ControlState| state.table().map_or(TableEpoch(0), PlacementTable::epoch);
             let read = ControlCommand::decode(&command.encode());
             prop_assert_eq!(read.as_ref(), Ok(command));
             if at == cut {
@@ -856,10 +868,18 @@ proptest! {
             prop_assert_eq!(one.apply(command), other.apply(command));
             prop_assert_eq!(one.encode(), other.encode());
             prop_assert!(epoch(&one) == epoch(&before) || epoch(&one).0 == epoch(&before).0 + 1);
-            let active = |state: &ControlState| state.active_version().map_or(0, |version| version.0);
-            prop_assert!(before.cluster().is_none() || (active(&before)..=active(&before) + 1).contains(&active(&one)));
+            let active =
+                |state: &ControlState| state.active_version().map_or(0, |version| version.0);
+            prop_assert!(
+                before.cluster().is_none()
+                    || (active(&before)..=active(&before) + 1).contains(&active(&one))
+            );
             prop_assert!(before.cluster().is_none() || before.cluster() == one.cluster());
-            prop_assert!(one.founded.as_ref().is_none_or(|founded| founded.check().is_ok()));
+            prop_assert!(
+                one.founded
+                    .as_ref()
+                    .is_none_or(|founded| founded.check().is_ok())
+            );
         }
     }
 }

@@ -68,7 +68,12 @@ struct CodeRow {
 }
 
 macro_rules! codes {
-    ($($(#[$doc:meta])* $name:ident: $code:literal, $part:ident, $severity:ident, $meanwhile:literal, $remedy:literal;)*) => {
+    ($(
+        $(#[$doc:meta])*
+        $name:ident: $code:literal, $part:ident, $severity:ident,
+            $meanwhile:literal,
+            $remedy:literal;
+    )*) => {
         /// The code of a finding. Its spelling, [`Code::as_str`], never changes its meaning.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Code {
@@ -104,7 +109,8 @@ codes! {
     /// A part of the log is lost, and no other node has it.
     LogIncomplete: "log_incomplete", Log, RefusesTraffic,
         "nothing on this node",
-        "`stemedb restore`, since only its backups have what is missing: docs/runbooks/restore-from-backup.md";
+        "`stemedb restore`, since only its backups have what is missing: \
+         docs/runbooks/restore-from-backup.md";
     /// Records are damaged here, and no other owner has sent an intact copy yet.
     RecordsDamaged: "records_damaged", Log, NeedsAttention,
         "the other owners answer for these records, and send them",
@@ -132,12 +138,14 @@ codes! {
     /// A cluster exists, but the node is not a member of it yet.
     NotAdmitted: "not_admitted", Cluster, RefusesTraffic,
         "the nodes of the cluster take reads and writes",
-        "`stemedb node join` on a member, or `stemedb node replace` if it takes the place of a lost one: docs/runbooks/add-node.md";
+        "`stemedb node join` on a member, or `stemedb node replace` if it takes the place of a \
+         lost one: docs/runbooks/add-node.md";
     /// Nodes with another cluster key, or of another cluster, try to reach this node, which is the
     /// only member of its own cluster.
     Strangers: "strangers", Cluster, Note,
         "everything",
-        "give those nodes this node's cluster key and an empty data folder, or stop them: docs/runbooks/one-to-three.md";
+        "give those nodes this node's cluster key and an empty data folder, or stop them: \
+         docs/runbooks/one-to-three.md";
     /// The node was removed from its cluster.
     Removed: "removed", Cluster, RefusesTraffic,
         "the other nodes have its share",
@@ -154,12 +162,14 @@ codes! {
     /// Another process uses the id of this node.
     DuplicateId: "duplicate_id", Cluster, RefusesTraffic,
         "the other nodes take reads and writes",
-        "stop one of the two, and start it with an empty data folder: docs/runbooks/replace-node.md";
+        "stop one of the two, and start it with an empty data folder: \
+         docs/runbooks/replace-node.md";
     /// Other nodes cannot reach this one, or cannot use it as a member; the finding's sentence
     /// names the setting.
     SettingWrong: "setting_wrong", Cluster, RefusesTraffic,
         "the other nodes take reads and writes",
-        "correct the setting that is named, and restart the node: docs/runbooks/server-wont-start.md";
+        "correct the setting that is named, and restart the node: \
+         docs/runbooks/server-wont-start.md";
     /// The node was away, and fetches the records that every node needs before it answers.
     CatchingUp: "catching_up", Cluster, RefusesTraffic,
         "the other nodes answer for it",
@@ -183,11 +193,13 @@ codes! {
     /// For some seconds no request of a client has got a place.
     RequestsStuck: "requests_stuck", Process, RefusesTraffic,
         "requests that are under way; the other nodes take new ones",
-        "end the clients that send or read slowly (`ss -tn` shows them), or raise http.inflight_requests_max";
+        "end the clients that send or read slowly (`ss -tn` shows them), \
+         or raise http.inflight_requests_max";
     /// The process ended several times without being stopped.
     Crashes: "crashes", Process, NeedsAttention,
         "the other nodes answer while it is away",
-        "`journalctl -u stemedb` and `dmesg` on its machine say who ends it: docs/runbooks/server-wont-start.md";
+        "`journalctl -u stemedb` and `dmesg` on its machine say who ends it: \
+         docs/runbooks/server-wont-start.md";
     /// An operator paused repair.
     RepairPaused: "repair_paused", Cluster, Note,
         "reads and writes; what this node lacks does not come to it",
@@ -210,15 +222,18 @@ codes! {
     /// A member is down.
     NodeDown: "node_down", Cluster, NeedsAttention,
         "the other nodes answer for it",
-        "start it; if it is lost, `stemedb node replace` with a new one: docs/runbooks/replace-node.md";
+        "start it; if it is lost, `stemedb node replace` with a new one: \
+         docs/runbooks/replace-node.md";
     /// A member was not heard of since the queried node started.
     NodeUnheard: "node_unheard", Cluster, NeedsAttention,
         "the other nodes answer for it",
-        "start it; if it is lost, `stemedb node replace` with a new one: docs/runbooks/replace-node.md";
+        "start it; if it is lost, `stemedb node replace` with a new one: \
+         docs/runbooks/replace-node.md";
     /// Gossip hears a member, but calls do not reach it.
     NodeUnreached: "node_unreached", Cluster, NeedsAttention,
         "the other nodes answer for it, and keep what it misses",
-        "open its port for other nodes (`rpc_addr`, 18182) to this one: docs/runbooks/high-replication-lag.md";
+        "open its port for other nodes (`rpc_addr`, 18182) to this one: \
+         docs/runbooks/high-replication-lag.md";
     /// A member answers, but is often late.
     NodeSlow: "node_slow", Cluster, NeedsAttention,
         "reads and writes; the other nodes do not wait for it",

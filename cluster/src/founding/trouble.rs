@@ -95,14 +95,16 @@ impl fmt::Display for FoundingTrouble {
             Self::LeftOut { expect, list } => {
                 write!(
                     f,
-                    "others promised a list that this node cannot promise (bootstrap_expect is {expect}): {list}"
+                    "others promised a list that this node cannot promise (bootstrap_expect is \
+                     {expect}): {list}"
                 )
             }
             Self::TwoLists(list) => write!(f, "another list was promised besides this one: {list}"),
             Self::Exists { cluster, me } => {
                 write!(
                     f,
-                    "cluster {cluster} exists already: this node joins it once it is admitted there, by "
+                    "cluster {cluster} exists already: this node joins it once it is admitted \
+                     there, by "
                 )?;
                 write!(f, "`stemedb node join {me}`")
             }

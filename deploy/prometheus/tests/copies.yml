@@ -70,7 +70,9 @@ tests:
           - exp_labels: { instance: node-3, job: stemedb, severity: page }
             exp_annotations:
               summary: node-3 is down or not ready
-              impact: The others answer for it. Some records have one copy less, and another failure may stop writes.
+              impact: >-
+                The others answer for it. Some records have one copy less, and another failure may
+                stop writes.
               runbook: docs/runbooks/server-wont-start.md
       - alertname: StemeDBReplicationLag
         eval_time: 14m
@@ -116,7 +118,9 @@ tests:
       - series: 'up{job="stemedb", instance="node-1"}'
         values: 1x400
       - series: 'replication_lag_seconds{instance="node-1", peer="aa"}'
-        values: 0x19 8 0 9 0 12 0 8 0 9 0 12 0 8 0 9 0 12 0 8 0 9 0 12 0 8 0 9 0 12 0 8 0 9 0 12 0 8 0 9 0 12 0 8 0 9 0 12 0x60
+        values: >-
+          0x19 8 0 9 0 12 0 8 0 9 0 12 0 8 0 9 0 12 0 8 0 9 0 12 0 8 0 9 0 12 0 8 0 9 0 12 0 8 0 9 0
+          12 0 8 0 9 0 12 0x60
     alert_rule_test:
       - alertname: StemeDBReplicationLag
         eval_time: 14m
@@ -221,7 +225,8 @@ tests:
           - exp_labels: { severity: ticket }
             exp_annotations:
               summary: Two nodes last had the same records 25m 3s ago, and none travel
-              impact: What one of them lacks does not come to it, so some records may have one copy less.
+              impact: >-
+                What one of them lacks does not come to it, so some records may have one copy less.
               runbook: docs/runbooks/high-replication-lag.md
 
   - name: much is missing, and it travels

@@ -26,7 +26,8 @@ tests:
           - exp_labels: { instance: node-1, severity: ticket }
             exp_annotations:
               summary: The scrubber found damage in the log of node-1
-              impact: None for clients, others have the records. A disk that damages data does it again.
+              impact: >-
+                None for clients, others have the records. A disk that damages data does it again.
               runbook: docs/runbooks/replace-node.md
       - alertname: StemeDBDamageNotHealed
         eval_time: 3h
@@ -50,7 +51,8 @@ tests:
           - exp_labels: { instance: node-1, severity: ticket }
             exp_annotations:
               summary: The scrubber found damage in the log of node-1
-              impact: None for clients, others have the records. A disk that damages data does it again.
+              impact: >-
+                None for clients, others have the records. A disk that damages data does it again.
               runbook: docs/runbooks/replace-node.md
       - alertname: StemeDBDamageFound
         eval_time: 30h

@@ -38,7 +38,9 @@ tests:
           - exp_labels: { instance: node-2, severity: ticket }
             exp_annotations:
               summary: One fsync in a hundred on node-2 takes 194.6ms or longer
-              impact: Writes wait for this disk, or go to another node first. Disks that fail often become slow before.
+              impact: >-
+                Writes wait for this disk, or go to another node first. Disks that fail often become
+                slow before.
               runbook: docs/runbooks/replace-node.md
 
   - name: 'a disk fills up within hours and then is full: one alert at a time'
@@ -100,7 +102,9 @@ tests:
         eval_time: 350m
         exp_alerts: []
 
-  - name: a disk is more than 80 % full and hardly changes; another one is filled by an import, and has room
+  - name: >-
+      a disk is more than 80 % full and hardly changes; another one is filled by an import, and has
+      room
     interval: 1m
     external_labels: { runbooks: docs/runbooks }
     input_series:

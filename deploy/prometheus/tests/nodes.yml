@@ -30,7 +30,9 @@ tests:
           - exp_labels: { severity: page }
             exp_annotations:
               summary: No node leads a majority of the cluster
-              impact: Nodes and settings cannot be changed. If most nodes are down or cut off, writes fail, too.
+              impact: >-
+                Nodes and settings cannot be changed. If most nodes are down or cut off, writes
+                fail, too.
               runbook: docs/runbooks/lost-quorum.md
 
   - name: 'no node answers: one alert for all'
@@ -50,13 +52,16 @@ tests:
           - exp_labels: { severity: page }
             exp_annotations:
               summary: No node leads a majority of the cluster
-              impact: Nodes and settings cannot be changed. If most nodes are down or cut off, writes fail, too.
+              impact: >-
+                Nodes and settings cannot be changed. If most nodes are down or cut off, writes
+                fail, too.
               runbook: docs/runbooks/lost-quorum.md
       - alertname: StemeDBNodeDown
         eval_time: 8m
         exp_alerts: []
 
-  - name: another node leads after the first one died; a node that never had a cluster needs no leader
+  - name: >-
+      another node leads after the first one died; a node that never had a cluster needs no leader
     interval: 15s
     external_labels: { runbooks: docs/runbooks }
     input_series:
@@ -104,7 +109,9 @@ tests:
           - exp_labels: { instance: node-3, job: stemedb, severity: page }
             exp_annotations:
               summary: node-3 is down or not ready
-              impact: The others answer for it. Some records have one copy less, and another failure may stop writes.
+              impact: >-
+                The others answer for it. Some records have one copy less, and another failure may
+                stop writes.
               runbook: docs/runbooks/server-wont-start.md
 
   - name: a node runs and is not ready
@@ -124,7 +131,9 @@ tests:
           - exp_labels: { instance: node-2, severity: page }
             exp_annotations:
               summary: node-2 is down or not ready
-              impact: The others answer for it. Some records have one copy less, and another failure may stop writes.
+              impact: >-
+                The others answer for it. Some records have one copy less, and another failure may
+                stop writes.
               runbook: docs/runbooks/server-wont-start.md
 
   - name: one clock is wrong, and those that compare with it see a part of that
@@ -175,9 +184,11 @@ tests:
         values: 1x80
       - series: 'up{job="stemedb", instance="node-2"}'
         values: 1x9 0 1 1 0 1 0 1 1 0 1 1 0 1 0 0 1 1 0 1 1 0 1 1 0 1 0 1 1 0 1 1 0 1 1 0 1
-      - series: 'stemedb_findings{instance="node-2", code="crashes", severity="needs_attention", node="aa"}'
+      - series: >-
+          stemedb_findings{instance="node-2", code="crashes", severity="needs_attention", node="aa"}
         values: _x12 1 _ 1 1 _ 1 1 _ 1 _ _ 1 1 _ 1 1 _ 1 1 _ 1 _ 1 1 _ 1 1 _ 1 1 _ 1 1 _ 1 1 _ 1
-      - series: 'stemedb_findings{instance="node-1", code="copies_missing", severity="note", node=""}'
+      - series: >-
+          stemedb_findings{instance="node-1", code="copies_missing", severity="note", node=""}
         values: 1x80
     alert_rule_test:
       - alertname: StemeDBNodeDown
@@ -201,11 +212,17 @@ tests:
     input_series:
       - series: 'up{job="stemedb", instance="node-1"}'
         values: 1x80
-      - series: 'stemedb_findings{instance="node-1", code="stopping", severity="refuses_traffic", node="aa"}'
+      - series: >-
+          stemedb_findings{instance="node-1", code="stopping", severity="refuses_traffic",
+          node="aa"}
         values: _x10 1 _x60
-      - series: 'stemedb_findings{instance="node-2", code="stopping", severity="refuses_traffic", node="bb"}'
+      - series: >-
+          stemedb_findings{instance="node-2", code="stopping", severity="refuses_traffic",
+          node="bb"}
         values: _x14 1 _x60
-      - series: 'stemedb_findings{instance="node-3", code="catching_up", severity="refuses_traffic", node="cc"}'
+      - series: >-
+          stemedb_findings{instance="node-3", code="catching_up", severity="refuses_traffic",
+          node="cc"}
         values: _x18 1 1 _x60
     alert_rule_test:
       - alertname: StemeDBFinding

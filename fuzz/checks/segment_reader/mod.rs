@@ -107,7 +107,10 @@ fn encoded(at: LogPosition, frame: &Frame<'_>) -> Vec<u8> {
 /// a log from opening.
 fn check_refusal(error: &LogError) {
     let unreadable = matches!(error, LogError::Unnamed)
-        || matches!(error, LogError::Io { source, .. } if source.kind() == io::ErrorKind::InvalidData);
+        || matches!(
+            error,
+            LogError::Io { source, .. } if source.kind() == io::ErrorKind::InvalidData
+        );
     let later = matches!(
         error,
         LogError::Upgrade { .. } | LogError::Version { .. } | LogError::Later { .. }

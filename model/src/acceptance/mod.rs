@@ -130,7 +130,8 @@ fn judge(
                 return Err(InputRefusal::new(
                     RefusalCode::BadSignature,
                     format!("signatures[{position}].signature"),
-                    "the Ed25519 signature of this agent over `stemedb-v1-sign:` and the 32 bytes of the id",
+                    "the Ed25519 signature of this agent over `stemedb-v1-sign:` and the 32 bytes \
+                     of the id",
                 ));
             }
         }

@@ -63,7 +63,9 @@ spelt! {
             integer(to.ms(), object.key("valid_to"));
         }
         if body.vector.elements().len() > 0 {
-            array(body.vector.elements(), object.key("vector"), |element, out| write_number(f64::from(element), out));
+            array(body.vector.elements(), object.key("vector"), |element, out| {
+                write_number(f64::from(element), out)
+            });
         }
         if let Some(hash) = body.visual_hash.as_ref() {
             hex_string(&hash.0, object.key("visual_hash"));

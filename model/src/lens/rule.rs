@@ -52,7 +52,11 @@ macro_rules! rules {
             /// The word that stands for it: that of its rule, or `epoch_aware:` and that.
             pub fn as_str(self) -> &'static str {
                 match self.rule {
-                    $(Rule::$rule => if self.epoch_aware { concat!("epoch_aware:", $word) } else { $word },)*
+                    $(Rule::$rule => if self.epoch_aware {
+                        concat!("epoch_aware:", $word)
+                    } else {
+                        $word
+                    },)*
                 }
             }
         }

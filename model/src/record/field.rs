@@ -7,7 +7,15 @@ use rkyv::{Archive, Deserialize, Serialize};
 use std::fmt;
 
 macro_rules! text_field {
-    ($(#[$doc:meta])* $name:ident, $archived:ident, $field:literal, $max:literal, $expected:literal, $controls:literal) => {
+    (
+        $(#[$doc:meta])*
+        $name:ident,
+        $archived:ident,
+        $field:literal,
+        $max:literal,
+        $expected:literal,
+        $controls:literal
+    ) => {
         $(#[$doc])*
         #[derive(Archive, Serialize, Deserialize, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[rkyv(derive(PartialEq, Eq))]
@@ -74,11 +82,21 @@ macro_rules! text_field {
 text_field! {
     /// What a claim is about: 1 to 1,024 bytes of UTF-8 without control characters. Bytes decide;
     /// nothing is normalised.
-    Subject, ArchivedSubject, "subject", 1024, "1 to 1,024 bytes of UTF-8 without control characters", false
+    Subject,
+    ArchivedSubject,
+    "subject",
+    1024,
+    "1 to 1,024 bytes of UTF-8 without control characters",
+    false
 }
 text_field! {
     /// Which property of the subject: 1 to 256 bytes of UTF-8 without control characters.
-    Predicate, ArchivedPredicate, "predicate", 256, "1 to 256 bytes of UTF-8 without control characters", false
+    Predicate,
+    ArchivedPredicate,
+    "predicate",
+    256,
+    "1 to 256 bytes of UTF-8 without control characters",
+    false
 }
 text_field! {
     /// A text object: at most 65,536 bytes of UTF-8.
@@ -128,7 +146,14 @@ impl From<&ArchivedFiniteNumber> for FiniteNumber {
 }
 
 macro_rules! ranged_field {
-    ($(#[$doc:meta])* $name:ident, $archived:ident, $field:literal, $range:expr, $expected:literal) => {
+    (
+        $(#[$doc:meta])*
+        $name:ident,
+        $archived:ident,
+        $field:literal,
+        $range:expr,
+        $expected:literal
+    ) => {
         $(#[$doc])*
         #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, PartialOrd)]
         #[rkyv(derive(Clone, Copy, Debug))]
@@ -141,8 +166,11 @@ macro_rules! ranged_field {
             ///
             /// [`RefusalCode::OutOfRange`] for any other, NaN included.
             pub fn new(number: f64) -> Result<Self, InputRefusal> {
-                let in_range = FiniteNumber::new(number).filter(|number| $range.contains(&number.get()));
-                in_range.map(Self).ok_or_else(|| InputRefusal::new(RefusalCode::OutOfRange, $field, $expected))
+                let in_range =
+                    FiniteNumber::new(number).filter(|number| $range.contains(&number.get()));
+                in_range
+                    .map(Self)
+                    .ok_or_else(|| InputRefusal::new(RefusalCode::OutOfRange, $field, $expected))
             }
 
             /// The number.
@@ -348,8 +376,8 @@ impl Vector {
     ///
     /// [`RefusalCode::Empty`], [`RefusalCode::TooLarge`], [`RefusalCode::OutOfRange`].
     pub fn new(elements: &[f64]) -> Result<Self, InputRefusal> {
-        let expected = "1 to 4,096 numbers, each exactly a finite 32-bit float: round them before you sign, as Math.fround and \
-             numpy.float32 do";
+        let expected = "1 to 4,096 numbers, each exactly a finite 32-bit float: round them before \
+                        you sign, as Math.fround and numpy.float32 do";
         if elements.is_empty() {
             return Err(InputRefusal::new(RefusalCode::Empty, "vector", expected));
         }

@@ -92,7 +92,11 @@ fn a_note_lives_where_its_subject_does_under_the_name_of_its_canonical_bytes() {
     assert_eq!(opaque.home, Home::of(&subject));
     let agent = "aa".repeat(32);
     let expected = format!(
-        r#"{{"authors":["{agent}"],"kind":"note","subject":"a \"b\"","text":"one\ntwo","timestamp":7,"v":1}}"#
+        concat!(
+            r#"{{"authors":["{agent}"],"kind":"note","subject":"a \"b\"","#,
+            r#""text":"one\ntwo","timestamp":7,"v":1}}"#
+        ),
+        agent = agent
     );
     assert_eq!(String::from_utf8(opaque.canonical).unwrap(), expected);
 }

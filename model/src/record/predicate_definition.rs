@@ -174,11 +174,17 @@ mod tests {
             let text = std::str::from_utf8(&opaque.canonical).unwrap();
             let json: serde_json::Value = serde_json::from_str(text).unwrap();
             prop_assert_eq!(&serde_jcs::to_string(&json).unwrap(), text);
-            prop_assert_eq!(PredicateDefinition::from_canonical(&opaque.canonical), Some(definition));
+            prop_assert_eq!(
+                PredicateDefinition::from_canonical(&opaque.canonical),
+                Some(definition)
+            );
         }
 
         #[test]
-        fn a_spelling_that_is_not_canonical_is_no_definition(definition in definitions(), at in any::<prop::sample::Index>()) {
+        fn a_spelling_that_is_not_canonical_is_no_definition(
+            definition in definitions(),
+            at in any::<prop::sample::Index>(),
+        ) {
             let mut canonical = definition.clone().into_opaque().canonical;
             canonical.insert(at.index(canonical.len()), b' ');
             let read = PredicateDefinition::from_canonical(&canonical);

@@ -53,14 +53,19 @@ well_formed! {
     ArchivedAlias: |body| is_subject(body.pair.from().as_str())
         && is_subject(body.pair.to().as_str())
         && body.pair.from() != body.pair.to();
-    ArchivedRetraction: |body| body.subject.as_ref().is_none_or(|subject| is_subject(subject.as_str()))
+    ArchivedRetraction: |body| body.subject
+        .as_ref()
+        .is_none_or(|subject| is_subject(subject.as_str()))
         && body.reason.as_str().len() <= Brief::BYTES_MAX;
-    ArchivedSource: |body| [&body.title, &body.url].iter().all(|text| text.as_str().len() <= Brief::BYTES_MAX)
+    ArchivedSource: |body| [&body.title, &body.url]
+        .iter()
+        .all(|text| text.as_str().len() <= Brief::BYTES_MAX)
         && body.content.as_str().len() <= Content::BYTES_MAX;
     ArchivedEpoch: |body| body.name.as_str().len() <= Brief::BYTES_MAX
         && body.succession.as_ref().is_none_or(|succession| {
             let epochs = succession.epochs();
-            (1..=EpochSuccession::COUNT_MAX).contains(&epochs.len()) && epochs.is_sorted_by(|a, b| a < b)
+            (1..=EpochSuccession::COUNT_MAX).contains(&epochs.len())
+                && epochs.is_sorted_by(|a, b| a < b)
         });
     ArchivedGoldStandard: |body| is_subject(body.subject.as_str())
         && is_name(body.predicate.as_str(), Predicate::BYTES_MAX)

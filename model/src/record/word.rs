@@ -1,9 +1,26 @@
 //! Enumerations that are words in JSON and numbers in archives.
 
 macro_rules! word_enum {
-    ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $number:literal, $word:literal;)* }) => {
+    (
+        $(#[$doc:meta])*
+        $name:ident {
+            $($(#[$variant_doc:meta])* $variant:ident = $number:literal, $word:literal;)*
+        }
+    ) => {
         $(#[$doc])*
-        #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(
+            Archive,
+            Serialize,
+            Deserialize,
+            Clone,
+            Copy,
+            Debug,
+            PartialEq,
+            Eq,
+            PartialOrd,
+            Ord,
+            Hash,
+        )]
         #[rkyv(derive(Clone, Copy, Debug, PartialEq, Eq))]
         #[repr(u8)]
         pub enum $name {

@@ -79,7 +79,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_next_index_is_the_one_that_the_distribution_says(index in 0..KEPT, draw: u32, shift in 0..32) {
+        fn the_next_index_is_the_one_that_the_distribution_says(
+            index in 0..KEPT,
+            draw: u32,
+            shift in 0..32,
+        ) {
             for draw in [draw, draw >> shift, u32::MAX - (draw >> shift)] {
                 prop_assert_eq!(after(index, draw), after_by_search(index, draw));
             }

@@ -85,7 +85,12 @@ fn numbers() -> impl Strategy<Value = Vec<u64>> {
 proptest! {
     #[test]
     fn a_sketch_is_a_function_of_the_set(numbers in numbers(), more in numbers()) {
-        let items = |numbers: &[u64]| numbers.iter().map(|number| element(&key(), *number, 0)).collect::<Vec<_>>();
+        let items = |numbers: &[u64]| {
+            numbers
+                .iter()
+                .map(|number| element(&key(), *number, 0))
+                .collect::<Vec<_>>()
+        };
         let set = items(&numbers);
         let more = items(&more);
         let mut reached = sketch(&more);
@@ -98,8 +103,14 @@ proptest! {
 
     #[test]
     fn sketches_of_homes_add_up(one in numbers(), other in numbers()) {
-        let one = one.iter().map(|number| element(&key(), *number, 0)).collect::<Vec<_>>();
-        let other = other.iter().map(|number| element(&key(), *number, 128)).collect::<Vec<_>>();
+        let one = one
+            .iter()
+            .map(|number| element(&key(), *number, 0))
+            .collect::<Vec<_>>();
+        let other = other
+            .iter()
+            .map(|number| element(&key(), *number, 128))
+            .collect::<Vec<_>>();
         let mut sum = sketch(&one);
         sum += &sketch(&other);
         prop_assert_eq!(&sum, &sketch(&[&one[..], &other[..]].concat()));
@@ -114,10 +125,16 @@ proptest! {
         let home = Home::from_number(home).unwrap();
         let item = SketchItem::of(&key(), home, Stamp::from_bits(stamp), SetLeaf(leaf));
         prop_assert_eq!(SketchItem::from_bits(item.to_bits()), Some(item));
-        prop_assert_eq!((item.home(), item.ms()), (home, (stamp >> 16).min(SketchItem::MS_MAX)));
+        prop_assert_eq!(
+            (item.home(), item.ms()),
+            (home, (stamp >> 16).min(SketchItem::MS_MAX))
+        );
         prop_assert_eq!(&item.to_bits().to_le_bytes()[..12], item.to_bytes());
         let other = other >> 32;
-        prop_assert_eq!(SketchItem::from_bits(other).map_or(other, SketchItem::to_bits), other);
+        prop_assert_eq!(
+            SketchItem::from_bits(other).map_or(other, SketchItem::to_bits),
+            other
+        );
     }
 
     #[test]
@@ -127,21 +144,32 @@ proptest! {
         let a = SketchSymbol::from_bytes(&a);
         let b = SketchSymbol::from_bytes(&b);
         let sum = (0..times).fold(a, |sum, _| sum.plus(b));
-        let sent = (0..times).fold(a, |sum, _| SketchSymbol::from_bytes(&sum.plus(b).to_bytes()));
+        let sent = (0..times).fold(a, |sum, _| {
+            SketchSymbol::from_bytes(&sum.plus(b).to_bytes())
+        });
         prop_assert_eq!(sum.to_bytes(), sent.to_bytes());
         prop_assert_eq!(sum.is_empty(), sent.is_empty());
         prop_assert_eq!(b.minus(sum).to_bytes(), b.minus(sent).to_bytes());
         let [low, ..] = (times as i64 * i64::from(b.count())).to_le_bytes();
         prop_assert_eq!(sum.minus(a).count(), low.cast_signed());
-        prop_assert_eq!(SketchSymbol::from_bytes(&sum.to_bytes()).to_bytes(), sum.to_bytes());
+        prop_assert_eq!(
+            SketchSymbol::from_bytes(&sum.to_bytes()).to_bytes(),
+            sum.to_bytes()
+        );
     }
 
     #[test]
     fn any_symbols_at_all_come_to_an_end(own in numbers(), seed: u64, kind in 0..4) {
-        let items: Vec<_> = own.iter().map(|number| element(&key(), *number, 0)).collect();
+        let items: Vec<_> = own
+            .iter()
+            .map(|number| element(&key(), *number, 0))
+            .collect();
         let random = |index: usize, part: u8| {
             let mut hash = blake3::Hasher::new_keyed(&[part; 32]);
-            let hash = hash.update(&seed.to_le_bytes()).update(&index.to_le_bytes()).finalize();
+            let hash = hash
+                .update(&seed.to_le_bytes())
+                .update(&index.to_le_bytes())
+                .finalize();
             *hash.as_bytes()
         };
         let hostile = |index: usize| {
@@ -151,7 +179,7 @@ proptest! {
             let taken = SketchSymbol::EMPTY.minus(alone);
             match kind {
                 0 => SketchSymbol::from_bytes(hash.first_chunk().unwrap()), // noise
-                1 => alone,                                           // items where they may not belong
+                1 => alone, // items where they may not belong
                 2 => (0..times % 4).fold(taken, |sum, _| sum.minus(alone)),
                 _ if times % 2 == 0 => alone.plus(taken),
                 _ => taken,
@@ -164,7 +192,10 @@ proptest! {
         if before.0 != DecoderState::Decoded {
             decoder.feed(&symbols);
             prop_assert!(decoder.received() <= SYMBOLS_KEPT);
-            prop_assert!(matches!(decoder.state(), DecoderState::Contradicted | DecoderState::Exhausted));
+            prop_assert!(matches!(
+                decoder.state(),
+                DecoderState::Contradicted | DecoderState::Exhausted
+            ));
             prop_assert_eq!(decoder.difference(), None);
         }
     }
@@ -175,11 +206,20 @@ proptest! {
 
     #[test]
     fn a_difference_is_exactly_the_items_in_only_one_set(
-        start in 0..1_000_000_u64, count in 0..600_u64, parts in 0..=8_u64, common in 0..200_u64, block in 1..200_usize,
+        start in 0..1_000_000_u64,
+        count in 0..600_u64,
+        parts in 0..=8_u64,
+        common in 0..200_u64,
+        block in 1..200_usize,
     ) {
         let mine = count * parts / 8;
         let at = |from: u64, to: u64| elements(start + from..start + to);
-        check_difference(at(0, mine), at(mine, count), &at(count, count + common), block);
+        check_difference(
+            at(0, mine),
+            at(mine, count),
+            &at(count, count + common),
+            block,
+        );
     }
 }
 

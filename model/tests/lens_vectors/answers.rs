@@ -63,7 +63,11 @@ fn excluded(excluded: &ExcludedClaim) -> Json {
             json!({ "claim": claim, "superseded_by": by.to_string() })
         }
         ExclusionReason::SupersededEpoch { epoch, by } => {
-            json!({ "claim": claim, "epoch": epoch.to_string(), "epoch_superseded_by": by.to_string() })
+            json!({
+                "claim": claim,
+                "epoch": epoch.to_string(),
+                "epoch_superseded_by": by.to_string(),
+            })
         }
         ExclusionReason::Inactive(lifecycle) => {
             json!({ "claim": claim, "inactive": lifecycle.as_str() })
@@ -104,5 +108,8 @@ pub(super) fn resolution(resolution: &Resolution) -> Json {
             rows.iter().map(row).collect()
         }
     };
-    json!({ "outcome": outcome, "excluded": resolution.excluded.iter().map(excluded).collect::<Vec<_>>() })
+    json!({
+        "outcome": outcome,
+        "excluded": resolution.excluded.iter().map(excluded).collect::<Vec<_>>(),
+    })
 }

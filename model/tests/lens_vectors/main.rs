@@ -92,7 +92,8 @@ fn written(file: &Json) -> String {
             known()
         };
         format!(
-            "{{\"name\":{name},\"terms\":{terms},\"claims\":[\n{claims}],\n{context}\"expected\":{{\n{expected}}}}}"
+            "{{\"name\":{name},\"terms\":{terms},\"claims\":[\n{claims}],\n\
+             {context}\"expected\":{{\n{expected}}}}}"
         )
     };
     let about = &file["about"];

@@ -71,8 +71,9 @@ pub(crate) async fn warn_if_open(this: Arc<ClientAccess>) {
     this.node.first_table().await;
     if this.key_ring().is_open() {
         tracing::warn!(
-            "this node listens beyond its own machine, and the cluster has no access keys: any client that reaches it may read, write \
-             and erase everything; `stemedb key create` makes the first one"
+            "this node listens beyond its own machine, and the cluster has no access keys: any \
+             client that reaches it may read, write and erase everything; `stemedb key create` \
+             makes the first one"
         );
     }
 }

@@ -149,7 +149,11 @@ impl AntiEntropy {
             }
             Ok(false) => false,
             Err(error) => {
-                tracing::warn!(home = home.number(), %error, "a home could not be dropped; it is tried again");
+                tracing::warn!(
+                    home = home.number(),
+                    %error,
+                    "a home could not be dropped; it is tried again"
+                );
                 false
             }
         }

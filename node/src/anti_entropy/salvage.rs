@@ -57,7 +57,12 @@ pub(crate) async fn run(this: Arc<AntiEntropy>) {
                 Output::Give { home, to } => inputs.push(match this.salvage(home, to).await {
                     Ok(left) => Input::Given { left },
                     Err(error) => {
-                        tracing::debug!(home = home.number(), %to, %error, "a home could not be handed over");
+                        tracing::debug!(
+                            home = home.number(),
+                            %to,
+                            %error,
+                            "a home could not be handed over"
+                        );
                         Input::Failed
                     }
                 }),
@@ -180,8 +185,12 @@ impl AntiEntropy {
                 safe: self.with_every_owner(request.home, &ids).await,
             }),
             Named::Records(records) => {
-                tracing::info!(%from, home = request.home.number(), records = records.len(), "records that not every \
-                    owner has came from a node that was removed");
+                tracing::info!(
+                    %from,
+                    home = request.home.number(),
+                    records = records.len(),
+                    "records that not every owner has came from a node that was removed"
+                );
                 let stored = self
                     .replica
                     .store_here(

@@ -358,11 +358,13 @@ impl StoreKeys {
         match self {
             Self::Given => "",
             Self::Missing => {
-                " (AWS_ACCESS_KEY_ID is not set: without it, only a role assigned to this machine gives access)"
+                " (AWS_ACCESS_KEY_ID is not set: without it, only a role assigned to this machine \
+                 gives access)"
             }
             Self::InFiles => {
-                " (AWS_PROFILE and files below ~/.aws are not read: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which `aws \
-                 configure export-credentials --format env` prints)"
+                " (AWS_PROFILE and files below ~/.aws are not read: set AWS_ACCESS_KEY_ID and \
+                 AWS_SECRET_ACCESS_KEY, which `aws configure export-credentials --format env` \
+                 prints)"
             }
         }
     }

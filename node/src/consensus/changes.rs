@@ -46,8 +46,8 @@ impl ConsensusMember {
                 MembershipChange::Join(_) | MembershipChange::Replace { .. }
             )
         {
-            let what = "this node is alone: give it a cluster key (`stemedb keygen --cluster`, cluster_key_file) and start \
-                        it again before others join";
+            let what = "this node is alone: give it a cluster key (`stemedb keygen --cluster`, \
+                        cluster_key_file) and start it again before others join";
             return Err(ChangeError::Refused(what.to_owned()));
         }
         let command = self.command(change).await?;

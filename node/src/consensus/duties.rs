@@ -91,7 +91,8 @@ impl ConsensusMember {
                 return self.node.store.stop_for_good(end.as_ref());
             }
             tracing::warn!(
-                "the disk is full: this node takes no part in the control plane until there is room"
+                "the disk is full: this node takes no part in the control plane until there is \
+                 room"
             );
             tokio::time::sleep(ROOM_EVERY).await;
         }
@@ -136,7 +137,9 @@ impl ConsensusMember {
             failure = control.failed() => failure as ControlPlaneEnd,
             older = self.until_older(control) => end(older),
             sync = control.paced_wrongly() => end(OtherSyncPace(sync)),
-            ((), ()) = join(self.follow(control), self.do_duties(control, founding)) => control.failed().await as ControlPlaneEnd,
+            ((), ()) = join(self.follow(control), self.do_duties(control, founding)) => {
+                control.failed().await as ControlPlaneEnd
+            }
         }
     }
 
@@ -145,11 +148,14 @@ impl ConsensusMember {
     fn bar(&self, end: &(dyn Error + 'static)) {
         let way_out = if self.has_key {
             format!(
-                "start another node with an empty data_dir, and have it take this one's place: `stemedb node replace {} NEW`",
+                "start another node with an empty data_dir, and have it take this one's place: \
+                 `stemedb node replace {} NEW`",
                 self.node.id
             )
         } else {
-            "keep what it holds with `stemedb backup`, and make a new node of that with `stemedb restore`".to_owned()
+            "keep what it holds with `stemedb backup`, and make a new node of that with `stemedb \
+             restore`"
+                .to_owned()
         };
         let why = format!(
             "this node takes no part in its cluster any more: {}; {way_out}",

@@ -117,7 +117,9 @@ impl NodeFounder {
                 Some(received) = received.recv() => {
                     this.note_clock(&received);
                     let standing = standing(&received.greeting);
-                    if let (FoundingState::Founded(cluster), GreetedMembership::Member) = (&standing, received.membership) {
+                    if let (FoundingState::Founded(cluster), GreetedMembership::Member) =
+                        (&standing, received.membership)
+                    {
                         machine.handle(Input::Admitted(*cluster), self.node.now(), &mut out);
                     }
                     Input::Received { from: received.from, standing }

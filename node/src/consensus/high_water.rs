@@ -33,8 +33,12 @@ const START_EVERY: Duration = Duration::from_millis(100);
 /// The disk is an older copy of itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "data_dir is an older copy of this node's disk, or another node runs on a copy of it: it was at decision {} of term {} once, \
-     and is at {} of {} now", .before.decided, .before.vote.0, .now.decided, .now.vote.0
+    "data_dir is an older copy of this node's disk, or another node runs on a copy of it: \
+     it was at decision {} of term {} once, and is at {} of {} now",
+    .before.decided,
+    .before.vote.0,
+    .now.decided,
+    .now.vote.0
 )]
 pub(super) struct OlderDiskCopy {
     before: HighWater,

@@ -127,7 +127,10 @@ pub enum StartError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// Another node leads, or none does. Nothing was done. Ask that node, or try again later.
-    #[error("this node does not lead: {}", .0.map_or_else(|| "nobody does".to_owned(), |leader| format!("{leader} does")))]
+    #[error(
+        "this node does not lead: {}",
+        .0.map_or_else(|| "nobody does".to_owned(), |leader| format!("{leader} does"))
+    )]
     NotLeader(Option<NodeId>),
     /// The command is longer than [`COMMAND_BYTES_MAX`]. Nothing was done. Refuse it.
     #[error("a command of {0} bytes, but {COMMAND_BYTES_MAX} is the limit")]

@@ -180,7 +180,9 @@ impl GossipTask {
                     None => break,
                 },
                 received = socket.receive(&mut buffer) => match received {
-                    Ok((length, from)) => self.receive(buffer.get(..length).unwrap_or(&buffer), from, &mut out),
+                    Ok((length, from)) => {
+                        self.receive(buffer.get(..length).unwrap_or(&buffer), from, &mut out);
+                    }
                     Err(error) => {
                         tracing::warn!(%error, "gossip packet could not be received");
                         sleep(RECEIVE_PAUSE).await;

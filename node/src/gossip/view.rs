@@ -119,14 +119,14 @@ impl GossipView {
             } = self;
             if *are_elsewhere && own.gossip.ip().is_loopback() {
                 return format!(
-                    "the seeds {seeds} cannot answer: this node listens for others at {} and {}, which only this machine reaches; set \
-                     gossip_addr and rpc_addr",
+                    "the seeds {seeds} cannot answer: this node listens for others at {} and {}, \
+                     which only this machine reaches; set gossip_addr and rpc_addr",
                     own.gossip, own.rpc
                 );
             }
             format!(
-                "no answer from the seeds {seeds}: if they run, compare cluster_key_file with theirs, and see whether \
-                 they reach this node at {} (advertise_host)",
+                "no answer from the seeds {seeds}: if they run, compare cluster_key_file with \
+                 theirs, and see whether they reach this node at {} (advertise_host)",
                 own.gossip
             )
         };
@@ -148,7 +148,8 @@ impl GossipView {
         let (advice, reason, DroppedPackets { packets, last_from }) =
             worst.max_by_key(|(_, _, refused)| refused.packets)?;
         Some(format!(
-            "found no other node, but {packets} packets {reason}, the last from {last_from}: {advice}"
+            "found no other node, but {packets} packets {reason}, the last from {last_from}: \
+             {advice}"
         ))
     }
 
@@ -169,7 +170,8 @@ fn advice(reason: DropReason) -> Option<&'static str> {
             Some("compare the file that cluster_key_file names with that of the others")
         }
         DropReason::OtherCluster => Some(
-            "seeds or data_dir: the nodes that seeds names are in another cluster than the one that this data_dir is of",
+            "seeds or data_dir: the nodes that seeds names are in another cluster than the one \
+             that this data_dir is of",
         ),
         DropReason::OtherVersion => Some("the others run another release"),
         DropReason::Removed

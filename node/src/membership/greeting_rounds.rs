@@ -40,7 +40,9 @@ pub(crate) async fn run(this: &Arc<LocalNode>, received: &mut mpsc::Receiver<Rec
             biased;
             Some(received) = received.recv() => {
                 this.note_clock(&received);
-                if received.membership == GreetedMembership::Removed && received.greeting.standing == this.greeting().standing {
+                if received.membership == GreetedMembership::Removed
+                    && received.greeting.standing == this.greeting().standing
+                {
                     this.note_removed();
                 }
             }

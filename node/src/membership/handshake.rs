@@ -128,7 +128,10 @@ impl LocalNode {
                 || received.greeting.rpc != self.info.rpc()
             {
                 let address = received.greeting.rpc;
-                tracing::error!(%address, "another machine has this node's id, so it runs on a copy of this data_dir");
+                tracing::error!(
+                    %address,
+                    "another machine has this node's id, so it runs on a copy of this data_dir"
+                );
                 self.note_duplicate(address);
             }
             return;

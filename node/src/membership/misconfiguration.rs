@@ -50,10 +50,13 @@ impl LocalNode {
         let is_where_known = self.is_where_known(); // if so, the other process has to stop
         let noticed = lock(&self.setup_trouble);
         let now = self.now();
-        let duplicate =
-            noticed.duplicate.filter(|(_, at)| !is_where_known && (now - *at).0 <= CLOCK_WORD_MS_MAX).map(|(address, _)| {
+        let duplicate = noticed
+            .duplicate
+            .filter(|(_, at)| !is_where_known && (now - *at).0 <= CLOCK_WORD_MS_MAX)
+            .map(|(address, _)| {
                 format!(
-                    "data_dir: another node, at {address}, has this node's id {}; give one of them a folder of its own",
+                    "data_dir: another node, at {address}, has this node's id {}; give one of \
+                     them a folder of its own",
                     self.id
                 )
             });
@@ -82,7 +85,8 @@ impl LocalNode {
         let neighbours = lock(&self.greetings);
         let in_another = |(node, greeting): (&NodeId, &NodeGreeting)| match standing(greeting) {
             FoundingState::Founded(cluster) if cluster != wanted => Some(format!(
-                "cluster.id: node {node} is in cluster {cluster}, and this one is to be in {wanted}"
+                "cluster.id: node {node} is in cluster {cluster}, and this one is to be in \
+                 {wanted}"
             )),
             FoundingState::Founded(_)
             | FoundingState::Fresh { .. }

@@ -149,11 +149,20 @@ impl LocalNode {
             let problem = match closed {
                 BlockedPath::Nothing | BlockedPath::Everything => return None,
                 BlockedPath::Gossip => {
-                    format!("{name} answers calls, and its gossip does not arrive: let UDP pass between the gossip_addr of both")
+                    format!(
+                        "{name} answers calls, and its gossip does not arrive: let UDP pass \
+                         between the gossip_addr of both"
+                    )
                 }
-                BlockedPath::CallsThere => format!("{name} gossips, and does not answer calls: let TCP pass to its rpc_addr"),
+                BlockedPath::CallsThere => format!(
+                    "{name} gossips, and does not answer calls: let TCP pass to its rpc_addr"
+                ),
                 BlockedPath::CallsHere => {
-                    format!("{name} answers calls, and none of its own arrives at {}: let TCP pass to it", self.info.rpc())
+                    format!(
+                        "{name} answers calls, and none of its own arrives at {}: let TCP pass to \
+                         it",
+                        self.info.rpc()
+                    )
                 }
             };
             Some((*node, problem))
@@ -278,7 +287,8 @@ fn misfit(this: &LocalNode, seen: &gossip::GossipView) -> Option<String> {
         return Some(misfit);
     }
     Some(format!(
-        "{misfit}. This node founded a cluster by itself, as one does that is started before it is configured: if it holds \
-         nothing, stop it, run `stemedb init --undo`, and start it again"
+        "{misfit}. This node founded a cluster by itself, as one does that is started before it \
+         is configured: if it holds nothing, stop it, run `stemedb init --undo`, and start it \
+         again"
     ))
 }

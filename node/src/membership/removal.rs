@@ -50,8 +50,8 @@ impl LocalNode {
             SalvageState::All => "all that it holds is safe with the others".to_owned(),
         };
         Some(format!(
-            "this node was removed from its cluster, and its id never comes back; {done}: then stop it, and start it with an \
-             empty data folder if it is to join again"
+            "this node was removed from its cluster, and its id never comes back; {done}: then \
+             stop it, and start it with an empty data folder if it is to join again"
         ))
     }
 }

@@ -109,8 +109,8 @@ impl LocalNode {
             .active_version()
             .filter(|active| !self.speaks.speak(*active))?;
         Some(format!(
-            "this node's release speaks version {} of formats and protocol, and version {active} is active in its cluster: run \
-             a release that speaks version {active}",
+            "this node's release speaks version {} of formats and protocol, and version {active} \
+             is active in its cluster: run a release that speaks version {active}",
             self.speaks
         ))
     }
@@ -130,8 +130,8 @@ impl LocalNode {
         let foreign = lock(&self.setup_trouble).foreign;
         let ((min, max), _) = foreign.filter(|(_, at)| self.now() - *at <= REFUSED_MS_MAX)?;
         Some(format!(
-            "this node's release speaks version {} of formats and protocol, and other nodes take versions {min} to {max}: run a \
-             release that speaks version {min}",
+            "this node's release speaks version {} of formats and protocol, and other nodes take \
+             versions {min} to {max}: run a release that speaks version {min}",
             self.speaks
         ))
     }

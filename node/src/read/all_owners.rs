@@ -149,7 +149,9 @@ impl QueryCoordinator {
                     Err(error) => {
                         let input = input_of(node, &error);
                         match error {
-                            AskError::Call(CallError::Refused(why)) => drop(refused.insert(node, why)),
+                            AskError::Call(CallError::Refused(why)) => {
+                                drop(refused.insert(node, why));
+                            }
                             AskError::Own(why) => drop(refused.insert(node, why.to_string())),
                             AskError::Call(_) => {}
                         }

@@ -283,8 +283,10 @@ mod tests {
         };
         prop_oneof![
             2 => (author.clone(), 0..4_u8).prop_map(claim),
-            1 => (author.clone(), back.clone()).prop_map(|(author, back)| WrittenChange::Vote { author, back }),
-            1 => (author, back).prop_map(|(author, back)| WrittenChange::Retraction { author, back }),
+            1 => (author.clone(), back.clone())
+                .prop_map(|(author, back)| WrittenChange::Vote { author, back }),
+            1 => (author, back)
+                .prop_map(|(author, back)| WrittenChange::Retraction { author, back }),
         ]
     }
 
@@ -363,13 +365,22 @@ mod tests {
                     // The first holder has it under its stamp, others perhaps under a later one.
                     let is_first = holders.trailing_zeros() as usize == place;
                     let later = Stamp::new(5_000, 0).unwrap();
-                    record.clone().with_stamp(if *is_late && !is_first { later } else { record.stamp() })
+                    record.clone().with_stamp(if *is_late && !is_first {
+                        later
+                    } else {
+                        record.stamp()
+                    })
                 };
                 of.map(form).collect::<Vec<_>>()
             };
             let nodes = OWNERS.into_iter().chain([OTHER]).enumerate();
-            let mut parts: Vec<_> = nodes.map(|(place, node)| received(node, held(place))).collect();
-            let whole = unite(vec![received(OWNERS[0], all.clone())], 1, REACH, |_| OWNERS.to_vec()).found;
+            let mut parts: Vec<_> = nodes
+                .map(|(place, node)| received(node, held(place)))
+                .collect();
+            let whole = unite(vec![received(OWNERS[0], all.clone())], 1, REACH, |_| {
+                OWNERS.to_vec()
+            })
+            .found;
             prop_assert_eq!(whole[0].claims.len(), all.len());
             prop_assert_eq!(&unite(parts.clone(), 1, REACH, |_| OWNERS.to_vec()).found, &whole);
             parts.reverse();

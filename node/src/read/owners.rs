@@ -155,7 +155,10 @@ impl QueryCoordinator {
                 Some((node, answer)) = calls.next() => match answer {
                     // What is damaged here may be whole elsewhere: only the last owner's answer is
                     // taken as it is.
-                    Ok(answer) if is_damaged(&answer) && self.candidates(home).len() > answers.len() + 1 => {
+                    Ok(answer)
+                        if is_damaged(&answer)
+                            && self.candidates(home).len() > answers.len() + 1 =>
+                    {
                         answers.insert(node, answer);
                         Input::Failed(node)
                     }

@@ -173,16 +173,18 @@ impl ScanError {
             Self::Read(error) => to_client_error(error),
             Self::Abandoned => ReadError::Overloaded,
             Self::TooManyHints => not_ready(format!(
-                "more than {HINTS_READ_MAX} records are kept for other nodes; ask again when they have them, or with \
-                 consistency=one"
+                "more than {HINTS_READ_MAX} records are kept for other nodes; ask again when they \
+                 have them, or with consistency=one"
             )),
             Self::TooManyVectors => not_ready(
-                "the claims of a node have more vectors than it can search; more nodes share them out"
-                    .to_owned(),
+                "the claims of a node have more vectors than it can search; more nodes share them \
+                 out"
+                .to_owned(),
             ),
             Self::LoadingVectors => not_ready("the vectors are being read into memory".to_owned()),
             Self::DamagedHint => not_ready(
-                "a record kept for other nodes is damaged on disk; ask again when they have it, or with consistency=one"
+                "a record kept for other nodes is damaged on disk; ask again when they have it, \
+                 or with consistency=one"
                     .to_owned(),
             ),
         }

@@ -315,7 +315,8 @@ impl LocalReplica {
             now,
         );
         (!knows).then(|| {
-            "was away, and is fetching the sources, retractions and aliases of that time; ask another node, or in some seconds"
+            "was away, and is fetching the sources, retractions and aliases of that time; ask \
+             another node, or in some seconds"
                 .to_owned()
         })
     }

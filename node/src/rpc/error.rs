@@ -29,7 +29,10 @@ pub enum CallError {
     },
     /// The receiver is in another cluster, or in none yet. An address or `cluster.id` is wrong, or
     /// the call came too early.
-    #[error("the receiver is in {}", theirs.map_or_else(|| "no cluster yet".to_owned(), |id| format!("the cluster {id}")))]
+    #[error(
+        "the receiver is in {}",
+        theirs.map_or_else(|| "no cluster yet".to_owned(), |id| format!("the cluster {id}"))
+    )]
     WrongCluster {
         /// The receiver's cluster.
         theirs: Option<ClusterId>,
@@ -48,7 +51,8 @@ pub enum CallError {
     },
     /// The receiver accepts other versions of formats and protocol. Upgrade one of the two nodes.
     #[error(
-        "the receiver takes versions {min} to {max} of the protocol: run a release that speaks one of them"
+        "the receiver takes versions {min} to {max} of the protocol: run a release that speaks \
+         one of them"
     )]
     WrongProtocol {
         /// The oldest version that it accepts.

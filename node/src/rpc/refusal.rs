@@ -24,7 +24,8 @@ pub(super) fn status(refusal: CallRefusal, header: &MessageHeader) -> Status {
             "this node is in another cluster, or in none".to_owned(),
         ),
         CallRefusal::WrongKey => {
-            let text = "wrong cluster key: the file that cluster_key_file names is not the same on both nodes";
+            let text = "wrong cluster key: the file that cluster_key_file names is not the same \
+                        on both nodes";
             (Code::PermissionDenied, text.to_owned())
         }
         CallRefusal::WrongReceiver(node) => (
@@ -34,7 +35,8 @@ pub(super) fn status(refusal: CallRefusal, header: &MessageHeader) -> Status {
         CallRefusal::WrongProtocol(min, max) => (
             Code::Unimplemented,
             format!(
-                "this node takes versions {min} to {max} of the protocol: run a release that speaks one of them"
+                "this node takes versions {min} to {max} of the protocol: run a release that \
+                 speaks one of them"
             ),
         ),
         CallRefusal::Overloaded(ms) => (

@@ -178,7 +178,9 @@ impl Database for SharedDatabase {
         limit: usize,
     ) -> DatabaseFuture<'_, Result<ExportPage, ReadError>> {
         self.read(move |database| {
-            let from = after.map_or(LogPosition::START, |ExportPosition(bits)| LogPosition::from_bits(bits));
+            let from = after.map_or(LogPosition::START, |ExportPosition(bits)| {
+                LogPosition::from_bits(bits)
+            });
             let mut envelopes = Vec::new();
             let mut failed = false;
             let exported = database.reader.export(from, &mut |record| {
@@ -186,20 +188,31 @@ impl Database for SharedDatabase {
                     Some(envelope) => envelopes.push(envelope),
                     None => failed = true,
                 }
-                if failed || envelopes.len() == limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+                if failed || envelopes.len() == limit {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
+                }
             });
             let exported = exported.map_err(|error| to_client_error(&error))?;
             for damage in &exported.damages {
                 tracing::error!(%damage, "a damaged stretch of the log is missing from an export");
             }
             for position in &exported.misnamed {
-                tracing::error!(%position, "a record that does not hash to its id is missing from an export");
+                tracing::error!(
+                    %position,
+                    "a record that does not hash to its id is missing from an export"
+                );
             }
             if failed {
                 return Err(ReadError::Fault);
             }
             let next = (envelopes.len() == limit).then(|| ExportPosition(exported.next.to_bits()));
-            Ok(ExportPage { envelopes, next, damaged: exported.damages.len() + exported.misnamed.len() })
+            Ok(ExportPage {
+                envelopes,
+                next,
+                damaged: exported.damages.len() + exported.misnamed.len(),
+            })
         })
     }
 
@@ -254,7 +267,8 @@ impl Database for SharedDatabase {
 
     fn backup(&self) -> DatabaseFuture<'_, Result<BackupSummary, ChangeError>> {
         Box::pin(async {
-            let why = "this node keeps no backups: set backup.address to a folder on another disk, or to s3://bucket/folder";
+            let why = "this node keeps no backups: set backup.address to a folder on another \
+                       disk, or to s3://bucket/folder";
             let backups = self
                 .0
                 .backups
@@ -493,7 +507,10 @@ impl Database for SharedDatabase {
         if let HttpObservation::Stuck(stuck) = observation {
             let what = stuck.map(|stuck| {
                 let seconds = stuck.as_secs();
-                format!("all places for requests have been taken for {seconds} s, and others are refused")
+                format!(
+                    "all places for requests have been taken for {seconds} s, and others are \
+                     refused"
+                )
             });
             self.0.state.notice(Code::RequestsStuck, what);
         }

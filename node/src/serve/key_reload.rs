@@ -33,8 +33,9 @@ pub enum KeepKeys {
     File(#[from] ClusterKeyError),
     /// The secret for sets is another one. Put the line back.
     #[error(
-        "cluster_key_file: {0} has another `sets` than this node started with, and the cluster key was not changed: put the \
-         line `sets` of the other nodes there, or, if it was changed with `--rotate --sets`, restart this node"
+        "cluster_key_file: {0} has another `sets` than this node started with, and the cluster \
+         key was not changed: put the line `sets` of the other nodes there, or, if it was changed \
+         with `--rotate --sets`, restart this node"
     )]
     Sets(PathBuf),
     /// The node is a cluster by itself.
@@ -75,7 +76,8 @@ impl KeyReload {
             _ if key.fingerprint() == self.sets => also,
             Some(also) if also.fingerprint() == self.sets => {
                 tracing::warn!(
-                    "the secret for sets has changed: restart this node, which then rebuilds its index"
+                    "the secret for sets has changed: restart this node, which then rebuilds its \
+                     index"
                 );
                 Some(key)
             }

@@ -135,21 +135,24 @@ pub enum StartError {
     },
     /// The node belongs to a cluster of several nodes, and was started without its key.
     #[error(
-        "cluster_key_file: the node in this data_dir belongs to a cluster of several nodes; name the file with its key"
+        "cluster_key_file: the node in this data_dir belongs to a cluster of several nodes; name \
+         the file with its key"
     )]
     NeedsKey,
     /// A node with the key of a cluster founds none by itself: it may have lost its disk, while its
     /// cluster still exists.
     #[error(
-        "seeds: this node has a cluster key and belongs to no cluster yet; name nodes of the cluster that it is to join, \
-         or of those that it is to found with (bootstrap_expect). To begin with one node, run `stemedb init` first"
+        "seeds: this node has a cluster key and belongs to no cluster yet; name nodes of the \
+         cluster that it is to join, or of those that it is to found with (bootstrap_expect). To \
+         begin with one node, run `stemedb init` first"
     )]
     NothingToJoin,
     /// The folder of the log is empty, though the node had a log there. Mount its disk, or replace
     /// the node.
     #[error(
-        "wal_dir: {0} is empty, and this node had a log there. Mount its disk and start again. If the disk is lost, replace the node \
-         by a new one (`stemedb node replace`); a node alone comes back from a backup (`stemedb restore`)"
+        "wal_dir: {0} is empty, and this node had a log there. Mount its disk and start again. If \
+         the disk is lost, replace the node by a new one (`stemedb node replace`); a node alone \
+         comes back from a backup (`stemedb restore`)"
     )]
     NoLog(PathBuf),
     /// Two metrics share a name: a fault in this program.

@@ -97,11 +97,19 @@ pub(super) fn log_report(report: &store::OpenReport) {
     let recovery = &report.recovery;
     if recovery.missing().next().is_some() {
         let known = report.lost;
-        tracing::error!(%recovery, known, "a part of the log is gone; its records are fetched from other nodes, and a backup has the rest");
+        tracing::error!(
+            %recovery,
+            known,
+            "a part of the log is gone; \
+             its records are fetched from other nodes, and a backup has the rest"
+        );
     } else if recovery.damages.is_empty() {
         tracing::info!(%recovery, "opened the log");
     } else {
-        tracing::error!(%recovery, "opened the log; damaged parts were copied aside and are not served");
+        tracing::error!(
+            %recovery,
+            "opened the log; damaged parts were copied aside and are not served"
+        );
     }
     if report.checking {
         tracing::info!("comparing the index with the log, since the last stop was not clean");

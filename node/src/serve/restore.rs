@@ -329,7 +329,12 @@ impl RestoredUnion {
         };
         self.restored.damaged += read.damages.iter().filter(is_lost).count() as u64;
         let held = to.reader();
-        let is_new = |record: &StoredRecord| !matches!(held.get(&record.id()), Ok(IdLookup::Found(it)) if it == *record);
+        let is_new = |record: &StoredRecord| {
+            !matches!(
+                held.get(&record.id()),
+                Ok(IdLookup::Found(it)) if it == *record
+            )
+        };
         each_element(
             from,
             self.until,

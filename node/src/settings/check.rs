@@ -22,7 +22,8 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
     let has_seeds = !settings.seeds.0.is_empty();
     match &settings.cluster_key_file {
         None => {
-            let needs_key = "needs cluster_key_file: make a key with `stemedb keygen --cluster` and give every node a copy";
+            let needs_key = "needs cluster_key_file: make a key with `stemedb keygen --cluster` \
+                             and give every node a copy";
             if has_seeds {
                 wrong("seeds", needs_key.to_owned());
             }
@@ -32,7 +33,8 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
         }
         Some(file) => {
             if plain(file).starts_with(plain(&settings.data_dir)) {
-                let reason = "must lie outside data_dir: a node that lost its data must not have lost its cluster with it";
+                let reason = "must lie outside data_dir: a node that lost its data must not have \
+                              lost its cluster with it";
                 wrong("cluster_key_file", reason.to_owned());
             }
             for (key, address) in [
@@ -45,7 +47,8 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
                     && settings.advertise_host.is_none()
                 {
                     let reason = format!(
-                        "listens on {address}, which is no address that others can call: set advertise_host"
+                        "listens on {address}, which is no address that others can call: set \
+                         advertise_host"
                     );
                     wrong(key, reason);
                 }

@@ -115,7 +115,9 @@ impl SettingKind {
             Self::Issuer => {
                 "an address that begins with https://; http:// on this machine alone".to_owned()
             }
-            Self::Grants => "what people may do, like groups=dba: root; email=ann@example.com: read geo://, feed".to_owned(),
+            Self::Grants => "what people may do, like groups=dba: root; email=ann@example.com: \
+                             read geo://, feed"
+                .to_owned(),
             Self::Text => "a text".to_owned(),
         }
     }
@@ -399,7 +401,10 @@ fn show_scaled(number: u64, units: &[(&str, u64)], plain: &str) -> String {
 }
 
 macro_rules! words {
-    ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal;)+ }) => {
+    (
+        $(#[$doc:meta])*
+        $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal;)+ }
+    ) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum $name {

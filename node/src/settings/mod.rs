@@ -55,7 +55,10 @@ pub struct SettingRow {
 }
 
 macro_rules! settings {
-    ($($(#[doc = $doc:literal])+ $field:ident: $type:ty = $default:literal, $key:literal, $kind:expr;)+) => {
+    ($(
+        $(#[doc = $doc:literal])+
+        $field:ident: $type:ty = $default:literal, $key:literal, $kind:expr;
+    )+) => {
         /// Everything that can be set on a node; see the module for where values come from.
         ///
         /// Times are in milliseconds and sizes in bytes. [`Settings::default`] is what a node runs
@@ -127,12 +130,15 @@ settings! {
     /// cluster is founded; `stemedb settings` changes it later.
     replication_factor: u64 = "2", "replication_factor", SettingKind::Count { min: 1, max: 7 };
     /// How long a shutdown waits for requests in flight before it ends them.
-    shutdown_deadline_ms: u64 = "10s", "shutdown_deadline_ms", SettingKind::Millis { min: 0, max: 600_000 };
+    shutdown_deadline_ms: u64 = "10s", "shutdown_deadline_ms",
+        SettingKind::Millis { min: 0, max: 600_000 };
     /// How long a node that is asked to stop goes on serving while `/v1/ready` says 503: as long as
     /// a load balancer in front of it takes to notice.
-    shutdown_notice_ms: u64 = "0", "shutdown_notice_ms", SettingKind::Millis { min: 0, max: 600_000 };
+    shutdown_notice_ms: u64 = "0", "shutdown_notice_ms",
+        SettingKind::Millis { min: 0, max: 600_000 };
     /// How far clocks may differ: a wall clock further off than this makes the node refuse writes.
-    clock_offset_max_ms: u64 = "10s", "clock_offset_max_ms", SettingKind::Millis { min: 100, max: 3_600_000 };
+    clock_offset_max_ms: u64 = "10s", "clock_offset_max_ms",
+        SettingKind::Millis { min: 100, max: 3_600_000 };
     /// Goes on although the wall clock jumped or lies behind the stamps already given. Use it once,
     /// then remove it.
     accept_clock_jump: bool = "false", "accept_clock_jump", SettingKind::Switch;
@@ -140,27 +146,33 @@ settings! {
     /// start.
     index_engine: Engine = "sled", "index.engine", SettingKind::Word(Engine::WORDS);
     /// Memory the index may use for its cache.
-    index_cache_bytes: u64 = "64MiB", "index.cache_bytes", SettingKind::Bytes { min: MIB, max: 1024 * GIB };
+    index_cache_bytes: u64 = "64MiB", "index.cache_bytes",
+        SettingKind::Bytes { min: MIB, max: 1024 * GIB };
     /// The size at which a segment of the claim log is sealed and the next one begun.
-    log_segment_bytes_max: u64 = "64MiB", "log.segment_bytes_max", SettingKind::Bytes { min: MIB, max: GIB };
+    log_segment_bytes_max: u64 = "64MiB", "log.segment_bytes_max",
+        SettingKind::Bytes { min: MIB, max: GIB };
     /// How much must be free on the disks of log and index. With less, other nodes store new
     /// records; if none can, writes get 507.
-    disk_free_bytes_min: u64 = "256MiB", "disk.free_bytes_min", SettingKind::Bytes { min: 0, max: 1 << 50 };
+    disk_free_bytes_min: u64 = "256MiB", "disk.free_bytes_min",
+        SettingKind::Bytes { min: 0, max: 1 << 50 };
     /// How fast the scrubber re-reads the claim log, per second; 0 switches it off.
-    scrub_bytes_per_second: u64 = "2MiB", "scrub.bytes_per_second", SettingKind::Bytes { min: 0, max: 64 * GIB };
+    scrub_bytes_per_second: u64 = "2MiB", "scrub.bytes_per_second",
+        SettingKind::Bytes { min: 0, max: 64 * GIB };
     /// How fast this node fetches records that it lacks, per second. Most of them belong to homes
     /// that it has just been given.
     repair_bytes_per_second: u64 = "16MiB", "repair.bytes_per_second", REPAIR_RATE;
     /// How much of a sealed segment may be garbage, in percent, before it is rewritten; with 100 it
     /// is rewritten only after an erasure.
-    compaction_garbage_percent: u64 = "50", "compaction.garbage_percent", SettingKind::Count { min: 1, max: 100 };
+    compaction_garbage_percent: u64 = "50", "compaction.garbage_percent",
+        SettingKind::Count { min: 1, max: 100 };
     /// Where this node keeps copies of its log: a folder on another disk, or s3://bucket/folder
     /// with the usual AWS_ variables. All nodes of a cluster may share one. Without it there are
     /// none.
     backup_address: String = "", "backup.address", SettingKind::Text;
     /// How often new records are copied there. If all nodes of a cluster are lost at once, the
     /// records since the last copy are lost too.
-    backup_every_ms: u64 = "5s", "backup.every_ms", SettingKind::Millis { min: 100, max: 86_400_000 };
+    backup_every_ms: u64 = "5s", "backup.every_ms",
+        SettingKind::Millis { min: 100, max: 86_400_000 };
     /// For how many days the last backup of each day is kept; the newest backup is kept in any
     /// case.
     backup_keep_days: u64 = "7", "backup.keep_days", SettingKind::Count { min: 0, max: 3_650 };
@@ -168,65 +180,83 @@ settings! {
     write_queue_max: u64 = "8192", "write.queue_max", SettingKind::Count { min: 1, max: 1_000_000 };
     /// How long a write may take before it is answered with 503. The record may still become
     /// durable.
-    write_deadline_ms: u64 = "5s", "write.deadline_ms", SettingKind::Millis { min: 10, max: 600_000 };
+    write_deadline_ms: u64 = "5s", "write.deadline_ms",
+        SettingKind::Millis { min: 10, max: 600_000 };
     /// The longest that an owner may take to sync a write before another node stands in for it;
     /// less where owners are quicker.
-    write_owner_deadline_ms: u64 = "100ms", "write.owner_deadline_ms", SettingKind::Millis { min: 1, max: 60_000 };
+    write_owner_deadline_ms: u64 = "100ms", "write.owner_deadline_ms",
+        SettingKind::Millis { min: 1, max: 60_000 };
     /// How long a read waits for the node that it asked before it asks another one as well.
     read_hedge_ms: u64 = "20ms", "read.hedge_ms", SettingKind::Millis { min: 1, max: 60_000 };
     /// How long a read waits for other nodes at all; then it is answered with 503.
     read_deadline_ms: u64 = "2s", "read.deadline_ms", SettingKind::Millis { min: 10, max: 600_000 };
     /// The most subscribers of `GET /v1/feed` at once; more get 503 with `Retry-After`.
-    feed_readers_max: u64 = "1024", "feed.readers_max", SettingKind::Count { min: 0, max: 1_000_000 };
+    feed_readers_max: u64 = "1024", "feed.readers_max",
+        SettingKind::Count { min: 0, max: 1_000_000 };
     /// Whether this node keeps a text index of its claims, in `search/` below data_dir, for
     /// `stemedb search` and `stemedb list`. It takes a moment after each start.
     search_enabled: bool = "true", "search.enabled", SettingKind::Switch;
     /// How much the audit log (`GET /v1/audit`) may take on disk, in `audit/` below data_dir; a
     /// quarter more is for requests that are no questions. 0 switches it off.
-    audit_bytes_max: u64 = "64MiB", "audit.bytes_max", SettingKind::Bytes { min: 0, max: 1024 * GIB };
+    audit_bytes_max: u64 = "64MiB", "audit.bytes_max",
+        SettingKind::Bytes { min: 0, max: 1024 * GIB };
     /// For how many days entries of the audit log are kept at most.
     audit_keep_days: u64 = "30", "audit.keep_days", SettingKind::Count { min: 1, max: 3_650 };
     /// The id of the cluster that this node must belong to; a node of another cluster does not
     /// start. Without it any cluster will do.
     cluster_id: Option<ClusterId> = "", "cluster.id", SettingKind::Cluster;
     /// The longest body of a request with one envelope.
-    http_body_bytes_max: u64 = "256KiB", "http.body_bytes_max", SettingKind::Bytes { min: KIB, max: GIB };
+    http_body_bytes_max: u64 = "256KiB", "http.body_bytes_max",
+        SettingKind::Bytes { min: KIB, max: GIB };
     /// The longest body of a request with a source.
-    http_source_bytes_max: u64 = "2400KiB", "http.source_bytes_max", SettingKind::Bytes { min: KIB, max: GIB };
+    http_source_bytes_max: u64 = "2400KiB", "http.source_bytes_max",
+        SettingKind::Bytes { min: KIB, max: GIB };
     /// The longest line of `POST /v1/records`, which may hold a source.
-    http_line_bytes_max: u64 = "2400KiB", "http.line_bytes_max", SettingKind::Bytes { min: KIB, max: GIB };
+    http_line_bytes_max: u64 = "2400KiB", "http.line_bytes_max",
+        SettingKind::Bytes { min: KIB, max: GIB };
     /// The most lines of `POST /v1/records` that are verified and written together.
-    http_batch_lines_max: u64 = "512", "http.batch_lines_max", SettingKind::Count { min: 1, max: 100_000 };
+    http_batch_lines_max: u64 = "512", "http.batch_lines_max",
+        SettingKind::Count { min: 1, max: 100_000 };
     /// A batch of `POST /v1/records` is written once its lines have this many bytes.
-    http_batch_bytes_max: u64 = "1MiB", "http.batch_bytes_max", SettingKind::Bytes { min: KIB, max: GIB };
+    http_batch_bytes_max: u64 = "1MiB", "http.batch_bytes_max",
+        SettingKind::Bytes { min: KIB, max: GIB };
     /// How long a batch of `POST /v1/records` that is not full waits for more lines.
-    http_batch_linger_ms: u64 = "2ms", "http.batch_linger_ms", SettingKind::Millis { min: 0, max: 60_000 };
+    http_batch_linger_ms: u64 = "2ms", "http.batch_linger_ms",
+        SettingKind::Millis { min: 0, max: 60_000 };
     /// The most batches of one `POST /v1/records` that are under way at once.
-    http_batches_in_flight_max: u64 = "4", "http.batches_in_flight_max", SettingKind::Count { min: 1, max: 64 };
+    http_batches_in_flight_max: u64 = "4", "http.batches_in_flight_max",
+        SettingKind::Count { min: 1, max: 64 };
     /// How much of the results of one `POST /v1/records` is held back until the whole request has
     /// come. Beyond that the answer begins earlier, and some load balancers then stop sending the
     /// request.
-    http_results_bytes_max: u64 = "64MiB", "http.results_bytes_max", SettingKind::Bytes { min: KIB, max: GIB };
+    http_results_bytes_max: u64 = "64MiB", "http.results_bytes_max",
+        SettingKind::Bytes { min: KIB, max: GIB };
     /// How long a connection of HTTP/1.1 may wait for its next request. Keep it above the idle
     /// timeout of the load balancer in front: if the node closes first, a request that is on its
     /// way is lost.
-    http_idle_ms_max: u64 = "100s", "http.idle_ms_max", SettingKind::Millis { min: 100, max: 3_600_000 };
+    http_idle_ms_max: u64 = "100s", "http.idle_ms_max",
+        SettingKind::Millis { min: 100, max: 3_600_000 };
     /// The most connections at once on each of the two addresses. To make room for a new one, the
     /// connection that was idle for longest is closed.
-    http_connections_max: u64 = "4096", "http.connections_max", SettingKind::Count { min: 1, max: 1_000_000 };
+    http_connections_max: u64 = "4096", "http.connections_max",
+        SettingKind::Count { min: 1, max: 1_000_000 };
     /// The most requests under way at once; more get 503 with `Retry-After`. Health and metrics do
     /// not count, and uploads and exports take half of them at most. Once only a quarter is free, a
     /// body that comes slower than 1 KiB a second is refused, and of several client addresses one
     /// that has a quarter gets no more.
-    http_inflight_requests_max: u64 = "1024", "http.inflight_requests_max", SettingKind::Count { min: 1, max: 1_000_000 };
+    http_inflight_requests_max: u64 = "1024", "http.inflight_requests_max",
+        SettingKind::Count { min: 1, max: 1_000_000 };
     /// How long a request may take until its answer begins; then it gets 503. Streams are not bound
     /// by it.
-    http_request_ms_max: u64 = "30s", "http.request_ms_max", SettingKind::Millis { min: 100, max: 3_600_000 };
+    http_request_ms_max: u64 = "30s", "http.request_ms_max",
+        SettingKind::Millis { min: 100, max: 3_600_000 };
     /// How long a client may pause while it sends a body; then it gets 408.
-    http_body_pause_ms_max: u64 = "30s", "http.body_pause_ms_max", SettingKind::Millis { min: 100, max: 3_600_000 };
+    http_body_pause_ms_max: u64 = "30s", "http.body_pause_ms_max",
+        SettingKind::Millis { min: 100, max: 3_600_000 };
     /// How long a client may take nothing of an answer that is sent to it; then its connection is
     /// closed, since the answer stays in memory.
-    http_answer_pause_ms_max: u64 = "30s", "http.answer_pause_ms_max", SettingKind::Millis { min: 100, max: 3_600_000 };
+    http_answer_pause_ms_max: u64 = "30s", "http.answer_pause_ms_max",
+        SettingKind::Millis { min: 100, max: 3_600_000 };
     /// The certificate of this node for clients and operators, with its chain, in PEM: both
     /// listeners speak only HTTPS then. It is read again at SIGHUP. Without it they speak HTTP.
     http_tls_cert_file: Option<PathBuf> = "", "http.tls_cert_file", SettingKind::Path;
@@ -244,20 +274,23 @@ settings! {
     /// client: in the audit, and wherever clients are told apart by their address.
     http_proxies: String = "", "http.proxies", SettingKind::Networks;
     /// How many questions a page of an answer holds unless the query says otherwise.
-    http_page_default: u64 = "100", "http.page_default", SettingKind::Count { min: 1, max: 100_000 };
+    http_page_default: u64 = "100", "http.page_default",
+        SettingKind::Count { min: 1, max: 100_000 };
     /// The most questions that a query may ask for in one page.
     http_page_max: u64 = "1000", "http.page_max", SettingKind::Count { min: 1, max: 100_000 };
     /// The most bytes of the answer to one question, like `4MiB`; the same on every node. A longer
     /// answer lists its strongest claims, and `meta.more_claims` says where it goes on. 0 sets no
     /// limit, as programs expect that do not read that field.
-    http_answer_bytes_max: u64 = "0", "http.answer_bytes_max", SettingKind::Bytes { min: 0, max: GIB };
+    http_answer_bytes_max: u64 = "0", "http.answer_bytes_max",
+        SettingKind::Bytes { min: 0, max: GIB };
     /// Counts what each client address uses in a cluster without access keys, and answers those
     /// over the next three limits with 429. An address also gets at most a quarter of
     /// `http.inflight_requests_max`. Clients behind a load balancer have its address, unless
     /// `http.proxies` names it. Keys have limits of their own.
     meter_enabled: bool = "false", "meter.enabled", SettingKind::Switch;
     /// The most requests a second of a client address; 0 sets no limit.
-    meter_requests: u64 = "1000", "meter.requests", SettingKind::Count { min: 0, max: 1_000_000_000 };
+    meter_requests: u64 = "1000", "meter.requests",
+        SettingKind::Count { min: 0, max: 1_000_000_000 };
     /// The most bytes a second that a client address sends and gets; 0 sets no limit.
     meter_bytes: u64 = "64MiB", "meter.bytes", SettingKind::Bytes { min: 0, max: 1024 * GIB };
     /// For how long in each second the requests of a client address may be answered, all together;

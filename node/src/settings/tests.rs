@@ -204,21 +204,16 @@ fn variables_of_other_programs_are_ignored() {
 
 #[test]
 fn unknown_names_are_refused_with_the_nearest_known_one() {
-    expect_test::expect![[r#"
-        there is no setting colour (in stemedb.toml); `stemedb config` lists all settings
-        there is no setting index.engin (in stemedb.toml); did you mean index.engine?; `stemedb config` lists all settings
-        there is no setting STEMEDB_DATADIR (from the environment variable STEMEDB_DATADIR); did you mean STEMEDB_DATA_DIR?; `stemedb config` lists all settings"#]]
-    .assert_eq(&refusal("colour = 1\n[index]\nengin = 'sled'", &[("STEMEDB_DATADIR", "x")], &[]));
+    expect_test::expect_file!["snapshots/unknown_names.txt"].assert_eq(&refusal(
+        "colour = 1\n[index]\nengin = 'sled'",
+        &[("STEMEDB_DATADIR", "x")],
+        &[],
+    ));
 }
 
 #[test]
 fn wrong_values_name_setting_source_value_and_what_would_be_accepted() {
-    expect_test::expect![[r#"
-        data_dir cannot be 5 (in stemedb.toml): expected a path
-        index.engine cannot be "rocks" (in stemedb.toml): expected sled or fjall
-        bind_addr cannot be "localhost" (from the environment variable STEMEDB_BIND_ADDR): expected an IP address and a port, like 127.0.0.1:18180 or [::]:18180
-        log.segment_bytes_max cannot be "1GB/s" (from the flag --log-segment-bytes-max): expected a size from 1MiB to 1GiB, like 64MiB"#]]
-    .assert_eq(&refusal(
+    expect_test::expect_file!["snapshots/wrong_values.txt"].assert_eq(&refusal(
         "data_dir = 5\nindex.engine = 'rocks'",
         &[("STEMEDB_BIND_ADDR", "localhost")],
         &[("log.segment_bytes_max", "1GB/s")],
@@ -242,11 +237,11 @@ fn settings_that_contradict_each_other_are_refused_with_the_way_out() {
         cluster.id = '0123456789abcdef0123456789abcdef'
         rpc_addr = '127.0.0.1:18180'
     ";
-    expect_test::expect![[r#"
-        seeds (in stemedb.toml) needs cluster_key_file: make a key with `stemedb keygen --cluster` and give every node a copy
-        cluster.id (in stemedb.toml) needs cluster_key_file: make a key with `stemedb keygen --cluster` and give every node a copy
-        rpc_addr (in stemedb.toml) is 127.0.0.1:18180, where bind_addr listens already"#]]
-    .assert_eq(&refusal(file, &[], &[]));
+    expect_test::expect_file!["snapshots/missing_cluster_key.txt"].assert_eq(&refusal(
+        file,
+        &[],
+        &[],
+    ));
     let file = "
         bootstrap_expect = 3
         data_dir = './data'
@@ -255,13 +250,7 @@ fn settings_that_contradict_each_other_are_refused_with_the_way_out() {
         gossip_addr = '[::]:18183'
         http.tls_cert_file = 'node.crt'
     ";
-    expect_test::expect![[r#"
-        cluster_key_file (in stemedb.toml) must lie outside data_dir: a node that lost its data must not have lost its cluster with it
-        rpc_addr (in stemedb.toml) listens on 0.0.0.0:18182, which is no address that others can call: set advertise_host
-        gossip_addr (in stemedb.toml) listens on [::]:18183, which is no address that others can call: set advertise_host
-        http.tls_cert_file (in stemedb.toml) needs http.tls_key_file: a certificate and its key belong together
-        bootstrap_expect (in stemedb.toml) needs seeds: the nodes that found together must find each other"#]]
-    .assert_eq(&refusal(file, &[], &[]));
+    expect_test::expect_file!["snapshots/contradictions.txt"].assert_eq(&refusal(file, &[], &[]));
 }
 
 #[test]

@@ -79,7 +79,10 @@ fn compact(
                 "compacted a segment"
             );
             for damage in &compacted.damages {
-                tracing::error!(%damage, "a compacted segment is damaged; its records stay known, but are not served");
+                tracing::error!(
+                    %damage,
+                    "a compacted segment is damaged; its records stay known, but are not served"
+                );
             }
         }
         Ok(None) => {}

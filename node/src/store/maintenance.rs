@@ -199,11 +199,18 @@ impl MaintenanceWorker {
                     scrubbed.finished,
                 );
                 for damage in &scrubbed.damages {
-                    tracing::error!(%damage, "the scrubber found damage; the records there are not served");
+                    tracing::error!(
+                        %damage,
+                        "the scrubber found damage; the records there are not served"
+                    );
                 }
                 self.note_unreadable(&scrubbed.damages);
                 for (position, home, id) in &scrubbed.misnamed {
-                    tracing::error!(%position, %id, "the scrubber found a record that does not hash to its id; it is not served");
+                    tracing::error!(
+                        %position,
+                        %id,
+                        "the scrubber found a record that does not hash to its id; it is not served"
+                    );
                     self.state.damaged.note([(*home, *id)]);
                 }
             }

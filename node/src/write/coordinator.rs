@@ -316,7 +316,11 @@ impl WriteCoordinator {
                     let input = replies.take(node, answer);
                     // A failure under an older table does not count: the node was asked again by
                     // the newer one.
-                    if asked_by < epoch && input == Input::Failed(node) { Input::Tick } else { input }
+                    if asked_by < epoch && input == Input::Failed(node) {
+                        Input::Tick
+                    } else {
+                        input
+                    }
                 }
                 () = self.node.sleep_until(machine.wake_at()) => Input::Tick,
             };

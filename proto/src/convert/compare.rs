@@ -811,26 +811,42 @@ mod tests {
     proptest! {
         #[test]
         fn questions_read_back_as_they_were_written(
-            cutoff in laws::stamps(), question in questions(), place in any::<prop::sample::Index>(), byte: u8,
+            cutoff in laws::stamps(),
+            question in questions(),
+            place in any::<prop::sample::Index>(),
+            byte: u8,
         ) {
             let ask = SyncRequest { cutoff, question };
             let mut bytes = ask.clone().into_wire().encode_to_vec();
             prop_assert!(bytes.len() <= MESSAGE_BYTES_MAX);
-            prop_assert_eq!(SyncRequest::from_wire(wire::Ask::decode(bytes.as_slice())?), Ok(ask));
+            prop_assert_eq!(
+                SyncRequest::from_wire(wire::Ask::decode(bytes.as_slice())?),
+                Ok(ask)
+            );
             *place.get_mut(&mut bytes) = byte;
             // Only that it returns is of interest: what is damaged may well be another message.
-            let _: Option<Result<SyncRequest, MalformedMessage>> = wire::Ask::decode(bytes.as_slice()).ok().map(SyncRequest::from_wire);
+            let _: Option<Result<SyncRequest, MalformedMessage>> =
+                wire::Ask::decode(bytes.as_slice())
+                    .ok()
+                    .map(SyncRequest::from_wire);
         }
 
         #[test]
         fn answers_read_back_as_they_were_written(
-            cutoff in laws::stamps(), answer in answers(), place in any::<prop::sample::Index>(), byte: u8,
+            cutoff in laws::stamps(),
+            answer in answers(),
+            place in any::<prop::sample::Index>(),
+            byte: u8,
         ) {
             let mut bytes = answer.clone().into_wire(cutoff).encode_to_vec();
-            prop_assert_eq!(SyncReply::from_wire(wire::Tell::decode(bytes.as_slice())?, cutoff), Ok(answer));
+            prop_assert_eq!(
+                SyncReply::from_wire(wire::Tell::decode(bytes.as_slice())?, cutoff),
+                Ok(answer)
+            );
             *place.get_mut(&mut bytes) = byte;
             let decoded = wire::Tell::decode(bytes.as_slice()).ok();
-            let _: Option<Result<SyncReply, MalformedMessage>> = decoded.map(|wire| SyncReply::from_wire(wire, cutoff));
+            let _: Option<Result<SyncReply, MalformedMessage>> =
+                decoded.map(|wire| SyncReply::from_wire(wire, cutoff));
         }
     }
 

@@ -34,7 +34,8 @@ pub(super) fn holds<M: Message + Clone + Debug + PartialEq>(messages: impl Strat
             *place.get_mut(&mut bytes) = byte;
         }
         // Only that it returns is of interest: what is damaged may well be another message.
-        let _: Option<Result<M, MalformedMessage>> = M::Wire::decode(bytes.as_slice()).ok().map(M::open);
+        let _: Option<Result<M, MalformedMessage>> =
+            M::Wire::decode(bytes.as_slice()).ok().map(M::open);
     });
 }
 

@@ -76,12 +76,13 @@ impl AReadOfAllMissesNothing {
             .into_iter()
             .flatten()
             .filter(|(at, _)| at < began);
-        due.find(|(_, id)| !claims.contains(id)).map_or(Ok(()), |(at, id)| {
-            Err(format!(
-                "node {node}, asked at {began:?} for all of {subject}, answered with {} claims and without {id}, acknowledged at \
-                 {at:?}",
-                claims.len()
-            ))
-        })
+        due.find(|(_, id)| !claims.contains(id))
+            .map_or(Ok(()), |(at, id)| {
+                Err(format!(
+                    "node {node}, asked at {began:?} for all of {subject}, answered with {} \
+                     claims and without {id}, acknowledged at {at:?}",
+                    claims.len()
+                ))
+            })
     }
 }

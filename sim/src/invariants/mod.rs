@@ -76,7 +76,7 @@ pub trait Invariant: std::fmt::Debug {
     ///
     /// The violation that was found.
     fn watch(&mut self, cluster: &SimCluster, news: &[WrittenRecord]) -> InvariantVerdict {
-        let (_, _) = (cluster, news);
+        let _ = (cluster, news);
         Ok(())
     }
 

@@ -92,7 +92,8 @@ impl NobodyDropsWhatOwnersLack {
                 .find(|owner| !cluster.disk(*owner).was_owned_at(&id, at))
             {
                 return Err(format!(
-                    "node {node} dropped {id} at {at:?} with home {home:?}, by epoch {epoch}, before node {owner} had it"
+                    "node {node} dropped {id} at {at:?} with home {home:?}, by epoch {epoch}, \
+                     before node {owner} had it"
                 ));
             }
         }

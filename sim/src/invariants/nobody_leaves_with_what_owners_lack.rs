@@ -112,7 +112,8 @@ fn left_nothing(cluster: &SimCluster, all: &[usize], gone: NodeId) -> InvariantV
                 |owner: &&usize| !cluster.disk(**owner).was_owned_at(&id, cluster.elapsed());
             if let Some(owner) = owners.into_iter().find(lacks) {
                 return Err(format!(
-                    "node {node} was let go with {id} of home {home:?}, which its owner {owner} lacks"
+                    "node {node} was let go with {id} of home {home:?}, which its owner {owner} \
+                     lacks"
                 ));
             }
         }

@@ -125,10 +125,20 @@ impl Invariant for NobodyRulesOnThePast {
         }
         let broken =
             |promise: &&StablePromise| rulings_until(&last, promise.stable_at) != promise.rulings;
-        Ok(self.promises.iter().find(broken).map_or(Ok(()), |StablePromise { by, stable_at, rulings }| {
-            let now = rulings_until(&last, *stable_at);
-            Err(format!("node {by} said that {stable_at} was stable, with {rulings:?}, and in the end it is {now:?}"))
-        }))
+        Ok(self.promises.iter().find(broken).map_or(
+            Ok(()),
+            |StablePromise {
+                 by,
+                 stable_at,
+                 rulings,
+             }| {
+                let now = rulings_until(&last, *stable_at);
+                Err(format!(
+                    "node {by} said that {stable_at} was stable, with {rulings:?}, and in the end \
+                     it is {now:?}"
+                ))
+            },
+        ))
     }
 }
 

@@ -98,7 +98,8 @@ impl NobodyTakesWhatIsNotItsOwn {
             let known = self.known_at(node, since.saturating_sub(SLACK));
             if !self.may_take(id, home, known) {
                 return Err(format!(
-                    "node {node} took {record} as its own at {since:?}, of home {home:?}, which it did not own by epoch {known}"
+                    "node {node} took {record} as its own at {since:?}, of home {home:?}, which \
+                     it did not own by epoch {known}"
                 ));
             }
         }

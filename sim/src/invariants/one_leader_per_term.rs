@@ -120,7 +120,8 @@ impl OneLeaderPerTerm {
                 Entry::Occupied(known) => {
                     let other = known.get().0;
                     return Err(format!(
-                        "{:?} wrote two entries at {index}: see the disks of nodes {other} and {node}",
+                        "{:?} wrote two entries at {index}: see the disks of nodes {other} and \
+                         {node}",
                         entry.under
                     ));
                 }
@@ -129,7 +130,8 @@ impl OneLeaderPerTerm {
                 let (other, known) = *self.committed.entry(*index).or_insert((node, entry.under));
                 if known != entry.under {
                     return Err(format!(
-                        "at {index} node {other} has what {known:?} wrote for committed, node {node} what {:?} wrote",
+                        "at {index} node {other} has what {known:?} wrote for committed, node \
+                         {node} what {:?} wrote",
                         entry.under
                     ));
                 }

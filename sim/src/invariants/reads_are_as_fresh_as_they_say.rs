@@ -124,7 +124,8 @@ impl ReadsAreAsFreshAsTheySay {
                 return Ok(());
             }
             return Err(format!(
-                "node {node}, asked at {began:?} for {subject}, does not say how fresh its answer is"
+                "node {node}, asked at {began:?} for {subject}, does not say how fresh its answer \
+                 is"
             ));
         };
         let due = self
@@ -136,8 +137,8 @@ impl ReadsAreAsFreshAsTheySay {
         match due.clone().find(|(_, id)| !claims.contains(id)) {
             None => Ok(()),
             Some((at, id)) => Err(format!(
-                "node {node}, asked at {began:?} for {subject}, answered with {} claims, at most {freshness:?} old, and \
-                 without {id}, acknowledged at {at:?}",
+                "node {node}, asked at {began:?} for {subject}, answered with {} claims, at most \
+                 {freshness:?} old, and without {id}, acknowledged at {at:?}",
                 claims.len()
             )),
         }

@@ -274,7 +274,8 @@ impl WhatIsStableStays {
             .find_map(|(other, held)| Some((other, held.symmetric_difference(&elements).next()?)));
         if let Some((other, element)) = odd {
             return Err(format!(
-                "nodes {one} and {other} differ in home {home} at or below {stable_at}, which is stable: {element:?}"
+                "nodes {one} and {other} differ in home {home} at or below {stable_at}, which is \
+                 stable: {element:?}"
             ));
         }
         self.held.push(StableHolding {
@@ -297,7 +298,8 @@ impl WhatIsStableStays {
             for (node, now) in held_by_readers(&run.cluster, &run.staying(), *home, *stable_at)? {
                 if let Some(element) = now.symmetric_difference(elements).next() {
                     return Err(format!(
-                        "home {home} was stable at {stable_at}, as was said until {at:?}, and node {node} holds it otherwise: {element:?}"
+                        "home {home} was stable at {stable_at}, as was said until {at:?}, and \
+                         node {node} holds it otherwise: {element:?}"
                     ));
                 }
             }
@@ -354,7 +356,8 @@ fn asked_again(
                     Ok(())
                 } else {
                     Err(format!(
-                        "node {by} answered {path} at {at:?}, stable at {stable_at}, with {before}, and node {node} in the end with {now}"
+                        "node {by} answered {path} at {at:?}, stable at {stable_at}, with \
+                         {before}, and node {node} in the end with {now}"
                     ))
                 });
             }

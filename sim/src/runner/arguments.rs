@@ -14,7 +14,12 @@ use std::thread::available_parallelism;
 pub(super) struct SimArguments {
     /// Which scenario; may be given several times. Without it: all but those that take minutes a
     /// seed.
-    #[arg(long = "scenario", value_name = "NAME", value_parser = names(), hide_possible_values = true)]
+    #[arg(
+        long = "scenario",
+        value_name = "NAME",
+        value_parser = names(),
+        hide_possible_values = true
+    )]
     names: Vec<String>,
     /// Which seeds: one, or a range whose end is not in it.
     #[arg(long, value_name = "SEEDS", default_value = "0..20")]

@@ -105,7 +105,10 @@ impl ScenarioReport {
         ]);
         table.add_row([
             "writes",
-            &format!("{writes} begun, {acknowledged} acknowledged, {given_up} given up after four attempts"),
+            &format!(
+                "{writes} begun, {acknowledged} acknowledged, {given_up} given up after four \
+                 attempts"
+            ),
         ]);
         table.add_row(["RPO", &format!("{lost} acknowledged records lost")]);
         for (name, times) in [
@@ -153,7 +156,9 @@ impl ScenarioReport {
         let failures = self
             .failures
             .iter()
-            .map(|(seed, what)| json!({ "seed": seed, "failure": what, "replay": replay(self.scenario, *seed) }));
+            .map(|(seed, what)| {
+                json!({ "seed": seed, "failure": what, "replay": replay(self.scenario, *seed) })
+            });
         json!({
             "scenario": self.scenario.name,
             "seeds": self.seeds,

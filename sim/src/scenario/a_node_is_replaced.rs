@@ -14,7 +14,8 @@ use crate::run::{RunFailure, SimRun};
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "a_node_is_replaced",
-    about: "a fourth node replaces one that lost its disk, and another fails and comes back meanwhile",
+    about: "a fourth node replaces one that lost its disk, and another fails and comes back \
+            meanwhile",
     shape: || ClusterShape {
         nodes: 4,
         founders: 3,

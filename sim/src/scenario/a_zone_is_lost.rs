@@ -21,7 +21,8 @@ const AWAY_MIN: Duration = Duration::from_secs(3);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "a_zone_is_lost",
-    about: "one of three zones fails with its nodes and comes back, and a node moves to another zone",
+    about: "one of three zones fails with its nodes and comes back, and a node moves to another \
+            zone",
     shape: || ClusterShape {
         nodes: ZONES.len(),
         settings: |settings, node| {

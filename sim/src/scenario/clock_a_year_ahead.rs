@@ -16,7 +16,8 @@ const YEAR_MS: i64 = 365 * 24 * 3_600_000;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "clock_a_year_ahead",
-    about: "a node of three starts with its clock a year ahead and accepted, meets the others, and is taken away",
+    about: "a node of three starts with its clock a year ahead and accepted, meets the others, \
+            and is taken away",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(60),

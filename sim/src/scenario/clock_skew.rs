@@ -18,7 +18,8 @@ const FAR_MS: [i64; 5] = [2_000, 8_000, 60_000, 300_000, 365 * 24 * 3_600_000];
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "clock_skew",
-    about: "the wall clock of a random node of three jumps by seconds, minutes or a year, ahead or back",
+    about: "the wall clock of a random node of three jumps by seconds, minutes or a year, ahead \
+            or back",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(60),

@@ -26,7 +26,8 @@ const STEP: Duration = Duration::from_millis(10);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "clocks_drift",
-    about: "the clocks of three nodes drift apart for an hour and are corrected in small steps; no write is refused",
+    about: "the clocks of three nodes drift apart for an hour and are corrected in small steps; \
+            no write is refused",
     shape,
     faults,
     liveness_max: Duration::from_secs(60),

@@ -20,7 +20,8 @@ const UNNOTICED: &str = "clients notice nothing of a rotation of the cluster key
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "cluster_key_rotates_with_a_node_away",
-    about: "the cluster key is rotated under load, which clients do not notice, and again with a node down",
+    about: "the cluster key is rotated under load, which clients do not notice, and again with a \
+            node down",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(60),

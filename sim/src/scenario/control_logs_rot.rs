@@ -22,7 +22,8 @@ const NOTICED_MAX: Duration = Duration::from_secs(20);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "control_logs_rot",
-    about: "two of five nodes have damaged control logs when they start, keep their records, and are replaced",
+    about: "two of five nodes have damaged control logs when they start, keep their records, and \
+            are replaced",
     shape: || ClusterShape {
         nodes: 7,
         founders: 5,

@@ -12,7 +12,8 @@ use std::time::Duration;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "erased_while_an_owner_is_away",
-    about: "records are erased while nodes are down, cut off or restart, and are gone everywhere afterwards",
+    about: "records are erased while nodes are down, cut off or restart, and are gone everywhere \
+            afterwards",
     shape: three_nodes,
     faults,
     liveness_max: LIVENESS_MAX,

@@ -18,7 +18,8 @@ const FRESH: usize = 4;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "every_change_crossed",
-    about: "each change combined with a crash or a cut of each node, or a second change, at each step: 176 seeds cover all",
+    about: "each change combined with a crash or a cut of each node, or a second change, at each \
+            step: 176 seeds cover all",
     shape: || ClusterShape {
         nodes: 5,
         founders: FOUNDERS,

@@ -28,7 +28,8 @@ const ASKED_WITHIN: Duration = Duration::from_secs(6);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "every_repair_crossed",
-    about: "a repair combined with a crash, a cut or another owner at each of its requests: 28 seeds cover all",
+    about: "a repair combined with a crash, a cut or another owner at each of its requests: 28 \
+            seeds cover all",
     shape: three_nodes,
     faults,
     liveness_max: LIVENESS_MAX,

@@ -21,7 +21,8 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "everything_within_two_seconds",
-    about: "one node of five is cut off, three are killed and the first is removed, all within two seconds",
+    about: "one node of five is cut off, three are killed and the first is removed, all within \
+            two seconds",
     shape,
     faults,
     liveness_max: LIVENESS_MAX,

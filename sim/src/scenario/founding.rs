@@ -19,7 +19,8 @@ const ROUNDS: u32 = 6;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "founding",
-    about: "five fresh nodes each expect three founders; changing groups of three reach each other, while power fails",
+    about: "five fresh nodes each expect three founders; changing groups of three reach each \
+            other, while power fails",
     shape,
     faults,
     liveness_max: Duration::from_secs(30),

@@ -16,7 +16,8 @@ const BLOCKED: Duration = Duration::from_secs(20);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "gossip_is_blocked",
-    about: "a firewall blocks the gossip of one node of three, but not its calls; no read through it misses a write",
+    about: "a firewall blocks the gossip of one node of three, but not its calls; no read through \
+            it misses a write",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(60),

@@ -20,7 +20,8 @@ const IMPORTED: usize = 200;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "late_hints",
-    about: "hints arrive after both owners have closed a later time, and old records are sent once more",
+    about: "hints arrive after both owners have closed a later time, and old records are sent \
+            once more",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(60),

@@ -17,7 +17,8 @@ use serde_json::json;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "one_grows_to_five",
-    about: "one node with data grows to three, then to five, and one node fails and comes back each time",
+    about: "one node with data grows to three, then to five, and one node fails and comes back \
+            each time",
     shape: || ClusterShape {
         nodes: 5,
         founders: 1,

@@ -16,7 +16,8 @@ const TIMES: u32 = 3;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "repair_is_interrupted",
-    about: "a node that catches up, or one that sends it records, fails in the middle of the repair",
+    about: "a node that catches up, or one that sends it records, fails in the middle of the \
+            repair",
     shape: || ClusterShape {
         settings: |settings, _| settings.repair_bytes_per_second = BYTES_PER_SECOND,
         ..super::three_nodes()

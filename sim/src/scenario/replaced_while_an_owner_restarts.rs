@@ -14,7 +14,8 @@ const RESTARTS: usize = 3;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "replaced_while_an_owner_restarts",
-    about: "a lost node is replaced, and the nodes that hold the last copies are restarted meanwhile",
+    about: "a lost node is replaced, and the nodes that hold the last copies are restarted \
+            meanwhile",
     shape: || ClusterShape {
         nodes: 4,
         founders: 3,

@@ -20,7 +20,8 @@ const FACTORS: [u8; 2] = [3, 2];
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "replication_factor_changes",
-    about: "the replication factor goes from two to three and back on three nodes, some of which are killed or cut off",
+    about: "the replication factor goes from two to three and back on three nodes, some of which \
+            are killed or cut off",
     shape: three_nodes,
     faults,
     liveness_max: LIVENESS_MAX,

@@ -13,7 +13,8 @@ const LATE_MAX: Duration = Duration::from_secs(15);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "replication_factor_of_five",
-    about: "the replication factor goes from two to three and back on five nodes, some of which are killed or cut off",
+    about: "the replication factor goes from two to three and back on five nodes, some of which \
+            are killed or cut off",
     shape: || ClusterShape {
         nodes: 5,
         ..ClusterShape::default()

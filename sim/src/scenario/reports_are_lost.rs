@@ -18,7 +18,8 @@ const EVERY: Duration = Duration::from_millis(100);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "reports_are_lost",
-    about: "for 15 s all status reports between nodes are lost, and all other calls work; no write is refused",
+    about: "for 15 s all status reports between nodes are lost, and all other calls work; no \
+            write is refused",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(60),

@@ -12,7 +12,8 @@ use crate::run::{RunFailure, SimRun};
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "restored_after_an_erasure",
-    about: "a record is erased while a node is away, and is not in a cluster that is restored from an older copy of that node",
+    about: "a record is erased while a node is away, and is not in a cluster that is restored \
+            from an older copy of that node",
     shape: || ClusterShape {
         nodes: 4,
         founders: 3,

@@ -29,7 +29,8 @@ const AGENT: &str = "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b5
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "rulings_while_leaders_die",
-    about: "a curator is dismissed and appointed while the leader dies, or while the node that was asked is cut off",
+    about: "a curator is dismissed and appointed while the leader dies, or while the node that \
+            was asked is cut off",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(30),

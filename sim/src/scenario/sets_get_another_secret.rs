@@ -12,7 +12,8 @@ use std::time::Duration;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "sets_get_another_secret",
-    about: "the set key changes under load, so each node rebuilds its index, and a node is down for a while afterwards",
+    about: "the set key changes under load, so each node rebuilds its index, and a node is down \
+            for a while afterwards",
     shape: three_nodes,
     faults,
     liveness_max: LIVENESS_MAX,

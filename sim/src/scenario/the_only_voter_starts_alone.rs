@@ -13,7 +13,8 @@ use serde_json::json;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "the_only_voter_starts_alone",
-    about: "one of two nodes is lost and the other is restarted, then a third node replaces the lost one",
+    about: "one of two nodes is lost and the other is restarted, then a third node replaces the \
+            lost one",
     shape: || ClusterShape {
         nodes: 3,
         founders: 1,

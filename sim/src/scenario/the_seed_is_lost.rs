@@ -17,7 +17,8 @@ const FOUND_MAX: Duration = Duration::from_secs(15);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "the_seed_is_lost",
-    about: "three nodes lose power; the only seed of all of them stays away, and the other two find each other",
+    about: "three nodes lose power; the only seed of all of them stays away, and the other two \
+            find each other",
     shape,
     faults,
     liveness_max: Duration::from_secs(60),

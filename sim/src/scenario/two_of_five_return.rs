@@ -18,7 +18,8 @@ const LISTENS_MAX: Duration = Duration::from_secs(10);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "two_of_five_return",
-    about: "two random nodes of five are down, come back together, and all owners are read from at once",
+    about: "two random nodes of five are down, come back together, and all owners are read from \
+            at once",
     shape,
     faults,
     liveness_max: Duration::from_secs(30),

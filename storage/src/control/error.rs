@@ -18,7 +18,8 @@ pub enum ControlLogError {
     /// What was acknowledged is not there any more, so this node might vote twice. Have another one
     /// take its place.
     #[error(
-        "{file} of the control log is damaged at byte {at}, so this node may have forgotten how it voted"
+        "{file} of the control log is damaged at byte {at}, so this node may have forgotten how \
+         it voted"
     )]
     Damaged {
         /// The file.

@@ -541,7 +541,8 @@ fn call() -> impl Strategy<Value = ControlCall> {
     prop_oneof![
         3 => any::<u8>().prop_map(ControlCall::Vote),
         2 => any::<u8>().prop_map(ControlCall::Committed),
-        5 => (1..5_u64, prop_oneof![0..200_usize, 400..3_000_usize]).prop_map(|(count, bytes)| ControlCall::Append(count, bytes)),
+        5 => (1..5_u64, prop_oneof![0..200_usize, 400..3_000_usize])
+            .prop_map(|(count, bytes)| ControlCall::Append(count, bytes)),
         1 => (0..4_u64).prop_map(ControlCall::Truncate),
         1 => (0..4_u64).prop_map(ControlCall::Snapshot),
         1 => Just(ControlCall::Purge),
@@ -549,7 +550,11 @@ fn call() -> impl Strategy<Value = ControlCall> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, cases: 64, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        failure_persistence: None,
+        cases: 64,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn nothing_acknowledged_is_ever_missing(

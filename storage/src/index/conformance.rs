@@ -164,7 +164,10 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(8))]
 
     #[test]
-    fn every_engine_is_an_ordered_map(batches in prop::collection::vec(changes(), 1..12), reopen_at in 0usize..12) {
+    fn every_engine_is_an_ordered_map(
+        batches in prop::collection::vec(changes(), 1..12),
+        reopen_at in 0usize..12,
+    ) {
         for engine in IndexEngine::ALL {
             let dir = tempfile::tempdir().unwrap();
             let mut index = engine.open(dir.path(), &SMALL).unwrap();

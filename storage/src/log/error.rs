@@ -38,7 +38,8 @@ pub enum LogError {
     /// The log was raised to a version of the formats that this node does not speak. Run a release
     /// that speaks it.
     #[error(
-        "the log is of version {version}, which this release does not speak: run a release that speaks version {version}"
+        "the log is of version {version}, which this release does not speak: run a release that \
+         speaks version {version}"
     )]
     Later {
         /// Its version.
@@ -61,8 +62,8 @@ pub enum LogError {
     /// No manifest and no segment says of which store the log is. Fetch everything from other
     /// nodes, or from a backup.
     #[error(
-        "nothing in the log can be read that says which node it is of: replace the node by a new one (`stemedb node replace`), or \
-         restore it from a backup (`stemedb restore`)"
+        "nothing in the log can be read that says which node it is of: replace the node by a new \
+         one (`stemedb node replace`), or restore it from a backup (`stemedb restore`)"
     )]
     Unnamed,
     /// The settings contradict the format.

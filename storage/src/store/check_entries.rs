@@ -158,7 +158,10 @@ impl IndexCheck<'_> {
         let frame = owned.frame();
         let is_record =
             matches!(frame, Frame::Record(record) if record.id == *id && record.home == entry.home);
-        let is_erased = matches!(frame, Frame::Erased { id: erased, home, .. } if erased == *id && home == entry.home);
+        let is_erased = matches!(
+            frame,
+            Frame::Erased { id: erased, home, .. } if erased == *id && home == entry.home
+        );
         let is_there = if entry.erased { is_erased } else { is_record };
         Ok(is_there || !self.log.vouches_for(entry.position)?)
     }

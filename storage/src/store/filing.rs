@@ -94,7 +94,11 @@ impl IndexChanges<'_> {
         entry: &IdEntry,
     ) -> Result<[u8; 32], ReadError> {
         let Some(stored) = StoredRecord::new(record, entry.stamp) else {
-            tracing::error!(%position, id = %record.id, "the archive of a record is not well-formed; it is not indexed");
+            tracing::error!(
+                %position,
+                id = %record.id,
+                "the archive of a record is not well-formed; it is not indexed"
+            );
             return Ok(UNREADABLE);
         };
         let filing = RecordFiling::of(&stored);

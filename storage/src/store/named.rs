@@ -112,10 +112,17 @@ mod tests {
             asked in prop::collection::btree_set((1_u32..4, 0_u32..200_000), 0..200),
         ) {
             // Frames begin so far apart at least.
-            let position = |(segment, at): &(u32, u32)| LogPosition { segment: *segment, at: at * BYTES_A_BIT + at % BYTES_A_BIT };
+            let position = |(segment, at): &(u32, u32)| LogPosition {
+                segment: *segment,
+                at: at * BYTES_A_BIT + at % BYTES_A_BIT,
+            };
             let named = NamedRecords::default();
             seen.iter().for_each(|place| named.insert(position(place)));
-            let known: BTreeSet<_> = seen.union(&asked).filter(|place| named.contains(position(place))).copied().collect();
+            let known: BTreeSet<_> = seen
+                .union(&asked)
+                .filter(|place| named.contains(position(place)))
+                .copied()
+                .collect();
             prop_assert_eq!(known, seen);
         }
     }

@@ -106,7 +106,11 @@ impl Store {
             .as_ref()
             .filter(|reason| !matches!(reason, RebuildReason::NoIndex))
         {
-            tracing::warn!(%reason, state = ?shared.state(), "the index was set aside and is rebuilt from the log");
+            tracing::warn!(
+                %reason,
+                state = ?shared.state(),
+                "the index was set aside and is rebuilt from the log"
+            );
         }
         let checking = shared.checking();
         let report = OpenReport {

@@ -275,33 +275,42 @@ mod tests {
     }
 
     proptest! {
-            #[test]
-            fn nothing_is_ever_added_at_or_below_a_time_that_was_handed_out(events in prop::collection::vec(event(), 1..80)) {
-                let clock = HybridClock::restore(Stamp::ZERO, Stamp::ZERO, 10_000);
-                let mut world = StampWorld {
-                    wall_ms: START_MS,
-                    moment: ReadTimestamp::new(clock.ceiling()),
-                    clock,
-                    durable_ceiling: Stamp::ZERO,
-                    visible: Vec::new(),
-                    in_flight: None,
-                    poisoned: Vec::new(),
-                    stopped: false,
-                    asked: Vec::new(),
-                };
-                for event in events {
-                    world.step(&event);
-                    for (as_of, seen) in &world.asked {
-                        prop_assert_eq!(world.up_to(*as_of), *seen, "as of {}, after {:?}", as_of, event);
-                    }
-                    let shown = matches!(event, StampEvent::Show | StampEvent::Restart { .. }) && world.in_flight.is_none();
-                    if shown {
-    let now = world.moment.now(world.wall_ms);
-                        prop_assert_eq!(world.up_to(now), world.visible.len(), "all of it is seen");
-                    }
+        #[test]
+        fn nothing_is_ever_added_at_or_below_a_time_that_was_handed_out(
+            events in prop::collection::vec(event(), 1..80),
+        ) {
+            let clock = HybridClock::restore(Stamp::ZERO, Stamp::ZERO, 10_000);
+            let mut world = StampWorld {
+                wall_ms: START_MS,
+                moment: ReadTimestamp::new(clock.ceiling()),
+                clock,
+                durable_ceiling: Stamp::ZERO,
+                visible: Vec::new(),
+                in_flight: None,
+                poisoned: Vec::new(),
+                stopped: false,
+                asked: Vec::new(),
+            };
+            for event in events {
+                world.step(&event);
+                for (as_of, seen) in &world.asked {
+                    prop_assert_eq!(
+                        world.up_to(*as_of),
+                        *seen,
+                        "as of {}, after {:?}",
+                        as_of,
+                        event
+                    );
+                }
+                let shown = matches!(event, StampEvent::Show | StampEvent::Restart { .. })
+                    && world.in_flight.is_none();
+                if shown {
+                    let now = world.moment.now(world.wall_ms);
+                    prop_assert_eq!(world.up_to(now), world.visible.len(), "all of it is seen");
                 }
             }
         }
+    }
 
     #[test]
     fn stamps_of_a_failed_write_do_not_advance_the_query_time() {

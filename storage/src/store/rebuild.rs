@@ -91,7 +91,11 @@ impl SharedStore {
         self.publish(&ran.summary);
         self.watches.touch(ran.concerned);
         if ran.summary.postings >= end {
-            tracing::info!(records = ran.summary.counts.records(), %end, "the index reflects the whole log");
+            tracing::info!(
+                records = ran.summary.counts.records(),
+                %end,
+                "the index reflects the whole log"
+            );
         }
         Ok(ran.frames)
     }

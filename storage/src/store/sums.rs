@@ -651,7 +651,9 @@ mod tests {
             for (n, (number, ms, leaf, goes)) in elements.into_iter().enumerate() {
                 if n == reload {
                     let sums = all_sums(world.index.as_ref()).unwrap();
-                    world.sums.load(sums, BTreeMap::new(), BTreeMap::new(), Stamp::ZERO);
+                    world
+                        .sums
+                        .load(sums, BTreeMap::new(), BTreeMap::new(), Stamp::ZERO);
                 }
                 let stamp = at(ms);
                 let leaf = SetLeaf([leaf; 16]);
@@ -663,19 +665,31 @@ mod tests {
                     change.note(&KEY, element(number, stamp, leaf, false));
                 }
                 world.apply(change);
-                let ends = |ms: &u64| [at(*ms), end_of(START + ms / 1_000), hour_of(at(*ms)).last()];
+                let ends =
+                    |ms: &u64| [at(*ms), end_of(START + ms / 1_000), hour_of(at(*ms)).last()];
                 for cutoff in cutoffs.iter().flat_map(ends).chain([Stamp::MAX]) {
                     for number in 0..2 {
-                        prop_assert_eq!(world.root(number, cutoff, &there), sum(&there, number, |stamp| stamp <= cutoff));
+                        prop_assert_eq!(
+                            world.root(number, cutoff, &there),
+                            sum(&there, number, |stamp| stamp <= cutoff)
+                        );
                     }
                 }
             }
             for number in 0..2 {
-                let hours: BTreeSet<TimeSpan> =
-                    there.iter().filter(|(at, ..)| *at == number).map(|(_, stamp, _)| hour_of(*stamp)).collect();
-                let sums = hours.iter().map(|hour| (*hour, sum(&there, number, |stamp| hour_of(stamp) == *hour)));
+                let hours: BTreeSet<TimeSpan> = there
+                    .iter()
+                    .filter(|(at, ..)| *at == number)
+                    .map(|(_, stamp, _)| hour_of(*stamp))
+                    .collect();
+                let sums = hours
+                    .iter()
+                    .map(|hour| (*hour, sum(&there, number, |stamp| hour_of(stamp) == *hour)));
                 let sums: BTreeMap<_, _> = sums.collect();
-                prop_assert_eq!(&stored_hours(world.index.as_ref(), home(number)).unwrap(), &sums);
+                prop_assert_eq!(
+                    &stored_hours(world.index.as_ref(), home(number)).unwrap(),
+                    &sums
+                );
                 prop_assert!(world.sums.hours(home(number)).are_of(&sums));
             }
         }

@@ -170,7 +170,10 @@ fn a_new_key_has_a_name_and_scopes() {
         person: None,
         expires_at: Some(7),
     };
-    let text = r#"{"scopes":["read geo://","feed"],"name":"team a","limits":{"bytes":65536,"requests":200},"expires_at":7}"#;
+    let text = concat!(
+        r#"{"scopes":["read geo://","feed"],"name":"team a","#,
+        r#""limits":{"bytes":65536,"requests":200},"expires_at":7}"#,
+    );
     assert_eq!(parse(text), Ok(new));
     for (text, code, field) in [
         (r#"{"name":"a"}"#, RefusalCode::MissingField, "scopes"),

@@ -29,14 +29,24 @@ pub fn openapi() -> OpenApi {
 #[openapi(
     info(
         title = "StemeDB",
-        description = "Signed claims in, resolved answers out. Errors are RFC 9457 problem details with a stable `code`.",
+        description = "Signed claims in, resolved answers out. \
+                       Errors are RFC 9457 problem details with a stable `code`.",
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
     components(schemas(Problem, LineResult)),
     tags(
-        (name = "write", description = "Records in. Each author signs the text `stemedb-v1-sign:` and the 32 bytes of the id with Ed25519; the id is the BLAKE3 of the canonical JSON (RFC 8785) without `signatures`. The example of `POST /v1/assert` is signed, and can be sent as it is."),
+        (
+            name = "write",
+            description = "Records in. Each author signs the text `stemedb-v1-sign:` and the 32 \
+                           bytes of the id with Ed25519; the id is the BLAKE3 of the canonical \
+                           JSON (RFC 8785) without `signatures`. The example of \
+                           `POST /v1/assert` is signed, and can be sent as it is."
+        ),
         (name = "read", description = "Answers out."),
-        (name = "probe", description = "For load balancers, Prometheus and readers of this document."),
+        (
+            name = "probe",
+            description = "For load balancers, Prometheus and readers of this document."
+        ),
         (name = "admin", description = "For operators, on a listener of their own."),
     ),
 )]
@@ -68,7 +78,10 @@ macro_rules! problems {
 
         impl IntoResponses for $name {
             fn responses() -> BTreeMap<String, RefOr<Response>> {
-                [401, 403, $($status),*].into_iter().map(|status| (status.to_string(), problem(status).into())).collect()
+                [401, 403, $($status),*]
+                    .into_iter()
+                    .map(|status| (status.to_string(), problem(status).into()))
+                    .collect()
             }
         }
     )*};
@@ -127,7 +140,8 @@ impl IntoResponses for ProbeProblems {
 fn problem(status: u16) -> Response {
     let what = match status {
         400 => {
-            "The request is not well-formed: not JSON, a key twice, a parameter that is not known or not well spelt."
+            "The request is not well-formed: not JSON, a key twice, a parameter that is not known \
+             or not well spelt."
         }
         401 => "The cluster has keys, and the request has none that counts.",
         403 => "The key does not allow that.",
@@ -141,7 +155,8 @@ fn problem(status: u16) -> Response {
         429 => "The client used more than it may. `Retry-After` says when to try again.",
         500 => "A fault of the node.",
         503 => {
-            "Not now: not ready, overloaded, or too few copies in time. `Retry-After` says when to try again."
+            "Not now: not ready, overloaded, or too few copies in time. `Retry-After` says when to \
+             try again."
         }
         507 => "The disk is full, or the key has stored all that it may.",
         _ => "Something went wrong.",

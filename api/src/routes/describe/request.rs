@@ -53,7 +53,8 @@ pub(crate) struct StreamParameters {
         "signatures": [
             {
                 "agent_id": "8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c",
-                "signature": "57582a6fd8bf5133c2f86f77c2627798bc956435ef4c60d152d670eb9714dbab6aa5525c5626064494a80ffa6230438354a0b17cea9e87eab2d6939a368c3a0c"
+                "signature": "57582a6fd8bf5133c2f86f77c2627798bc956435ef4c60d152d670eb9714dbab\
+                              6aa5525c5626064494a80ffa6230438354a0b17cea9e87eab2d6939a368c3a0c"
             }
         ],
         "source_class": "expert",

@@ -138,9 +138,9 @@ pub(super) fn unreached(address: Option<&str>) -> Vec<DoctorCheck> {
         points_max: 20,
         verdict: CheckVerdict::Poor,
         finding: format!("does not answer at {at}"),
-        remedy:
-            "start it, or open its client port to this machine: docs/runbooks/server-wont-start.md"
-                .into(),
+        remedy: "start it, or open its client port to this machine: \
+                 docs/runbooks/server-wont-start.md"
+            .into(),
     }]
 }
 
@@ -163,15 +163,23 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
             name: "ready".into(),
             points_max: 20,
             verdict: holds(is_ready),
-            finding: if is_ready { "takes traffic" } else { "does not take traffic" }.to_owned(),
-            remedy: "`stemedb status` names the part that is not ready: docs/runbooks/server-wont-start.md".into(),
+            finding: if is_ready {
+                "takes traffic"
+            } else {
+                "does not take traffic"
+            }
+            .to_owned(),
+            remedy: "`stemedb status` names the part that is not ready: \
+                     docs/runbooks/server-wont-start.md"
+                .into(),
         },
         DoctorCheck {
             name: "disk".into(),
             points_max: 15,
             verdict: disk,
             finding: free,
-            remedy: "a larger disk, or another node to take a share: docs/runbooks/disk-full.md".into(),
+            remedy: "a larger disk, or another node to take a share: docs/runbooks/disk-full.md"
+                .into(),
         },
         DoctorCheck {
             name: "fsync".into(),
@@ -181,21 +189,32 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
                 || "too few writes yet to tell".to_owned(),
                 |p99| format!("99 in 100 take {} at most", span(p99)),
             ),
-            remedy: "a faster disk, or one that nobody else writes to: every write waits for it".into(),
+            remedy: "a faster disk, or one that nobody else writes to: every write waits for it"
+                .into(),
         },
         DoctorCheck {
             name: "clock".into(),
             points_max: 10,
             verdict: told(clock, 0.1, 1.0),
-            finding: clock.map_or_else(|| "no other clock was heard".to_owned(), |off| format!("{} off", span(off))),
+            finding: clock.map_or_else(
+                || "no other clock was heard".to_owned(),
+                |off| format!("{} off", span(off)),
+            ),
             remedy: "run chrony or another NTP client; at 10 s the node refuses writes".into(),
         },
         DoctorCheck {
             name: "open files".into(),
             points_max: 5,
-            verdict: files_max.map_or(CheckVerdict::Unknown, |most| at_most(-most, -16_384.0, -4_096.0)),
-            finding: files_max.map_or_else(|| "not told".to_owned(), |most| format!("{} allowed", whole(most))),
-            remedy: "raise LimitNOFILE (deploy/systemd/stemedb.service) or `ulimit -n` to 16384 or more".into(),
+            verdict: files_max.map_or(CheckVerdict::Unknown, |most| {
+                at_most(-most, -16_384.0, -4_096.0)
+            }),
+            finding: files_max.map_or_else(
+                || "not told".to_owned(),
+                |most| format!("{} allowed", whole(most)),
+            ),
+            remedy: "raise LimitNOFILE (deploy/systemd/stemedb.service) or `ulimit -n` to 16384 \
+                     or more"
+                .into(),
         },
         DoctorCheck {
             name: "records".into(),
@@ -205,16 +224,21 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
                 0.0 => "none damaged".to_owned(),
                 damaged => format!("{} damaged and not healed yet", whole(damaged)),
             },
-            remedy: "if it lasts, no other node has them whole: docs/runbooks/restore-from-backup.md".into(),
+            remedy: "if it lasts, no other node has them whole: \
+                     docs/runbooks/restore-from-backup.md"
+                .into(),
         },
         DoctorCheck {
             name: "backup".into(),
             points_max: 15,
             verdict: backup.map_or(CheckVerdict::Poor, |age| at_most(age, 60.0, 900.0)),
-            finding: backup.map_or_else(|| "none is kept".to_owned(), |age| format!("{} old", span(age))),
-            remedy:
-                "set `backup.address` to a folder on another machine or a bucket; if it is set, the log says what fails"
-                    .into(),
+            finding: backup.map_or_else(
+                || "none is kept".to_owned(),
+                |age| format!("{} old", span(age)),
+            ),
+            remedy: "set `backup.address` to a folder on another machine or a bucket; if it is \
+                     set, the log says what fails"
+                .into(),
         },
     ]
 }
@@ -270,21 +294,35 @@ pub(super) fn of_cluster(
             points_max: 20,
             verdict: holds(cluster.nodes_up == cluster.nodes),
             finding: format!("{} of {} are up", cluster.nodes_up, cluster.nodes),
-            remedy: "start those that are down, or replace them: docs/runbooks/replace-node.md".into(),
+            remedy: "start those that are down, or replace them: docs/runbooks/replace-node.md"
+                .into(),
         },
         DoctorCheck {
             name: "ports".into(),
             points_max: 10,
             verdict: holds(scrapes.len() == nodes.len()),
-            finding: format!("{} of {} answer clients on this machine", scrapes.len(), nodes.len()),
-            remedy: "open their client ports, or correct `advertise` addresses that others cannot reach".into(),
+            finding: format!(
+                "{} of {} answer clients on this machine",
+                scrapes.len(),
+                nodes.len()
+            ),
+            remedy: "open their client ports, or correct `advertise` addresses that others cannot \
+                     reach"
+                .into(),
         },
         DoctorCheck {
             name: "leader".into(),
             points_max: 10,
             verdict: holds(cluster.leader.is_some()),
-            finding: if cluster.leader.is_some() { "there is one" } else { "there is none" }.to_owned(),
-            remedy: "nothing can be changed without a majority of the nodes: docs/runbooks/lost-quorum.md".into(),
+            finding: if cluster.leader.is_some() {
+                "there is one"
+            } else {
+                "there is none"
+            }
+            .to_owned(),
+            remedy: "nothing can be changed without a majority of the nodes: \
+                     docs/runbooks/lost-quorum.md"
+                .into(),
         },
         DoctorCheck {
             name: "copies".into(),
@@ -294,24 +332,37 @@ pub(super) fn of_cluster(
                 (copies, wanted) if copies < wanted => CheckVerdict::Fair,
                 _ => CheckVerdict::Good,
             },
-            finding: format!("{} of each record, {} wanted", cluster.copies, cluster.replication_factor.max(2)),
+            finding: format!(
+                "{} of each record, {} wanted",
+                cluster.copies,
+                cluster.replication_factor.max(2)
+            ),
             remedy: "one lost disk loses records: add nodes: docs/runbooks/one-to-three.md".into(),
         },
         DoctorCheck {
             name: "replication".into(),
             points_max: 15,
-            verdict: if missing > 0 { CheckVerdict::Poor } else { at_most(lag, 5.0, 10.0) },
+            verdict: if missing > 0 {
+                CheckVerdict::Poor
+            } else {
+                at_most(lag, 5.0, 10.0)
+            },
             finding: match missing {
                 0 => format!("no record lacks a copy, longest lag {}", span(lag)),
                 missing => format!("{} records lack a copy", grouped(missing)),
             },
-            remedy: "`stemedb repair` shows what travels: docs/runbooks/high-replication-lag.md".into(),
+            remedy: "`stemedb repair` shows what travels: docs/runbooks/high-replication-lag.md"
+                .into(),
         },
         DoctorCheck {
             name: "repair".into(),
             points_max: 5,
             verdict: holds(paused == 0),
-            finding: if paused == 0 { "runs".to_owned() } else { format!("paused on {paused} nodes") },
+            finding: if paused == 0 {
+                "runs".to_owned()
+            } else {
+                format!("paused on {paused} nodes")
+            },
             remedy: "`stemedb repair --resume` on them".into(),
         },
         DoctorCheck {

@@ -199,8 +199,14 @@ impl CheckedSubject {
                 CheckVerdict::Poor => ("poor", Some(&check.remedy)),
                 CheckVerdict::Unknown => ("unknown", None),
             };
-            json!({"name": check.name, "verdict": verdict, "points": check.points(), "points_max": check.points_max,
-                "finding": check.finding, "remedy": remedy})
+            json!({
+                "name": check.name,
+                "verdict": verdict,
+                "points": check.points(),
+                "points_max": check.points_max,
+                "finding": check.finding,
+                "remedy": remedy,
+            })
         };
         let checks: Vec<_> = self.checks.iter().map(check).collect();
         json!({"name": self.name, "score": score(&self.checks), "checks": checks})
@@ -257,10 +263,13 @@ mod tests {
     use super::super::tests::{NAMES, cluster, findings, gone, node, shown};
     use super::*;
 
-    const WELL: &str = "stemedb_ready 1\nstemedb_disk_size_bytes{part=\"log\"} 100\nstemedb_disk_free_bytes{part=\"log\"} 50\n\
-        stemedb_clock_offset_seconds -0.002\nprocess_max_fds 65536\nstemedb_damaged_records 0\nstemedb_backup_age_seconds 4\n\
-        stemedb_cluster_key{use=\"used\",key=\"a\"} 1\nstemedb_repair_paused 0\n\
-        stemedb_wal_fsync_latency_seconds_bucket{le=\"0.01\"} 500\nstemedb_wal_fsync_latency_seconds_count 500\n";
+    const WELL: &str = "stemedb_ready 1\nstemedb_disk_size_bytes{part=\"log\"} \
+                        100\nstemedb_disk_free_bytes{part=\"log\"} \
+                        50\nstemedb_clock_offset_seconds -0.002\nprocess_max_fds \
+                        65536\nstemedb_damaged_records 0\nstemedb_backup_age_seconds \
+                        4\nstemedb_cluster_key{use=\"used\",key=\"a\"} 1\nstemedb_repair_paused \
+                        0\nstemedb_wal_fsync_latency_seconds_bucket{le=\"0.01\"} \
+                        500\nstemedb_wal_fsync_latency_seconds_count 500\n";
 
     fn told(
         cluster: Value,
@@ -323,21 +332,6 @@ mod tests {
             &[Some(WELL), Some(&full), None],
             Some(&fires),
         );
-        expect_test::expect![[r#"
-             Who               Check   Points   Finding                                What to do
-             cluster           nodes   0 of 20  2 of 3 are up                          start those that are down, or replace them:
-                                                                                       docs/runbooks/replace-node.md
-             cluster           ports   0 of 10  2 of 3 answer clients on this machine  open their client ports, or correct
-                                                                                       `advertise` addresses that others cannot
-                                                                                       reach
-             cluster           alerts  0 of 10  StemeDBNodeDown                        each alert links its runbook
-             81bc1f0000000000  disk    0 of 15  5 % free                               a larger disk, or another node to take a
-                                                                                       share: docs/runbooks/disk-full.md
-             81bc1f0000000000  backup  7 of 15  7 min old                              set `backup.address` to a folder on another
-                                                                                       machine or a bucket; if it is set, the log
-                                                                                       says what fails
-             e0f1d2c3b4a59687  ready   0 of 20  node e0f1d2c3b4a59687 is down          a page
-            score 0 of 100: cluster 61, 3b6a27bcceb6a42d 100, 81bc1f0000000000 72, e0f1d2c3b4a59687 0
-        "#]].assert_eq(&printed);
+        expect_test::expect_file!["snapshots/report.txt"].assert_eq(&printed);
     }
 }

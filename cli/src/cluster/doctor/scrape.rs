@@ -67,8 +67,9 @@ impl ScrapedMetrics {
 
 #[test]
 fn series_labels_and_quantiles_are_read() {
-    let text = "# TYPE a gauge\na 3\nb{peer=\"x\"} 0.5\nb{peer=\"y\"} 2\nno number\n\
-                h_bucket{le=\"0.01\"} 90\nh_bucket{le=\"0.1\"} 99\nh_bucket{le=\"+Inf\"} 100\nh_sum 1\nh_count 100\n";
+    let text = "# TYPE a gauge\na 3\nb{peer=\"x\"} 0.5\nb{peer=\"y\"} 2\nno \
+                number\nh_bucket{le=\"0.01\"} 90\nh_bucket{le=\"0.1\"} 99\nh_bucket{le=\"+Inf\"} \
+                100\nh_sum 1\nh_count 100\n";
     let scrape = ScrapedMetrics::parse(text);
     assert_eq!(
         (

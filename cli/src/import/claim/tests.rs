@@ -25,13 +25,14 @@ fn canonical_of(line: &str) -> Result<String, InputRefusal> {
 /// A line with the least that a claim needs, and `more` fields.
 fn line(more: &str) -> String {
     format!(
-        r#"{{"subject":"s","predicate":"p","object":{{"type":"Number","value":1e3}},"source":"x"{more}}}"#
+        "{{\"subject\":\"s\",\"predicate\":\"p\",\"object\":{{\"type\":\"Number\",\"value\":1e3}},\
+         \"source\":\"x\"{more}}}"
     )
 }
 
 #[test]
 fn missing_fields_of_a_line_are_filled_in() {
-    expect_test::expect![[r#"{"authors":["AGENT"],"confidence":0.5,"kind":"assertion","lifecycle":"proposed","object":{"type":"Number","value":1000},"predicate":"p","source_class":"community","subject":"s","timestamp":1,"v":1}"#]]
+    expect_test::expect_file!["snapshots/least_fields.txt"]
         .assert_eq(&canonical_of(&line("")).unwrap());
 }
 
@@ -69,11 +70,14 @@ fn text_is_signed_composed_and_vectors_rounded() {
 fn every_optional_field_is_taken_and_unknown_ones_go_to_meta() {
     let id = "0a".repeat(32);
     let more = format!(
-        r#","v":1,"kind":"assertion","confidence":0.25,"source_class":"expert","lifecycle":"approved","source_hash":"{id}","parent_hash":"{id}","epoch":"{id}","visual_hash":"00112233aabbccdd","vector":[1,0.5],"valid_from":1,"valid_to":2,"meta":{{"a":"b"}},"evidence":"E-1","count": [1, 2],"nothing":null,"published":"1970-01-01T00:00:02Z""#
+        ",\"v\":1,\"kind\":\"assertion\",\"confidence\":0.25,\"source_class\":\"expert\",\
+         \"lifecycle\":\"approved\",\"source_hash\":\"{id}\",\"parent_hash\":\"{id}\",\
+         \"epoch\":\"{id}\",\"visual_hash\":\"00112233aabbccdd\",\"vector\":[1,0.5],\
+         \"valid_from\":1,\"valid_to\":2,\"meta\":{{\"a\":\"b\"}},\"evidence\":\"E-1\",\
+         \"count\": [1, 2],\"nothing\":null,\"published\":\"1970-01-01T00:00:02Z\""
     );
     let canonical = canonical_of(&line(&more)).unwrap().replace(&id, "ID");
-    expect_test::expect![[r#"{"authors":["AGENT"],"confidence":0.25,"epoch":"ID","kind":"assertion","lifecycle":"approved","meta":{"a":"b","count":"[1, 2]","evidence":"E-1","nothing":"null"},"object":{"type":"Number","value":1000},"parent_hash":"ID","predicate":"p","source_class":"expert","source_hash":"ID","subject":"s","timestamp":2000,"v":1,"valid_from":1,"valid_to":2,"vector":[1,0.5],"visual_hash":"00112233aabbccdd"}"#]]
-        .assert_eq(&canonical);
+    expect_test::expect_file!["snapshots/every_field.txt"].assert_eq(&canonical);
 }
 
 #[test]

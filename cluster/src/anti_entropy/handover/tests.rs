@@ -473,13 +473,32 @@ proptest! {
             let at = (pending > 0).then(|| number / 4 % pending);
             let mut call = || at.map(|at| world.nodes.get_mut(&node).unwrap().calls.remove(at));
             match event {
-                0..=5 => if let Some(call) = call() { world.serve(node, call, true, None) },
-                6 => if let Some(call) = call() { world.serve(node, call, true, Some(&mut late)) },
-                7 => if let Some(call) = call() { world.serve(node, call, false, None) },
-                8 => if let Some((node, answer)) = late.pop_front() { world.input(node, answer) },
+                0..=5 => {
+                    if let Some(call) = call() {
+                        world.serve(node, call, true, None)
+                    }
+                }
+                6 => {
+                    if let Some(call) = call() {
+                        world.serve(node, call, true, Some(&mut late))
+                    }
+                }
+                7 => {
+                    if let Some(call) = call() {
+                        world.serve(node, call, false, None)
+                    }
+                }
+                8 => {
+                    if let Some((node, answer)) = late.pop_front() {
+                        world.input(node, answer)
+                    }
+                }
                 9 => {
                     let epoch = world.tables.len() as u64 + 1;
-                    world.tables.push(table_of(epoch, [number % 12, number / 2 % 12, number / 3 % 12]));
+                    world.tables.push(table_of(
+                        epoch,
+                        [number % 12, number / 2 % 12, number / 3 % 12],
+                    ));
                     world.learn(node, world.tables.len() - 1);
                 }
                 10 | 11 => world.learn(node, world.tables.len() - 1),
@@ -488,24 +507,35 @@ proptest! {
                     // Records that were in flight when a table changed reach a node that owns their
                     // home, or did until just now.
                     let newest = world.nodes[&node].table.clone();
-                    let there: Vec<_> = world.all.keys().copied().filter(|home| newest.owns(node, *home)).collect();
+                    let there: Vec<_> = world
+                        .all
+                        .keys()
+                        .copied()
+                        .filter(|home| newest.owns(node, *home))
+                        .collect();
                     for home in there {
                         let all = world.all[&home].clone();
                         world.nodes.get_mut(&node).unwrap().held.insert(home, all);
                     }
                 }
-                14 => ALL.into_iter().for_each(|up| world.input(node, Input::Up(up))),
+                14 => ALL
+                    .into_iter()
+                    .for_each(|up| world.input(node, Input::Up(up))),
                 _ => world.pass_time(),
             }
             world.check();
         }
-        late.into_iter().for_each(|(node, answer)| world.input(node, answer));
+        late.into_iter()
+            .for_each(|(node, answer)| world.input(node, answer));
         let newest = world.tables.len() - 1;
         ALL.into_iter().for_each(|node| world.learn(node, newest));
         let end = world.now + Millis(60_000);
         let has_orphan = |world: &OrphanWorld| {
             let table = &world.tables[newest];
-            let mut held = world.nodes.iter().flat_map(|(node, state)| state.held.keys().map(|home| (*node, *home)));
+            let mut held = world
+                .nodes
+                .iter()
+                .flat_map(|(node, state)| state.held.keys().map(|home| (*node, *home)));
             held.any(|(node, home)| !table.owns(node, home))
         };
         while has_orphan(&world) && world.now < end {
@@ -520,7 +550,10 @@ proptest! {
         prop_assert!(!has_orphan(&world), "somebody keeps what is not its own");
         for (home, ids) in &world.all {
             let owners = world.tables[newest].owners(*home);
-            let union: BTreeSet<u8> = owners.iter().flat_map(|owner| world.holds(*owner, *home)).collect();
+            let union: BTreeSet<u8> = owners
+                .iter()
+                .flat_map(|owner| world.holds(*owner, *home))
+                .collect();
             prop_assert_eq!(&union, ids, "of home {}", home);
         }
     }

@@ -1,7 +1,7 @@
 mod worlds;
 
 use super::*;
-use expect_test::expect;
+use expect_test::expect_file;
 
 const A: NodeId = NodeId(0xa);
 const B: NodeId = NodeId(0xb);
@@ -293,17 +293,5 @@ fn an_operator_reads_why_nothing_is_founded() {
             .then(10_000, fresh(C)),
         joining(FoundingPromise::Nothing).then(10_000, fresh(B)),
     ];
-    expect![[r#"
-        2 fresh nodes, bootstrap_expect is 3: 000000000000000a, 000000000000000b
-        4 fresh nodes, bootstrap_expect is 3: 000000000000000a, 000000000000000b, 000000000000000c, 000000000000000d
-        promised a list whose members were never seen again: 000000000000000c; the list is 000000000000000a, 000000000000000b, 000000000000000c
-        bootstrap_expect is 3 here and 5 on node 000000000000000b
-        others promised a list that this node cannot promise (bootstrap_expect is 3): 000000000000000b, 000000000000000c, 000000000000000d
-        others promised a list that this node cannot promise (bootstrap_expect is 3): 000000000000000a, 000000000000000b
-        cluster 07070707070707070707070707070707 exists already: this node joins it once it is admitted there, by `stemedb node join 000000000000000a`
-        another list was promised besides this one: 000000000000000a, 000000000000000b, 000000000000000c
-        4 fresh nodes, bootstrap_expect is 3: 000000000000000a, 000000000000000b, 000000000000000c, 000000000000000d
-        promised a list that is not promised by 000000000000000b, 000000000000000c; the list is 000000000000000a, 000000000000000b, 000000000000000c
-        no cluster is in sight, and this node only joins one: check seeds, key and ports
-    "#]].assert_eq(&stories.map(|story| story.tells()).concat());
+    expect_file!["snapshots/troubles.txt"].assert_eq(&stories.map(|story| story.tells()).concat());
 }

@@ -331,7 +331,13 @@ proptest! {
 
     #[test]
     fn too_many_nodes_found_safely_or_say_why_not(choices in choices(), nodes in 4..7_u64) {
-        let mut world = FoundingWorld::new(nodes, Settings { forget_after: Millis(1 << 40), ..timeless(3) });
+        let mut world = FoundingWorld::new(
+            nodes,
+            Settings {
+                forget_after: Millis(1 << 40),
+                ..timeless(3)
+            },
+        );
         history(&mut world, &choices);
         world.heal();
         for node in world.nodes.values() {

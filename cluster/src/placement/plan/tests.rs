@@ -274,7 +274,11 @@ proptest! {
     }
 
     #[test]
-    fn the_order_of_the_nodes_does_not_matter(nodes in some_nodes(), copies in 1..5_u8, turn in 0..9_usize) {
+    fn the_order_of_the_nodes_does_not_matter(
+        nodes in some_nodes(),
+        copies in 1..5_u8,
+        turn in 0..9_usize,
+    ) {
         let mut turned = nodes.clone();
         turned.rotate_left(turn % nodes.len());
         turned.reverse();
@@ -288,9 +292,17 @@ proptest! {
     }
 
     #[test]
-    fn one_node_more_or_less_moves_the_fewest_copies_possible(size in 4..10_u64, copies in 1..4_u8, other in 1..10_u64) {
+    fn one_node_more_or_less_moves_the_fewest_copies_possible(
+        size in 4..10_u64,
+        copies in 1..4_u8,
+        other in 1..10_u64,
+    ) {
         let nodes: Vec<_> = (1..=size).map(|id| member(id, "")).collect();
-        let without: Vec<_> = nodes.iter().filter(|node| node.id.0 != 1 + other % size).cloned().collect();
+        let without: Vec<_> = nodes
+            .iter()
+            .filter(|node| node.id.0 != 1 + other % size)
+            .cloned()
+            .collect();
         for (before, after) in [(&nodes, &without), (&without, &nodes)] {
             let first = planned(None, before, copies);
             let second = planned(Some(&first), after, copies);

@@ -121,23 +121,40 @@ mod tests {
 
         #[test]
         fn every_home_is_asked_of_one_owner_and_of_an_eligible_one_if_there_is_one(
-            nodes in 1..7_u64, copies in 1..4_u8, states in prop::collection::vec(0..3_u8, 7), salt in 0..7_u64,
+            nodes in 1..7_u64,
+            copies in 1..4_u8,
+            states in prop::collection::vec(0..3_u8, 7),
+            salt in 0..7_u64,
         ) {
             let table = table(nodes, copies);
-            let eligibility = |node: NodeId, home: Home| match states[((node.0 + salt + u64::from(home.number() % 2)) % 7) as usize] {
+            let eligibility = |node: NodeId, home: Home| match states
+                [((node.0 + salt + u64::from(home.number() % 2)) % 7) as usize]
+            {
                 0 => None,
                 state => Some(state == 1),
             };
             let cover = cover(&table, homes(), eligibility, |node| node.0 % 3);
-            let asked: Vec<_> = cover.asks.iter().flat_map(|(node, homes)| homes.iter().map(|home| (*home, *node))).collect();
+            let asked: Vec<_> = cover
+                .asks
+                .iter()
+                .flat_map(|(node, homes)| homes.iter().map(|home| (*home, *node)))
+                .collect();
             prop_assert_eq!(asked.len() + cover.left.len(), 257);
             for (home, node) in asked {
                 prop_assert!(table.owns(node, home));
-                let any_eligible = table.owners(home).iter().any(|owner| eligibility(*owner, home) == Some(true));
+                let any_eligible = table
+                    .owners(home)
+                    .iter()
+                    .any(|owner| eligibility(*owner, home) == Some(true));
                 prop_assert_eq!(eligibility(node, home), Some(any_eligible));
             }
             for home in cover.left {
-                prop_assert!(table.owners(home).iter().all(|owner| eligibility(*owner, home).is_none()));
+                prop_assert!(
+                    table
+                        .owners(home)
+                        .iter()
+                        .all(|owner| eligibility(*owner, home).is_none())
+                );
             }
         }
     }

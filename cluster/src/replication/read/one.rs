@@ -404,8 +404,14 @@ mod tests {
             owners in prop::collection::btree_map(0..5_u64, (any::<bool>(), 0..9_u64), 0..5),
             events in prop::collection::vec((0..7_u64, 0..3_u8), 0..30),
         ) {
-            let owners: Vec<_> = owners.into_iter()
-                .map(|(node, (is_eligible, latency_us))| ReadReplica { node: NodeId(node), is_eligible, latency_us }).collect();
+            let owners: Vec<_> = owners
+                .into_iter()
+                .map(|(node, (is_eligible, latency_us))| ReadReplica {
+                    node: NodeId(node),
+                    is_eligible,
+                    latency_us,
+                })
+                .collect();
             let mut out = Vec::new();
             let mut now = Millis(0);
             let mut read = ReadOne::start(SETTINGS, TableEpoch(1), &owners, now, &mut out);
@@ -415,14 +421,29 @@ mod tests {
                 let asked: Vec<_> = read.waiting.keys().copied().collect();
                 let input = events.next().and_then(|(pick, what)| {
                     let node = *asked.get(usize::try_from(pick).ok()?)?;
-                    Some([Input::Answered(node), Input::NotInSync(node), Input::Failed(node)][usize::from(what)])
+                    Some(
+                        [
+                            Input::Answered(node),
+                            Input::NotInSync(node),
+                            Input::Failed(node),
+                        ][usize::from(what)],
+                    )
                 });
                 now = if input.is_none() { due } else { now };
                 read.handle(input.unwrap_or(Input::Tick), now, &mut out);
             }
-            let asks: Vec<_> = out.iter().filter(|output| matches!(output, Ask(_))).map(|o| format!("{o:?}")).collect();
+            let asks: Vec<_> = out
+                .iter()
+                .filter(|output| matches!(output, Ask(_)))
+                .map(|o| format!("{o:?}"))
+                .collect();
             prop_assert_eq!(asks.iter().collect::<BTreeSet<_>>().len(), asks.len());
-            prop_assert_eq!(out.iter().filter(|output| matches!(output, Reply(_))).count(), 1);
+            prop_assert_eq!(
+                out.iter()
+                    .filter(|output| matches!(output, Reply(_)))
+                    .count(),
+                1
+            );
             prop_assert!(now <= SETTINGS.read_deadline);
         }
     }

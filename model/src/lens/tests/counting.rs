@@ -76,14 +76,18 @@ fn polls(votes: &[OwnedVote]) -> VoteCount {
 proptest! {
     #[test]
     fn votes_one_by_one_in_any_order_are_the_newest_of_each_voter(
-        (votes, shuffled) in votes().prop_flat_map(|votes| (Just(votes.clone()), Just(votes).prop_shuffle())),
+        (votes, shuffled) in votes()
+            .prop_flat_map(|votes| (Just(votes.clone()), Just(votes).prop_shuffle())),
         again in 0..20usize,
     ) {
         let mut newest = BTreeMap::<[u8; 32], &OwnedVote>::new();
         let mut by_time: Vec<_> = votes.iter().collect();
         by_time.sort_by_key(|vote| (vote.at, std::cmp::Reverse(vote.number)));
         for vote in by_time {
-            let counted = vote.voters.iter().filter(|voter| !authors(vote.target).contains(voter));
+            let counted = vote
+                .voters
+                .iter()
+                .filter(|voter| !authors(vote.target).contains(voter));
             newest.extend(counted.map(|voter| (voter.0, vote)));
         }
         let mut expected = BTreeMap::<RecordId, VotePoll>::new();
@@ -103,7 +107,8 @@ proptest! {
 
     #[test]
     fn trust_depends_on_the_set_of_outcomes(
-        (history, shuffled) in history().prop_flat_map(|history| (Just(history.clone()), Just(history).prop_shuffle())),
+        (history, shuffled) in history()
+            .prop_flat_map(|history| (Just(history.clone()), Just(history).prop_shuffle())),
     ) {
         let trust = trusted(&history, 200);
         prop_assert_eq!(&trusted(&shuffled, 200), &trust);

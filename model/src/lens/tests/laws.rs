@@ -342,7 +342,10 @@ proptest! {
     fn the_order_of_arrival_does_not_matter(
         (scene, shuffled) in scene().prop_flat_map(|scene| {
             let LensContext { retractions, .. } = scene.context.clone();
-            let shuffled = (Just(scene.owned.clone()).prop_shuffle(), Just(retractions).prop_shuffle());
+            let shuffled = (
+                Just(scene.owned.clone()).prop_shuffle(),
+                Just(retractions).prop_shuffle(),
+            );
             (Just(scene), shuffled)
         }),
         terms in terms(),
@@ -354,7 +357,11 @@ proptest! {
     }
 
     #[test]
-    fn a_claim_that_is_no_candidate_changes_nothing(scene in scene(), terms in terms(), lens in lens()) {
+    fn a_claim_that_is_no_candidate_changes_nothing(
+        scene in scene(),
+        terms in terms(),
+        lens in lens(),
+    ) {
         let alone = with(&scene, candidates(&scene, &terms, lens.epoch_aware));
         prop_assert_eq!(&alone.resolve(lens, &terms).excluded, &[]);
         let mut whole = scene.resolve(lens, &terms);
@@ -364,33 +371,78 @@ proptest! {
 
     #[test]
     fn claims_after_as_of_change_nothing(scene in scene(), terms in terms(), lens in lens()) {
-        let seen = scene.owned.iter().filter(|owned| owned.claim().received_at <= terms.as_of).cloned().collect();
-        prop_assert_eq!(scene.answer(lens, &terms), with(&scene, seen).answer(lens, &terms));
+        let seen = scene
+            .owned
+            .iter()
+            .filter(|owned| owned.claim().received_at <= terms.as_of)
+            .cloned()
+            .collect();
+        prop_assert_eq!(
+            scene.answer(lens, &terms),
+            with(&scene, seen).answer(lens, &terms)
+        );
     }
 
     #[test]
-    fn without_decay_every_as_of_after_the_last_claim_is_the_same(scene in scene(), terms in terms(), lens in lens()) {
-        let terms = LensTerms { half_life: HalfLife::Off, as_of: Stamp::end_of_ms(500_000), ..terms };
-        prop_assert_eq!(scene.answer(lens, &terms), scene.answer(lens, &LensTerms { as_of: Stamp::MAX, ..terms }));
+    fn without_decay_every_as_of_after_the_last_claim_is_the_same(
+        scene in scene(),
+        terms in terms(),
+        lens in lens(),
+    ) {
+        let terms = LensTerms {
+            half_life: HalfLife::Off,
+            as_of: Stamp::end_of_ms(500_000),
+            ..terms
+        };
+        prop_assert_eq!(
+            scene.answer(lens, &terms),
+            scene.answer(
+                lens,
+                &LensTerms {
+                    as_of: Stamp::MAX,
+                    ..terms
+                }
+            )
+        );
     }
 
     #[test]
-    fn each_claim_seen_is_placed_or_excluded_once(scene in scene(), terms in terms(), lens in lens()) {
+    fn each_claim_seen_is_placed_or_excluded_once(
+        scene in scene(),
+        terms in terms(),
+        lens in lens(),
+    ) {
         let resolution = scene.resolve(lens, &terms);
-        let decided = |decision: WinningClaim| [vec![decision.winner], decision.beside, decision.runners_up].concat();
+        let decided = |decision: WinningClaim| {
+            [vec![decision.winner], decision.beside, decision.runners_up].concat()
+        };
         let placed: Vec<RankedClaim> = match resolution.outcome {
-            LensOutcome::All(all) => all.into_iter().map(|claim| RankedClaim { claim, weight: 0 }).collect(),
+            LensOutcome::All(all) => all
+                .into_iter()
+                .map(|claim| RankedClaim { claim, weight: 0 })
+                .collect(),
             LensOutcome::Decision(decision) => decision.into_iter().flat_map(decided).collect(),
-            LensOutcome::Layers(layers) => layers.tiers.into_iter().flat_map(|layer| decided(layer.decision)).collect(),
+            LensOutcome::Layers(layers) => layers
+                .tiers
+                .into_iter()
+                .flat_map(|layer| decided(layer.decision))
+                .collect(),
             LensOutcome::Constraints(rows) => rows.into_iter().flat_map(|row| row.claims).collect(),
             LensOutcome::Conflict(_) => return Ok(()), // shows only the claims that count
         };
         let placed = placed.into_iter().map(|ranked| ranked.claim);
-        let mut all: Vec<_> = placed.chain(resolution.excluded.iter().map(|no| no.claim)).collect();
+        let mut all: Vec<_> = placed
+            .chain(resolution.excluded.iter().map(|no| no.claim))
+            .collect();
         all.sort_unstable();
-        let seen = (0..scene.owned.len()).filter(|at| scene.owned[*at].claim().received_at <= terms.as_of);
+        let seen =
+            (0..scene.owned.len()).filter(|at| scene.owned[*at].claim().received_at <= terms.as_of);
         prop_assert_eq!(all, seen.collect::<Vec<_>>());
-        prop_assert!(resolution.excluded.is_sorted_by_key(|no| scene.owned[no.claim].name));
+        prop_assert!(
+            resolution
+                .excluded
+                .is_sorted_by_key(|no| scene.owned[no.claim].name)
+        );
     }
 
     #[test]
@@ -410,20 +462,41 @@ proptest! {
         let reasons = |owned: &OwnedClaim| reasons(owned, &scene, &terms, lens.epoch_aware);
         let speaks = |owned: &&OwnedClaim| {
             let reasons = reasons(owned);
-            owned.claim().received_at <= terms.as_of && reasons.iter().enumerate().all(|(at, holds)| !holds || at == 5)
+            owned.claim().received_at <= terms.as_of
+                && reasons
+                    .iter()
+                    .enumerate()
+                    .all(|(at, holds)| !holds || at == 5)
         };
         let speaking: Vec<_> = scene.owned.iter().filter(speaks).collect();
         for ExcludedClaim { claim, reason } in &resolution.excluded {
             let owned = &scene.owned[*claim];
             let moved_on = |author: &_| {
-                speaking.iter().any(|other| replaces(owned, AgentId::from(author), other, scene.context.cardinality))
+                speaking.iter().any(|other| {
+                    replaces(
+                        owned,
+                        AgentId::from(author),
+                        other,
+                        scene.context.cardinality,
+                    )
+                })
             };
-            let holds = reasons(owned).into_iter().chain([owned.authors.iter().all(moved_on)]).collect::<Vec<_>>();
+            let holds = reasons(owned)
+                .into_iter()
+                .chain([owned.authors.iter().all(moved_on)])
+                .collect::<Vec<_>>();
             prop_assert_eq!(holds.iter().position(|holds| *holds), Some(number(reason)));
         }
         for owned in candidates(&scene, &terms, lens.epoch_aware) {
             let moved_on = |author: &_| {
-                speaking.iter().any(|other| replaces(&owned, AgentId::from(author), other, scene.context.cardinality))
+                speaking.iter().any(|other| {
+                    replaces(
+                        &owned,
+                        AgentId::from(author),
+                        other,
+                        scene.context.cardinality,
+                    )
+                })
             };
             prop_assert!(!reasons(&owned).contains(&true) && !owned.authors.iter().all(moved_on));
         }
@@ -434,13 +507,20 @@ proptest! {
         let resolution = scene.resolve(Rule::None, &terms);
         let standing = &scene.context.standing;
         for (owned, appraisal) in scene.owned.iter().zip(&resolution.appraisals) {
-            let source = owned.source.and_then(|source| scene.context.sources.get(&id(source)));
+            let source = owned
+                .source
+                .and_then(|source| scene.context.sources.get(&id(source)));
             let granted = |author| match standing.tiers.get(&AgentId::from(author)) {
                 Some(tier) => *tier,
                 None if standing.tiers_open => SourceClass::Regulatory,
                 None => SourceClass::Anecdotal,
             };
-            let bounds = owned.authors.iter().map(granted).chain(source.map(|source| source.class)).chain([owned.source_class]);
+            let bounds = owned
+                .authors
+                .iter()
+                .map(granted)
+                .chain(source.map(|source| source.class))
+                .chain([owned.source_class]);
             prop_assert_eq!(Some(appraisal.tier), bounds.max());
         }
     }
@@ -449,13 +529,31 @@ proptest! {
     fn authority_and_layers_answer_from_the_strongest_tier(scene in scene(), terms in terms()) {
         let tiers = scene.resolve(Rule::None, &terms).appraisals;
         let winner = decision(Rule::Authority, &scene, &terms).map(|decision| decision.winner);
-        let LensOutcome::All(all) = scene.resolve(Rule::None, &terms).outcome else { panic!("none shows all") };
-        prop_assert_eq!(winner.map(|winner| tiers[winner.claim].tier), all.iter().map(|at| tiers[*at].tier).min());
-        let LensOutcome::Layers(layers) = scene.resolve(Rule::Layered, &terms).outcome else { panic!("layers") };
+        let LensOutcome::All(all) = scene.resolve(Rule::None, &terms).outcome else {
+            panic!("none shows all")
+        };
+        prop_assert_eq!(
+            winner.map(|winner| tiers[winner.claim].tier),
+            all.iter().map(|at| tiers[*at].tier).min()
+        );
+        let LensOutcome::Layers(layers) = scene.resolve(Rule::Layered, &terms).outcome else {
+            panic!("layers")
+        };
         prop_assert_eq!(layers.overall().map(|decision| decision.winner), winner);
         prop_assert!(layers.tiers.is_sorted_by(|a, b| a.tier < b.tier));
-        prop_assert_eq!(layers.cross_tier.values.iter().map(|row| row.claims.len()).sum::<usize>(),
-            layers.tiers.iter().map(|tier| 1 + tier.decision.beside.len()).sum::<usize>());
+        prop_assert_eq!(
+            layers
+                .cross_tier
+                .values
+                .iter()
+                .map(|row| row.claims.len())
+                .sum::<usize>(),
+            layers
+                .tiers
+                .iter()
+                .map(|tier| 1 + tier.decision.beside.len())
+                .sum::<usize>()
+        );
     }
 
     #[test]
@@ -470,13 +568,22 @@ proptest! {
         let winner = &scene.owned[decision.winner.claim];
         prop_assert_eq!(Some(&decision.winner.weight), holders.values().max());
         prop_assert_eq!(Some(&decision.winner.weight), holders.get(&winner.value));
-        prop_assert!(voices.iter().flatten().any(|(_, owned)| owned.name == winner.name));
+        prop_assert!(
+            voices
+                .iter()
+                .flatten()
+                .any(|(_, owned)| owned.name == winner.name)
+        );
         prop_assert!(decision.confidence <= 1_000_000);
         if scene.context.cardinality == Cardinality::One {
-            let holds = |voice: &&SlowVoice<'_>, value: &String| voice.iter().any(|(_, owned)| owned.value == *value);
+            let holds = |voice: &&SlowVoice<'_>, value: &String| {
+                voice.iter().any(|(_, owned)| owned.value == *value)
+            };
             for beside in &decision.beside {
                 let mut of_winner = voices.iter().filter(|voice| holds(voice, &winner.value));
-                prop_assert!(of_winner.all(|voice| holds(&voice, &scene.owned[beside.claim].value)));
+                prop_assert!(
+                    of_winner.all(|voice| holds(&voice, &scene.owned[beside.claim].value))
+                );
             }
         }
     }
@@ -485,64 +592,132 @@ proptest! {
     fn votes_add_to_the_voices_of_a_value(scene in scene(), terms in terms()) {
         let candidates = candidates(&scene, &terms, false);
         let voices = voices(&candidates, &scene.context);
-        let held: BTreeMap<_, _> = voices.iter().flatten().map(|(_, owned)| (owned.name, *owned)).collect();
-        let mut support: BTreeMap<_, i64> =
-            holders(&voices).into_iter().map(|(value, voices)| (value, voices as i64 * 1_000_000)).collect();
+        let held: BTreeMap<_, _> = voices
+            .iter()
+            .flatten()
+            .map(|(_, owned)| (owned.name, *owned))
+            .collect();
+        let mut support: BTreeMap<_, i64> = holders(&voices)
+            .into_iter()
+            .map(|(value, voices)| (value, voices as i64 * 1_000_000))
+            .collect();
         for owned in held.values() {
-            let votes = scene.context.polls.get(&id(owned.name)).map_or(0, |poll| poll.weight);
+            let votes = scene
+                .context
+                .polls
+                .get(&id(owned.name))
+                .map_or(0, |poll| poll.weight);
             *support.entry(&owned.value).or_default() += votes;
         }
-        let Some(decision) = decision(Rule::VoteAwareConsensus, &scene, &terms) else { return Ok(()) };
-        let most = support.values().copied().max().map(|most| most.max(0).unsigned_abs());
+        let Some(decision) = decision(Rule::VoteAwareConsensus, &scene, &terms) else {
+            return Ok(());
+        };
+        let most = support
+            .values()
+            .copied()
+            .max()
+            .map(|most| most.max(0).unsigned_abs());
         prop_assert_eq!(Some(decision.winner.weight), most);
         let winner = &scene.owned[decision.winner.claim].value;
         prop_assert_eq!(Some(support[winner].max(0).unsigned_abs()), most);
-        let beside: BTreeSet<_> = decision.beside.iter().map(|beside| &scene.owned[beside.claim].value).collect();
+        let beside: BTreeSet<_> = decision
+            .beside
+            .iter()
+            .map(|beside| &scene.owned[beside.claim].value)
+            .collect();
         let rivals = support.iter().filter(|(value, _)| !beside.contains(*value));
         let total: i64 = rivals.map(|(_, support)| support.max(&0)).sum();
         let part = decision.winner.weight * 1_000_000;
-        prop_assert_eq!(decision.confidence, part.checked_div(total.unsigned_abs()).unwrap_or(0));
+        prop_assert_eq!(
+            decision.confidence,
+            part.checked_div(total.unsigned_abs()).unwrap_or(0)
+        );
     }
 
     #[test]
     fn constraints_show_every_value_once(scene in scene(), terms in terms()) {
-        let LensOutcome::Constraints(rows) = scene.resolve(Rule::Constraints, &terms).outcome else { panic!("constraints") };
-        let shown: Vec<_> = rows.iter().map(|row| &scene.owned[row.claims[0].claim].value).collect();
-        let distinct: BTreeSet<_> = candidates(&scene, &terms, false).iter().map(|owned| owned.value.clone()).collect();
+        let LensOutcome::Constraints(rows) = scene.resolve(Rule::Constraints, &terms).outcome
+        else {
+            panic!("constraints")
+        };
+        let shown: Vec<_> = rows
+            .iter()
+            .map(|row| &scene.owned[row.claims[0].claim].value)
+            .collect();
+        let distinct: BTreeSet<_> = candidates(&scene, &terms, false)
+            .iter()
+            .map(|owned| owned.value.clone())
+            .collect();
         prop_assert_eq!(shown.len(), distinct.len());
         prop_assert!(shown.iter().all(|value| distinct.contains(*value)));
         for row in &rows {
-            let values: BTreeSet<_> = row.claims.iter().map(|ranked| &scene.owned[ranked.claim].value).collect();
+            let values: BTreeSet<_> = row
+                .claims
+                .iter()
+                .map(|ranked| &scene.owned[ranked.claim].value)
+                .collect();
             prop_assert_eq!(values.len(), 1);
         }
         let first = rows.first().map(|row| row.claims[0]);
-        prop_assert_eq!(first, decision(Rule::Authority, &scene, &terms).map(|decision| decision.winner));
+        prop_assert_eq!(
+            first,
+            decision(Rule::Authority, &scene, &terms).map(|decision| decision.winner)
+        );
     }
 
     #[test]
-    fn each_row_holds_the_authors_weight_and_share_of_its_value(scene in scene(), terms in terms()) {
-        let terms = LensTerms { half_life: HalfLife::Off, ..terms };
+    fn each_row_holds_the_authors_weight_and_share_of_its_value(
+        scene in scene(),
+        terms in terms(),
+    ) {
+        let terms = LensTerms {
+            half_life: HalfLife::Off,
+            ..terms
+        };
         let candidates = candidates(&scene, &terms, false);
         let voices = voices(&candidates, &scene.context);
         let weigh = |voice: &SlowVoice<'_>, value: Option<&String>| {
-            let words = voice.iter().filter(|(_, owned)| value.is_none_or(|value| owned.value == *value));
-            words.map(|(_, owned)| u64::from(owned.confidence)).max().unwrap_or(0)
+            let words = voice
+                .iter()
+                .filter(|(_, owned)| value.is_none_or(|value| owned.value == *value));
+            words
+                .map(|(_, owned)| u64::from(owned.confidence))
+                .max()
+                .unwrap_or(0)
         };
         let total: u64 = voices.iter().map(|voice| weigh(voice, None)).sum();
         let conflict = conflict(&scene, &terms);
         prop_assert_eq!(conflict.values.len(), holders(&voices).len());
         for row in &conflict.values {
             let value = &scene.owned[row.claims[0]].value;
-            let of = voices.iter().flatten().filter(|(_, owned)| owned.value == *value);
+            let of = voices
+                .iter()
+                .flatten()
+                .filter(|(_, owned)| owned.value == *value);
             let authors: BTreeSet<_> = of.map(|(author, _)| *author).collect();
             prop_assert_eq!(&row.authors, &authors.into_iter().collect::<Vec<_>>());
-            prop_assert_eq!(row.weight, voices.iter().map(|voice| weigh(voice, Some(value))).sum::<u64>());
+            prop_assert_eq!(
+                row.weight,
+                voices
+                    .iter()
+                    .map(|voice| weigh(voice, Some(value)))
+                    .sum::<u64>()
+            );
             prop_assert_eq!(row.share, (row.weight * 1_000_000).checked_div(total));
         }
-        prop_assert!(conflict.values.is_sorted_by_key(|row| std::cmp::Reverse(row.weight)));
+        prop_assert!(
+            conflict
+                .values
+                .is_sorted_by_key(|row| std::cmp::Reverse(row.weight))
+        );
         prop_assert_eq!(conflict.score.is_some(), total > 0);
         prop_assert!(conflict.score.is_none_or(|score| score <= 1_000_000));
-        let statement = |voice: &SlowVoice<'_>| voice.iter().map(|(_, owned)| owned.value.clone()).collect::<BTreeSet<_>>();
+        let statement = |voice: &SlowVoice<'_>| {
+            voice
+                .iter()
+                .map(|(_, owned)| owned.value.clone())
+                .collect::<BTreeSet<_>>()
+        };
         let expected = match voices.iter().map(statement).collect::<BTreeSet<_>>().len() {
             0 => [ConflictVerdict::Silent; 2],
             1 => [ConflictVerdict::Unanimous; 2],
@@ -552,21 +727,37 @@ proptest! {
     }
 
     #[test]
-    fn of_single_values_the_score_is_shannon_entropy_over_its_most(weights in vec(1..=1_000_000u32, 2..30)) {
+    fn of_single_values_the_score_is_shannon_entropy_over_its_most(
+        weights in vec(1..=1_000_000u32, 2..30),
+    ) {
         let base = LensScene::parse("a@10 ann 0 1").owned.remove(0);
-        let owned = weights.iter().zip('A'..).enumerate().map(|(number, (confidence, name))| OwnedClaim {
-            name,
-            authors: vec![agent(&name.to_string())],
-            value: number.to_string(),
-            confidence: *confidence,
-            ..base.clone()
-        });
-        let scene = LensScene { owned: owned.collect(), ..LensScene::default() };
+        let owned = weights
+            .iter()
+            .zip('A'..)
+            .enumerate()
+            .map(|(number, (confidence, name))| OwnedClaim {
+                name,
+                authors: vec![agent(&name.to_string())],
+                value: number.to_string(),
+                confidence: *confidence,
+                ..base.clone()
+            });
+        let scene = LensScene {
+            owned: owned.collect(),
+            ..LensScene::default()
+        };
         let score = conflict(&scene, &LensTerms::at(Stamp::MAX)).score.unwrap();
         let total: f64 = weights.iter().map(|weight| f64::from(*weight)).sum();
-        let entropy: f64 = weights.iter().map(|weight| f64::from(*weight) / total).map(|p| -p * p.log2()).sum();
+        let entropy: f64 = weights
+            .iter()
+            .map(|weight| f64::from(*weight) / total)
+            .map(|p| -p * p.log2())
+            .sum();
         let expected = entropy / (weights.len() as f64).log2() * 1e6;
-        prop_assert!((score as f64 - expected).abs() < 0.51, "{score} is not {expected}");
+        prop_assert!(
+            (score as f64 - expected).abs() < 0.51,
+            "{score} is not {expected}"
+        );
     }
 
     #[test]
@@ -575,24 +766,48 @@ proptest! {
     ) {
         let base = LensScene::parse("a@10 ann 0 1").owned.remove(0);
         let mut names = 'A'..;
-        let owned = stated.iter().enumerate().flat_map(|(voice, values)| values.iter().map(move |value| (voice, value)));
+        let owned = stated
+            .iter()
+            .enumerate()
+            .flat_map(|(voice, values)| values.iter().map(move |value| (voice, value)));
         let owned = owned.map(|(voice, value)| OwnedClaim {
             name: names.next().unwrap(),
             authors: vec![agent(&voice.to_string())],
             value: value.to_string(),
             ..base.clone()
         });
-        let scene = LensScene { owned: owned.collect(), ..LensScene::default() };
+        let scene = LensScene {
+            owned: owned.collect(),
+            ..LensScene::default()
+        };
         let score = conflict(&scene, &LensTerms::at(Stamp::MAX)).score.unwrap();
-        let entropy = |parts: &[f64]| parts.iter().filter(|p| **p > 0.0).map(|p| -p * p.log2()).sum::<f64>();
+        let entropy = |parts: &[f64]| {
+            parts
+                .iter()
+                .filter(|p| **p > 0.0)
+                .map(|p| -p * p.log2())
+                .sum::<f64>()
+        };
         let part = 1.0 / stated.len() as f64;
         let mut on_values = [0.0; 6];
         for values in &stated {
-            values.iter().for_each(|value| on_values[*value as usize] += part / values.len() as f64);
+            values
+                .iter()
+                .for_each(|value| on_values[*value as usize] += part / values.len() as f64);
         }
-        let inside: f64 = stated.iter().map(|values| part * (values.len() as f64).log2()).sum();
+        let inside: f64 = stated
+            .iter()
+            .map(|values| part * (values.len() as f64).log2())
+            .sum();
         let statements = stated.iter().collect::<BTreeSet<_>>().len() as f64;
-        let expected = if statements == 1.0 { 0.0 } else { (entropy(&on_values) - inside) / statements.log2() * 1e6 };
-        prop_assert!((score as f64 - expected).abs() < 40.0, "{score} is not {expected}");
+        let expected = if statements == 1.0 {
+            0.0
+        } else {
+            (entropy(&on_values) - inside) / statements.log2() * 1e6
+        };
+        prop_assert!(
+            (score as f64 - expected).abs() < 40.0,
+            "{score} is not {expected}"
+        );
     }
 }

@@ -106,7 +106,8 @@ fn claims_that_name_each_other_are_both_superseded() {
 
 #[test]
 fn as_of_hides_later_records() {
-    let story = "a@10 ann blue 1 received=10\n b@11 ann red 1 parent=a received=20\n c@5 bob red 1 received=30";
+    let story = "a@10 ann blue 1 received=10\n b@11 ann red 1 parent=a received=20\n c@5 bob red \
+                 1 received=30";
     let as_of = |ms| LensTerms::at(Stamp::end_of_ms(ms));
     check_under(
         as_of(9),
@@ -268,7 +269,8 @@ fn a_retraction_can_be_taken_back_by_its_signer() {
 fn a_source_that_is_withdrawn_takes_its_claims_with_it() {
     check(
         Rule::None,
-        "a@10 ann blue 1 source=s\n b@11 bob red 1 source=t\n source s is expert withdrawn by r\n source t is expert",
+        "a@10 ann blue 1 source=s\n b@11 bob red 1 source=t\n source s is expert withdrawn by r\n \
+         source t is expert",
         expect![[r#"
             all: b
             not a: source s withdrawn by r
@@ -311,7 +313,8 @@ fn a_retracted_successor_does_not_bring_its_parent_back() {
 
 #[test]
 fn only_an_epoch_aware_lens_asks_for_epochs() {
-    let editions = "a@10 ann blue 1 epoch=x\n b@5 bob red 1 epoch=y\n c@1 cid green 1\n epoch x superseded by y";
+    let editions = "a@10 ann blue 1 epoch=x\n b@5 bob red 1 epoch=y\n c@1 cid green 1\n epoch x \
+                    superseded by y";
     check(
         Rule::Recency,
         editions,

@@ -67,7 +67,8 @@ fn an_author_who_changed_her_mind_is_heard_by_every_lens() {
 
 #[test]
 fn the_values_of_one_statement_stand_side_by_side() {
-    let uses = "a@10 who breast 1 source=s\n b@10 who prostate 0.9 source=s\n c@10 who uterus 0.8 source=s";
+    let uses = "a@10 who breast 1 source=s\n b@10 who prostate 0.9 source=s\n c@10 who uterus 0.8 \
+                source=s";
     check(
         Rule::Authority,
         uses,
@@ -249,8 +250,8 @@ fn a_deprecation_takes_back_that_value_alone() {
 
 #[test]
 fn authors_who_repeat_a_source_share_its_voice() {
-    let imported_twice =
-        "a@10 ann x 1 source=s\n b@20 bob x 0.9 source=t\n c@5 cid y 1\n d@6 dan y 1
+    let imported_twice = "a@10 ann x 1 source=s\n b@20 bob x 0.9 source=t\n c@5 cid y 1\n d@6 dan \
+                          y 1
          source s is expert at who.int\n source t is expert at who.int";
     check(
         Rule::Consensus,

@@ -79,8 +79,10 @@ fn written() -> impl Strategy<Value = WrittenChange> {
             WrittenChange::Claim { author, subject, value, rests, of_epoch, follows }
         }),
         1 => author.clone().prop_map(WrittenChange::Curator),
-        2 => (author.clone(), back.clone()).prop_map(|(author, back)| WrittenChange::Vote { author, back }),
-        2 => (author.clone(), back.clone()).prop_map(|(author, back)| WrittenChange::Retraction { author, back }),
+        2 => (author.clone(), back.clone())
+            .prop_map(|(author, back)| WrittenChange::Vote { author, back }),
+        2 => (author.clone(), back.clone())
+            .prop_map(|(author, back)| WrittenChange::Retraction { author, back }),
         1 => back.prop_map(|back| WrittenChange::Erasure { back }),
         1 => Just(WrittenChange::Source),
         1 => author.clone().prop_map(|author| WrittenChange::Withdrawal { author }),
@@ -355,8 +357,17 @@ proptest! {
         let mut claims = Vec::new();
         let mut ids = Vec::new();
         // Votes are counted on from the first.
-        let caches = ReadCaches { polls: VoteCounts::with(1), outcomes: CuratedOutcomes::with(1), ..ReadCaches::default() };
-        let with_curator = |number| Arc::new(AuthorStanding { curators: [agent(number)].into(), ..AuthorStanding::default() });
+        let caches = ReadCaches {
+            polls: VoteCounts::with(1),
+            outcomes: CuratedOutcomes::with(1),
+            ..ReadCaches::default()
+        };
+        let with_curator = |number| {
+            Arc::new(AuthorStanding {
+                curators: [agent(number)].into(),
+                ..AuthorStanding::default()
+            })
+        };
         let mut standing = with_curator(2);
         for (number, written) in all.into_iter().enumerate() {
             if let WrittenChange::Curator(number) = written {
@@ -372,10 +383,18 @@ proptest! {
             }
             ids.extend(record.iter().map(Record::id));
             appender.append(record.into_iter().collect(), WALL_MS + number as u64).unwrap();
-            for (subject, lens) in SUBJECTS.into_iter().flat_map(|subject| Lens::all().map(move |lens| (subject, lens))) {
+            for (subject, lens) in SUBJECTS
+                .into_iter()
+                .flat_map(|subject| Lens::all().map(move |lens| (subject, lens)))
+            {
                 let plan = plan(subject, lens);
                 let (answer, _) = ask((&views, &caches), &reader, &plan, &standing);
-                let (anew, was_kept) = ask((&AnswerCache::default(), &ReadCaches::default()), &reader, &plan, &standing);
+                let (anew, was_kept) = ask(
+                    (&AnswerCache::default(), &ReadCaches::default()),
+                    &reader,
+                    &plan,
+                    &standing,
+                );
                 prop_assert!(!was_kept);
                 prop_assert_eq!(answer, anew, "{:?} of {} after {:?}", lens, subject, written);
             }
@@ -433,7 +452,9 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_large_question_gets_the_same_answer_as_from_all_its_claims(all in proptest::collection::vec(written(), 1..40)) {
+    fn a_large_question_gets_the_same_answer_as_from_all_its_claims(
+        all in proptest::collection::vec(written(), 1..40),
+    ) {
         let (mut appender, reader) = open();
         let mut claims = Vec::new();
         let mut standing = AuthorStanding::default();
@@ -451,7 +472,10 @@ proptest! {
         let last_words = ReadCaches { whole_claims_max: 1, ..ReadCaches::default() };
         // Of votes on claims that are not read the answer knows nothing.
         let lenses = || Lens::all().filter(|lens| lens.rule != Rule::VoteAwareConsensus);
-        for (subject, lens) in SUBJECTS.into_iter().flat_map(|subject| lenses().map(move |lens| (subject, lens))) {
+        for (subject, lens) in SUBJECTS
+            .into_iter()
+            .flat_map(|subject| lenses().map(move |lens| (subject, lens)))
+        {
             let plan = plan(subject, lens);
             let ask = |caches| ask((&AnswerCache::default(), caches), &reader, &plan, &standing).0;
             let [whole, last] = [&ReadCaches::default(), &last_words].map(ask);
@@ -463,11 +487,20 @@ proptest! {
             let mut plan = plan(SUBJECTS[0], lens);
             plan.filter.agent = Some(agent(number));
             let made = |of: Option<AgentId>| {
-                let request = ScanRequest { agent: of, ..request(&plan, (reader.last_stamp(), Stamp::MAX), None, 1) };
-                made(&AnswerCache::default(), (&request, &plan), (&reader, &ReadCaches::default()), &standing)
+                let request = ScanRequest {
+                    agent: of,
+                    ..request(&plan, (reader.last_stamp(), Stamp::MAX), None, 1)
+                };
+                made(
+                    &AnswerCache::default(),
+                    (&request, &plan),
+                    (&reader, &ReadCaches::default()),
+                    &standing,
+                )
             };
             let [whole, own] = [None, plan.filter.agent].map(made);
-            let [whole, own] = [whole, own].map(|answer| answer.map(|answer| (counting(&answer), excluded(&answer))));
+            let [whole, own] = [whole, own]
+                .map(|answer| answer.map(|answer| (counting(&answer), excluded(&answer))));
             prop_assert_eq!(own, whole, "{:?} of agent {}", lens, number);
         }
     }

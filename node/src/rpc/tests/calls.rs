@@ -195,9 +195,10 @@ async fn comparison_stream_ends_when_the_table_changes_or_the_node_stops() {
     let mut conversation = nodes[0].peers.converse(nodes[1].id, SOON).await.unwrap();
     for count in 0..5 {
         let answer = conversation.ask(symbols(count), SOON).await.unwrap();
-        assert!(
-            matches!(answer.reply, SyncReply::Symbols(symbols) if symbols.len() == usize::from(count))
-        );
+        assert!(matches!(
+            answer.reply,
+            SyncReply::Symbols(symbols) if symbols.len() == usize::from(count)
+        ));
         assert!((40..200).contains(&answer.bytes), "{} bytes", answer.bytes);
     }
     nodes[1].learn(7);

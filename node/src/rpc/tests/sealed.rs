@@ -207,7 +207,10 @@ async fn node_cannot_use_the_id_of_a_member() {
     a.knows(&liar);
     let answer = a.report_of(&liar).await;
     assert!(
-        matches!(&answer, Err(CallError::Unreachable(why)) if why.contains(&key(3).node().to_string())),
+        matches!(
+            &answer,
+            Err(CallError::Unreachable(why)) if why.contains(&key(3).node().to_string())
+        ),
         "{answer:?}"
     );
     let answer = greet(&a, 1, &liar).await;

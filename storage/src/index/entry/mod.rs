@@ -489,19 +489,32 @@ mod tests {
         ) {
             let key = |question, (author, ms): (u8, u64), at| {
                 let timestamp = Timestamp::from_ms(ms).unwrap();
-                Posting::claim_key(question, (&StatementKey::new(&AgentId([author; 32]), timestamp), true), at)
+                Posting::claim_key(
+                    question,
+                    (&StatementKey::new(&AgentId([author; 32]), timestamp), true),
+                    at,
+                )
             };
             let first = key(&a, one, at);
             let second = key(&b, other, or);
             prop_assert_eq!(
                 first.cmp(&second),
-                (&a, one.0, Reverse(one.1), at.segment, at.at).cmp(&(&b, other.0, Reverse(other.1), or.segment, or.at))
+                (&a, one.0, Reverse(one.1), at.segment, at.at).cmp(&(
+                    &b,
+                    other.0,
+                    Reverse(other.1),
+                    or.segment,
+                    or.at
+                ))
             );
             let tail = claims_on(&a).len();
             let statement = StatementKey::of_tail(&first[tail..]).unwrap();
             let behind = |skipped: Vec<u8>| key(&a, other, or) > [claims_on(&a), skipped].concat();
             prop_assert_eq!(behind(statement.next_author()), other.0 > one.0);
-            prop_assert_eq!(behind(statement.older()), (other.0, Reverse(other.1)) > (one.0, Reverse(one.1)));
+            prop_assert_eq!(
+                behind(statement.older()),
+                (other.0, Reverse(other.1)) > (one.0, Reverse(one.1))
+            );
             let origin = ReferenceAnchor([b'a'; 32]);
             let by_origin = |question| origin_key(&ReferenceAnchor([b'a'; 32]), question);
             prop_assert_eq!(by_origin(&a).cmp(&by_origin(&b)), a.cmp(&b));
@@ -510,27 +523,61 @@ mod tests {
         }
 
         #[test]
-        fn keys_decode_to_their_fields(question in questions(), at in positions(), stamp in any::<u64>()) {
-            let posting = Posting { position: at, length: 77, stamp: Stamp::from_bits(stamp) };
+        fn keys_decode_to_their_fields(
+            question in questions(),
+            at in positions(),
+            stamp in any::<u64>(),
+        ) {
+            let posting = Posting {
+                position: at,
+                length: 77,
+                stamp: Stamp::from_bits(stamp),
+            };
             let statement = StatementKey::new(&AgentId([7; 32]), Timestamp::from_ms(9).unwrap());
             let key = Posting::claim_key(&question, (&statement, at.segment % 2 == 0), at);
             let (read, tail) = claim_question(&key).unwrap();
-            prop_assert_eq!((read, Posting::decode_claim(tail, &posting.value())), (question.clone(), Some(posting)));
+            prop_assert_eq!(
+                (read, Posting::decode_claim(tail, &posting.value())),
+                (question.clone(), Some(posting))
+            );
             prop_assert_eq!(StatementKey::of_tail(tail), Some(statement));
             prop_assert_eq!(StatementKey::is_first(tail), at.segment % 2 == 0);
             let target = RecordId([0; 32]);
             let origin = ReferenceAnchor([0; 32]);
-            let key = Posting::reference_key(&ReferenceAnchor::from(&target), ReferenceKind::Vote, at);
-            prop_assert!(key.starts_with(&referring_to(&ReferenceAnchor::from(&target), ReferenceKind::Vote)));
-            prop_assert_eq!(Posting::decode(reference_tail(&key).unwrap(), &posting.value()), Some(posting));
-            prop_assert_eq!(predicate_question(&predicate_key(&question)), Some(question.clone()));
-            prop_assert_eq!(origin_question(&origin_key(&origin, &question)), Some((origin, question)));
+            let key =
+                Posting::reference_key(&ReferenceAnchor::from(&target), ReferenceKind::Vote, at);
+            prop_assert!(key.starts_with(&referring_to(
+                &ReferenceAnchor::from(&target),
+                ReferenceKind::Vote
+            )));
+            prop_assert_eq!(
+                Posting::decode(reference_tail(&key).unwrap(), &posting.value()),
+                Some(posting)
+            );
+            prop_assert_eq!(
+                predicate_question(&predicate_key(&question)),
+                Some(question.clone())
+            );
+            prop_assert_eq!(
+                origin_question(&origin_key(&origin, &question)),
+                Some((origin, question))
+            );
             prop_assert_eq!(entry_id(&IdEntry::key(&target)), Some(target));
-            for (kind, erased) in ArchiveKind::ALL.into_iter().flat_map(|kind| [(kind, false), (kind, true)]) {
+            for (kind, erased) in ArchiveKind::ALL
+                .into_iter()
+                .flat_map(|kind| [(kind, false), (kind, true)])
+            {
                 let length = 9;
                 let home = Home::GLOBAL;
                 let stamp = posting.stamp;
-                let entry = IdEntry { position: at, length, home, stamp, kind, erased };
+                let entry = IdEntry {
+                    position: at,
+                    length,
+                    home,
+                    stamp,
+                    kind,
+                    erased,
+                };
                 prop_assert_eq!(IdEntry::decode(&entry.encode()), Some(entry));
             }
         }

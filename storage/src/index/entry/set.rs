@@ -167,19 +167,32 @@ mod tests {
     proptest! {
         #[test]
         fn elements_sort_by_home_stamp_and_id_and_read_back(a in elements(), b in elements()) {
-            let key = |(home, stamp, id): (Home, Stamp, RecordId)| ElementEntry::key(home, stamp, &id);
+            let key =
+                |(home, stamp, id): (Home, Stamp, RecordId)| ElementEntry::key(home, stamp, &id);
             prop_assert_eq!(key(a).cmp(&key(b)), a.cmp(&b));
             prop_assert_eq!(element(&key(a)), Some(a));
             prop_assert!(key(a).starts_with(&elements_of(a.0)));
             prop_assert_eq!(sum_home(&sum_key(a.0)), Some(a.0));
-            let hour = |(home, stamp, _): (Home, Stamp, RecordId)| (home, TimeSpan::of(stamp, TimeSpan::HOUR_DEPTH));
+            let hour = |(home, stamp, _): (Home, Stamp, RecordId)| {
+                (home, TimeSpan::of(stamp, TimeSpan::HOUR_DEPTH))
+            };
             let hour_key = |(home, hour)| hour_key(home, hour);
-            prop_assert_eq!(hour_key(hour(a)).cmp(&hour_key(hour(b))), hour(a).cmp(&hour(b)));
+            prop_assert_eq!(
+                hour_key(hour(a)).cmp(&hour_key(hour(b))),
+                hour(a).cmp(&hour(b))
+            );
             prop_assert_eq!(home_hour(&hour_key(hour(a))), Some(hour(a)));
             prop_assert!(hour_key(hour(a)).starts_with(&hours_of(a.0)));
-            let total = SetSum { sum: 1 << 100, count: a.1.ms() };
+            let total = SetSum {
+                sum: 1 << 100,
+                count: a.1.ms(),
+            };
             let newest = SetSum { sum: 7, count: 1 };
-            let entry = SumEntry { total, hour: hour(a).1, newest };
+            let entry = SumEntry {
+                total,
+                hour: hour(a).1,
+                newest,
+            };
             prop_assert_eq!(SumEntry::decode(&entry.encode()), Some(entry));
         }
     }

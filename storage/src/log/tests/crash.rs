@@ -22,8 +22,10 @@ fn step() -> impl Strategy<Value = CrashStep> {
         1 => Just(CrashStep::CleanStop),
         1 => Just(CrashStep::Reopen),
         1 => any::<u64>().prop_map(|seed| CrashStep::Crash(DiskCrash::Torn(seed))),
-        1 => prop_oneof![Just(DiskCrash::KeepAll), Just(DiskCrash::DropUnsynced)].prop_map(CrashStep::Crash),
-        2 => (1..12_u64, any::<u64>()).prop_map(|(call, seed)| CrashStep::FailThenCrash(call, seed)),
+        1 => prop_oneof![Just(DiskCrash::KeepAll), Just(DiskCrash::DropUnsynced)]
+            .prop_map(CrashStep::Crash),
+        2 => (1..12_u64, any::<u64>())
+            .prop_map(|(call, seed)| CrashStep::FailThenCrash(call, seed)),
         1 => Just(CrashStep::Spare),
         1 => Just(CrashStep::Compact),
     ]

@@ -55,7 +55,8 @@ fn a_raised_log_stays_raised_and_an_older_release_refuses_it_untouched() {
         let refused = open_up_to(&disk, 1).err().unwrap();
         assert_eq!(
             refused.to_string(),
-            "the log is of version 2, which this release does not speak: run a release that speaks version 2"
+            "the log is of version 2, which this release does not speak: run a release that \
+             speaks version 2"
         );
         assert_eq!(
             files(&disk),

@@ -75,7 +75,8 @@ fn step() -> impl Strategy<Value = CloseStep> {
         any::<u64>().prop_map(DiskCrash::Torn)
     ];
     prop_oneof![
-        8 => prop::collection::vec((0..RECORDS, 0..VARIANTS, 0..9_000_u64), 1..6).prop_map(CloseStep::Merge),
+        8 => prop::collection::vec((0..RECORDS, 0..VARIANTS, 0..9_000_u64), 1..6)
+            .prop_map(CloseStep::Merge),
         1 => (0..RECORDS, 0..9_000_u64).prop_map(|(n, ms)| CloseStep::Hint(n, ms)),
         3 => (0..RECORDS).prop_map(CloseStep::Append),
         1 => (0..RECORDS).prop_map(CloseStep::Erase),
@@ -91,7 +92,9 @@ fn step() -> impl Strategy<Value = CloseStep> {
 
 proptest! {
     #[test]
-    fn nothing_at_or_below_a_closed_time_is_added_moved_or_signed_anew(steps in prop::collection::vec(step(), 1..60)) {
+    fn nothing_at_or_below_a_closed_time_is_added_moved_or_signed_anew(
+        steps in prop::collection::vec(step(), 1..60),
+    ) {
         let mut world = TestStore::new();
         let (mut appender, mut reader, _) = world.open();
         let mut closed = Stamp::ZERO;
@@ -99,27 +102,45 @@ proptest! {
         for step in steps {
             match step {
                 CloseStep::Merge(entries) => {
-                    let other = |(n, v, ms): (usize, usize, u64)| incoming(n, v, at(ms), RecordSource::Other);
+                    let other = |(n, v, ms): (usize, usize, u64)| {
+                        incoming(n, v, at(ms), RecordSource::Other)
+                    };
                     let entries: Vec<_> = entries.into_iter().map(other).collect();
                     if let Ok(answers) = appender.merge(entries.clone(), world.wall_ms) {
                         for (answer, entry) in answers.iter().zip(entries) {
-                            let is_new = matches!(answer, MergeOutcome::Created { stamp } if *stamp > closed);
-                            prop_assert!(is_new || !matches!(answer, MergeOutcome::Created { .. }), "{:?} of {:?}", answer, entry);
+                            let is_new = matches!(
+                                answer,
+                                MergeOutcome::Created { stamp } if *stamp > closed
+                            );
+                            prop_assert!(
+                                is_new || !matches!(answer, MergeOutcome::Created { .. }),
+                                "{:?} of {:?}",
+                                answer,
+                                entry
+                            );
                         }
                     }
                 }
                 CloseStep::Hint(n, ms) => {
-                    let hint = IncomingRecord { role: StoreRole::Hint, ..incoming(n, 0, at(ms), RecordSource::Other) };
+                    let hint = IncomingRecord {
+                        role: StoreRole::Hint,
+                        ..incoming(n, 0, at(ms), RecordSource::Other)
+                    };
                     if let Ok(answers) = appender.merge(vec![hint], world.wall_ms) {
-                        let kept = |answer| !matches!(answer, MergeOutcome::Created { stamp } if stamp != at(ms));
+                        let kept = |answer| {
+                            !matches!(answer, MergeOutcome::Created { stamp } if stamp != at(ms))
+                        };
                         prop_assert!(answers.into_iter().all(kept), "a hint keeps its stamp");
                     }
                 }
                 CloseStep::Append(n) => drop(appender.append(vec![record(n)], world.wall_ms)),
                 // What is only kept for others becomes an element of the set when it is erased,
                 // under its stamp.
-                CloseStep::Erase(n) if matches!(reader.get(&record(n).id()), Ok(IdLookup::Absent) | Err(_)) => {}
-                CloseStep::Erase(n) => drop(appender.erase(record(n).id(), agent(0), Timestamp::from_ms(5).unwrap())),
+                CloseStep::Erase(n)
+                    if matches!(reader.get(&record(n).id()), Ok(IdLookup::Absent) | Err(_)) => {}
+                CloseStep::Erase(n) => {
+                    drop(appender.erase(record(n).id(), agent(0), Timestamp::from_ms(5).unwrap()))
+                }
                 // What an index shows that lags behind the log is no measure of what comes after.
                 CloseStep::Close(_) if reader.state() != StoreState::Ready => {}
                 CloseStep::Close(ms) => {
@@ -259,7 +280,8 @@ fn moves() -> impl Strategy<Value = Vec<CloseMove>> {
         any::<u64>().prop_map(DiskCrash::Torn)
     ];
     let one = prop_oneof![
-        8 => (0..12_usize, 0..VARIANTS, 0..6_000_u64, 1..4_u8).prop_map(|(n, v, ms, to)| CloseMove::Bring(n, v, ms, to)),
+        8 => (0..12_usize, 0..VARIANTS, 0..6_000_u64, 1..4_u8)
+            .prop_map(|(n, v, ms, to)| CloseMove::Bring(n, v, ms, to)),
         4 => (0..2_usize, 0..6_000_u64).prop_map(|(side, ms)| CloseMove::Close(side, ms)),
         6 => (0..2_usize, 1..20_usize).prop_map(|(side, limit)| CloseMove::Take(side, limit)),
         3 => (0..1_500_u64).prop_map(CloseMove::Pass),
@@ -276,9 +298,11 @@ proptest! {
         let mut pair = StorePair::new();
         for step in moves {
             match step {
-                CloseMove::Bring(n, v, ms, to) => for side in (0..2).filter(|side| to >> side & 1 == 1) {
-                    pair.merge(side, vec![incoming(n, v, at(ms), RecordSource::Other)]);
-                },
+                CloseMove::Bring(n, v, ms, to) => {
+                    for side in (0..2).filter(|side| to >> side & 1 == 1) {
+                        pair.merge(side, vec![incoming(n, v, at(ms), RecordSource::Other)]);
+                    }
+                }
                 CloseMove::Close(side, ms) => drop(pair.store(side).1.close(at(ms))),
                 CloseMove::Take(side, limit) => pair.take(side, limit, OWNER),
                 CloseMove::Pass(ms) => pair.worlds.iter_mut().for_each(|world| world.wall_ms += ms),
@@ -286,12 +310,20 @@ proptest! {
             }
             for (until, was) in pair.stable.clone() {
                 for side in 0..2 {
-                    prop_assert_eq!(&below(&pair.store(side).1.clone(), until), &was, "owner {} at {}", side, until);
+                    prop_assert_eq!(
+                        &below(&pair.store(side).1.clone(), until),
+                        &was,
+                        "owner {} at {}",
+                        side,
+                        until
+                    );
                 }
             }
             pair.compare();
         }
-        pair.worlds.iter_mut().for_each(|world| world.wall_ms += 20_000);
+        pair.worlds
+            .iter_mut()
+            .for_each(|world| world.wall_ms += 20_000);
         for side in [0, 1, 0] {
             pair.take(side, usize::MAX, OWNER);
         }
@@ -310,13 +342,23 @@ proptest! {
         let mut frozen = ClosedElements::new();
         let follow = |pair: &mut StorePair, side, limit| {
             let until = pair.store(0).1.closed();
-            pair.take(side, limit, if side == 0 { RecordSource::Other } else { RecordSource::Followed { until } });
+            pair.take(
+                side,
+                limit,
+                if side == 0 {
+                    RecordSource::Other
+                } else {
+                    RecordSource::Followed { until }
+                },
+            );
         };
         for step in moves {
             match step {
-                CloseMove::Bring(n, v, ms, to) => for side in (0..2).filter(|side| to >> side & 1 == 1) {
-                    pair.merge(side, vec![incoming(n, v, at(ms), RecordSource::Other)]);
-                },
+                CloseMove::Bring(n, v, ms, to) => {
+                    for side in (0..2).filter(|side| to >> side & 1 == 1) {
+                        pair.merge(side, vec![incoming(n, v, at(ms), RecordSource::Other)]);
+                    }
+                }
                 CloseMove::Close(side, ms) => drop(pair.store(side).1.close(at(ms))),
                 CloseMove::Take(side, limit) => follow(&mut pair, side, limit),
                 CloseMove::Pass(ms) => pair.worlds.iter_mut().for_each(|world| world.wall_ms += ms),
@@ -326,7 +368,9 @@ proptest! {
             prop_assert_eq!(&below(&reader, closed), &frozen);
             (closed, frozen) = (reader.closed(), below(&reader, reader.closed()));
         }
-        pair.worlds.iter_mut().for_each(|world| world.wall_ms += 20_000);
+        pair.worlds
+            .iter_mut()
+            .for_each(|world| world.wall_ms += 20_000);
         for side in [0, 1, 0, 1] {
             follow(&mut pair, side, usize::MAX);
         }

@@ -43,7 +43,9 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(cases()))]
 
     #[test]
-    fn the_store_matches_its_model_after_any_history(steps in prop::collection::vec(step(), 1..40)) {
+    fn the_store_matches_its_model_after_any_history(
+        steps in prop::collection::vec(step(), 1..40),
+    ) {
         let mut world = TestStore::new();
         let mut expected = ExpectedStore::default();
         let (mut appender, mut reader, _) = world.open();
@@ -52,7 +54,9 @@ proptest! {
             match step {
                 CrashCall::Append(first, count) => {
                     let numbers: Vec<usize> = (first..RECORDS.min(first + count)).collect();
-                    let answers = appender.append(records(first..RECORDS.min(first + count)), world.wall_ms).unwrap();
+                    let answers = appender
+                        .append(records(first..RECORDS.min(first + count)), world.wall_ms)
+                        .unwrap();
                     expected.note(&numbers, &answers);
                 }
                 CrashCall::Erase(n) => erase(&mut appender, n, &mut expected),

@@ -329,8 +329,7 @@ fn any_byte_of_one_copy_of_an_erasure_may_be_wrong() {
 }
 
 #[test]
-fn the_scrubber_finds_which_records_cannot_be_read_until_they_are_healed_also_in_a_compacted_segment()
- {
+fn the_scrubber_finds_which_records_cannot_be_read_until_healed_also_in_a_compacted_segment() {
     for is_compacted in [false, true] {
         let dir = tempfile::tempdir().unwrap();
         let world = filled(IndexEngine::Memory, dir.path());
@@ -575,8 +574,9 @@ fn a_record_that_does_not_hash_to_its_id_is_not_served_until_it_is_written_anew(
     }
     assert_eq!(misnamed, [(position, right.home(), right.id())]);
     appender.append(vec![right.clone()], world.wall_ms).unwrap();
-    assert!(
-        matches!(reader.get(&right.id()).unwrap(), IdLookup::Found(found) if found.computed_id() == Some(right.id()))
-    );
+    assert!(matches!(
+        reader.get(&right.id()).unwrap(),
+        IdLookup::Found(found) if found.computed_id() == Some(right.id())
+    ));
     assert!(on(&reader).damaged.is_empty());
 }

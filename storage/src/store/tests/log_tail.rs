@@ -97,7 +97,9 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn a_reader_of_the_tail_knows_every_record_of_the_store(steps in prop::collection::vec(step(), 1..60)) {
+    fn a_reader_of_the_tail_knows_every_record_of_the_store(
+        steps in prop::collection::vec(step(), 1..60),
+    ) {
         let mut world = TestStore::new();
         let (mut appender, reader, _) = world.open();
         let mut follower = TailFollower::begin(&reader);
@@ -105,13 +107,19 @@ proptest! {
         for step in steps {
             world.wall_ms += 7;
             match step {
-                TailStep::Append(n) => drop(appender.append(vec![record(n)], world.wall_ms).unwrap()),
-                TailStep::Merge(entries) => drop(appender.merge(incoming(&entries), world.wall_ms).unwrap()),
+                TailStep::Append(n) => {
+                    drop(appender.append(vec![record(n)], world.wall_ms).unwrap())
+                }
+                TailStep::Merge(entries) => {
+                    drop(appender.merge(incoming(&entries), world.wall_ms).unwrap())
+                }
                 TailStep::DropHome(n) => drop_home(&mut appender, &reader, n, &mut expected),
-                TailStep::Erase(n) => match appender.erase(record(n).id(), agent(0), Timestamp::from_ms(5).unwrap()) {
-                    Ok(_) | Err(EraseError::NotFound) => {}
-                    Err(error) => panic!("{error}"),
-                },
+                TailStep::Erase(n) => {
+                    match appender.erase(record(n).id(), agent(0), Timestamp::from_ms(5).unwrap()) {
+                        Ok(_) | Err(EraseError::NotFound) => {}
+                        Err(error) => panic!("{error}"),
+                    }
+                }
                 TailStep::Maintain => drop(appender.maintenance().step().unwrap()),
                 TailStep::Compact => drop(appender.maintenance().compact().unwrap()),
                 TailStep::Roll => appender.roll().unwrap(),
@@ -126,10 +134,16 @@ proptest! {
         let dropped = |home: &Home| follower.log_tail.vouch(&|other| other == *home).is_err();
         let held = held(&reader);
         for (id, place) in &held {
-            prop_assert!(follower.known.get(id) == Some(place) || dropped(&place.0), "{id} at {place:?}");
+            prop_assert!(
+                follower.known.get(id) == Some(place) || dropped(&place.0),
+                "{id} at {place:?}"
+            );
         }
         for (id, (home, _)) in &follower.known {
-            prop_assert!(held.contains_key(id) || dropped(home), "{id} is gone, and nobody said so");
+            prop_assert!(
+                held.contains_key(id) || dropped(home),
+                "{id} is gone, and nobody said so"
+            );
         }
     }
 }

@@ -157,10 +157,14 @@ proptest! {
             match step {
                 MergeStep::Append(first, count) => {
                     let numbers: Vec<usize> = (first..RECORDS.min(first + count)).collect();
-                    let answers = appender.append(numbers.iter().map(|n| record(*n)).collect(), world.wall_ms).unwrap();
+                    let answers = appender
+                        .append(numbers.iter().map(|n| record(*n)).collect(), world.wall_ms)
+                        .unwrap();
                     expected.note(&numbers, &answers);
                 }
-                MergeStep::Merge(entries) => merge(&mut appender, &entries, world.wall_ms, &mut expected),
+                MergeStep::Merge(entries) => {
+                    merge(&mut appender, &entries, world.wall_ms, &mut expected)
+                }
                 MergeStep::Discharge(numbers) => discharge(&mut appender, &numbers, &mut expected),
                 MergeStep::DropHome(n) => drop_home(&mut appender, &reader, n, &mut expected),
                 MergeStep::Maintain => drop(appender.maintenance().step().unwrap()),
@@ -169,7 +173,10 @@ proptest! {
                 MergeStep::Roll => appender.roll().unwrap(),
                 // As a start finds an index that is there; the one in memory is always made anew.
                 MergeStep::Reload => {
-                    reader.shared.with_index(|index| Ok(reader.shared.load_sums(index, Stamp::ZERO)?)).unwrap();
+                    reader
+                        .shared
+                        .with_index(|index| Ok(reader.shared.load_sums(index, Stamp::ZERO)?))
+                        .unwrap();
                 }
                 MergeStep::Restart => {
                     appender.seal().unwrap();
@@ -185,11 +192,21 @@ proptest! {
                 }
             }
             expected.check(&reader);
-            prop_assert_eq!(reader.shared.check_all(&mut |_| {}).map_err(|error| error.to_string()), Ok(()));
+            prop_assert_eq!(
+                reader
+                    .shared
+                    .check_all(&mut |_| {})
+                    .map_err(|error| error.to_string()),
+                Ok(())
+            );
         }
         settle(&mut appender.maintenance());
         expected.check(&reader);
-        let homes = expected.elements(&reader).into_iter().map(|(home, _)| home).collect();
+        let homes = expected
+            .elements(&reader)
+            .into_iter()
+            .map(|(home, _)| home)
+            .collect();
         prop_assert!(reader.sketch(&homes, Stamp::MAX).unwrap().is_some());
     }
 
@@ -203,7 +220,9 @@ proptest! {
             let world = TestStore::new();
             let (mut appender, reader, _) = world.open();
             let mut expected = ExpectedStore::default();
-            entries.chunks(chunk).for_each(|chunk| merge(&mut appender, chunk, world.wall_ms, &mut expected));
+            entries
+                .chunks(chunk)
+                .for_each(|chunk| merge(&mut appender, chunk, world.wall_ms, &mut expected));
             expected.check(&reader);
             (reader, expected)
         };

@@ -313,9 +313,10 @@ fn while_the_index_is_rebuilt_in_the_background_reads_by_id_go_on_and_writes_wai
     ExpectedStore::of(0..RECORDS, &reader);
     let asked = question(0);
     let waits = reader.claims(&asked.subject, &asked.predicate, Stamp::MAX, 99, u64::MAX);
-    assert!(
-        matches!(waits, Err(ReadError::Rebuilding(progress)) if progress.done > 0 && progress.done < progress.total)
-    );
+    assert!(matches!(
+        waits,
+        Err(ReadError::Rebuilding(progress)) if progress.done > 0 && progress.done < progress.total
+    ));
     settle(&mut maintenance);
     assert_eq!(reader.state(), StoreState::Ready);
     ExpectedStore::of(0..RECORDS, &reader).check(&reader);

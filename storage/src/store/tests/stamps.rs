@@ -39,7 +39,8 @@ fn event() -> impl Strategy<Value = StampingEvent> {
         1 => Just(StampingEvent::Wall(70_000)),
         8 => Just(StampingEvent::Stamp),
         4 => (0..RECORDS).prop_map(StampingEvent::Append),
-        4 => (0..RECORDS, -5_000_i64..12_000).prop_map(|(n, ahead_ms)| StampingEvent::Merge(n, ahead_ms)),
+        4 => (0..RECORDS, -5_000_i64..12_000)
+            .prop_map(|(n, ahead_ms)| StampingEvent::Merge(n, ahead_ms)),
         3 => Just(StampingEvent::Reserve),
         1 => Just(StampingEvent::KeepTime),
         3 => Just(StampingEvent::Ask),
@@ -50,7 +51,9 @@ fn event() -> impl Strategy<Value = StampingEvent> {
 
 proptest! {
     #[test]
-    fn stamps_only_rise_and_lie_above_every_moment_whatever_fails(events in prop::collection::vec(event(), 1..80)) {
+    fn stamps_only_rise_and_lie_above_every_moment_whatever_fails(
+        events in prop::collection::vec(event(), 1..80),
+    ) {
         let mut world = TestStore::new();
         let (mut appender, mut reader, _) = world.open();
         let mut stamper = appender.stamper();
@@ -58,10 +61,17 @@ proptest! {
         let mut moment = Stamp::ZERO;
         for event in events {
             match event {
-                StampingEvent::Wall(step) => world.wall_ms = world.wall_ms.saturating_add_signed(step),
+                StampingEvent::Wall(step) => {
+                    world.wall_ms = world.wall_ms.saturating_add_signed(step)
+                }
                 StampingEvent::Stamp => match stamper.stamp(world.wall_ms) {
                     Ok(stamp) => {
-                        prop_assert!(stamp > given && stamp > moment && stamp.ms() >= world.wall_ms, "{} after {}", stamp, given);
+                        prop_assert!(
+                            stamp > given && stamp > moment && stamp.ms() >= world.wall_ms,
+                            "{} after {}",
+                            stamp,
+                            given
+                        );
                         given = stamp;
                     }
                     Err(StampError::NeedsCeiling) => prop_assert!(stamper.is_low(world.wall_ms)),
@@ -69,22 +79,44 @@ proptest! {
                 },
                 // A stamp of an append that failed may be durable, so it counts too; nobody knows
                 // it.
-                StampingEvent::Append(n) => if let Ok(answers) = appender.append(vec![record(n)], world.wall_ms)
-                    && let [AppendOutcome::Created { stamp }] = answers[..]
-                {
-                    prop_assert!(stamp > given && stamp > moment, "{} after {} and {}", stamp, given, moment);
-                    given = stamp;
-                },
+                StampingEvent::Append(n) => {
+                    if let Ok(answers) = appender.append(vec![record(n)], world.wall_ms)
+                        && let [AppendOutcome::Created { stamp }] = answers[..]
+                    {
+                        prop_assert!(
+                            stamp > given && stamp > moment,
+                            "{} after {} and {}",
+                            stamp,
+                            given,
+                            moment
+                        );
+                        given = stamp;
+                    }
+                }
                 StampingEvent::Merge(n, ahead_ms) => {
-                    let stamp = Stamp::new(world.wall_ms.saturating_add_signed(ahead_ms), 7).unwrap();
-                    let incoming = IncomingRecord { record: variant(n, 1), archive: None, stamp, role: StoreRole::Owned, source: RecordSource::Owner { settled: None } };
+                    let stamp =
+                        Stamp::new(world.wall_ms.saturating_add_signed(ahead_ms), 7).unwrap();
+                    let incoming = IncomingRecord {
+                        record: variant(n, 1),
+                        archive: None,
+                        stamp,
+                        role: StoreRole::Owned,
+                        source: RecordSource::Owner { settled: None },
+                    };
                     drop(appender.merge(vec![incoming], world.wall_ms));
                 }
-                StampingEvent::Reserve => if appender.reserve(world.wall_ms).is_ok() {
-                    let stamp = stamper.stamp(world.wall_ms);
-                    prop_assert!(stamp.is_ok_and(|stamp| stamp > given), "{:?} after {}", stamp, given);
-                    given = stamp.unwrap();
-                },
+                StampingEvent::Reserve => {
+                    if appender.reserve(world.wall_ms).is_ok() {
+                        let stamp = stamper.stamp(world.wall_ms);
+                        prop_assert!(
+                            stamp.is_ok_and(|stamp| stamp > given),
+                            "{:?} after {}",
+                            stamp,
+                            given
+                        );
+                        given = stamp.unwrap();
+                    }
+                }
                 StampingEvent::KeepTime => drop(appender.keep_time(world.wall_ms)),
                 StampingEvent::Ask => {
                     let now = reader.now(world.wall_ms);
