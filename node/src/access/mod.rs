@@ -87,8 +87,12 @@ impl AccessState {
 }
 
 impl ControlStateObserver for AccessState {
-    fn learn(&self, state: &ControlState) {
+    /// A command that has seen its key made or revoked returns, so the key ring comes first.
+    fn before_publishing(&self, state: &ControlState) {
         self.keys.learn(state);
+    }
+
+    fn after_publishing(&self, state: &ControlState) {
         self.learn_stored_bytes(state);
     }
 }

@@ -1,7 +1,6 @@
-//! Publishes the newest control state within this node: first to its observers, then to everybody.
+//! Publishes the newest control state within this node, and calls its observers around that.
 //!
-//! So a task that waits for a decision finds it in force: a new key is accepted, and a revoked one
-//! is refused. No observer ever goes back to an earlier state.
+//! States are published one at a time, so no observer ever goes back to an earlier one.
 
 use crate::lock;
 use ::cluster::control::ControlState;
@@ -9,16 +8,21 @@ use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
 /// Follows the control state, on behalf of [`crate::access`] or [`crate::replica`].
+///
+/// Both calls bring the newest state, which may be the same as last time.
 pub(crate) trait ControlStateObserver: std::fmt::Debug + Send + Sync {
-    /// Takes the newest control state, which may be the same as last time.
-    fn learn(&self, state: &ControlState);
+    /// For what must be in force by the time that any task sees the state.
+    fn before_publishing(&self, _state: &ControlState) {}
+
+    /// For what must wait until no task can read an earlier state any more.
+    fn after_publishing(&self, state: &ControlState);
 }
 
 /// The newest control state that this node knows, from its own log or from another node.
 #[derive(Debug)]
 pub(super) struct NewestControlState {
     published: watch::Sender<Arc<ControlState>>,
-    /// Locked until a state is published, since two tasks may bring one at the same time.
+    /// Locked while a state is published, since two tasks may bring one at the same time.
     observers: Mutex<Vec<Arc<dyn ControlStateObserver>>>,
 }
 
@@ -37,10 +41,13 @@ impl NewestControlState {
         let is_new = offered.history().applied() > known.history().applied();
         let newest = if is_new { offered } else { known };
         for observer in observers.iter() {
-            observer.learn(&newest);
+            observer.before_publishing(&newest);
         }
         if is_new {
-            self.published.send_replace(newest);
+            self.published.send_replace(Arc::clone(&newest));
+        }
+        for observer in observers.iter() {
+            observer.after_publishing(&newest);
         }
     }
 
@@ -57,18 +64,34 @@ impl NewestControlState {
 mod tests {
     use super::*;
     use ::cluster::control::{ControlCommand, FormatVersion};
+    use std::sync::Weak;
 
-    /// Notes which state it is told, and which one is published at that moment.
+    /// Notes each call: its name, its state, and the state that is published at that moment.
     #[derive(Debug)]
     struct NotingObserver {
-        published: watch::Receiver<Arc<ControlState>>,
-        noted: Mutex<Vec<(u64, u64)>>,
+        newest: Weak<NewestControlState>,
+        calls: Mutex<Vec<(&'static str, u64, u64)>>,
+    }
+
+    impl NotingObserver {
+        fn note(&self, call: &'static str, state: &ControlState) {
+            let newest = self.newest.upgrade().unwrap();
+            assert!(
+                newest.observers.try_lock().is_err(),
+                "no other task may publish now"
+            );
+            let published = newest.borrow().history().applied();
+            lock(&self.calls).push((call, state.history().applied(), published));
+        }
     }
 
     impl ControlStateObserver for NotingObserver {
-        fn learn(&self, state: &ControlState) {
-            let published = self.published.borrow().history().applied();
-            lock(&self.noted).push((state.history().applied(), published));
+        fn before_publishing(&self, state: &ControlState) {
+            self.note("before", state);
+        }
+
+        fn after_publishing(&self, state: &ControlState) {
+            self.note("after", state);
         }
     }
 
@@ -81,17 +104,24 @@ mod tests {
     }
 
     #[test]
-    fn observers_learn_a_state_before_it_is_published_and_never_go_back() {
-        let newest = NewestControlState::new(Vec::new());
+    fn observers_are_called_around_publishing_and_never_go_back() {
+        let newest = Arc::new(NewestControlState::new(Vec::new()));
         let observer = Arc::new(NotingObserver {
-            published: newest.subscribe(),
-            noted: Mutex::default(),
+            newest: Arc::downgrade(&newest),
+            calls: Mutex::default(),
         });
         lock(&newest.observers).push(Arc::<NotingObserver>::clone(&observer));
         for commands in [1, 3, 2] {
             newest.offer(after(commands));
         }
-        assert_eq!(*lock(&observer.noted), [(1, 0), (3, 1), (3, 3)]);
-        assert_eq!(newest.borrow().history().applied(), 3);
+        let expected = [
+            ("before", 1, 0),
+            ("after", 1, 1),
+            ("before", 3, 1),
+            ("after", 3, 3),
+            ("before", 3, 3),
+            ("after", 3, 3),
+        ];
+        assert_eq!(*lock(&observer.calls), expected);
     }
 }

@@ -130,7 +130,9 @@ impl ReplicaHealth {
 }
 
 impl ControlStateObserver for ReplicaHealth {
-    fn learn(&self, state: &ControlState) {
+    /// Not earlier: a write takes its guard and then reads the table. With the guard of a new table
+    /// it must never read the old one, or the new owners would not wait for it.
+    fn after_publishing(&self, state: &ControlState) {
         let Some(table) = state.table() else { return };
         let members = state.members().into_iter().flatten();
         let members = members.map(|(node, _)| *node).collect();
