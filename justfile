@@ -57,7 +57,6 @@ kills kills="100":
         kills:: --no-capture
 
 # `just faults --list` names the runs.
-
 # clusters with real files whose blocks, disks, power, memory or answers get lost under load
 faults *args:
     deploy/faults/run.py {{args}}

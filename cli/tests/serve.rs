@@ -3,13 +3,11 @@
 
 use crate::support::{NodeServer, alias, claim, client, get, key, post, vote};
 use api::json::envelope_json;
-use node::stop::StopRequest;
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 /// The smallest segments that may be set.
 const SMALL: &[&str] = &["--log-segment-bytes-max", "1MiB"];
@@ -586,22 +584,18 @@ fn is_answered(stream: &mut TcpStream) -> bool {
 }
 
 #[test]
-fn a_connection_outlives_a_refusal_that_needed_no_body() {
+fn a_refusal_whose_body_never_comes_says_that_the_connection_closes() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), SMALL);
     for url in [&server.url, &server.admin_url] {
         let mut stream = TcpStream::connect(url.strip_prefix("http://").unwrap()).unwrap();
         let head = b"POST /v1/nowhere HTTP/1.1\r\nhost: x\r\ncontent-length: 2\r\n\r\n";
         stream.write_all(head).unwrap();
-        StopRequest::default().wait(Duration::from_millis(50));
-        stream.write_all(b"{}").unwrap();
         let mut answer = [0; 4096];
         let read = stream.read(&mut answer).unwrap();
         let answer = String::from_utf8_lossy(&answer[..read]);
         assert!(answer.starts_with("HTTP/1.1 404"), "{answer}");
-        // On a busy machine the body may come too late.
-        let is_closing = answer.contains("connection: close");
-        assert_eq!(is_answered(&mut stream), !is_closing, "{answer}");
+        assert!(answer.contains("connection: close"), "{answer}");
     }
     assert!(server.terminate().success());
 }
