@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Holds a running node to its OpenAPI documents with schemathesis:
-# deploy/contract/run.sh [EXAMPLES], 40 an operation by default, which takes about a minute. Exits 1
-# on a 5xx, an undocumented status, media type or header, a body of another shape, a panic, or a
-# success that was never seen.
+# Holds a running node to its OpenAPI documents with schemathesis.
+#
+#   deploy/contract/run.sh [EXAMPLES]     40 an operation by default, which takes about a minute
+#
+# Exits 1 on a 5xx, an undocumented status, media type or header, a body of another shape, a panic,
+# or a success that was never seen.
 #
 # Wants cargo and python3 with pip; what it installs and builds stays in target/. A node that is
 # built already can be named with STEMEDB, another place for the Python packages with CONTRACT_VENV.

@@ -88,10 +88,9 @@ def dead_links():
     for line in ALERTS.read_text().splitlines():
         if named := re.match(r"\s+- alert: (\w+)", line):
             alert = named[1]
-        elif (runbook := re.match(r"\s+runbook: .*/([\w-]+)\.md", line)) and runbook[
-            1
-        ] not in names():
-            dead[alert] = [f"{runbook[1]}.md"]
+        elif runbook := re.match(r"\s+runbook: .*/([\w-]+)\.md", line):
+            if runbook[1] not in names():
+                dead[alert] = [f"{runbook[1]}.md"]
     return dead
 
 
