@@ -288,8 +288,8 @@ impl KeyCommand {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses, nobody leads the control plane, or it does not
-    /// answer.
+    /// [`CommandFailure`] if the node refuses, the control plane has no leader, or the node does
+    /// not answer.
     pub fn run(
         &self,
         admin: &NodeClient,
@@ -487,7 +487,7 @@ impl KeyOutput {
             console.line(field("token"))?;
             if console.for_person {
                 let hint = format!(
-                    "Nobody can tell it again. Commands send what {VARIABLE} has, or a file that \
+                    "It cannot be shown again. Commands send what {VARIABLE} has, or a file that \
                      --access-key names."
                 );
                 console.line(console.paint(TextTone::Dim, &hint))?;
@@ -554,7 +554,7 @@ fn listed(mut answer: Value) -> Result<Vec<KeyAnswer>, CommandFailure> {
 
 fn print(keys: &[KeyAnswer], console: &mut CommandConsole<'_>) -> std::io::Result<()> {
     if keys.is_empty() {
-        let open = "no keys: whoever reaches a node may do all that it offers";
+        let open = "no keys: any client may do all that a node offers";
         return console.line(console.paint(TextTone::Warning, open));
     }
     let mut table = console.table(&["Key", "Name", "Allows", "At most", "State", "Made", "Ends"]);

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
-/// How many pages are asked of one node in a row that find nothing: what is kept may be long.
+/// How many pages are asked of one node in a row that find nothing: the audit trail may be long.
 const PAGES_MAX: usize = 64;
 
 /// Which questions to show.
@@ -200,7 +200,7 @@ fn show_requests(
             .try_for_each(|request| console.line(serde_json::to_value(request)?));
     }
     if requests.is_empty() {
-        return console.line("Nobody did that, or it is not kept any more.");
+        return console.line("No such request was made, or it is not kept any more.");
     }
     let mut table = console.table(&["When", "Key", "Who", "Request", "Status", "Times"]);
     for request in requests {
@@ -236,7 +236,7 @@ fn show(
     console: &mut CommandConsole<'_>,
 ) -> std::io::Result<()> {
     if shown.is_empty() {
-        return console.line("Nobody asked that, or it is not kept any more.");
+        return console.line("No such question was asked, or it is not kept any more.");
     }
     let mut table = console.table(&["When", "Key", "Who", "Question", "Claims", ""]);
     for (question, is_same) in shown {

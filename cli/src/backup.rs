@@ -114,7 +114,7 @@ impl RestoreCommand {
             let backups = backups
                 .iter()
                 .map(|(node, taken_at_ms)| json!({"node_id": node, "taken_at_ms": taken_at_ms}));
-            let told = json!({
+            let report = json!({
                 "node_id": node,
                 "nodes": nodes,
                 "taken_at_ms": taken_at_ms,
@@ -124,7 +124,7 @@ impl RestoreCommand {
                 "until": self.until.map(|until| until.to_string()),
                 "backups": backups.collect::<Vec<_>>(),
             });
-            return Ok(console.json(&told)?);
+            return Ok(console.json(&report)?);
         }
         console.line(format_args!(
             "{:>14} records, from the backups of {nodes} nodes",
@@ -225,18 +225,19 @@ fn a_point_in_time_is_a_time_or_a_stamp() {
 
 #[test]
 fn a_restore_says_up_to_when_it_has_everything() {
-    let told = |until: Option<u64>| extent(1_785_000_050_000, until.map(Stamp::end_of_ms));
+    let extent_text = |until: Option<u64>| extent(1_785_000_050_000, until.map(Stamp::end_of_ms));
     assert!(
-        told(None).starts_with(
+        extent_text(None).starts_with(
             "all that was acknowledged until 2026-07-25 17:20:50 UTC is there, and what"
         )
     );
     assert_eq!(
-        told(Some(1_785_000_000_500)),
+        extent_text(Some(1_785_000_000_500)),
         "all that was received until 2026-07-25 17:20:00.5 UTC is there, and nothing later, as \
          --until says"
     );
     assert!(
-        told(Some(1_785_000_060_000)).ends_with("of the time from then to 2026-07-25 17:21:00 UTC")
+        extent_text(Some(1_785_000_060_000))
+            .ends_with("of the time from then to 2026-07-25 17:21:00 UTC")
     );
 }

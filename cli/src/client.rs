@@ -334,8 +334,8 @@ impl NodeClient {
         CommandFailure::Failed(match error {
             ureq::Error::Io(error) if error.kind() == std::io::ErrorKind::ConnectionRefused => {
                 format!(
-                    "nobody listens at {base}: is a node running? Start one with `stemedb serve`, \
-                     or name another with --url"
+                    "no server listens at {base}: is a node running? Start one with `stemedb \
+                     serve`, or name another with --url"
                 )
             }
             ureq::Error::Io(error) if is_of_a_certificate(error) => {
@@ -433,8 +433,8 @@ pub fn describe(problem: &Value) -> Option<String> {
 }
 
 #[test]
-fn a_problem_is_told_in_a_line() {
-    let told = |json: &str, status| {
+fn a_problem_is_reported_in_a_line() {
+    let error_text = |json: &str, status| {
         NodeReply {
             status,
             retry_after: None,
@@ -444,21 +444,24 @@ fn a_problem_is_told_in_a_line() {
         .to_string()
     };
     assert_eq!(
-        told(
+        error_text(
             r#"{"code":"wrong_type","field":"object.value","expected":"a number","detail":"no"}"#,
             400
         ),
         "object.value: expected a number (wrong_type)"
     );
     assert_eq!(
-        told(r#"{"code":"not_found","detail":"no such record"}"#, 404),
+        error_text(r#"{"code":"not_found","detail":"no such record"}"#, 404),
         "no such record (not_found)"
     );
-    assert_eq!(told("<html>", 502), "the node answered with status 502");
+    assert_eq!(
+        error_text("<html>", 502),
+        "the node answered with status 502"
+    );
 }
 
 #[test]
-fn a_node_that_is_not_there_is_told_with_the_next_step() {
+fn a_node_that_is_not_there_is_reported_with_the_next_step() {
     let free = std::net::TcpListener::bind("127.0.0.1:0")
         .unwrap()
         .local_addr()

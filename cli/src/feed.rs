@@ -72,11 +72,11 @@ impl FeedCommand {
             json,
         };
         let mut feed = FeedStream::new((client, admin), self.filters(), from, self.follow);
-        let mut is_told = self.follow;
+        let mut skip_silence_note = self.follow;
         feed.read(|event| {
             match event {
                 FeedEvent::Line(line, value) => shown.line((line, value), console)?,
-                FeedEvent::Silence if std::mem::replace(&mut is_told, true) => {}
+                FeedEvent::Silence if std::mem::replace(&mut skip_silence_note, true) => {}
                 FeedEvent::Silence => console.note(
                     "nothing comes: some records may have no owner that answers (`stemedb status` \
                      says)",
@@ -254,7 +254,7 @@ mod tests {
     use expect_test::expect;
 
     #[test]
-    fn records_are_told_once_and_in_a_line_each() {
+    fn records_are_shown_once_and_in_a_line_each() {
         let key = "ab".repeat(32);
         let line = |id: &str, record: &str| {
             format!(

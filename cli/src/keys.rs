@@ -312,7 +312,7 @@ impl KeyFolder {
         keys.map(|key| (key.agent_id(), Arc::clone(key))).collect()
     }
 
-    /// Every key that lies in the folder, by the names of their files; what cannot be read is left
+    /// Every key that lies in the folder, by the names of their files; unreadable files are left
     /// out.
     pub(super) fn stored(&self) -> Vec<StoredKey> {
         stored_in(&self.path)
@@ -382,7 +382,7 @@ fn keys_in(folder: &Path) -> Vec<NamedKey> {
     keys.filter(|key| !key.name.is_empty()).collect()
 }
 
-/// The keys that lie in a folder, by the names of their files; what cannot be read is left out.
+/// The keys that lie in a folder, by the names of their files; unreadable files are left out.
 fn stored_in(folder: &Path) -> Vec<StoredKey> {
     let files = fs::read_dir(folder)
         .into_iter()

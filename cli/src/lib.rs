@@ -94,7 +94,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>, node: NodeFunctions) -
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             if failure.is_worth_telling() {
-                // Where nobody reads it, the exit code still tells.
+                // If stderr is closed, the exit code still reports the failure.
                 writeln!(io::stderr(), "{}", CommandFailure::of("stemedb", &failure)).ok();
             }
             failure.exit_code()

@@ -57,7 +57,7 @@ impl InitCommand {
             return Ok(console.line(format_args!("{name} is undone: {next}"))?);
         }
         if settings.cluster_key_file.is_none() {
-            let why = "cluster_key_file: nobody can join without the key of the cluster; make one \
+            let why = "cluster_key_file: no node can join without the key of the cluster; make one \
                        by `stemedb keygen --cluster --out FILE`. A node that stays alone is just \
                        started";
             return Err(CommandFailure::Usage(why.to_owned()));
@@ -122,18 +122,18 @@ impl EraseCommand {
         };
         let bar = console.progress.then(indicatif::ProgressBar::new_spinner);
         let mut answer = ask()?;
-        let mut told = Vec::new();
+        let mut reported = Vec::new();
         loop {
             let left = left_at(&answer);
             if left.is_empty() || self.no_wait {
                 break;
             }
-            if left != told {
+            if left != reported {
                 match &bar {
                     Some(bar) => bar.set_message(left.join("; ")),
                     None => left.iter().for_each(|line| console.note(line)),
                 }
-                told = left;
+                reported = left;
             }
             bar.iter().for_each(indicatif::ProgressBar::tick);
             std::thread::park_timeout(PROGRESS_EVERY);
@@ -231,13 +231,13 @@ impl VerifyCommand {
                 .iter()
                 .map(|(name, count)| ((*name).to_owned(), json!(count)))
                 .collect();
-            let told = match signers.is_empty() {
+            let report = match signers.is_empty() {
                 true => json!({"counts": counts, "problems": found.problems}),
                 false => {
                     json!({"counts": counts, "problems": found.problems, "signed_by": signers})
                 }
             };
-            console.json(&told)?;
+            console.json(&report)?;
         } else {
             for key in &signers {
                 let node = key.get(..NODE_ID_DIGITS).unwrap_or(key);

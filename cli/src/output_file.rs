@@ -76,7 +76,7 @@ impl OutputFile {
     }
 }
 
-/// What was not finished is of no use.
+/// Removes an unfinished file, which is of no use.
 impl Drop for OutputFile {
     fn drop(&mut self) {
         if let Some((half, _)) = &self.names {

@@ -42,7 +42,8 @@ impl OwnQuestion<'_> {
         let subject = composed(self.subject);
         for _ in 0..ROUNDS_MAX {
             let mut claims = self.standing(client, key)?;
-            // What is said meanwhile stays, and what another node does not know yet is taken back.
+            // Claims made meanwhile stay. Claims that were already retracted are skipped, since
+            // another node may not know of the retraction yet.
             if let Some(latest) = taken.iter().map(|claim| claim.timestamp).max() {
                 claims.retain(|claim| claim.timestamp <= latest);
                 claims.retain(|claim| taken.iter().all(|taken| taken.id != claim.id));
@@ -121,11 +122,14 @@ fn refusal(reply: &[u8]) -> Option<String> {
 }
 
 #[test]
-fn a_retraction_that_was_refused_is_told() {
+fn a_retraction_that_was_refused_is_reported() {
     let taken = r#"{"id":"00","status":"created","copies":1}"#;
     let refused =
         r#"{"status":"refused","code":"not_allowed","detail":"this key may not write there"}"#;
     assert_eq!(refusal(format!("{taken}\n{taken}\n").as_bytes()), None);
-    let told = refusal(format!("{taken}\n{refused}\n").as_bytes()).unwrap();
-    assert!(told.contains("this key may not write there"), "{told}");
+    let message = refusal(format!("{taken}\n{refused}\n").as_bytes()).unwrap();
+    assert!(
+        message.contains("this key may not write there"),
+        "{message}"
+    );
 }

@@ -102,17 +102,17 @@ impl KeysCommand {
                 export(&chosen, out).map_err(|error| {
                     CommandFailure::of(format!("cannot write {}", out.display()), &error)
                 })?;
-                told(chosen.len(), "exported", json, console)
+                print_count(chosen.len(), "exported", json, console)
             }
             Self::Take { file } => {
                 let taken = take(&folder, &stored, file)?;
-                told(taken, "taken", json, console)
+                print_count(taken, "taken", json, console)
             }
         }
     }
 }
 
-fn told(
+fn print_count(
     count: usize,
     what: &str,
     json: bool,

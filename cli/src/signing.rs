@@ -54,7 +54,7 @@ pub(super) fn signed_retraction(
     signed.map_err(|refusal| refused(&refusal))
 }
 
-/// How far clocks may differ: what is said to be made later is a slip.
+/// How far clocks may differ: a timestamp that is further ahead is a mistake.
 const AHEAD_MS_MAX: u64 = 24 * 3600 * 1000;
 
 /// A time that has come, or nearly so.

@@ -10,7 +10,7 @@ use super::text::grouped;
 use comfy_table::{Cell, CellAlignment};
 use serde_json::json;
 
-/// What is told of it in full.
+/// The long help text of the command.
 pub(super) const HELP: &str = "\
 Tells how much processor, memory, disk and network each node takes, from measured costs, with the \
                                formula of each figure

@@ -17,7 +17,7 @@ use model::{Alias as AliasBody, InputRefusal, RecordBody, RecordId, RecordKind, 
 use node::text_input::{self, composed};
 use std::path::{Path, PathBuf};
 
-/// The class of a source whose kind nobody names.
+/// The class of a source whose kind is not given.
 const CLASS_DEFAULT: &str = "community";
 
 /// Retracts claims, or withdraws a source.

@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn millionths_are_told_as_shares() {
+    fn millionths_are_shown_as_shares() {
         assert_eq!(
             [percent(0), percent(333_333), percent(1_000_000)],
             ["0.0 %", "33.3 %", "100.0 %"]
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_told_in_their_largest_unit() {
+    fn times_are_shown_in_their_largest_unit() {
         let now = at(1_785_000_000_000);
         for (ms, expected) in [
             (0, "now"),
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn lengths_of_time_are_told_in_a_readable_unit() {
+    fn lengths_of_time_are_shown_in_a_readable_unit() {
         assert_eq!(
             [span(0.0), span(0.0123), span(1.25), span(184.2)],
             ["0 ms", "12 ms", "1.2 s", "3 min"]

@@ -159,7 +159,7 @@ mod tests {
     use rustls::{ServerConfig, ServerConnection};
     use std::net::{TcpListener, TcpStream};
 
-    /// Somebody who speaks TLS under a name, and trusts in nobody but himself.
+    /// A server that speaks TLS under a name, with a self-signed certificate.
     struct TlsFront {
         listener: TcpListener,
         config: Arc<ServerConfig>,

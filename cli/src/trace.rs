@@ -245,9 +245,9 @@ impl TraceReply {
         };
         let mut parent = parent_of(&record);
         let claim = record.body().assertion();
-        for (number, told) in list(trace.get("ancestry")).enumerate() {
+        for (number, entry) in list(trace.get("ancestry")).enumerate() {
             let name = format!("ancestry[{number}]");
-            let Some(ancestor) = bundle.record(&name, Some(told)) else {
+            let Some(ancestor) = bundle.record(&name, Some(entry)) else {
                 return bundle;
             };
             bundle.hold(
@@ -257,9 +257,9 @@ impl TraceReply {
             );
             parent = parent_of(&ancestor);
         }
-        for (number, told) in list(trace.get("votes")).enumerate() {
+        for (number, entry) in list(trace.get("votes")).enumerate() {
             let name = format!("votes[{number}]");
-            let Some(vote) = bundle.record(&name, Some(told)) else {
+            let Some(vote) = bundle.record(&name, Some(entry)) else {
                 continue;
             };
             let on_it = vote
@@ -277,16 +277,16 @@ impl TraceReply {
             ("epoch", claim.and_then(|claim| claim.epoch)),
         ];
         for (name, id) in named {
-            let told = trace.get(name).filter(|told| !told.is_null());
-            let told_id = told
-                .and_then(|told| told.get("id"))
+            let entry = trace.get(name).filter(|entry| !entry.is_null());
+            let entry_id = entry
+                .and_then(|entry| entry.get("id"))
                 .and_then(Value::as_str)
                 .and_then(RecordId::from_hex);
-            bundle.hold(told_id == id, name, "is not the one that the claim names");
-            let (Some(told), Some(id)) = (told, id) else {
+            bundle.hold(entry_id == id, name, "is not the one that the claim names");
+            let (Some(entry), Some(id)) = (entry, id) else {
                 continue;
             };
-            if let Some(signed) = told.get("record").filter(|signed| !signed.is_null())
+            if let Some(signed) = entry.get("record").filter(|signed| !signed.is_null())
                 && let Some(found) = bundle.record(name, Some(signed))
             {
                 bundle.hold(
@@ -295,16 +295,21 @@ impl TraceReply {
                     "is another record",
                 );
             }
-            bundle.judgements(name, told.get("judgements"), |body| {
+            bundle.judgements(name, entry.get("judgements"), |body| {
                 retracts(body, id) || supersedes(body, id)
             });
         }
         bundle
     }
 
-    fn judgements(&mut self, name: &str, told: Option<&Value>, fits: impl Fn(&RecordBody) -> bool) {
-        for told in list(told) {
-            if let Some(judgement) = self.record(name, Some(told)) {
+    fn judgements(
+        &mut self,
+        name: &str,
+        entries: Option<&Value>,
+        fits: impl Fn(&RecordBody) -> bool,
+    ) {
+        for entry in list(entries) {
+            if let Some(judgement) = self.record(name, Some(entry)) {
                 self.hold(
                     fits(judgement.body()),
                     name,
@@ -315,9 +320,9 @@ impl TraceReply {
     }
 
     /// The record as it was signed, if it holds.
-    fn record(&mut self, name: &str, told: Option<&Value>) -> Option<Record> {
-        let envelope = told
-            .and_then(|told| told.get("envelope"))
+    fn record(&mut self, name: &str, entry: Option<&Value>) -> Option<Record> {
+        let envelope = entry
+            .and_then(|entry| entry.get("envelope"))
             .map(ToString::to_string)
             .unwrap_or_default();
         let accepted =
@@ -326,7 +331,9 @@ impl TraceReply {
             Ok(record) => {
                 self.records += 1;
                 self.signatures += record.envelope().signatures().len() as u64;
-                let id = told.and_then(|told| told.get("id")).and_then(Value::as_str);
+                let id = entry
+                    .and_then(|entry| entry.get("id"))
+                    .and_then(Value::as_str);
                 self.hold(
                     id == Some(&record.id().to_string()),
                     name,
@@ -348,8 +355,8 @@ impl TraceReply {
     }
 }
 
-fn list(told: Option<&Value>) -> impl Iterator<Item = &Value> {
-    told.and_then(Value::as_array).into_iter().flatten()
+fn list(array: Option<&Value>) -> impl Iterator<Item = &Value> {
+    array.and_then(Value::as_array).into_iter().flatten()
 }
 
 fn parent_of(record: &Record) -> Option<RecordId> {

@@ -96,8 +96,9 @@ impl KeygenCommand {
             .clone()
             .unwrap_or_else(|| PathBuf::from("cluster.key"));
         if self.keep && path.exists() {
-            ClusterKeyFile::read(&StdDisk, &path)
-                .map_err(|error| CommandFailure::of("what is there is no key to keep", &error))?;
+            ClusterKeyFile::read(&StdDisk, &path).map_err(|error| {
+                CommandFailure::of("the existing file is no key to keep", &error)
+            })?;
         } else {
             write_cluster_key(&path)?;
         }
@@ -425,8 +426,8 @@ fn tell(
     } else {
         format!("{copies} copies")
     };
-    let told = console.paint(TextTone::Dim, &format!("{status}, durable in {copies}"));
-    console.line(format_args!("{id}  {told}"))?;
+    let summary = console.paint(TextTone::Dim, &format!("{status}, durable in {copies}"));
+    console.line(format_args!("{id}  {summary}"))?;
     let effect = answer.get("effect");
     let explained = effect.and_then(|effect| effect.get("explanation")?.as_str());
     if let Some(explained) = explained {
@@ -554,7 +555,7 @@ fn pair(text: &str) -> Result<(String, String), String> {
 
 #[test]
 fn a_value_is_of_the_type_it_looks_like_or_is_said_to_be() {
-    let told = |value, object_type| format!("{:?}", object(value, object_type));
+    let parsed = |value, object_type| format!("{:?}", object(value, object_type));
     for (value, object_type, expected) in [
         ("La Paz", None, "Ok(Text(\"La Paz\"))"),
         ("263", None, "Ok(Number(FiniteNumber(263.0)))"),
@@ -567,8 +568,8 @@ fn a_value_is_of_the_type_it_looks_like_or_is_said_to_be() {
         ("true", None, "Ok(Boolean(true))"),
         ("geo://x", Some("reference"), "Ok(Reference(\"geo://x\"))"),
     ] {
-        assert_eq!(told(value, object_type), expected);
+        assert_eq!(parsed(value, object_type), expected);
     }
-    assert!(told("9007199254740993", Some("number")).contains("OutOfRange"));
-    assert!(told("yes", Some("boolean")).contains("true or false"));
+    assert!(parsed("9007199254740993", Some("number")).contains("OutOfRange"));
+    assert!(parsed("yes", Some("boolean")).contains("true or false"));
 }

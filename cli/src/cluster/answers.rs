@@ -12,7 +12,7 @@ pub(super) struct NodesAnswer {
     pub(super) nodes: Vec<NodeRow>,
 }
 
-/// A node of the cluster. What only it can say is missing if it did not answer.
+/// A node of the cluster. If it did not answer, the fields that only it can report are missing.
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct NodeRow {
     pub(super) node_id: String,

@@ -105,8 +105,8 @@ impl CuratorCommand {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if there is no such key, the node refuses, nobody leads the control
-    /// plane, or it does not answer.
+    /// [`CommandFailure`] if there is no such key, the node refuses, the control plane has no
+    /// leader, or the node does not answer.
     pub fn run(
         &self,
         admin: &NodeClient,
@@ -222,7 +222,7 @@ impl TierCommand {
 }
 
 impl AgentArgument {
-    /// Who is meant.
+    /// The id of the agent that the argument names.
     fn id(&self, keys: &KeyFolder) -> Result<AgentId, CommandFailure> {
         if let Some(agent) = AgentId::from_hex(&self.agent) {
             return Ok(agent);
@@ -347,7 +347,7 @@ fn print(
 }
 
 impl RulingAnswer {
-    /// Since when what it says holds.
+    /// The time from which the ruling holds.
     fn since(&self) -> Option<&str> {
         self.blocked_after.as_deref().or(self.since.as_deref())
     }

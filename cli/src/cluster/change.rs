@@ -237,8 +237,8 @@ fn show(changed: &ChangeAnswer, console: &mut CommandConsole<'_>) -> std::io::Re
     console.line(format_args!("{} homes {verb}", changed.homes_to_move))
 }
 
-/// Waits until nothing moves any more and nobody drains. Interrupted, it stops watching and nothing
-/// else, and says so.
+/// Waits until nothing moves any more and no node drains. Interrupted, it stops watching and
+/// nothing else, and says so.
 fn watch(
     admin: &NodeClient,
     homes: u64,
@@ -320,7 +320,7 @@ impl ClusterProgress {
         let draining = Some(self.draining()).filter(|draining| !draining.is_empty());
         let draining = draining.map(|draining| format!("draining {}", draining.join(", ")));
         let left = match time_left {
-            _ if self.moves.homes_left == 0 => "what is left is handed over".to_owned(),
+            _ if self.moves.homes_left == 0 => "the remaining data is handed over".to_owned(),
             Some(left) => format!("{} left", span(left.as_secs_f64())),
             None => "the first ones are being copied".to_owned(),
         };
@@ -331,7 +331,7 @@ impl ClusterProgress {
             .join(", ")
     }
 
-    /// What somebody is told who watches no longer.
+    /// The failure that is reported when the user stops watching.
     fn left_alone(&self) -> CommandFailure {
         let left = match self.moves.homes_left {
             0 => format!("{} is still draining", self.draining().join(", ")),
@@ -373,24 +373,24 @@ mod tests {
     }
 
     #[test]
-    fn time_is_told_once_something_has_arrived() {
-        let told = |cluster: ClusterProgress, left: Option<u64>| {
+    fn time_left_is_shown_once_something_has_arrived() {
+        let message = |cluster: ClusterProgress, left: Option<u64>| {
             cluster.waiting_for(left.map(Duration::from_secs))
         };
         assert_eq!(
-            told(cluster(257, false, false), None),
+            message(cluster(257, false, false), None),
             "the first ones are being copied"
         );
         assert_eq!(
-            told(cluster(7, false, true), Some(9)),
+            message(cluster(7, false, true), Some(9)),
             "draining 3b6a27bcceb6a42d, 9.0 s left"
         );
         assert_eq!(
-            told(cluster(0, false, true), Some(0)),
-            "draining 3b6a27bcceb6a42d, what is left is handed over"
+            message(cluster(0, false, true), Some(0)),
+            "draining 3b6a27bcceb6a42d, the remaining data is handed over"
         );
         assert_eq!(
-            told(cluster(7, true, true), Some(9)),
+            message(cluster(7, true, true), Some(9)),
             "paused: `stemedb node resume` goes on"
         );
     }

@@ -192,11 +192,11 @@ fn print_cluster(
         .try_for_each(|(name, value)| console.line(format_args!("    {name:<17} {value}")))
 }
 
-/// Who may use it.
+/// Describes the access control of the cluster.
 fn access(cluster: &ClusterGlance) -> &'static str {
     match cluster.is_open {
         Some(false) => "by key",
-        Some(true) => "open: whoever reaches a node may do all that it offers",
+        Some(true) => "open: any client may do all that a node offers",
         None => "open: this release knows no keys",
     }
 }

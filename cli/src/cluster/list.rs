@@ -7,8 +7,8 @@ use crate::text::{grouped, harmless, span};
 use comfy_table::{Cell, CellAlignment, Color, ColumnConstraint};
 use std::io;
 
-/// What stands for a figure that nobody gave.
-const UNTOLD: &str = "–";
+/// Shown in place of a value that was not reported.
+const PLACEHOLDER: &str = "–";
 
 /// Prints the nodes, and how many of them live.
 pub(super) fn print(nodes: &[NodeRow], console: &mut CommandConsole<'_>) -> io::Result<()> {
@@ -54,7 +54,7 @@ pub(super) fn print_candidates(
         let is_down = |node: &&NodeRow| node.state == "down";
         let down = nodes.iter().find(is_down).map(|node| &node.node_id);
         let node = harmless(node_id);
-        let at = addresses.client.as_deref().unwrap_or(UNTOLD);
+        let at = addresses.client.as_deref().unwrap_or(PLACEHOLDER);
         let line = format!(
             "{node} at {} waits to join: `stemedb node join {node}`",
             harmless(at)
@@ -72,7 +72,7 @@ pub(super) fn print_candidates(
 
 fn row(node: &NodeRow) -> [Cell; 10] {
     let figure = |text: String| Cell::new(text).set_alignment(CellAlignment::Right);
-    let told = |figure: Option<String>| figure.unwrap_or_else(|| UNTOLD.to_owned());
+    let or_placeholder = |figure: Option<String>| figure.unwrap_or_else(|| PLACEHOLDER.to_owned());
     let roles = [
         (node.is_leader, "leader"),
         (node.is_self, "asked"),
@@ -91,13 +91,13 @@ fn row(node: &NodeRow) -> [Cell; 10] {
     [
         Cell::new(harmless(&node.node_id)),
         state,
-        Cell::new(harmless(&told(node.addresses.client.clone()))),
-        Cell::new(harmless(&told(node.zone.clone()))),
-        Cell::new(told(node.speaks.map(|speaks| speaks.to_string()))),
+        Cell::new(harmless(&or_placeholder(node.addresses.client.clone()))),
+        Cell::new(harmless(&or_placeholder(node.zone.clone()))),
+        Cell::new(or_placeholder(node.speaks.map(|speaks| speaks.to_string()))),
         figure(node.homes.to_string()),
-        figure(told(node.replication_lag_seconds.map(span))),
-        figure(told(node.hints_pending.map(grouped))),
-        figure(told(node.under_replicated.map(shortfall))),
+        figure(or_placeholder(node.replication_lag_seconds.map(span))),
+        figure(or_placeholder(node.hints_pending.map(grouped))),
+        figure(or_placeholder(node.under_replicated.map(shortfall))),
         Cell::new(roles.join(", ")),
     ]
 }

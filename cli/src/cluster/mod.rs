@@ -272,8 +272,8 @@ impl NodeCommand {
     }
 }
 
-/// The name of the one node that begins so, of members and of those that wait to be one. What no
-/// name begins with is left as it is: the node that is asked says what is wrong with it.
+/// The name of the one node that begins so, of members and of those that wait to be one. A prefix
+/// that matches no name is left as it is: the node that is asked says what is wrong with it.
 fn whole_name(beginning: &str, cluster: &Value) -> Result<String, CommandFailure> {
     let wanted = beginning.trim_end_matches('…').to_ascii_lowercase();
     let nodes = ["members", "candidates"]

@@ -20,8 +20,8 @@ use std::time::Duration;
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// How many looks there are from one line to the next where nothing can be drawn.
 const LOOKS_A_LINE: u32 = 20;
-/// For how long nothing may travel to a node that lacks something before somebody who waits is
-/// told.
+/// For how long nothing may travel to a node that lacks something before the waiting command
+/// reports it.
 const SILENT_MAX: Duration = Duration::from_secs(30);
 const PATH: &str = "/v1/admin/repair";
 /// What stands for a figure that there is not.
@@ -180,16 +180,16 @@ fn wait(admin: &NodeClient, console: &CommandConsole<'_>) -> Result<(), CommandF
     let mut looks = 0_u32;
     let waited = stop.on_interrupt(|| {
         loop {
-            let told: RepairAnswer = read(admin.get(PATH, &[])?.taken()?)?;
+            let answer: RepairAnswer = read(admin.get(PATH, &[])?.taken()?)?;
             let now = clock.monotonic();
-            let moved = told
+            let moved = answer
                 .peers
                 .iter()
                 .fold(0, |sum, peer| peer.records_moved.saturating_add(sum));
             if moved != moved_before {
                 (moved_before, silent_since) = (moved, now);
             }
-            let due = match told.still_differs(now, now.saturating_sub(silent_since)) {
+            let due = match answer.still_differs(now, now.saturating_sub(silent_since)) {
                 RepairWait::Over(Ok(())) => homes_to_move(admin)?,
                 due @ (RepairWait::For(_) | RepairWait::Over(Err(_))) => due,
             };
@@ -203,7 +203,8 @@ fn wait(admin: &NodeClient, console: &CommandConsole<'_>) -> Result<(), CommandF
                 }
             }
             bar.set_length(
-                told.peers
+                answer
+                    .peers
                     .iter()
                     .fold(0, |sum, peer| peer.records_wanted.saturating_add(sum)),
             );
@@ -211,7 +212,7 @@ fn wait(admin: &NodeClient, console: &CommandConsole<'_>) -> Result<(), CommandF
             looks = looks.wrapping_add(1);
             if !stop.wait(LOOK_EVERY) {
                 return Err(CommandFailure::Failed(
-                    "nobody waits any more; repair goes on by itself".to_owned(),
+                    "stopped waiting; repair goes on by itself".to_owned(),
                 ));
             }
         }
@@ -423,7 +424,7 @@ mod tests {
         })
     }
 
-    fn told(is_paused: bool, peers: &[Value]) -> RepairAnswer {
+    fn repair_answer(is_paused: bool, peers: &[Value]) -> RepairAnswer {
         let totals = json!({
             "comparisons": 1_204,
             "metadata_bytes": 154_112,
@@ -444,22 +445,22 @@ mod tests {
     fn a_transfer_is_shown_with_its_rate_and_remainder() {
         let mut gone = peer(2, "unknown", 4_000.0);
         gone["is_up"] = false.into();
-        let all = told(false, &[peer(0, "same", 2.5), travelling(1), gone]);
+        let all = repair_answer(false, &[peer(0, "same", 2.5), travelling(1), gone]);
         expect_test::expect_file!["snapshots/repair_transfer.txt"]
             .assert_eq(&shown(|console| all.print(console)));
-        let mut paused = told(true, &[peer(0, "differing", 61.0)]);
+        let mut paused = repair_answer(true, &[peer(0, "differing", 61.0)]);
         paused.totals.damaged_records = 3;
         expect_test::expect_file!["snapshots/repair_paused.txt"]
             .assert_eq(&shown(|console| paused.print(console)));
         expect_test::expect_file!["snapshots/repair_alone.txt"]
-            .assert_eq(&shown(|console| told(false, &[]).print(console)));
+            .assert_eq(&shown(|console| repair_answer(false, &[]).print(console)));
     }
 
     #[test]
     fn repair_waits_for_live_peers_that_are_not_in_sync_yet() {
         let waited = Duration::from_secs(3);
         let wait = |is_paused, peers: &[Value]| {
-            told(is_paused, peers).still_differs(waited, Duration::ZERO)
+            repair_answer(is_paused, peers).still_differs(waited, Duration::ZERO)
         };
         let same = || peer(0, "same", 2.5);
         assert_eq!(wait(false, &[]), RepairWait::Over(Ok(())));
@@ -478,7 +479,8 @@ mod tests {
             panic!("it waits")
         };
         assert!(why.contains("--resume") && why.contains(NAMES[1]), "{why}");
-        let silent = |peers: &[Value]| told(false, peers).still_differs(waited, SILENT_MAX);
+        let silent =
+            |peers: &[Value]| repair_answer(false, peers).still_differs(waited, SILENT_MAX);
         let RepairWait::Over(Err(why)) = silent(&[peer(1, "differing", 9.0)]) else {
             panic!("it waits for ever")
         };

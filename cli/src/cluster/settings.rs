@@ -36,8 +36,8 @@ impl SettingsCommand {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses, nobody leads the control plane, or it does not
-    /// answer.
+    /// [`CommandFailure`] if the node refuses, the control plane has no leader, or the node does
+    /// not answer.
     pub fn run(
         &self,
         admin: &NodeClient,

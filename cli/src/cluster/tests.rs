@@ -44,17 +44,17 @@ pub(super) fn node(number: usize) -> Value {
     })
 }
 
-/// A node that is gone: what only it can say is missing.
+/// A node that is gone: the fields that only it can report are missing.
 pub(super) fn gone(number: usize, state: &str) -> Value {
     let mut node = node(number);
     node["state"] = state.into();
-    for untold in [
+    for field in [
         "version",
         "replication_lag_seconds",
         "hints_pending",
         "under_replicated",
     ] {
-        node[untold] = Value::Null;
+        node[field] = Value::Null;
     }
     node["is_leader"] = false.into();
     node
@@ -246,7 +246,7 @@ fn a_name_cannot_move_the_cursor() {
 }
 
 #[test]
-fn an_answer_of_another_shape_is_told_as_such() {
+fn an_answer_of_another_shape_is_reported_as_such() {
     let failure = read::<NodesAnswer>(json!({"nodes": 7})).unwrap_err();
     assert!(
         failure
@@ -290,17 +290,17 @@ fn while_a_node_is_down_another_may_wait_to_take_its_place() {
             {"node_id": NAMES[2], "addresses": {"client": "10.0.0.9:18180"}, "in_place_of": old},
         ])
     };
-    let told = |other: Value, old: Value| {
+    let output = |other: Value, old: Value| {
         let NodesAnswer { nodes } = read(json!({"nodes": [node(0), other]})).unwrap();
         let candidates: Vec<WaitingNode> = read(waiting(old)).unwrap();
         shown(|console| list::print_candidates(&candidates, &nodes, console))
     };
     let join =
         "e0f1d2c3b4a59687 at 10.0.0.9:18180 waits to join: `stemedb node join e0f1d2c3b4a59687`";
-    assert_eq!(told(node(1), Value::Null), format!("{join}\n"));
+    assert_eq!(output(node(1), Value::Null), format!("{join}\n"));
     let replace = "or if 81bc1f0000000000 is gone for good: `stemedb node replace \
                    81bc1f0000000000 e0f1d2c3b4a59687`";
     for old in [Value::Null, NAMES[1].into()] {
-        assert_eq!(told(gone(1, "down"), old), format!("{join}, {replace}\n"));
+        assert_eq!(output(gone(1, "down"), old), format!("{join}, {replace}\n"));
     }
 }

@@ -102,7 +102,7 @@ mod tests {
                 round += 1;
                 console.line(format_args!("round {round}"))?;
                 if round == 2 {
-                    Err(CommandFailure::Failed("nobody answers".to_owned()))
+                    Err(CommandFailure::Failed("no node answers".to_owned()))
                 } else {
                     Ok(())
                 }
@@ -116,6 +116,6 @@ mod tests {
     fn a_frame_is_drawn_over_the_one_before_and_shows_what_went_wrong() {
         expect_test::expect_file!["snapshots/watch_frames.txt"]
             .assert_eq(&format!("{:?}", frames(true)));
-        assert_eq!(frames(false), "round 1\nround 2\nnobody answers\n");
+        assert_eq!(frames(false), "round 1\nround 2\nno node answers\n");
     }
 }

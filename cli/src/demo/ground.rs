@@ -201,8 +201,8 @@ fn ports_from(base: u16, nodes: usize) -> Option<Vec<NodePorts>> {
     (base > 0).then(|| (0..nodes).map(ports).collect())?
 }
 
-/// Ports that nobody uses now, of those that the system does not hand out by itself: so that nobody
-/// is given one while its node is away.
+/// Ports that are free now, of those that the system does not hand out by itself: so that no other
+/// program is given one while its node is away.
 fn free_ports(nodes: usize) -> io::Result<Vec<NodePorts>> {
     let mut last = io::Error::from(io::ErrorKind::AddrInUse);
     for _ in 0..TRIES_MAX {
@@ -234,7 +234,7 @@ mod tests {
     fn three_nodes_know_only_each_other() {
         let folder = tempfile::tempdir().unwrap();
         let ground = DemoGround::prepare(Some(&folder.path().join("new")), Some(18180), 3).unwrap();
-        let told = |number: usize| {
+        let environment = |number: usize| {
             let variables = ground.variables(&ground.places()[number - 1]);
             let lines = variables
                 .iter()
@@ -252,7 +252,7 @@ mod tests {
             STEMEDB_BOOTSTRAP_EXPECT=3
             STEMEDB_CLUSTER_KEY_FILE=FOLDER/new/cluster.key
         "#]]
-        .assert_eq(&told(2));
+        .assert_eq(&environment(2));
         let key = folder.path().join("new/cluster.key");
         assert_eq!(
             fs::metadata(&key).unwrap().permissions().mode() & 0o777,

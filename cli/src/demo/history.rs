@@ -37,7 +37,7 @@ pub struct AcknowledgedClaim {
 pub struct FailedAttempt {
     /// When that was clear, on the clock of the writers.
     pub at: Duration,
-    /// What the writer heard.
+    /// The error that the writer received.
     pub why: String,
 }
 

@@ -84,7 +84,7 @@ impl DemoCommand {
             played
         });
         result.map_err(|failure| {
-            let hint = format!("what the nodes said is in {}", folder.display());
+            let hint = format!("the logs of the nodes are in {}", folder.display());
             if folder.exists() {
                 CommandFailure::Failed(format!("{failure}\n{hint}"))
             } else {

@@ -38,7 +38,7 @@ impl DemoNodes {
     ///
     /// # Errors
     ///
-    /// Those of [`NodeProcess::start`]; what was started is ended.
+    /// Those of [`NodeProcess::start`]; the nodes that were already started are ended.
     pub fn start(program: &Path, ground: DemoGround) -> Result<Self, CommandFailure> {
         let running = ground.places().iter().map(|_| None).collect();
         let revivals = ground.places().iter().map(|_| 0).collect();

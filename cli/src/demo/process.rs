@@ -29,7 +29,7 @@ pub struct NodeProcess {
 
 impl NodeProcess {
     /// Starts `program serve` at `place` with these settings and no others: `STEMEDB_*` variables
-    /// of this process are not handed on. What it prints goes to the end of its log.
+    /// of this process are not handed on. Its output is appended to its log.
     ///
     /// # Errors
     ///

@@ -43,7 +43,7 @@ pub struct DemoReport {
     pub found: u64,
     /// Acknowledged claims that were gone.
     pub lost: u64,
-    /// Acknowledged claims on which nobody answered.
+    /// Acknowledged claims on which no node answered.
     pub unanswered: u64,
     /// From the victim's return until nothing lacked a copy.
     pub caught_up_in: Duration,
@@ -205,8 +205,7 @@ impl DemoReport {
         }
         let imported = self.imported_claims.saturating_sub(self.imported_found);
         let [lost, unanswered, imported] = [self.lost, self.unanswered, imported].map(grouped);
-        let written =
-            format!("of the written {lost} are gone, and on {unanswered} nobody answered");
+        let written = format!("of the written {lost} are gone, and {unanswered} got no answer");
         (
             format!("{written}; of the imported {imported} are not shown"),
             TextTone::Bad,
@@ -273,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_loss_is_told_as_one() {
+    fn a_loss_is_reported_as_one() {
         let quiet = DemoReport {
             failed_attempts: 0,
             errors_seen_for: Duration::ZERO,
@@ -319,7 +318,7 @@ mod tests {
         };
         assert!(
             stopped.trouble().is_some(),
-            "what was acknowledged before the kill says nothing of what came after"
+            "claims acknowledged before the kill say nothing of the time after it"
         );
     }
 }

@@ -36,8 +36,8 @@ impl DemoStage<'_, '_> {
     ) -> Result<(), CommandFailure> {
         let hints = self.hints(program);
         if self.json {
-            let mut told = report.json();
-            if let Some(object) = told.as_object_mut() {
+            let mut output = report.json();
+            if let Some(object) = output.as_object_mut() {
                 object.insert("answer".to_owned(), answer);
                 if !exit {
                     object.insert("running".to_owned(), self.running()?);
@@ -48,7 +48,7 @@ impl DemoStage<'_, '_> {
                     object.extend(hints.map(|hints| ("try".to_owned(), to_json(&hints))));
                 }
             }
-            self.console.json(&told)?;
+            self.console.json(&output)?;
         } else {
             report.print(self.console)?;
             if !exit {

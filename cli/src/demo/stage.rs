@@ -182,8 +182,8 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         };
         let client = self.first_client()?;
         let keys = folder.join("keys");
-        let mut unheard = Vec::new();
-        let quiet = &mut self.console.onto(&mut unheard);
+        let mut discarded = Vec::new();
+        let quiet = &mut self.console.onto(&mut discarded);
         let summary = import.run(&client, &keys, true, quiet)?;
         let took = self.clock.monotonic().saturating_sub(begun);
         let lines = summary.created + summary.existing;

@@ -159,7 +159,7 @@ impl<'a> DemoWriter<'a> {
         Ok(())
     }
 
-    /// A claim that nobody made before, signed.
+    /// A new, unique claim, signed.
     fn claim(&self, subject: &str, n: u64) -> Result<(RecordId, Vec<u8>), InputRefusal> {
         let number = Text::new(n.to_string())?;
         let now = Timestamp::from_ms(self.clock.wall_ms());

@@ -104,10 +104,10 @@ impl DoctorCheck {
 /// The share of the points that these checks get, of those that could be told, in percent, rounded
 /// down.
 pub(super) fn score(checks: &[DoctorCheck]) -> u32 {
-    let told = checks
+    let known = checks
         .iter()
         .filter(|check| check.verdict != CheckVerdict::Unknown);
-    let (points, points_max) = told.fold((0, 0), |(points, most), check| {
+    let (points, points_max) = known.fold((0, 0), |(points, most), check| {
         (points + check.points(), most + check.points_max)
     });
     (points * 100).checked_div(points_max).unwrap_or(100)
@@ -153,7 +153,7 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
     let files_max = node.greatest("process_max_fds");
     let damaged = node.greatest("stemedb_damaged_records").unwrap_or(0.0);
     let backup = node.greatest("stemedb_backup_age_seconds");
-    let told = |value: Option<f64>, good_max, fair_max| {
+    let verdict_of = |value: Option<f64>, good_max, fair_max| {
         value.map_or(CheckVerdict::Unknown, |value| {
             at_most(value, good_max, fair_max)
         })
@@ -184,18 +184,18 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
         DoctorCheck {
             name: "fsync".into(),
             points_max: 10,
-            verdict: told(fsync, 0.025, 0.1),
+            verdict: verdict_of(fsync, 0.025, 0.1),
             finding: fsync.map_or_else(
                 || "too few writes yet to tell".to_owned(),
                 |p99| format!("99 in 100 take {} at most", span(p99)),
             ),
-            remedy: "a faster disk, or one that nobody else writes to: every write waits for it"
+            remedy: "a faster disk, or one that no other program uses: every write waits for it"
                 .into(),
         },
         DoctorCheck {
             name: "clock".into(),
             points_max: 10,
-            verdict: told(clock, 0.1, 1.0),
+            verdict: verdict_of(clock, 0.1, 1.0),
             finding: clock.map_or_else(
                 || "no other clock was heard".to_owned(),
                 |off| format!("{} off", span(off)),
@@ -384,7 +384,7 @@ pub(super) fn of_cluster(
             finding: match cluster.is_open {
                 Some(false) => "by key",
                 Some(true) if is_here_alone => "open to this machine alone",
-                Some(true) | None => "whoever reaches a node may do all that it offers",
+                Some(true) | None => "any client may do all that a node offers",
             }
             .to_owned(),
             remedy: "make keys with `stemedb key create`: docs/access.md".into(),
@@ -467,7 +467,7 @@ pub(super) fn of_watchers(
             }),
             finding: match (alerts, expires_in) {
                 (None, _) => unasked,
-                (_, None) => "nobody watches that of the load balancer".to_owned(),
+                (_, None) => "no probe watches that of the load balancer".to_owned(),
                 (_, Some(left)) => format!("the first expires in {}", span(left.max(0.0))),
             },
             remedy: "renew it, and reload the load balancer: docs/runbooks/rotate-keys.md".into(),

@@ -271,7 +271,7 @@ mod tests {
                         0\nstemedb_wal_fsync_latency_seconds_bucket{le=\"0.01\"} \
                         500\nstemedb_wal_fsync_latency_seconds_count 500\n";
 
-    fn told(
+    fn report_text(
         cluster: Value,
         nodes: &[Value],
         metrics: &[Option<&str>],
@@ -305,7 +305,7 @@ mod tests {
 
     #[test]
     fn a_cluster_that_is_well_gets_all_points() {
-        let printed = told(
+        let printed = report_text(
             cluster(),
             &[node(0), node(1), node(2)],
             &[Some(WELL); 3],
@@ -326,7 +326,7 @@ mod tests {
             name: "StemeDBNodeDown".to_owned(),
             is_page: true,
         }];
-        let printed = told(
+        let printed = report_text(
             cluster,
             &[node(0), node(1), gone(2, "down")],
             &[Some(WELL), Some(&full), None],

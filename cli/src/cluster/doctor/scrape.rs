@@ -13,8 +13,8 @@ struct MetricSeries {
 }
 
 impl ScrapedMetrics {
-    /// Reads the text format of Prometheus, version 0.0.4, without timestamps. What is no series is
-    /// passed over.
+    /// Reads the text format of Prometheus, version 0.0.4, without timestamps. Lines that hold no
+    /// series are skipped.
     pub(super) fn parse(text: &str) -> Self {
         let series = |line: &str| {
             let (series, value) = line.rsplit_once(' ').filter(|_| !line.starts_with('#'))?;
