@@ -21,7 +21,7 @@ use simulation::churn::{ChurnOutcome, ChurningCluster, member};
 use simulation::{GossipMeasures, SECOND, SimulationShape, node, percentile};
 use std::num::NonZeroU8;
 
-/// How long nobody comes or goes, to see what that costs.
+/// How long no node joins or leaves, to measure the cost of an idle cluster.
 const QUIET: u64 = 600 * SECOND;
 
 fn main() {
@@ -41,7 +41,7 @@ fn main() {
     println!("{machines} machines, 5 % loss, seed {seed}");
     churn.simulation.measures = GossipMeasures::default();
     churn.simulation.run_for(QUIET);
-    cost("nobody comes or goes", &churn);
+    cost("no node joins or leaves", &churn);
     churn.judge();
     churn.simulation.measures = GossipMeasures::default();
     let mut replaced = Vec::new();

@@ -22,7 +22,7 @@ const REST_MAX: Duration = Duration::from_millis(250);
 pub enum BackgroundWork {
     /// Records are brought to where a copy is missing: half of the time is work.
     Repair,
-    /// Other nodes are told what is here, or asked: they can wait a little longer.
+    /// This node and its peers compare their records: the peers can wait a little longer.
     Comparison,
     /// A segment is written anew. One of 64 MiB takes some ten seconds.
     Compaction,

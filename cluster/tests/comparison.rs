@@ -69,7 +69,7 @@ fn check_repair(me: &mut HeldRecords, peer: &mut HeldRecords, cutoff: Stamp) -> 
     assert_eq!(
         ended.fetched + ended.given,
         differ as u64,
-        "just what differs travels"
+        "only the records that differ are sent"
     );
     assert_eq!((ended.in_sync.len(), ended.same.len()), (257, 257));
     (ended.fetched, ended.given)

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 /// The command that brings the committed code up to date.
 pub(crate) const COMMAND: &str = "cargo run -p proto --example generate";
-/// The files that are generated, one a package; what the next version would bring is a package of
-/// its own.
+/// The files that are generated, one a package; the next version's additions are a package of their
+/// own.
 pub(crate) const FILES: [&str; 2] = ["stemedb.node.v1.rs", "stemedb.node.next.rs"];
 
 /// Where the committed code is.

@@ -52,7 +52,7 @@ impl HomeSet {
 
     pub(crate) fn from_wire(bytes: &[u8], name: &'static str) -> Result<Self, MalformedMessage> {
         let set = Self(field::fixed(bytes, name)?);
-        // What is set and is no home's bit.
+        // Whether a bit is set that belongs to no home.
         let strange = set.iter().collect::<Self>() != set;
         if strange {
             Err(FieldFault::OutOfRange.of(name))

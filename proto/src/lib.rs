@@ -4,9 +4,9 @@
 //! answers and interpret them.
 //!
 //! Each message is a plain type here and a generated one in [`wire`]; one file in `convert/`
-//! translates between the two, and whatever it lets through is within the limits of [`limits`].
-//! Archives of records travel as the bytes that they are on disk, with the version of their format.
-//! The files in `proto/` say how the format may change; after editing them run
+//! translates between the two, and every message that it lets through is within the limits of
+//! [`limits`]. Archives of records travel as the bytes that they are on disk, with the version of
+//! their format. The files in `proto/` say how the format may change; after editing them run
 //! `cargo run -p proto --example generate`.
 
 pub mod limits;

@@ -3,7 +3,7 @@
 
 #![allow(
     missing_docs,
-    reason = "generated: what the .proto files leave unsaid is said by the types of this crate"
+    reason = "generated: the types of this crate document what the .proto files leave out"
 )]
 #![allow(
     clippy::all,

@@ -213,9 +213,9 @@ mod tests {
         let mut exchange = PeerSync::default();
         assert_eq!(exchange.progress(Millis(5)).state, SyncState::Unknown);
         exchange.compared(None, at(70), Millis(10));
-        let told = exchange.progress(Millis(10_010));
+        let progress = exchange.progress(Millis(10_010));
         assert_eq!(
-            (told.state, told.same_until, told.wanted),
+            (progress.state, progress.same_until, progress.wanted),
             (SyncState::Same, Some(at(70)), 0)
         );
         assert_eq!(exchange.progress(Millis(10_011)).state, SyncState::Unknown);
@@ -229,13 +229,13 @@ mod tests {
         assert_eq!(exchange.progress(Millis(1_000)).state, SyncState::Differing);
         exchange.found(300, Millis(1_100));
         exchange.moved(load(200), Millis(3_000));
-        let told = exchange.progress(Millis(3_000));
+        let progress = exchange.progress(Millis(3_000));
         assert_eq!(
-            (told.state, told.wanted, told.moved),
+            (progress.state, progress.wanted, progress.moved),
             (SyncState::Repairing, 1_000, 200)
         );
         assert_eq!(
-            (told.rate, told.left, told.same_until),
+            (progress.rate, progress.left, progress.same_until),
             (load(100), Some(Millis(8_000)), Some(at(70)))
         );
         exchange.found(900, Millis(3_100));
@@ -259,9 +259,9 @@ mod tests {
         exchange.compared(Some(100), at(80), Millis(0));
         exchange.moved(load(60), Millis(100));
         exchange.compared(Some(40), at(90), Millis(2_000));
-        let told = exchange.progress(Millis(2_000));
+        let progress = exchange.progress(Millis(2_000));
         assert_eq!(
-            (told.state, told.wanted, told.moved),
+            (progress.state, progress.wanted, progress.moved),
             (SyncState::Differing, 100, 60)
         );
     }

@@ -310,7 +310,7 @@ mod tests {
         assert_eq!(
             cutoff_age(&eligibility, 2, 3_000),
             None,
-            "how old that is nobody knows"
+            "the age of its cutoff is unknown"
         );
     }
 
@@ -350,7 +350,7 @@ mod tests {
         assert!(!knows(&eligibility, true, 59_999) && knows(&eligibility, true, 60_000));
         assert!(
             !knows(&eligibility, false, 2_999) && knows(&eligibility, false, 3_000),
-            "there is nobody to meet"
+            "there is no peer to sync with"
         );
         eligibility.note_in_sync(&[Home::GLOBAL].into(), Stamp::end_of_ms(999_999));
         assert!(
@@ -372,7 +372,7 @@ mod tests {
         assert!(founder.knows_global(&alone, ME, &BTreeSet::new(), (Millis(1), at(1))));
         assert!(
             knows(&founder, true, 2),
-            "who joins later has it from there"
+            "a node that joins later gets it from the founder"
         );
         let mut soon_back = ticked(0);
         soon_back.held(Stamp::new(1_000_000 - 10_000, 0).unwrap());

@@ -261,7 +261,7 @@ mod tests {
         assert_eq!(
             (salvage.left(), salvage.wake_at()),
             (Some(2), None),
-            "with nobody to inherit it waits"
+            "without a salvager it waits"
         );
         assert_eq!(
             step(&mut salvage, Input::Salvagers([A].into()), 2),
@@ -276,7 +276,7 @@ mod tests {
         assert_eq!(
             step(&mut salvage, Input::Tick, 104),
             give(3, A),
-            "what was brought is named again"
+            "the records that were sent are checked again"
         );
         assert_eq!(
             step(&mut salvage, Input::Given { left: 0 }, 105),
@@ -304,7 +304,7 @@ mod tests {
             []
         );
         assert_eq!(step(&mut salvage, Input::Failed, 302), []);
-        assert_eq!(salvage.wake_at(), None, "nobody is there");
+        assert_eq!(salvage.wake_at(), None, "there is no salvager");
     }
 
     #[test]

@@ -42,12 +42,12 @@ pub enum AuthorityRuling {
     /// Whether claims of agents without a grant have the tier that they state, or only the weakest
     /// one.
     OpenTiers(bool),
-    // Version 2 brought what follows.
+    // Version 2 added the variants below.
     /// Admits an agent: its records count where only those of admitted agents do.
     Admit(#[serde(with = "forms::agent")] AgentId),
     /// Takes that back.
     Expel(#[serde(with = "forms::agent")] AgentId),
-    /// Blocks an agent: what nodes accept from it after this time does not count.
+    /// Blocks an agent: its records do not count if nodes accept them after this time.
     Block(
         #[serde(with = "forms::agent")] AgentId,
         #[serde(with = "forms::stamp")] Stamp,

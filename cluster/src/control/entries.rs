@@ -51,7 +51,7 @@ impl Entries {
             Some(value) => drop(self.0.insert(name.to_owned(), value.to_vec())),
             None => drop(self.0.remove(name)),
         }
-        // What is removed always fits. New names leave room, so that a full list can still change.
+        // A removal always fits. New names leave room, so that a full list can still change.
         let bytes_max = match before {
             Some(_) => ENTRIES_BYTES_MAX,
             None => ENTRIES_BYTES_MAX / 8 * 7,

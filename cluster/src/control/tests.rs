@@ -181,7 +181,7 @@ fn a_change_of_the_replication_factor_moves_only_new_copies() {
         assert_eq!(
             state.table().unwrap().moves_from(&before),
             added,
-            "only what is new is sent"
+            "only the new copies are sent"
         );
     }
 }

@@ -121,7 +121,7 @@ codes! {
         "wait: it takes about a minute for ten million records";
     /// The index has not been compared with the log yet since an unclean stop.
     IndexUnchecked: "index_unchecked", Index, Note,
-        "everything; what the index lacks is found by this comparison",
+        "everything; this comparison finds the records that the index lacks",
         "wait until it is over";
     /// The clock is wrong.
     ClockWrong: "clock_wrong", Clock, RefusesTraffic,
@@ -202,7 +202,7 @@ codes! {
          docs/runbooks/server-wont-start.md";
     /// An operator paused repair.
     RepairPaused: "repair_paused", Cluster, Note,
-        "reads and writes; what this node lacks does not come to it",
+        "reads and writes; this node does not receive the records that it lacks",
         "`stemedb repair --resume`";
 
     // Findings on the cluster, as the queried node sees it.

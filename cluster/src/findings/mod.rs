@@ -185,7 +185,7 @@ pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
     let service = HomeAvailability::of(facts);
     let mut findings = service.findings(facts);
     if !facts.has_leader {
-        let what = "nobody is known to lead the control plane";
+        let what = "the control plane has no known leader";
         findings.push(Finding::new(Code::NoLeader, None, what));
     }
     if facts.members.len() < usize::from(facts.copies) {

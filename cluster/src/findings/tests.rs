@@ -164,13 +164,13 @@ fn a_node_that_has_just_stopped_answering_is_down() {
 
 #[test]
 fn a_member_without_a_report_is_a_finding() {
-    let untold = |members: &mut BTreeMap<_, MemberFacts>| {
+    let empty_report = |members: &mut BTreeMap<_, MemberFacts>| {
         members.get_mut(&B).unwrap().said = Some(MemberReport::default())
     };
-    assert_eq!(codes(&judged(untold).0), ["node_untold"]);
-    let unheard =
+    assert_eq!(codes(&judged(empty_report).0), ["node_untold"]);
+    let never_seen =
         |members: &mut BTreeMap<_, _>| is_away(members.get_mut(&B).unwrap(), GossipContact::NotYet);
-    assert_eq!(codes(&judged(unheard).0), ["node_unheard"]);
+    assert_eq!(codes(&judged(never_seen).0), ["node_unheard"]);
 }
 
 #[test]
@@ -277,12 +277,12 @@ fn the_document_has_a_row_for_every_code_and_every_runbook_exists() {
     });
     let wanted: Vec<_> = rows.collect();
     let page = std::fs::read_to_string(docs.join("docs/findings.md")).unwrap();
-    let told: Vec<_> = page
+    let documented: Vec<_> = page
         .lines()
         .filter(|line| line.starts_with("| `"))
         .collect();
     assert_eq!(
-        told,
+        documented,
         wanted,
         "the rows as they should be:\n{}",
         wanted.join("\n")

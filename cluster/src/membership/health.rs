@@ -91,18 +91,18 @@ mod tests {
     const PROBED: NodeId = NodeId(2);
     const HELPER: NodeId = NodeId(3);
 
-    fn failed_probe(health: &mut LocalHealth, helper_heard: bool) {
+    fn failed_probe(health: &mut LocalHealth, helper_replied: bool) {
         health.probed(false, PROBED);
         health.goes_round();
         health.received(PROBED);
-        if helper_heard {
+        if helper_replied {
             health.received(HELPER);
         }
         health.probed(true, HELPER);
     }
 
     #[test]
-    fn a_probe_that_failed_while_a_helper_was_heard_says_nothing_against_this_node() {
+    fn a_probe_that_failed_while_a_helper_replied_says_nothing_against_this_node() {
         let mut health = LocalHealth::new(2);
         failed_probe(&mut health, true);
         assert_eq!(health.score(), 0);

@@ -160,7 +160,7 @@ impl ChurningCluster {
         );
         assert!(
             self.state.was_removed(node(machine)),
-            "who has nothing left goes"
+            "a node with nothing left is removed"
         );
         self.kill(machine);
         change
@@ -199,7 +199,7 @@ impl ChurningCluster {
         let after = self.table();
         assert!(
             after.moves().is_empty() && self.is_balanced(),
-            "at rest, and nobody has more than others"
+            "at rest, and no node has more than others"
         );
         ChurnOutcome {
             moved: after.moves_from(&before),

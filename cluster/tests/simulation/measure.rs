@@ -5,9 +5,9 @@
 pub(crate) struct DownVerdict {
     /// When, in microseconds since the start.
     pub(crate) at: u64,
-    /// Who says so.
+    /// The machine that gives the verdict.
     pub(crate) by: usize,
-    /// Who is said to be down.
+    /// The machine that is declared down.
     pub(crate) about: usize,
     /// Whether that machine was running at that moment.
     pub(crate) running: bool,

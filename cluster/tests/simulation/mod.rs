@@ -181,7 +181,7 @@ impl GossipSimulation {
         crashed.waiting.clear();
     }
 
-    /// Has a machine stand still. What it is sent waits for it, as in a socket's buffer.
+    /// Has a machine stand still. Packets sent to it wait, as in a socket's buffer.
     pub(crate) fn stall(&mut self, machine: usize, for_us: u64) {
         self.machines[machine].stalled_until = self.now + for_us;
         self.schedule(self.now + for_us, SimulatedEvent::Wake { machine });
@@ -216,7 +216,7 @@ impl GossipSimulation {
         })
     }
 
-    /// Who is up and does not see whom that is up, too.
+    /// The pairs of running machines in which the first does not see the second as alive.
     pub(crate) fn strangers(&self) -> Vec<(usize, usize)> {
         let pairs = self
             .running()
@@ -285,7 +285,7 @@ impl GossipSimulation {
         }
     }
 
-    /// A timer first, then what waits in the socket: the worse order of the two.
+    /// A timer first, then the packets in the socket: the worse order of the two.
     fn wake(&mut self, machine: usize) {
         let woken = &mut self.machines[machine];
         if woken.stalled_until > self.now {

@@ -297,13 +297,13 @@ pub(crate) fn repair(cutoff: Stamp) -> SessionTerms {
 }
 
 /// Runs a session of `me` with `peer` to its end. Records for which `lost` holds do not arrive.
-/// `heard` is told all that is asked of the peer and all that it answers.
+/// `on_exchange` is called with each request to the peer and its answer.
 pub(crate) fn run(
     me: &mut HeldRecords,
     peer: &mut HeldRecords,
     terms: &SessionTerms,
     lost: impl Fn(&RecordId) -> bool,
-    heard: &mut dyn FnMut(&Output, &Input),
+    on_exchange: &mut dyn FnMut(&Output, &Input),
 ) -> SessionResult {
     let shared = terms.shared.clone();
     let cutoff = terms.cutoff;
@@ -351,7 +351,7 @@ pub(crate) fn run(
                     .roots(&terms.shared.rest, cutoff)
                     .whole(&terms.shared.rest);
                 let input = Input::PeerRoots(whole, peer.roots(&terms.shared.apart, cutoff));
-                heard(&output, &input);
+                on_exchange(&output, &input);
                 input
             }
             Output::AskBoth(question) => {
@@ -360,7 +360,7 @@ pub(crate) fn run(
                     &mut out,
                 );
                 let input = Input::Peer(peer.answer(&terms.shared, cutoff, question));
-                heard(&output, &input);
+                on_exchange(&output, &input);
                 input
             }
             Output::ReadSketch(range) => {
@@ -372,17 +372,17 @@ pub(crate) fn run(
                 let symbols =
                     sketch.and_then(|sketch| sketch.symbols().get(range).map(<[_]>::to_vec));
                 let input = Input::PeerSymbols(symbols.unwrap_or_default());
-                heard(&output, &input);
+                on_exchange(&output, &input);
                 input
             }
             Output::Fetch(wants) => {
                 let input = Input::Fetched(move_over(peer, me, wants, &mut fetched));
-                heard(&output, &input);
+                on_exchange(&output, &input);
                 input
             }
             Output::Give(wants) => {
                 let input = Input::Given(move_over(me, peer, wants, &mut given));
-                heard(&output, &input);
+                on_exchange(&output, &input);
                 input
             }
             Output::Same { homes, .. } => {

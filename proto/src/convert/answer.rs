@@ -33,7 +33,7 @@ pub struct WireAnswer {
     pub ids: Vec<RecordId>,
     /// How many there were.
     pub claims: u64,
-    /// What was accepted later was not seen.
+    /// The answer covers no record that was accepted after this stamp.
     pub as_of: Stamp,
     /// As of a [`crate::ScanEnd`].
     pub cutoff_age_ms: u64,

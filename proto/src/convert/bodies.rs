@@ -8,7 +8,7 @@ use crate::malformed::MalformedMessage;
 use crate::{Message, MessageHeader, wire};
 use model::RecordId;
 
-/// Asks for records by id; what is held as a hint does not count.
+/// Asks for records by id; records held as hints do not count.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BodiesRequest {
     /// The ids, 1 to [`BODIES_IDS_MAX`].

@@ -25,8 +25,8 @@ pub struct CompareRequest;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompareReply;
 
-/// A question about what lies up to a cutoff. Without a header: whose it is was said at the
-/// beginning.
+/// A question about what lies up to a cutoff. Without a header: the first message of the stream
+/// named the sender.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyncRequest {
     /// The last stamp that counts.
@@ -349,13 +349,13 @@ impl SyncReply {
     /// [`MalformedMessage`].
     pub fn from_wire(wire: wire::Tell, cutoff: Stamp) -> Result<Self, MalformedMessage> {
         Ok(match required(wire.answer, "answer")? {
-            WireAnswer::Sums(told) => {
-                within(told.sums.len(), usize::from(Home::COUNT), "sums")?;
-                ascending(told.sums.iter().map(|sum| sum.home), "sums")?;
-                let whole = RestingSums::from_wire(&told, cutoff)?;
+            WireAnswer::Sums(reply) => {
+                within(reply.sums.len(), usize::from(Home::COUNT), "sums")?;
+                ascending(reply.sums.iter().map(|sum| sum.home), "sums")?;
+                let whole = RestingSums::from_wire(&reply, cutoff)?;
                 Self::Sums {
                     whole,
-                    sums: told
+                    sums: reply
                         .sums
                         .iter()
                         .map(HomeSum::from_wire)
@@ -363,10 +363,10 @@ impl SyncReply {
                 }
             }
             WireAnswer::Children(digests) => Self::Children(digests_of(&digests)?),
-            WireAnswer::Items(told) => {
-                within(told.counts.len(), COMPARED_SPANS_MAX, "counts")?;
-                let mut all = items(&told.items, COMPARED_ITEMS_MAX)?.into_iter();
-                let counts = told
+            WireAnswer::Items(listing) => {
+                within(listing.counts.len(), COMPARED_SPANS_MAX, "counts")?;
+                let mut all = items(&listing.items, COMPARED_ITEMS_MAX)?.into_iter();
+                let counts = listing
                     .counts
                     .iter()
                     .map(|count| usize::try_from(*count).unwrap_or(usize::MAX));
@@ -389,21 +389,21 @@ impl SyncReply {
                 within(symbols.len(), SYMBOLS_KEPT, "symbols")?;
                 Self::Symbols(symbols.iter().map(SketchSymbol::from_bytes).collect())
             }
-            WireAnswer::Records(told) => {
-                let found = bits(&told.found, told.looked, NAMED_ITEMS_MAX, "found")?;
-                let records = bodies(told.bodies)?;
+            WireAnswer::Records(reply) => {
+                let found = bits(&reply.found, reply.looked, NAMED_ITEMS_MAX, "found")?;
+                let records = bodies(reply.bodies)?;
                 let complete = found.iter().filter(|found| **found).count() == records.len();
                 if complete {
-                    Self::Records(found, records, erasures(&told.erased)?)
+                    Self::Records(found, records, erasures(&reply.erased)?)
                 } else {
                     return Err(FieldFault::OutOfRange.of("found"));
                 }
             }
-            WireAnswer::Run(told) => Self::Run {
-                records: bodies(told.bodies)?,
-                next: place(&told.next)?,
-                damaged: told.damaged,
-                erased: erasures(&told.erased)?,
+            WireAnswer::Run(run) => Self::Run {
+                records: bodies(run.bodies)?,
+                next: place(&run.next)?,
+                damaged: run.damaged,
+                erased: erasures(&run.erased)?,
             },
             WireAnswer::Taken(wire::Taken {
                 count,
@@ -497,7 +497,7 @@ impl RestingSums {
 
     fn from_wire(wire: &wire::Sums, cutoff: Stamp) -> Result<Self, MalformedMessage> {
         let stamp =
-            |told: i64| Stamp::from_bits(cutoff.to_bits().wrapping_add(told.cast_unsigned()));
+            |offset: i64| Stamp::from_bits(cutoff.to_bits().wrapping_add(offset.cast_unsigned()));
         let sum = match wire.sum.as_slice() {
             [] if wire.count == 0 => None,
             sum => Some(SetSum {
@@ -637,7 +637,7 @@ fn digests_of(
     wire: &wire::Digests,
 ) -> Result<Vec<[SpanDigest; TimeSpan::CHILDREN]>, MalformedMessage> {
     within(wire.masks.len(), COMPARED_SPANS_MAX, "masks")?;
-    let mut told = wire
+    let mut received = wire
         .hashes
         .iter()
         .zip(&wire.counts)
@@ -650,12 +650,12 @@ fn digests_of(
         let mut digests = [SpanDigest::NOTHING; TimeSpan::CHILDREN];
         for (place, digest) in digests.iter_mut().enumerate() {
             if mask >> place & 1 == 1 {
-                *digest = told.next().ok_or(FieldFault::OutOfRange.of("masks"))?;
+                *digest = received.next().ok_or(FieldFault::OutOfRange.of("masks"))?;
             }
         }
         spans.push(digests);
     }
-    let complete = told.next().is_none() && wire.hashes.len() == wire.counts.len();
+    let complete = received.next().is_none() && wire.hashes.len() == wire.counts.len();
     if complete {
         Ok(spans)
     } else {
@@ -824,7 +824,7 @@ mod tests {
                 Ok(ask)
             );
             *place.get_mut(&mut bytes) = byte;
-            // Only that it returns is of interest: what is damaged may well be another message.
+            // The call only has to return: damaged bytes may well be another valid message.
             let _: Option<Result<SyncRequest, MalformedMessage>> =
                 wire::Ask::decode(bytes.as_slice())
                     .ok()
@@ -870,13 +870,13 @@ mod tests {
                 apart: Vec::new(),
             },
         };
-        let told = SyncReply::Sums {
+        let reply = SyncReply::Sums {
             whole: compared(None),
             sums: Vec::new(),
         };
         let asked = asked.into_wire().encoded_len();
-        let told = told.into_wire(at(999)).encoded_len();
-        assert!(asked + told <= 80, "{asked} and {told} bytes");
+        let reply = reply.into_wire(at(999)).encoded_len();
+        assert!(asked + reply <= 80, "{asked} and {reply} bytes");
     }
 
     #[test]

@@ -127,8 +127,8 @@ mod tests {
             };
             (id, proof)
         });
-        let told = (vec(any::<bool>(), 0..40), vec(proof, 0..=SIGNED_IDS_MAX));
-        laws::holds(told.prop_map(|(synced, proofs)| ConfirmReply { synced, proofs }));
+        let fields = (vec(any::<bool>(), 0..40), vec(proof, 0..=SIGNED_IDS_MAX));
+        laws::holds(fields.prop_map(|(synced, proofs)| ConfirmReply { synced, proofs }));
     }
 
     #[test]

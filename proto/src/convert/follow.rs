@@ -9,7 +9,7 @@ use crate::malformed::MalformedMessage;
 use crate::{Message, MessageHeader, wire};
 use model::Stamp;
 
-/// A stamp in some homes: what lies at or below it there is dealt with.
+/// A stamp in some homes: their records at or below it are dealt with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HomeMark {
     /// The stamp.

@@ -53,7 +53,7 @@ pub struct NodeGreeting {
     pub key: [u8; 32],
 }
 
-/// Asks a node who it is, and says who asks.
+/// Asks a node for its identity, and gives that of the caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GreetRequest {
     /// Who asks.
@@ -89,7 +89,7 @@ pub enum GreetedMembership {
 pub struct GreetReply {
     /// Who answers.
     pub greeting: NodeGreeting,
-    /// Whether it reached who asked.
+    /// Whether it reached the caller.
     pub reachable: CallBack,
     /// What it takes the one that asked for.
     pub membership: GreetedMembership,

@@ -12,7 +12,7 @@ pub struct MessageHeader {
     pub cluster: [u8; 16],
     /// The sender.
     pub from: u64,
-    /// The receiver; 0 where the sender does not know who listens at the address.
+    /// The receiver; 0 where the sender does not know which node listens at the address.
     pub to: u64,
     /// The newest placement table that the sender knows; 0 before any.
     pub epoch: u64,

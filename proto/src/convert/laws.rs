@@ -33,7 +33,7 @@ pub(super) fn holds<M: Message + Clone + Debug + PartialEq>(messages: impl Strat
         for (place, byte) in damage {
             *place.get_mut(&mut bytes) = byte;
         }
-        // Only that it returns is of interest: what is damaged may well be another message.
+        // The call only has to return: damaged bytes may well be another valid message.
         let _: Option<Result<M, MalformedMessage>> =
             M::Wire::decode(bytes.as_slice()).ok().map(M::open);
     });

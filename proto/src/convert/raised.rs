@@ -9,7 +9,7 @@ use crate::{Message, MessageHeader, wire};
 pub struct RaisedRequest;
 
 impl RaisedRequest {
-    /// The version that brought it: nobody sends it who does not go by that one.
+    /// The version that added this request: a node sends it only once that version is active.
     pub const SINCE: u16 = 3;
 }
 

@@ -29,7 +29,7 @@ pub struct NodeReport {
     pub uptime_ms: u64,
     /// The newest placement table that it knows; 0 before any.
     pub epoch: u64,
-    /// Who leads the control plane as far as it knows.
+    /// The leader of the control plane, as far as it knows.
     pub leader: Option<u64>,
     /// The term of Raft.
     pub term: u64,
@@ -298,9 +298,9 @@ impl WireFinding {
                 meanwhile,
                 remedy,
             } = wire;
-            let told = [code, what, meanwhile, remedy];
-            texts(&told, name)?;
-            let [code, what, meanwhile, remedy] = told;
+            let fields = [code, what, meanwhile, remedy];
+            texts(&fields, name)?;
+            let [code, what, meanwhile, remedy] = fields;
             Ok(Self {
                 code,
                 severity,

@@ -37,8 +37,8 @@ pub struct ScanRequest {
     pub homes: HomeSet,
     /// Only what is stamped at or before it.
     pub as_of: Stamp,
-    /// What is held as a hint, in the place of what is held as an owner. Questions of an origin are
-    /// all questions then.
+    /// Scans the records held as hints instead of those held as an owner. Questions of an origin
+    /// are all questions then.
     pub hints: bool,
     /// In which form votes on the claims are wanted.
     pub votes: VoteForm,
@@ -47,7 +47,7 @@ pub struct ScanRequest {
     pub abridge: bool,
     /// Only one question is asked for, by itself: a scan takes more of it then.
     pub is_large: bool,
-    /// What others than this agent claim is not needed.
+    /// Claims of other agents than this one are not needed.
     pub agent: Option<AgentId>,
     /// When claims must hold to count.
     pub valid: ValidMoments,

@@ -23,8 +23,8 @@ pub mod next_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Only who goes by version 2 sends it, so a release that does not know it never gets it; who gets
-    /// it all the same says that there is no such call.
+    /// A node sends it only once version 2 is active, so a release that does not know it never gets
+    /// it; a node that gets it all the same says that there is no such call.
     #[derive(Debug, Clone)]
     pub struct NextClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -137,8 +137,8 @@ pub mod next_server {
             request: tonic::Request<super::RaisedRequest>,
         ) -> std::result::Result<tonic::Response<super::RaisedReply>, tonic::Status>;
     }
-    /// Only who goes by version 2 sends it, so a release that does not know it never gets it; who gets
-    /// it all the same says that there is no such call.
+    /// A node sends it only once version 2 is active, so a release that does not know it never gets
+    /// it; a node that gets it all the same says that there is no such call.
     #[derive(Debug)]
     pub struct NextServer<T> {
         inner: Arc<T>,

@@ -8,8 +8,8 @@ pub struct Header {
     /// The sender.
     #[prost(fixed64, tag = "2")]
     pub from: u64,
-    /// The receiver; 0 where the sender does not know who listens at the address, which only a
-    /// greeting may be.
+    /// The receiver; 0 where the sender does not know which node listens at the address, which only
+    /// a greeting may be.
     #[prost(fixed64, tag = "3")]
     pub to: u64,
     /// The newest placement table that the sender knows; 0 before any.
@@ -151,7 +151,7 @@ pub struct Erasure {
     /// BLAKE3 of the signatures, 32 bytes.
     #[prost(bytes = "vec", tag = "4")]
     pub signatures: ::prost::alloc::vec::Vec<u8>,
-    /// The public key of who erased it, 32 bytes.
+    /// The public key of the agent that erased it, 32 bytes.
     #[prost(bytes = "vec", tag = "5")]
     pub eraser: ::prost::alloc::vec::Vec<u8>,
     /// When, since the Unix epoch.
@@ -700,7 +700,7 @@ pub mod propose_reply {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NotLeader {
-    /// Who leads as far as the receiver knows; 0 if it knows of nobody.
+    /// The leader, as far as the receiver knows; 0 if it knows of none.
     #[prost(fixed64, tag = "1")]
     pub leader: u64,
 }
@@ -732,7 +732,7 @@ pub struct Report {
     /// The newest placement table that it knows.
     #[prost(uint64, tag = "6")]
     pub epoch: u64,
-    /// Who leads the control plane as far as it knows; 0 if it knows of nobody.
+    /// The leader of the control plane, as far as it knows; 0 if it knows of none.
     #[prost(fixed64, tag = "7")]
     pub leader: u64,
     /// The term of Raft.
@@ -1006,7 +1006,8 @@ pub mod control_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Asks a node who it is, and says who asks. The only call before there is a cluster.
+        /// Asks a node for its identity, and gives that of the caller. The only call before there is a
+        /// cluster.
         pub async fn greet(
             &mut self,
             request: impl tonic::IntoRequest<super::GreetRequest>,
@@ -1132,7 +1133,8 @@ pub mod control_server {
     /// Generated trait containing gRPC methods that should be implemented for use with ControlServer.
     #[async_trait]
     pub trait Control: std::marker::Send + std::marker::Sync + 'static {
-        /// Asks a node who it is, and says who asks. The only call before there is a cluster.
+        /// Asks a node for its identity, and gives that of the caller. The only call before there is a
+        /// cluster.
         async fn greet(
             &self,
             request: tonic::Request<super::GreetRequest>,
@@ -1660,7 +1662,7 @@ pub struct AnswerReply {
     /// How many there were.
     #[prost(uint64, tag = "4")]
     pub claims: u64,
-    /// What was accepted later was not seen.
+    /// The answer covers no record that was accepted after this stamp.
     #[prost(fixed64, tag = "5")]
     pub as_of: u64,
     /// As in a ScanEnd.
@@ -1673,7 +1675,7 @@ pub struct AnswerReply {
     #[prost(bool, tag = "8")]
     pub brief: bool,
 }
-/// Claims to which all of this applies; what is empty or missing applies to all.
+/// Claims to which all of this applies; an empty or missing field matches all claims.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FindRequest {
     #[prost(message, optional, tag = "1")]
@@ -1791,8 +1793,8 @@ pub struct ScanRequest {
     /// Only what is stamped at or before it.
     #[prost(fixed64, tag = "10")]
     pub as_of: u64,
-    /// What is held as a hint, in the place of what is held as an owner. Questions of an origin are
-    /// all questions then.
+    /// Scans the records held as hints instead of those held as an owner. Questions of an origin
+    /// are all questions then.
     #[prost(bool, tag = "11")]
     pub hints: bool,
     /// In which form votes on the claims are wanted.
@@ -1817,7 +1819,7 @@ pub struct ScanRequest {
     /// Only one question is asked for, by itself: a scan takes more of it then.
     #[prost(bool, tag = "20")]
     pub large: bool,
-    /// What others than this agent claim is not needed; empty if everything is.
+    /// Claims of other agents than this one are not needed; empty if all claims are.
     #[prost(bytes = "vec", tag = "21")]
     pub agent: ::prost::alloc::vec::Vec<u8>,
     #[prost(oneof = "scan_request::Selector", tags = "2, 3, 4, 5, 6, 13, 14")]
@@ -1964,7 +1966,7 @@ pub struct Ask {
     /// Only in the first message.
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<Header>,
-    /// Only what is stamped at or before it counts.
+    /// Only records stamped at or before it count.
     #[prost(fixed64, tag = "2")]
     pub fence: u64,
     #[prost(oneof = "ask::Question", tags = "3, 4, 5, 6, 7, 8, 9")]
@@ -2228,7 +2230,7 @@ pub struct FollowRequest {
     #[prost(message, repeated, tag = "3")]
     pub from: ::prost::alloc::vec::Vec<Mark>,
 }
-/// A stamp in some homes: what lies at or below it there is dealt with.
+/// A stamp in some homes: their records at or below it are dealt with.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Mark {
     #[prost(fixed64, tag = "1")]
@@ -2248,7 +2250,7 @@ pub struct FollowPage {
     /// owner.
     #[prost(message, repeated, tag = "3")]
     pub reached: ::prost::alloc::vec::Vec<Mark>,
-    /// What the receiver had when it was asked was sent by now.
+    /// The receiver has now sent all records that it had when it was asked.
     #[prost(bool, tag = "4")]
     pub level: bool,
 }
@@ -2569,9 +2571,9 @@ pub mod data_client {
             req.extensions_mut().insert(GrpcMethod::new("stemedb.node.v1.Data", "Scan"));
             self.inner.server_streaming(req, path, codec).await
         }
-        /// Compares the homes that both keep, and moves what one has and the other lacks: one side asks,
-        /// the other answers each question in turn and keeps nothing in mind between them. The first
-        /// message each way has a header and says nothing else; whatever comes after it belongs to the
+        /// Compares the homes that both keep, and moves what one has and the other lacks: one side
+        /// asks, the other answers each question in turn and keeps nothing in mind between them. The
+        /// first message each way has a header and says nothing else; all later messages belong to the
         /// placement table that both knew then.
         pub async fn compare(
             &mut self,
@@ -2705,9 +2707,9 @@ pub mod data_server {
             >
             + std::marker::Send
             + 'static;
-        /// Compares the homes that both keep, and moves what one has and the other lacks: one side asks,
-        /// the other answers each question in turn and keeps nothing in mind between them. The first
-        /// message each way has a header and says nothing else; whatever comes after it belongs to the
+        /// Compares the homes that both keep, and moves what one has and the other lacks: one side
+        /// asks, the other answers each question in turn and keeps nothing in mind between them. The
+        /// first message each way has a header and says nothing else; all later messages belong to the
         /// placement table that both knew then.
         async fn compare(
             &self,

@@ -31,7 +31,7 @@ enum FoundingEvent {
     },
     /// The write to the disk is done.
     Sync(NodeId),
-    /// The process dies and starts again; what was being written is on the disk, or not.
+    /// The process dies and starts again; a write in progress may or may not have reached the disk.
     Crash {
         node: NodeId,
         written: bool,

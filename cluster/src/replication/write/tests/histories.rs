@@ -62,7 +62,7 @@ impl WriteHistory {
                     assert_eq!(self.reply.replace(*outcome), None, "two replies");
                     self.check_reply(route, *outcome);
                 }
-                Refetch(_) => panic!("nobody is ahead"),
+                Refetch(_) => panic!("no node is ahead"),
                 Done => {
                     assert!(self.reply.is_some(), "done without a reply");
                     self.done = true;
@@ -94,7 +94,7 @@ impl WriteHistory {
                 let was_needed = stay >= ack || hopeful.next().is_none();
                 assert!(
                     was_needed,
-                    "who is leaving counts before somebody who stays was asked"
+                    "a leaving owner counts before a node that stays was asked"
                 );
             }
             Unavailable { durable } => {
