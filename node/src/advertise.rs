@@ -293,7 +293,7 @@ mod tests {
     #[tokio::test]
     async fn listen_addresses_are_advertised_if_no_host_is_set() {
         let network: Arc<dyn Network> = Arc::new(MachineNetwork);
-        for (listens, told) in [
+        for (listens, advertised) in [
             ((LAN, LAN), (LAN, LAN)),
             ((EVERYWHERE, LAN), (LAN, LAN)),
             ((HERE, HERE), (HERE, HERE)),
@@ -302,7 +302,7 @@ mod tests {
                 Advertiser::new(&Settings::default(), &network, bound(listens.0, listens.1));
             assert_eq!(
                 advertiser.find(None, &[]).await.unwrap(),
-                bound(told.0, told.1)
+                bound(advertised.0, advertised.1)
             );
         }
     }

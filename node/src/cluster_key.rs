@@ -228,7 +228,7 @@ impl ClusterKeyFile {
             hex::push(&key.0, &mut digits);
             String::from_utf8_lossy(&digits).into_owned()
         };
-        let mut text = "# The key of a StemeDB cluster: whoever has it can join. The same on \
+        let mut text = "# The key of a StemeDB cluster: any node with it can join. The same on \
                         every node, outside its data folder.\n"
             .to_owned();
         text += &format!("{}\n", digits(&self.key));

@@ -78,7 +78,7 @@ pub(crate) async fn warn_if_open(this: Arc<ClientAccess>) {
     }
 }
 
-/// All keys, ascending by id. What a node cannot read allows nothing there.
+/// All keys, ascending by id. A key that a node cannot decode allows nothing on that node.
 fn keys(state: &ControlState) -> Vec<ClientKey> {
     let read = |(name, value): (&str, &[u8])| {
         let key = serde_json::from_slice(value);

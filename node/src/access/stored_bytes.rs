@@ -58,7 +58,9 @@ impl ClientAccess {
         match self.consensus.set_entry(name, before, Some(value)).await {
             Ok(EntryChange::Made) => {} // it is heard with the control state
             Ok(EntryChange::Overtaken) => *lock(&self.state.pending_update) = None,
-            Err(error) => tracing::debug!(?error, "what clients stored is not told yet"),
+            Err(error) => {
+                tracing::debug!(?error, "the bytes that clients stored are not reported yet")
+            }
         }
     }
 

@@ -56,8 +56,8 @@ pub(crate) struct SyncSessions {
     pub(crate) pace: Mutex<StorePace>,
     /// How much longer clients wait because of that.
     pub(crate) delay: Mutex<WriteDelay>,
-    /// The homes in transit that a session is fetching. What one peer sends, no other peer sends as
-    /// well.
+    /// The homes in transit that a session is fetching. Each is fetched from only one peer at a
+    /// time.
     taken_up: Mutex<BTreeSet<Home>>,
     /// Open streams that no session is using.
     idle: Mutex<BTreeMap<NodeId, SyncStream>>,

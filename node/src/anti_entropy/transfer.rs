@@ -191,8 +191,8 @@ impl AntiEntropy {
     }
 
     /// Takes over what is left of records that were erased before this node had them: their ids are
-    /// taken for ever, and the sets of their owners become the same. What this node has of them
-    /// stays. Returns how many it was sent of homes that it keeps.
+    /// taken for ever, and the sets of their owners become the same. Copies that this node already
+    /// holds stay. Returns how many it was sent of homes that it keeps.
     pub(crate) async fn take_erased(
         &self,
         epoch: TableEpoch,
@@ -214,8 +214,8 @@ impl AntiEntropy {
         Ok(count)
     }
 
-    /// Fetches records that are damaged here from a peer, by their ids. What the peer does not have
-    /// whole is left for another peer.
+    /// Fetches records that are damaged here from a peer, by their ids. Records that the peer does
+    /// not hold intact are left for another peer.
     pub(crate) async fn take_by_id(
         &self,
         peer: NodeId,

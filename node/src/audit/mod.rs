@@ -188,12 +188,12 @@ impl AuditWriter {
     pub(crate) async fn work(mut self) {
         let mut noted = Vec::new();
         loop {
-            let patience = match self.requests.is_empty() {
+            let wait_max = match self.requests.is_empty() {
                 true => SWEEP_EVERY,
                 false => COUNTED_FOR,
             };
             let arrived = self.queue.recv_many(&mut noted, WRITTEN_AT_ONCE);
-            match tokio::time::timeout(patience, arrived).await {
+            match tokio::time::timeout(wait_max, arrived).await {
                 Ok(0) => return self.write_requests(),
                 Ok(_) => {}
                 Err(_elapsed) if !self.requests.is_empty() => {

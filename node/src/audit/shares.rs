@@ -41,8 +41,8 @@ pub(super) fn excess(mut used: KeyBytes, room: u64) -> KeyBytes {
     used
 }
 
-/// The most that one may have so that all have room: who wants less than others leaves them the
-/// rest.
+/// The most bytes that one key may have so that all have room. A key that needs less than its share
+/// leaves the rest to the others.
 fn fair_share(mut wanted: Vec<u64>, mut room: u64) -> u64 {
     wanted.sort_unstable();
     let sharers = (1..=wanted.len() as u64).rev();
@@ -64,7 +64,7 @@ pub(super) fn thinned(lines: &[u8], excess: &mut KeyBytes) -> Vec<u8> {
         match excess.get_mut(&key) {
             Some(bytes) if *bytes > line.len() as u64 => *bytes -= line.len() as u64,
             Some(_) => drop(excess.remove(&key)),
-            // What a crash has cut off would spoil the next line.
+            // A line that a crash has cut off would spoil the next line.
             None if line.ends_with(b"\n") => left.extend_from_slice(line),
             None => {}
         }

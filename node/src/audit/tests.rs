@@ -113,15 +113,15 @@ fn entries_are_found_by_time_agent_subject_and_id_newest_first() {
         )),
         [12]
     );
-    let told = found(
+    let by_id = found(
         &disk,
         &AuditPlan {
             id: asked(3).ids.first().copied(),
             ..all
         },
     );
-    assert_eq!(told, [audited(START_MS + 3, asked(3))]);
-    assert_eq!(told[0].digest, blake3::hash(b"3").to_hex().to_string());
+    assert_eq!(by_id, [audited(START_MS + 3, asked(3))]);
+    assert_eq!(by_id[0].digest, blake3::hash(b"3").to_hex().to_string());
 }
 
 #[test]
@@ -273,8 +273,9 @@ async fn alike_requests_of_one_second_share_an_entry() {
     };
     let found = |key| {
         let page: AuditPage<AuditedRequest> = search(&disk, &folder, &plan(key)).unwrap();
-        let told = page.entries.into_iter();
-        told.map(|entry| (entry.request, entry.at - START_MS, entry.count))
+        let entries = page.entries.into_iter();
+        entries
+            .map(|entry| (entry.request, entry.at - START_MS, entry.count))
             .collect::<Vec<_>>()
     };
     let expected = [("GET /v1/records", 7, 1), ("POST /v1/assert", 0, 100)];

@@ -306,9 +306,9 @@ pub(super) async fn sweep(
         }
     }
     let all = repository.list(&pieces(node)).await?;
-    let stray = all.into_iter().filter(|name| !needed.contains(name));
-    let stray = stray.map(|name| format!("{}/{name}", pieces(node)));
-    repository.remove(stray.collect()).await
+    let orphaned = all.into_iter().filter(|name| !needed.contains(name));
+    let orphaned = orphaned.map(|name| format!("{}/{name}", pieces(node)));
+    repository.remove(orphaned.collect()).await
 }
 
 /// Deletes the backups of nodes that were removed from the cluster, once the last backup of each

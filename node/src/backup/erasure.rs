@@ -52,8 +52,8 @@ impl<'r> BackupErasure<'r> {
     ///
     /// # Errors
     ///
-    /// [`RepositoryError`], for one if a snapshot or a piece is damaged: nobody can tell what that
-    /// one holds.
+    /// [`RepositoryError`], for one if a snapshot or a piece is damaged: its contents are then
+    /// unknown.
     pub(super) async fn rewrite(&mut self, names: &[String]) -> Result<(), RepositoryError> {
         // The newest has most of each segment, so the others bring few pieces that are not known.
         for name in names.iter().rev() {

@@ -35,8 +35,8 @@ impl LeaderContact {
 
     /// Notes that this node sees a quorum, and whether it leads.
     pub(super) fn see_quorum(&self, now: Millis, leads: bool) {
-        let heard = Millis(self.leader_at.load(Ordering::Relaxed));
-        if leads || now < heard + LEADER_SILENCE_MAX {
+        let last_contact = Millis(self.leader_at.load(Ordering::Relaxed));
+        if leads || now < last_contact + LEADER_SILENCE_MAX {
             self.current_at.store(now.0, Ordering::Relaxed);
         }
     }

@@ -129,7 +129,7 @@ pub enum ProposeError {
     /// Another node leads, or none does. Nothing was done. Ask that node, or try again later.
     #[error(
         "this node does not lead: {}",
-        .0.map_or_else(|| "nobody does".to_owned(), |leader| format!("{leader} does"))
+        .0.map_or_else(|| "no node does".to_owned(), |leader| format!("{leader} does"))
     )]
     NotLeader(Option<NodeId>),
     /// The command is longer than [`COMMAND_BYTES_MAX`]. Nothing was done. Refuse it.

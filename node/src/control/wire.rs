@@ -23,7 +23,7 @@ pub(super) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
         clippy::expect_used,
         reason = "only a type without a length up front can fail, and none is encoded"
     )]
-    encoded.expect("what Raft says always has an encoding")
+    encoded.expect("a Raft message always has an encoding")
 }
 
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, WireError> {

@@ -12,7 +12,7 @@ use crate::backup::{BackupOrder, kept_for_ms};
 use crate::consensus::entries::EntryChange;
 use crate::erasure::Erasures;
 use crate::erasure::records::{
-    PATIENCE, PROGRESS_EVERY, decode, encode, last_gone, names, not_decided, not_ready,
+    OPERATOR_TIMEOUT, PROGRESS_EVERY, decode, encode, last_gone, names, not_decided, not_ready,
 };
 use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
@@ -31,7 +31,8 @@ const ERASURE_BYTES: usize = 83;
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// How long it waits after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
-/// How long an order stands after all have done it: long enough for whoever asks how far it is.
+/// How long an order stands after all have done it: long enough for a caller that polls its
+/// progress.
 const DONE_FOR: Millis = Millis(30_000);
 /// How often a node tries to take itself off an order while others do the same.
 const ATTEMPTS: usize = 16;
@@ -78,7 +79,7 @@ impl Erasures {
                 .set_entry(name.clone(), None, Some(order.encode()));
             ordered.await.map_err(not_decided)?;
         }
-        let until = self.node.now() + PATIENCE.into();
+        let until = self.node.now() + OPERATOR_TIMEOUT.into();
         loop {
             let state = self.node.control_state();
             let order = state.entry(&name);
@@ -169,7 +170,7 @@ impl Erasures {
                 Ok(EntryChange::Made) => return,
                 Ok(EntryChange::Overtaken) => tokio::time::sleep(PROGRESS_EVERY).await,
                 Err(error) => {
-                    tracing::debug!(%id, ?error, "the backups are rewritten, and nobody knows yet");
+                    tracing::debug!(%id, ?error, "the backups are rewritten, but not reported yet");
                     return; // the next look does it again
                 }
             }
@@ -276,7 +277,8 @@ fn entry(id: &RecordId) -> String {
     format!("{ENTRIES}{id}")
 }
 
-/// The orders of a state. What cannot be read is of a later release, which carries it out.
+/// The orders of a state. An order that cannot be decoded is from a later release, which carries it
+/// out.
 fn orders(state: &ControlState) -> impl Iterator<Item = BackupErasureOrder> {
     state.entries(ENTRIES).filter_map(|(name, value)| {
         let id = RecordId::from_hex(name.strip_prefix(ENTRIES)?)?;

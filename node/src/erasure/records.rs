@@ -32,11 +32,11 @@ const NOTED_EVERY_MS: u64 = 60_000;
 const ORDERS_AT_ONCE: usize = 16;
 /// How often a node looks whether a body has come that was ordered to go.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// An order is withdrawn once nobody had a body for so long: longer than a write or a hint takes to
-/// arrive.
+/// An order is withdrawn once no node has had the body for so long: longer than a write or a hint
+/// takes to arrive.
 const GONE_FOR: Millis = Millis(30_000);
-/// How long an operator waits for the nodes that answer; the rest is told.
-pub(super) const PATIENCE: Duration = Duration::from_secs(5);
+/// How long an operator waits for the nodes that answer; the remaining nodes are reported.
+pub(super) const OPERATOR_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often it is looked at meanwhile.
 pub(super) const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
@@ -82,14 +82,14 @@ impl Erasures {
             let ordered = self.consensus.set_entry(name, None, Some(encode(&remains)));
             ordered.await.map_err(not_decided)?;
         }
-        let until = self.node.now() + PATIENCE.into();
+        let until = self.node.now() + OPERATOR_TIMEOUT.into();
         loop {
             let known = self.holders(id).await;
             let still_at: BTreeSet<_> = known.have.union(&known.silent).copied().collect();
             if still_at.is_empty() {
                 return Ok(ErasureReceipt::Erased);
             }
-            // Who does not answer now will not soon.
+            // A node that does not answer now is unlikely to answer soon.
             if known.have.is_empty() || self.node.now() >= until {
                 let still_at = still_at.iter().map(ToString::to_string).collect();
                 return Ok(ErasureReceipt::UnderWay { still_at });
@@ -218,7 +218,7 @@ impl Erasures {
         (self.agent, at)
     }
 
-    /// Withdraws the orders of which nobody has had a body for long enough.
+    /// Withdraws the orders of which no node has had a body for long enough.
     async fn withdraw(&self, state: &ControlState, gone: &mut BTreeMap<RecordId, Millis>) {
         let orders: Vec<_> = orders(state).map(|order| order.id).collect();
         gone.retain(|id, _| orders.contains(id));
@@ -331,7 +331,8 @@ fn entry(id: &RecordId) -> String {
     format!("{ENTRIES}{id}")
 }
 
-/// The orders of a state. What cannot be read is of a later release, which carries it out.
+/// The orders of a state. An order that cannot be decoded is from a later release, which carries it
+/// out.
 fn orders(state: &ControlState) -> impl Iterator<Item = ErasedRecord> {
     state.entries(ENTRIES).filter_map(|(name, value)| {
         let id = RecordId::from_hex(name.strip_prefix(ENTRIES)?)?;

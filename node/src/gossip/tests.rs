@@ -163,10 +163,10 @@ async fn node_without_peers_reports_packets_under_another_key() {
     let first = node(1, 7, &[third_party()]).await;
     let view = first.until(|view| view.alive.is_empty()).await;
     let trouble = view.trouble().unwrap();
-    let told =
+    let expected =
         "no answer from the seeds 127.0.0.1:9: if they run, compare cluster_key_file with theirs";
     assert!(
-        trouble.starts_with(told) && trouble.contains("advertise_host"),
+        trouble.starts_with(expected) && trouble.contains("advertise_host"),
         "{trouble}"
     );
     assert_eq!(view.misfit(), None, "silence may be nobody's fault");

@@ -81,7 +81,7 @@ impl IssuerKeys {
     /// [`LoginError::Unreachable`] if the issuer does not say; [`LoginError::Refused`] if it has no
     /// such key.
     pub(super) async fn find(&self, name: Option<&str>, now_ms: u64) -> Result<Jwk, LoginError> {
-        // Those who come together wait for one answer.
+        // Concurrent callers wait for one answer.
         let mut known = self.known.lock().await;
         let age = |known: &KnownKeys| now_ms.saturating_sub(known.asked_at);
         let found = known.as_ref().filter(|known| age(known) < KEPT_MS);
@@ -107,7 +107,7 @@ impl IssuerKeys {
             return Err(format!("{} says that it is {}", self.issuer, about.issuer));
         }
         let said: SaidKeys = self.get(&about.jwks_uri).await?;
-        // Of a kind that is not known here nobody can use one.
+        // Skip keys of an unknown kind: this node cannot use them.
         let known = said.keys.into_iter().map(serde_json::from_value);
         let keys = known.filter_map(Result::ok).collect();
         Ok(JwkSet { keys })

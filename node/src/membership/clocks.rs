@@ -51,7 +51,7 @@ impl LocalNode {
             let may_hear =
                 !self.view.borrow().alive.is_empty() || self.now() - self.started < ALONE_AFTER;
             (may_hear && self.table().is_some())
-                .then(|| self.store.clock_unheard())
+                .then(|| self.store.clock_unconfirmed())
                 .flatten()
         })
     }

@@ -25,7 +25,7 @@ const CALL_BACK_DEADLINE: Duration = Duration::from_millis(500);
 pub(crate) struct NodeInfo {
     /// Where others reach this node. It may change at run time.
     pub(crate) addresses: watch::Sender<AdvertisedAddresses>,
-    /// The zone of this node: what is in one zone may fail together.
+    /// The zone of this node: nodes in one zone may fail together.
     pub(crate) zone: String,
 }
 

@@ -248,12 +248,12 @@ pub(crate) async fn detect_failures(
     let mut since = this.now();
     loop {
         let now = {
-            let heard = gossip.borrow_and_update();
-            for (node, member) in &heard.alive {
+            let gossip_view = gossip.borrow_and_update();
+            for (node, member) in &gossip_view.alive {
                 this.peers.set_address(*node, member.rpc);
             }
             called.mark_unchanged();
-            this.look_who_is_there(&heard, &view.borrow())
+            this.look_who_is_there(&gossip_view, &view.borrow())
         };
         view.send_if_modified(|known| {
             let is_new = **known != now;

@@ -43,7 +43,7 @@ impl LocalNode {
     pub(crate) fn removed(&self) -> Option<String> {
         let salvaged = *self.removed.borrow();
         let done = match salvaged? {
-            SalvageState::Unknown => "what it holds is not handed over yet".to_owned(),
+            SalvageState::Unknown => "its records are not handed over yet".to_owned(),
             SalvageState::Left(homes) => {
                 format!("it hands over what it holds, {homes} homes are left")
             }

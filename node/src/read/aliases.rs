@@ -66,8 +66,8 @@ impl QueryCoordinator {
     }
 }
 
-/// The names of what `names` name, of those that may be seen, themselves first; aliases lead both
-/// ways, and in a circle to nobody twice.
+/// The names of what `names` name, of those that may be seen, themselves first. Aliases lead both
+/// ways, and a cycle yields no name twice.
 fn names(
     reader: &StoreReader,
     (standing, within): (&AuthorStanding, &SubjectScope),

@@ -33,8 +33,9 @@ impl QueryCoordinator {
             },
             None => request,
         };
-        // Who lacks a claim of an agent does not name its question either, though others may have
-        // claims on it there. Who lacks a retraction does not name what takes that back.
+        // A node that lacks a claim of an agent does not name its question either, though others
+        // may have claims on it there. A node that lacks a retraction does not name the records
+        // that take it back.
         let is_by_origin = matches!(
             request.selector,
             proto::ScanSelector::Indexed(QuestionSelector::Origin(_))
@@ -66,7 +67,7 @@ impl QueryCoordinator {
                     retry_after_s: 1,
                 });
             }
-            // Everybody who may have something was asked just now.
+            // Every node that may hold a record was asked just now.
             return Ok(GatheredAnswers {
                 freshness_ms: Some(0),
                 ..gathered
@@ -75,8 +76,9 @@ impl QueryCoordinator {
         Err(ReadError::Overloaded)
     }
 
-    /// Asks everybody, for hints first: what is none any more when that is asked is at the owners
-    /// when they are. The inner error is a newer table's epoch: to be asked again under that.
+    /// Asks every node, for hints first: a hint that was delivered before that scan is at its
+    /// owners by the time they are scanned. The inner error is a newer table's epoch: to be asked
+    /// again under that.
     pub(super) async fn ask_all(
         self: &Arc<Self>,
         request: &ScanRequest,
@@ -164,8 +166,8 @@ impl QueryCoordinator {
         }
     }
 
-    /// Sends owners by the table of `epoch` what they lack. What cannot be sent now is left to the
-    /// comparison of sets; returns to whom.
+    /// Sends owners by the table of `epoch` what they lack. Records that cannot be sent now are
+    /// left to anti-entropy. Returns the owners that did not take all of theirs.
     pub(super) async fn repair(&self, united: &UnitedAnswers, epoch: TableEpoch) -> Vec<String> {
         let repair = |(node, records): (&NodeId, &Vec<StoredRecord>)| {
             let node = *node;

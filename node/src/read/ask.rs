@@ -27,7 +27,7 @@ pub(crate) enum AskError {
 }
 
 impl AskError {
-    /// What the client is told when nobody else can be asked.
+    /// What the client is told when no other node can be asked.
     pub(crate) fn into_read_error(self, who: NodeId) -> ReadError {
         match self {
             Self::Own(error) => error,
@@ -85,8 +85,8 @@ impl QueryCoordinator {
 
     /// Scans this node's own store.
     pub(crate) async fn scan_here(&self, request: ScanRequest) -> Result<ScanResult, ReadError> {
-        // Who looks for likeness may wait for others to read the log: they wait here, and not where
-        // everybody reads.
+        // A similarity scan may have to wait for others to read the log. It waits here, not in the
+        // pool that all reads share.
         let is_of_likeness = matches!(request.selector, ScanSelector::Near(..));
         let turn = if is_of_likeness {
             self.caches.similar.turn().await
@@ -96,7 +96,7 @@ impl QueryCoordinator {
         let caches = Arc::clone(&self.caches);
         let standing = self.node.standing(request.as_of);
         let scan = move |reader: &StoreReader, abandoned: &AtomicBool| {
-            let _turn = turn; // until it is done, also if nobody waits for it any more
+            let _turn = turn; // until it is done, even if the caller no longer waits
             scan::scan(reader, &caches, (&request, &standing), abandoned)
         };
         self.node

@@ -21,7 +21,7 @@ impl QueryCoordinator {
         consistency: Consistency,
         request: ScanRequest,
     ) -> Result<GatheredAnswers, ReadError> {
-        // Who votes under two names has one voice: counted for each name, it would have two.
+        // An agent that votes under two names has one vote: counted per name, it would have two.
         let votes = if request.votes == VoteForm::Counted {
             VoteForm::Whole
         } else {
@@ -70,7 +70,7 @@ pub(super) fn by_name(request: &ScanRequest, name: &Subject) -> ScanRequest {
 }
 
 /// What was heard of one thing under several names, as if all was said under the first of them;
-/// none if nobody was asked.
+/// none if no node was asked.
 pub(super) fn as_one(
     received: Vec<GatheredAnswers>,
     name: &Subject,

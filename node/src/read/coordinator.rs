@@ -81,7 +81,8 @@ impl QueryCoordinator {
         let Some(ask) = ask else {
             return from_claims().await;
         };
-        // What is said on the question need not travel, unless nobody answers it soon.
+        // The claims on the question need not be transferred, unless the other node fails or is
+        // slow to answer.
         let mut answer = pin!(self.answer_of_another(ask));
         match timeout(self.node.settings.read_hedge, &mut answer).await {
             Ok(Some(page)) => Ok(page),
@@ -101,8 +102,8 @@ impl QueryCoordinator {
         now: Stamp,
         wanted: WantedClaims,
     ) -> Result<AnswerPage, ReadError> {
-        // Elsewhere a record may bear a stamp that is ahead of this node's clock: what was
-        // acknowledged is to be seen.
+        // Elsewhere a record may bear a stamp that is ahead of this node's clock: every
+        // acknowledged write must be visible.
         let latest = if self.node.is_alone() {
             now
         } else {
@@ -206,7 +207,8 @@ impl QueryCoordinator {
         } else {
             self.replica.cutoff_age_ms(&homes)
         };
-        // Before the standing is looked up: what is ruled in between is not to be promised.
+        // Before the standing is looked up: the stable time must not cover a ruling made in
+        // between.
         let stable_at = self
             .replica
             .stable_at(&homes)

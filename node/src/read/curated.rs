@@ -76,7 +76,7 @@ impl CuratedOutcomes {
                         .into_iter()
                         .for_each(|judgement| found.findings.take(&judgement));
                 };
-                // Of any time: what is too late does not count.
+                // Of any time: an outcome that is too late does not count.
                 let visited = reader.visit_referring(
                     signed,
                     ReferenceKind::Outcome,
@@ -129,7 +129,7 @@ pub(crate) fn said_by<'a>(
     if !reader.may_be_referred_to(to, relation, signers.clone())? {
         return Ok(said);
     }
-    // Where not everybody counts, what does may stand behind what does not.
+    // If admission is restricted, records that count may come after barred ones.
     let admission = &standing.admission;
     let limit = match admission.is_open() {
         true => limit,
@@ -171,8 +171,8 @@ pub(crate) fn whole(
 /// How many retractions of one record by one agent are read.
 pub(crate) const RETRACTIONS_MAX: usize = 100;
 
-/// The retractions of a record, with these authors, that count up to `as_of`: nobody who may has
-/// taken them back.
+/// The retractions of a record, with these authors, that count up to `as_of`: no authorized agent
+/// has taken them back.
 pub(crate) fn withdrawals(
     reader: &StoreReader,
     (id, authors): (RecordId, &[AgentId]),

@@ -114,8 +114,8 @@ impl<Key: Hash + Eq + Clone, T: IncrementalValue> IncrementalCache<Key, T> {
         {
             value = known;
             go_on(&mut value, &reader)?;
-            // Looked at last: what changed before was seen by the one watch, and what changes from
-            // now on by the other.
+            // Looked at last: the old watch has seen the earlier changes, and the new one sees
+            // those from now on.
             is_whole = before.has_only_grown();
         }
         if !is_whole {

@@ -52,7 +52,7 @@ impl From<storage::store::ReadError> for ContextError {
 }
 
 impl<'a> ClaimContext<'a> {
-    /// Nothing is looked up yet. What was accepted after `as_of` is not seen.
+    /// Nothing is looked up yet. Records accepted after `as_of` are not seen.
     pub(crate) fn new(
         (reader, caches): (&'a StoreReader, &'a ReadCaches),
         standing: Arc<AuthorStanding>,

@@ -22,7 +22,7 @@ pub(crate) enum KnownRecord {
     Record(proto::WireRecord),
     Erased,
     Absent,
-    /// Nobody who answered has it whole, and these did not answer, or hold it damaged.
+    /// No node that answered has it whole, and these did not answer, or hold it damaged.
     Unsure(Vec<String>),
 }
 
@@ -97,8 +97,8 @@ impl QueryCoordinator {
         }
     }
 
-    /// Asks some nodes at once; the first that knows it counts. The others answer to nobody: HTTP/2
-    /// gives up a connection on which call after call is given up.
+    /// Asks some nodes at once; the first that knows it counts. The other calls run to their end,
+    /// and their replies are dropped: HTTP/2 closes a connection on which many calls are cancelled.
     async fn ask_for(
         self: &Arc<Self>,
         id: RecordId,

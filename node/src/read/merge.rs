@@ -64,7 +64,7 @@ impl UnitedQuestion {
 /// Up to when an answer reaches, and what of it stands fast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AnswerReach {
-    /// What is stamped after it is not asked for.
+    /// Records stamped after it are not asked for.
     pub(crate) as_of: Stamp,
     /// Up to when nothing changes any more at the owners, as far as all of them know.
     pub(crate) stable_at: Option<Stamp>,
@@ -155,7 +155,7 @@ impl UnitedAnswers {
             polls,
             left_out,
         } = gathered;
-        // What an owner left out it does not lack.
+        // An owner does not lack the claims that it left out of its answer.
         if left_out == 0 {
             self.repair(&claims, owners);
         }

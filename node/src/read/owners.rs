@@ -153,8 +153,8 @@ impl QueryCoordinator {
             let input = tokio::select! {
                 biased;
                 Some((node, answer)) = calls.next() => match answer {
-                    // What is damaged here may be whole elsewhere: only the last owner's answer is
-                    // taken as it is.
+                    // A record that is damaged here may be whole elsewhere: only the last owner's
+                    // answer is taken as it is.
                     Ok(answer)
                         if is_damaged(&answer)
                             && self.candidates(home).len() > answers.len() + 1 =>

@@ -18,7 +18,7 @@ const DEFINITIONS_MAX: usize = 10_000;
 const ALL_DEFINITIONS: ReferenceAnchor = ReferenceAnchor::list(PredicateDefinition::LIST.unwrap());
 
 /// How many values an author may hold of a property as of a time: what curators said last of it.
-/// Rules for agents stand side by side where nobody says otherwise.
+/// Rules for agents stand side by side unless a curator says otherwise.
 pub(crate) fn cardinality(
     (reader, standing): (&StoreReader, &AuthorStanding),
     predicate: &Predicate,

@@ -15,7 +15,7 @@ use serde_json::value::RawValue;
 use std::sync::Arc;
 
 impl QueryCoordinator {
-    /// Which node is best asked for the answer to a plan, and for which; nobody if it is not one
+    /// Which node is best asked for the answer to a plan, and for which; `None` if it is not one
     /// that nodes answer for each other.
     pub(super) fn whom_to_ask_for_an_answer(
         &self,

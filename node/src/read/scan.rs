@@ -22,8 +22,8 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{self, IdLookup, PostedRecords, PostingsEnd, StoreReader, answers};
 use storage::stored::StoredRecord;
 
-/// Up to so many claims on one question are read whole. Of more, what an author has said before is
-/// left out, if that is all that changes: it is no candidate.
+/// Up to so many claims on one question are read whole. Of more, an author's earlier claims are
+/// left out, if that is all that changes: they are no candidates.
 const WHOLE_CLAIMS_MAX: usize = 1_000;
 /// The same in bytes.
 const WHOLE_BYTES_MAX: u64 = 4 << 20;
@@ -153,11 +153,11 @@ pub(crate) struct ScanResult {
 pub(crate) enum ScanError {
     /// The store did not answer.
     Read(store::ReadError),
-    /// Nobody waits for it any more.
+    /// The caller no longer waits for it.
     Abandoned,
     /// More hints would have to be gone over than [`HINTS_READ_MAX`].
     TooManyHints,
-    /// A hint is damaged on disk, and nobody knows of which question it is.
+    /// A hint is damaged on disk, and its question is unknown.
     DamagedHint,
     /// The vectors of this node's claims take more memory than it gives them.
     TooManyVectors,
@@ -348,7 +348,7 @@ fn needed(
     }
     if !request.abridge {
         let found = match (whole(QUESTION_CLAIMS_MAX, bytes_max), request.votes) {
-            // Who has voted on other claims since is counted here all the same.
+            // An agent that has since voted on other claims is counted here all the same.
             (
                 Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)),
                 VoteForm::Newest(claim),
@@ -361,7 +361,8 @@ fn needed(
         Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) => {}
         found => return Ok((found?, 0)),
     }
-    // What counts may not depend on what else is read in this scan: it has one of its own.
+    // The claims that count must not depend on the rest of this scan, so the question gets a scan
+    // of its own.
     let limits = ScanLimits::of(request);
     if bytes_max < limits.bytes {
         return Err(store::ReadError::TooLarge(bytes_max));
@@ -456,7 +457,7 @@ fn claims(
         .collect();
     let mut bytes_left = bytes_max.saturating_sub(found.records.iter().map(length).sum());
     let mut add = |others: PostedRecords| {
-        // What lies in another home than its target never counts.
+        // A record in another home than its target never counts.
         let routed = others
             .records
             .into_iter()
@@ -467,7 +468,7 @@ fn claims(
         found.damaged.extend(others.damaged);
         bytes_left
     };
-    // What strangers say of a claim is not read.
+    // Only retractions by curators and by the given signers are read.
     let retractions_of = |id: &RecordId, signers: &[AgentId]| {
         let judges = standing.curators.iter().chain(signers);
         let about = (id.into(), ReferenceKind::Retraction);

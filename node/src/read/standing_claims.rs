@@ -76,7 +76,7 @@ impl<'a> StandingClaims<'a> {
             Lifecycle::Proposed | Lifecycle::UnderReview | Lifecycle::Approved => true,
             Lifecycle::Deprecated | Lifecycle::Rejected => false,
         };
-        // What dates itself too far ahead counts as older than it says.
+        // A claim that is dated too far ahead counts as older than it says.
         if !is_active || claim.clamped_timestamp() != claim.timestamp {
             return Ok(false);
         }

@@ -99,7 +99,7 @@ impl CountedVotes {
         for claim in claims {
             let from = from.entry(claim.id()).or_insert(LogPosition::START);
             let mut count = |vote: StoredRecord| {
-                // What lies in another home than its target never counts.
+                // A vote in another home than its target never counts.
                 let bar = || admission.bar(&vote.agents(), vote.stamp());
                 if vote.home() == home && bar().is_none() {
                     *newest = (*newest).max(vote.stamp());

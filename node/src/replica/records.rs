@@ -43,7 +43,7 @@ impl LocalReplica {
     }
 
     /// Has an owner, by the table of `epoch`, store records that it lacks. Returns whether it took
-    /// them all. What it does not take is left for another time.
+    /// them all. Records that it does not take are left for another time.
     pub(crate) async fn hand_over(
         &self,
         node: NodeId,

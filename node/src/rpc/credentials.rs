@@ -498,7 +498,7 @@ mod tests {
     }
 
     #[test]
-    fn node_without_the_active_version_is_told_which_versions_to_speak() {
+    fn node_without_the_active_version_is_refused_with_the_versions_to_speak() {
         let speaking = |node, max| member(node).speaking(VersionRange::up_to(FormatVersion(max)));
         let old = speaking(A, 1);
         let new = speaking(B, 2);

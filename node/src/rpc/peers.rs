@@ -406,7 +406,7 @@ impl RpcPeers {
             Ok(reply)
         } else {
             Err(CallError::Malformed(
-                "what was found is not what was asked for".to_owned(),
+                "the records found are not the ones asked for".to_owned(),
             ))
         }
     }

@@ -26,7 +26,8 @@ pub enum ScanItem {
         /// How many older claims on it are left out.
         left_out: u64,
     },
-    /// A question with more records than the reader accepts. What was read of it is dropped.
+    /// A question with more records than the reader accepts. The records read of it so far are
+    /// dropped.
     TooLarge(Question),
     /// The end of the scan.
     End(ScanEnd),

@@ -32,8 +32,8 @@ const CONNECTIONS_MAX: usize = 1024;
 const CALLS_MAX: u32 = 256;
 /// The longest message of a caller that is not a member, in bytes: a greeting fits.
 const STRANGERS_MESSAGE_BYTES_MAX: usize = 4 << 10;
-/// How often a connection is checked with a ping, and how long the reply may take. After that, what
-/// a dead peer holds is released. The peer sends pings more often.
+/// How often a connection is checked with a ping, and how long the reply may take. After that, the
+/// resources that a dead peer holds are released. The peer sends pings more often.
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
 /// A bound socket for calls of other nodes, which does not answer yet.

@@ -37,8 +37,8 @@ const _: () = assert!(
     "there must be room for any message"
 );
 
-/// The queue for store requests to one peer in one role. When it is dropped, what is queued is
-/// still sent.
+/// The queue for store requests to one peer in one role. When it is dropped, the queued requests
+/// are still sent.
 #[derive(Debug)]
 pub(crate) struct StoreBatcher {
     waiting: mpsc::Sender<PendingStore>,
@@ -180,7 +180,8 @@ where
             under_way.join_next().await;
         }
         let_batch_grow(TURNS).await;
-        // Fill the message only now: what came while others were in flight leaves with it.
+        // Fill the message only now: requests that arrived while others were in flight leave with
+        // it.
         let (load, rest) = fill(first, &mut queue);
         left_over = rest;
         under_way.spawn(deliver(role, load, send.clone()));

@@ -90,8 +90,8 @@ impl Database for SharedDatabase {
         Box::pin(async move {
             let count = envelopes.len();
             let begun = self.monotonic();
-            // A write answers by its deadline; what stands in the way of even that, a stuck disk
-            // for one, is cut off here.
+            // A write answers by its deadline; if it cannot, for example on a stuck disk, it times
+            // out here.
             let deadline = self.0.write_deadline + self.0.services.node.settings.owner_deadline;
             let submitted =
                 tokio::time::timeout(deadline, self.0.services.writes.submit(envelopes, terms))
@@ -373,8 +373,8 @@ impl Database for SharedDatabase {
 
     fn log_in(&self, token: String) -> DatabaseFuture<'_, Result<IssuedKey, LoginError>> {
         Box::pin(async move {
-            let nobody = LoginError::Refused("nobody logs in here");
-            let login = self.0.login.as_ref().ok_or(nobody)?;
+            let disabled = LoginError::Refused("login is not set up here");
+            let login = self.0.login.as_ref().ok_or(disabled)?;
             let new = login.admit(&token, self.wall_ms()).await?;
             tracing::info!(name = new.name, "login token accepted");
             self.issue_key(new).await.map_err(LoginError::Change)
@@ -540,7 +540,7 @@ impl SharedDatabase {
         self.read_until(&self.0.blocking_pool, |database, _| read(database))
     }
 
-    /// Runs work in a blocking pool; it is told when nobody waits for it any more.
+    /// Runs work in a blocking pool; a flag tells the work when the caller no longer waits.
     fn read_until<'a, T: Send + 'static>(
         &self,
         blocking_pool: &'a BlockingPool,

@@ -142,7 +142,7 @@ pub struct LogCopy {
 }
 
 /// Makes a node from copies of logs on the disk of `world`, as [`restore`] does from backups that
-/// it has fetched. Nobody has ruled anything in its cluster.
+/// it has fetched. Its cluster has no rulings.
 ///
 /// # Errors
 ///

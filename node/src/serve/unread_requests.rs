@@ -27,7 +27,7 @@ pub(super) async fn discard_unread(request: Request, next: Next) -> Response {
     if request.version() >= Version::HTTP_2 || request.body().is_end_stream() {
         return next.run(request).await;
     }
-    // To read would ask such a client for a body that nobody wants.
+    // To read would ask such a client for a body that the route does not want.
     let waits_to_be_asked = request.headers().contains_key(EXPECT);
     let (lender, mut returned) = oneshot::channel();
     let lender = Some(lender);

@@ -66,7 +66,7 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
         }
     }
     if !settings.login_issuer.is_empty() && settings.login_grants.is_empty() {
-        let reason = "needs login.grants: nobody who logs in may do anything without it";
+        let reason = "needs login.grants: without it, a login grants no rights";
         wrong("login.issuer", reason.to_owned());
     }
     if settings.bootstrap_expect.is_some() && !has_seeds {

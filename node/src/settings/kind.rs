@@ -247,7 +247,8 @@ impl SettingValue for String {
     }
 }
 
-/// Whether a text is the address of an issuer. Who could read what it says could let anybody in.
+/// Whether a text is the address of an issuer. It must use HTTPS or be on this machine: an attacker
+/// on the path to the issuer could otherwise let anybody in.
 fn is_issuer(text: &str) -> bool {
     let Ok(address) = url::Url::parse(text) else {
         return false;

@@ -260,7 +260,7 @@ settings! {
     /// The certificate of this node for clients and operators, with its chain, in PEM: both
     /// listeners speak only HTTPS then. It is read again at SIGHUP. Without it they speak HTTP.
     http_tls_cert_file: Option<PathBuf> = "", "http.tls_cert_file", SettingKind::Path;
-    /// The private key of that certificate, in PEM. Nobody but this node may read it.
+    /// The private key of that certificate, in PEM. Only this node may read it.
     http_tls_key_file: Option<PathBuf> = "", "http.tls_key_file", SettingKind::Path;
     /// The origins of web pages that may call this node from a browser, comma-separated, like
     /// `https://app.example.com`; `*` allows all. Without it there are none.
@@ -270,7 +270,7 @@ settings! {
     /// cluster by DNS rebinding. IP addresses and `localhost` always count. Without it all do.
     http_hosts: String = "", "http.hosts", SettingKind::Hosts;
     /// The load balancers in front of this node, as addresses or networks, comma-separated, like
-    /// `10.0.0.7,192.168.0.0/16`. What they say in `X-Forwarded-For` counts as the address of a
+    /// `10.0.0.7,192.168.0.0/16`. Their `X-Forwarded-For` header counts as the address of a
     /// client: in the audit, and wherever clients are told apart by their address.
     http_proxies: String = "", "http.proxies", SettingKind::Networks;
     /// How many questions a page of an answer holds unless the query says otherwise.
@@ -297,7 +297,7 @@ settings! {
     /// 0 sets no limit.
     meter_time_ms: u64 = "2s", "meter.time_ms", SettingKind::Millis { min: 0, max: 3_600_000 };
     /// The `OpenID` Connect issuer that vouches for people who log in with `stemedb login`, like
-    /// `https://login.example.com`; the same on every node. Without it nobody logs in.
+    /// `https://login.example.com`; the same on every node. Without it login is off.
     login_issuer: String = "", "login.issuer", SettingKind::Issuer;
     /// What the cluster is called there: its client id.
     login_client_id: String = "stemedb", "login.client_id", SettingKind::Text;

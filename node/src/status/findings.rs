@@ -76,7 +76,7 @@ impl StatusReporter {
         };
         let reports = self.node.reports.lately(self.node.now());
         let facts = |node: &NodeId| {
-            // What it said before it stopped answering counts no longer.
+            // A report from before the member stopped answering no longer counts.
             let report = reports
                 .get(node)
                 .filter(|_| !self.node.reachability().is_silent(*node));

@@ -32,7 +32,7 @@ pub(crate) struct ClockWatch {
 impl Default for ClockWatch {
     fn default() -> Self {
         Self {
-            word: ClockReport::Unheard,
+            word: ClockReport::Pending,
             jumped: None,
         }
     }
@@ -102,8 +102,8 @@ mod tests {
         ));
         for ms in [500, 60_000] {
             assert!(
-                matches!(look(ClockReport::Unheard, ms), (Err(_), false)),
-                "nobody has spoken"
+                matches!(look(ClockReport::Pending, ms), (Err(_), false)),
+                "no other node has reported"
             );
         }
         assert!(matches!(look(ClockReport::Wrong, 61_000), (Err(_), false)));

@@ -186,7 +186,11 @@ impl LocalStore {
 
     async fn stamp(&self) -> Result<Stamp, SubmitError> {
         for _ in 0..STAMP_ATTEMPTS_MAX {
-            if let Some(trouble) = self.state.clock_trouble().or_else(|| self.clock_unheard()) {
+            if let Some(trouble) = self
+                .state
+                .clock_trouble()
+                .or_else(|| self.clock_unconfirmed())
+            {
                 return Err(SubmitError::NotReady {
                     what: format!("clock: {trouble}"),
                 });
@@ -230,10 +234,10 @@ impl LocalStore {
 
     /// Why no stamps are given although the clock seems in order: other nodes last found it wrong,
     /// or have not reported on it yet.
-    pub(crate) fn clock_unheard(&self) -> Option<String> {
+    pub(crate) fn clock_unconfirmed(&self) -> Option<String> {
         let why = match self.state.clock_word() {
             ClockReport::Right | ClockReport::Alone => return None,
-            ClockReport::Unheard => {
+            ClockReport::Pending => {
                 "no other node has confirmed it since this one started, or since it jumped"
             }
             ClockReport::Wrong => "most other nodes were too far from it; set this machine's clock",

@@ -134,7 +134,7 @@ impl MaintenanceWorker {
         busy || self.scrub()
     }
 
-    /// Has those who wait for the index told how long that takes.
+    /// Publishes how long the rebuild will take, for callers that wait for the index.
     fn foretell_rebuild(&mut self) {
         if self.maintenance.is_urgent() {
             let now = self.state.clock.monotonic();

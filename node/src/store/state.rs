@@ -20,7 +20,7 @@ use tokio::sync::{Notify, watch};
 pub(crate) enum ClockReport {
     /// There is no report yet. No stamp is given and no ceiling reserved: a ceiling in the future
     /// could not be undone.
-    Unheard,
+    Pending,
     /// Most nodes that reported last agree with the clock; or the operator accepted it.
     Right,
     /// The node is a cluster by itself, so no other node can report.
@@ -65,7 +65,7 @@ impl NodeState {
     pub(crate) fn new(clock: Arc<dyn NodeClock>, tasks: NodeTasks, metrics: NodeMetrics) -> Self {
         let (fatal, _) = watch::channel(None);
         let clock_trouble = Mutex::new(None);
-        let clock_word = Mutex::new(ClockReport::Unheard);
+        let clock_word = Mutex::new(ClockReport::Pending);
         Self {
             tasks,
             crashes: Mutex::default(),

@@ -60,7 +60,7 @@ pub(crate) struct TextIndexWorker {
     pub(crate) index: Arc<TextIndex>,
     pub(crate) reader: StoreReader,
     pub(crate) clock: Arc<dyn NodeClock>,
-    /// Nobody else writes there.
+    /// No other task writes there.
     pub(crate) folder: PathBuf,
     /// Signals whenever a record was stored.
     pub(crate) stored: watch::Receiver<LogPosition>,
@@ -177,7 +177,7 @@ impl TextIndexWorker {
                     Some(pause) => tokio::time::sleep(pause).await,
                     None => {
                         let stored = timeout(LOOK_EVERY, self.stored.changed());
-                        stored.await.ok(); // what was handed over is no news of the log
+                        stored.await.ok(); // a handover does not signal a change of the log
                         // Several commits a second would only cost more.
                         tokio::time::sleep(COMMIT_EVERY).await;
                     }

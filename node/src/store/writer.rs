@@ -382,7 +382,7 @@ impl StoreWriterTask {
         clock.doubt_wall(!word.is_trusted() || health.is_err());
         drop(clock);
         if needs_word {
-            self.state.set_clock_word(ClockReport::Unheard);
+            self.state.set_clock_word(ClockReport::Pending);
         }
         self.state
             .set_clock_trouble(health.err().map(|error| error.to_string()));
@@ -559,7 +559,7 @@ impl StoreWriterTask {
     }
 
     fn take_erasures(&mut self, mut erasures: Vec<ErasedRecord>) -> Result<(), SubmitError> {
-        // Nobody but this node's own operators erases what is here.
+        // Only this node's own operators erase records that it holds.
         erasures.retain(|erasure| {
             matches!(self.reader.get(&erasure.id), Ok(IdLookup::Absent))
                 && matches!(self.reader.hint(&erasure.id), Ok(None))

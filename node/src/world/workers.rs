@@ -233,13 +233,13 @@ mod tests {
 
     #[tokio::test]
     async fn a_panic_on_a_thread_is_reported() {
-        let (told, was_told) = oneshot::channel();
+        let (report, reported) = oneshot::channel();
         let worker =
             BlockingWorkers::Threads.start("fails", async { panic!("as asked") }, move || {
-                told.send(()).unwrap()
+                report.send(()).unwrap()
             });
         worker.unwrap().ended().await;
-        was_told.await.unwrap();
+        reported.await.unwrap();
         assert_eq!(
             BlockingWorkers::Threads
                 .run(|| std::panic::panic_any("as asked"))

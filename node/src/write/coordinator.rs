@@ -30,7 +30,8 @@ use tokio::sync::oneshot;
 /// Up to this many records, an owner is held to the adaptive timeout. How long more records take
 /// says nothing about the owner, and storing them on a stand-in would cost more than it gains.
 const PROMPT_RECORDS_MAX: usize = 16;
-/// How many targets of votes are looked up at once. One that nobody has waits for the slowest node.
+/// How many targets of votes are looked up at once. The lookup of a target that no node has waits
+/// for the slowest node.
 const TARGETS_AT_ONCE: usize = 16;
 
 /// Records with the same route, each with its place in the submission.

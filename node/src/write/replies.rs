@@ -40,7 +40,7 @@ struct RecordReplies {
 /// What a reply shows of which write stored a record first, the weakest sign first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum RecordOrigin {
-    Untold,
+    Unknown,
     /// A node has it under a later stamp. That may come from this write, too: a node stamps a
     /// record anew if it has closed the time of the write.
     StampedLater,
@@ -65,7 +65,7 @@ impl WriteReplies {
             assertion: matches!(record.body(), RecordBody::Assertion(_)),
             own: *stamp,
             stamp: *stamp,
-            origin: RecordOrigin::Untold,
+            origin: RecordOrigin::Unknown,
             end: None,
         };
         Self {
@@ -221,7 +221,7 @@ fn record_that_a_node_has_from_this_write_counts_as_created() {
             assertion: true,
             own,
             stamp: own,
-            origin: RecordOrigin::Untold,
+            origin: RecordOrigin::Unknown,
             end: None,
         };
         let mut replies = WriteReplies {
