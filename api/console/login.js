@@ -5,7 +5,7 @@
 
 const KEY = "stemedb.key";
 const FLOW = "stemedb.flow";
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 const here = () => location.origin + location.pathname;
 
 /** An answer that is no success. */
@@ -107,7 +107,7 @@ export async function logOut() {
 
 /** @param {string} address @param {RequestInit} [request] */
 async function fetchJson(address, request) {
-  const signal = AbortSignal.timeout(PATIENCE_MS);
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
   const answer = await fetch(address, { ...request, signal }).catch(() => {
     const { origin } = new URL(address, here());
     const or = origin === location.origin

@@ -160,7 +160,7 @@ mod tests {
         let places = SharedPlaces::new(8);
         let take = |address| places.take(client(address), NOW);
         let alone: Vec<_> = (0..9).map_while(|_| take("2001:db8::1")).collect();
-        assert_eq!(alone.len(), 8, "nobody else wants one");
+        assert_eq!(alone.len(), 8, "no other client wants one");
         drop((alone, take("10.0.0.1")));
         let mut greedy: Vec<_> = (0..8).map_while(|_| take("2001:db8::1")).collect();
         assert_eq!(greedy.len(), 6);

@@ -31,7 +31,7 @@ impl ProxyNetworks {
     }
 
     /// Where a request comes from that `peer` sent: the last address in its headers that is not
-    /// that of a known proxy. What stands before it anybody may have written.
+    /// that of a known proxy. The addresses before it may be forged.
     pub(crate) fn client(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         let mut client = peer;
         let lines = headers.get_all(FORWARDED).iter().rev();

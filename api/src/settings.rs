@@ -50,8 +50,8 @@ pub struct ApiSettings {
     /// The most bytes of the answer to one question; a longer one lists only its strongest claims.
     /// Default: any number.
     pub answer_bytes_max: usize,
-    /// What each client address may use in a cluster without keys. Default: what it likes, and
-    /// nobody counts.
+    /// What each client address may use in a cluster without keys. Default: no limit, and use is
+    /// not counted.
     pub meter: Option<KeyLimits>,
 }
 

@@ -184,7 +184,7 @@ fn disputed() -> (Vec<ClaimView>, LensContext) {
 async fn every_lens_says_why_with_the_numbers_it_compared() {
     let (claims, context) = disputed();
     let fake = Arc::new(FakeDatabase::default());
-    let mut told = String::new();
+    let mut output = String::new();
     for lens in Lens::all().filter(|lens| lens.epoch_aware) {
         *fake.page.lock().unwrap() = Some(Ok(page(lens, claims.clone(), &context)));
         let answer = get(&fake, &format!("/v1/query?lens={}", lens.as_str())).await;
@@ -207,9 +207,9 @@ async fn every_lens_says_why_with_the_numbers_it_compared() {
             Some(sentence) => sentence.to_string(),
             None => "no explanation".to_owned(),
         };
-        told += &format!("{}: weight {weight}, {explained}\n", lens.as_str());
+        output += &format!("{}: weight {weight}, {explained}\n", lens.as_str());
     }
-    expect_file!["snapshots/lens_explanations.txt"].assert_eq(&told);
+    expect_file!["snapshots/lens_explanations.txt"].assert_eq(&output);
 }
 
 #[tokio::test]
@@ -220,7 +220,7 @@ async fn a_claim_shows_its_content_and_its_appraisal() {
     *fake.page.lock().unwrap() = Some(Ok(page(lens, claims, &context)));
     let answer =
         get(&fake, "/v1/query?lens=epoch_aware:none").await["result"]["answers"][0].clone();
-    let mut told = String::new();
+    let mut output = String::new();
     for claim in answer["candidates"].as_array().unwrap() {
         let of = |key: &str| claim.get(key).map_or("-".to_owned(), Json::to_string);
         let numbers = [
@@ -231,7 +231,7 @@ async fn a_claim_shows_its_content_and_its_appraisal() {
             "votes",
         ]
         .map(of);
-        told += &format!("{}: {}\n", claim["object"]["value"], numbers.join(" "));
+        output += &format!("{}: {}\n", claim["object"]["value"], numbers.join(" "));
     }
     for excluded in answer["excluded"].as_array().unwrap() {
         let by = excluded
@@ -242,7 +242,7 @@ async fn a_claim_shows_its_content_and_its_appraisal() {
             .unwrap();
         let reason = excluded["reason"].as_str().unwrap();
         let value = &excluded["claim"]["object"]["value"];
-        told += &format!("{value}: {reason} by {}\n", &by[..2]);
+        output += &format!("{value}: {reason} by {}\n", &by[..2]);
     }
     expect![[r#"
         "red": "regulatory" "anecdotal" "anecdotal" 0.5 {"voters":4,"weight":2.5}
@@ -252,7 +252,7 @@ async fn a_claim_shows_its_content_and_its_appraisal() {
         "black": superseded_epoch by e1
         "white": source_withdrawn by a1
     "#]]
-    .assert_eq(&told);
+    .assert_eq(&output);
 }
 
 #[tokio::test]
@@ -319,7 +319,7 @@ async fn rules_for_a_context_are_those_on_it_and_above_it() {
     let lens = Lens::from_word("epoch_aware:constraints").unwrap();
     *fake.page.lock().unwrap() = Some(Ok(page(lens, claims, &context)));
     let answer = get(&fake, "/v1/constraints?context=code://api/login").await;
-    let mut told = String::new();
+    let mut output = String::new();
     for binding in ["must_use", "forbidden"] {
         for rule in answer["result"][binding].as_array().unwrap() {
             let [tier, subject] = ["tier", "subject"].map(|key| rule[key].as_str().unwrap());
@@ -328,7 +328,7 @@ async fn rules_for_a_context_are_those_on_it_and_above_it() {
             } else {
                 ""
             };
-            told += &format!(
+            output += &format!(
                 "{binding} {}: {tier}, of {subject}{conflict}\n",
                 rule["object"]["value"]
             );
@@ -337,7 +337,7 @@ async fn rules_for_a_context_are_those_on_it_and_above_it() {
     let excluded = &answer["result"]["excluded"][0];
     let [subject, predicate, reason] =
         ["subject", "predicate", "reason"].map(|key| excluded[key].as_str().unwrap());
-    told += &format!(
+    output += &format!(
         "{predicate} {}: {reason}, of {subject}\n",
         excluded["claim"]["object"]["value"]
     );
@@ -349,7 +349,7 @@ async fn rules_for_a_context_are_those_on_it_and_above_it() {
         forbidden "argon2": anecdotal, of code://api, in conflict
         must_use "tls 1.2": superseded_epoch, of code://api
     "#]]
-    .assert_eq(&told);
+    .assert_eq(&output);
     assert_eq!(
         (&answer["meta"]["lens"], &answer["meta"]["freshness_ms"]),
         (&lens.as_str().into(), &7.into())

@@ -34,7 +34,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 const ABSENCE_EVERY: Duration = Duration::from_millis(50);
 /// How many pages of claims on a source are gone through for one that the key may see.
 const SOURCE_PAGES_MAX: usize = 16;
-/// A subject that nobody speaks about: a character that text never has.
+/// A subject that no claim is about: a character that text never has.
 const NOBODY: &str = "\u{10ffff}";
 
 /// The database, as one request may use it.
@@ -93,7 +93,7 @@ impl<'a> GuardedDatabase<'a> {
         let keys = self.database.keys();
         let is_own = |key: &ClientKey| key.person.is_some() && Some(&key.id) == name.as_ref();
         let Some(id) = own.filter(|_| keys.iter().any(is_own)) else {
-            let why = "nobody logged in with this key: an operator can revoke it";
+            let why = "this key is not from a login: an operator can revoke it";
             return Err(RequestFault::Forbidden(why.to_owned()));
         };
         self.database.end_key(id, None).await?;
@@ -190,7 +190,7 @@ impl<'a> GuardedDatabase<'a> {
                     Some(key) => key == grant.family,
                     None if *enrols == 0 => false,
                     None if terms.dry_run => true,
-                    // What is refused for itself enrols nobody, and is told why.
+                    // An invalid or forbidden record enrols no agent, and gets its own error.
                     None if !grant.write.takes(envelope.body()) => continue,
                     None if accept(envelope.clone()).is_err() => continue,
                     None => {
@@ -320,7 +320,7 @@ impl<'a> GuardedDatabase<'a> {
         }
     }
 
-    /// The answer to the same question about something of which nobody has spoken.
+    /// The answer to the same question about a subject that has no claims.
     async fn query_nobody(self, mut plan: QueryPlan) -> Result<AnswerPage, RequestFault> {
         let nobody = Subject::new(NOBODY).or(Err(RequestFault::Internal))?;
         let asked = plan.selection.subject.replace(nobody);
@@ -588,7 +588,8 @@ impl<'a> GuardedDatabase<'a> {
     }
 
     /// A node that is cut off may not know that a key was revoked, and one that has just started
-    /// may not know that there are keys. What does most harm waits.
+    /// may not know that there are keys. The most harmful operations are refused until the node is
+    /// current.
     fn must_be_current(self) -> Result<(), RequestFault> {
         if self.access.is_anybody() && !self.database.knows_keys() {
             let what = "keys: this node does not know yet whether there are any; try again a \

@@ -91,7 +91,7 @@ pub struct IssuedKey {
     pub id: String,
     /// What people call it.
     pub name: String,
-    /// What requests send as `Authorization: Bearer …`. Nobody can tell it again.
+    /// What requests send as `Authorization: Bearer …`. It cannot be shown again.
     #[schema(examples(
         "sdb_3b6a27bcceb6a42d_62a3a8d02a6f0d73653215771de243a63ac048a18b59da2962a3a8d02a6f0d73"
     ))]

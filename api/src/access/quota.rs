@@ -16,8 +16,8 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use utoipa::ToSchema;
 
-/// What another node said counts for so long.
-const HEARD_FOR: Duration = Duration::from_secs(5);
+/// How long another node's usage report is valid.
+const REPORT_TTL: Duration = Duration::from_secs(5);
 /// The most clients that are counted apart. Beyond that, those of one network share a count.
 const ACCOUNTS_MAX: usize = 10_000;
 /// A client that sent nothing for so long may be forgotten.
@@ -27,7 +27,7 @@ const REFUSED_MAX: u32 = 100;
 /// It is answered with 429 for so long. If the next request is refused, too, it goes on.
 const CLOSED_FOR: Duration = Duration::from_secs(10);
 
-/// What a client may use. What is left out has no limit.
+/// What a client may use. A limit that is left out does not apply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct KeyLimits {
     /// Requests a second.
@@ -134,8 +134,8 @@ pub struct QuotaMeter {
 #[derive(Debug, Default)]
 struct MeterState {
     accounts: BTreeMap<QuotaHolder, QuotaAccount>,
-    /// What each other node said last, and when.
-    heard: BTreeMap<u64, (Duration, Vec<(KeyId, QuotaUse)>)>,
+    /// The last usage report of each other node, and when it arrived.
+    reports: BTreeMap<u64, (Duration, Vec<(KeyId, QuotaUse)>)>,
     /// The sum of that.
     elsewhere: BTreeMap<KeyId, QuotaUse>,
     /// How many nodes the cluster has, this one among them.
@@ -158,8 +158,8 @@ struct QuotaAccount {
     under_way: u64,
     refused_in_row: u32,
     closed_until: Duration,
-    /// Of a client with a limit for time: how many of its reads are answered at once. What it asks
-    /// together would take far more than its time before the first answer is counted.
+    /// Of a client with a limit for time: how many of its reads are answered at once. Unbounded
+    /// concurrent reads would take far more than its time before the first answer is counted.
     turns: Option<Arc<Semaphore>>,
 }
 
@@ -200,7 +200,7 @@ impl QuotaUse {
     }
 
     fn of([requests, bytes, time_ms]: Amounts) -> Self {
-        // What is left of an amount counts, so that little use is not none.
+        // Fractions are rounded up, so that a little use is not reported as none.
         let [requests, bytes, time_us] =
             [requests, bytes, time_ms * 1e3].map(|amount| whole(amount.ceil()));
         Self {
@@ -319,7 +319,7 @@ impl QuotaMeter {
     /// Hears what keys used at another node in its last second.
     pub fn hear(&self, node: u64, used: Vec<(KeyId, QuotaUse)>, now: Duration) {
         let mut state = self.state();
-        state.heard.insert(node, (now, used));
+        state.reports.insert(node, (now, used));
         state.sum_up(now);
     }
 
@@ -368,9 +368,9 @@ impl MeterState {
             return limits.rates().map(|(_, limit)| Some(limit? as f64));
         };
         let elsewhere = self.elsewhere.get(&id).copied().unwrap_or_default();
-        let heard = self.heard.values();
-        let heard = heard.filter(|(at, _)| now < *at + HEARD_FOR).count() + 1;
-        let is_cut_off = heard * 2 <= self.nodes;
+        let reports = self.reports.values();
+        let reachable = reports.filter(|(at, _)| now < *at + REPORT_TTL).count() + 1;
+        let is_cut_off = reachable * 2 <= self.nodes;
         let mut elsewhere = elsewhere.amounts().into_iter();
         limits.rates().map(|(_, limit)| {
             let limit = limit? as f64;
@@ -385,9 +385,9 @@ impl MeterState {
     }
 
     fn sum_up(&mut self, now: Duration) {
-        self.heard.retain(|_, (at, _)| now < *at + HEARD_FOR);
+        self.reports.retain(|_, (at, _)| now < *at + REPORT_TTL);
         self.elsewhere.clear();
-        for (id, used) in self.heard.values().flat_map(|(_, used)| used) {
+        for (id, used) in self.reports.values().flat_map(|(_, used)| used) {
             let sum = self.elsewhere.entry(*id).or_default();
             sum.requests = sum.requests.saturating_add(used.requests);
             sum.bytes = sum.bytes.saturating_add(used.bytes);

@@ -174,7 +174,7 @@ impl KeyRing {
         Ok(Access(holder))
     }
 
-    /// Whether what was admitted earlier still would be.
+    /// Whether an access that was admitted earlier still would be.
     pub fn still_admits(&self, access: &Access, now_ms: u64) -> bool {
         match &access.0 {
             Holder::Anybody => self.is_open(),

@@ -125,7 +125,7 @@ enum AboutSubjects<'a> {
     One(Subject),
     /// None: it belongs to all.
     Global,
-    /// Nobody knows: it is of a kind of a later release.
+    /// This release cannot tell: the record is of a kind of a later release.
     Unknown,
 }
 
@@ -136,7 +136,7 @@ impl SubjectScope {
         sorted.sort();
         let mut parts: Vec<SubjectPrefix> = Vec::new();
         for prefix in sorted {
-            // What covers it is shorter, and so came before.
+            // A prefix that covers it is shorter, and so came before.
             if !parts.iter().any(|part| part.covers(&prefix.0)) {
                 parts.push(prefix);
             }

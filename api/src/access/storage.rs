@@ -16,10 +16,10 @@ pub struct StorageMeter(Mutex<StorageState>);
 
 #[derive(Debug, Default)]
 struct StorageState {
-    /// What came through all nodes, as far as they have told.
-    told: StoredBytes,
-    /// What came through this one and is not in that.
-    untold: StoredBytes,
+    /// Bytes stored through all nodes, as far as they have reported them.
+    reported: StoredBytes,
+    /// Bytes stored through this node that are not yet in `reported`.
+    unreported: StoredBytes,
 }
 
 impl StorageMeter {
@@ -30,27 +30,28 @@ impl StorageMeter {
     /// What a family of keys has stored.
     pub(crate) fn stored(&self, family: KeyId) -> u64 {
         let state = self.state();
-        let sums = [&state.told, &state.untold].map(|sums| sums.get(&family).copied());
+        let sums = [&state.reported, &state.unreported].map(|sums| sums.get(&family).copied());
         sums.into_iter().flatten().fold(0, u64::saturating_add)
     }
 
     /// Counts what a family of keys stored here.
     pub(crate) fn add(&self, family: KeyId, bytes: u64) {
         if bytes > 0 {
-            add(&mut self.state().untold, family, bytes);
+            add(&mut self.state().unreported, family, bytes);
         }
     }
 
-    /// What came through this node and has not been told to the others.
+    /// Bytes stored through this node and not yet reported to the others.
     pub fn untold(&self) -> StoredBytes {
-        self.state().untold.clone()
+        self.state().unreported.clone()
     }
 
-    /// Hears what came through all nodes. `own` of it is what was untold here before.
-    pub fn hear(&self, told: StoredBytes, own: &StoredBytes) {
+    /// Takes the cluster's totals. They include `own`, which this node counted as unreported so
+    /// far.
+    pub fn hear(&self, reported: StoredBytes, own: &StoredBytes) {
         let mut state = self.state();
-        state.told = told;
-        state.untold.retain(|family, bytes| {
+        state.reported = reported;
+        state.unreported.retain(|family, bytes| {
             *bytes = bytes.saturating_sub(own.get(family).copied().unwrap_or(0));
             *bytes > 0
         });
@@ -68,10 +69,10 @@ fn reported_bytes_count_once() {
     let meter = StorageMeter::default();
     let key = KeyId([1; 8]);
     meter.add(key, 10);
-    let telling = meter.untold();
+    let report = meter.untold();
     meter.add(key, 5);
     assert_eq!(meter.stored(key), 15);
-    meter.hear([(key, 110)].into(), &telling);
+    meter.hear([(key, 110)].into(), &report);
     assert_eq!(
         (meter.stored(key), meter.untold()),
         (115, [(key, 5)].into())

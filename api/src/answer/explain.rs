@@ -132,7 +132,7 @@ pub(super) fn conflict(conflict: &LensConflict) -> String {
         |score| Decimal::of_millionths(score).0.to_string(),
     );
     match conflict.verdict {
-        ConflictVerdict::Silent => "Nobody says anything.".into(),
+        ConflictVerdict::Silent => "No author states a value.".into(),
         ConflictVerdict::Unanimous if values > 1 => {
             format!("Everybody states the same {values} values.")
         }

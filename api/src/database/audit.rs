@@ -54,7 +54,7 @@ pub struct DigestedResult {
 }
 
 impl ResultDigest {
-    /// What it is, reckoned now if nobody has yet.
+    /// The digest, computed now if no caller has done so yet.
     pub fn get_or_reckon(&self, reckon: impl FnOnce() -> DigestedResult) -> &DigestedResult {
         self.0.get_or_init(reckon)
     }
@@ -109,7 +109,8 @@ pub struct AuditedAnswer {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("10.0.0.7"))]
     pub address: Option<String>,
-    /// What the client calls itself, in `X-Agent` or else `User-Agent`; nobody checks it.
+    /// What the client calls itself, in `X-Agent` or else `User-Agent`; the node does not verify
+    /// it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub agent: Option<String>,
@@ -171,7 +172,8 @@ pub struct AuditedRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("10.0.0.7"))]
     pub address: Option<String>,
-    /// What the client calls itself, in `X-Agent` or else `User-Agent`; nobody checks it.
+    /// What the client calls itself, in `X-Agent` or else `User-Agent`; the node does not verify
+    /// it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub agent: Option<String>,

@@ -24,7 +24,7 @@ pub enum OperatorRuling {
     Admit(AgentId),
     /// Takes that back.
     Expel(AgentId),
-    /// Blocks an agent: what nodes accept from it after this time does not count. None: from now
+    /// Blocks an agent: its records that nodes accept after this time do not count. None: from now
     /// on.
     Block(AgentId, Option<Stamp>),
     /// Takes that back.
@@ -73,7 +73,7 @@ pub struct DatedRuling {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("clinical"))]
     pub tier: Option<&'static str>,
-    /// Of a blocked agent: what was accepted after this time does not count, `<ms>.<counter>`.
+    /// Of a blocked agent: records accepted after this time do not count, `<ms>.<counter>`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub blocked_after: Option<String>,

@@ -10,8 +10,8 @@ pub struct BackupSummary {
     /// Where backups are kept.
     #[schema(examples("s3://backups/stemedb"))]
     pub address: String,
-    /// When it was begun, in milliseconds since the Unix epoch: whatever the node had acknowledged
-    /// by then is in it.
+    /// When it was begun, in milliseconds since the Unix epoch: every record that the node had
+    /// acknowledged by then is in it.
     pub taken_at_ms: u64,
     /// How many records the node had then, erased ones not counted.
     pub records: u64,

@@ -6,7 +6,7 @@ use std::num::NonZeroU8;
 use std::ops::RangeInclusive;
 use utoipa::ToSchema;
 
-/// The cluster as this node's control plane has it. Nobody is asked for it.
+/// The cluster as this node's control plane has it. No other node is asked for it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cluster {
     /// Its name, 32 hex digits; nothing before the founding.
@@ -124,7 +124,7 @@ impl Default for ClusterSettings {
     }
 }
 
-/// Settings of the cluster that are to be others; what is none stays.
+/// Changes to the cluster's settings; a field that is `None` leaves its setting as it is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NewSettings {
     /// One of [`REPLICATION_FACTORS`].
@@ -155,7 +155,7 @@ pub enum NodeState {
     Alive,
     /// It did not answer somebody; it has a moment to object.
     Suspect,
-    /// Nobody hears it.
+    /// No node can reach it.
     Down,
     /// Nothing was heard of it yet since the node that was asked started.
     Unknown,
@@ -182,7 +182,7 @@ pub struct NodeFigures {
 pub struct Shortfall {
     /// How many; at least so many if it is not exact.
     pub records: u64,
-    /// Whether nobody can know of more.
+    /// Whether the count is exact, and not only a lower bound.
     pub is_exact: bool,
 }
 

@@ -68,7 +68,7 @@ pub enum FeedNotice {
     Restarted,
     /// It took records more slowly than they came. It goes on from its cursor: some come again.
     Behind,
-    /// For this many of the 257 homes no owner answers: what is accepted there comes later. 0: all
+    /// For this many of the 257 homes no owner answers: records accepted there come later. 0: all
     /// do again.
     Waiting(u16),
 }
@@ -87,7 +87,7 @@ pub struct FeedRecord {
     line: OnceLock<Vec<u8>>,
 }
 
-/// Why nobody can follow.
+/// Why a feed cannot be opened.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FeedError {
     /// The cursor is none.
@@ -99,7 +99,7 @@ pub enum FeedError {
 }
 
 impl FeedRecord {
-    /// A record that nobody was told of yet.
+    /// A record that was not yet sent to any subscriber.
     pub fn new(id: RecordId, received_at: Stamp, envelope: Envelope, bytes: usize) -> Self {
         Self {
             id,

@@ -64,8 +64,8 @@ pub type DatabaseFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// A node's claims, as the HTTP interface sees them.
 ///
-/// Every method may be called from many requests at once. What a method cannot do now it refuses
-/// with an error that says when to try again; it never waits without bound.
+/// Every method may be called from many requests at once. A method that cannot do its work now
+/// returns an error that says when to try again; it never waits without bound.
 ///
 /// A method that a database may lack has a default that refuses. The node implements all methods,
 /// and a lint holds it to that.
@@ -104,7 +104,7 @@ pub trait Database: Send + Sync + 'static {
         subject: Option<Subject>,
     ) -> DatabaseFuture<'_, Result<StoredEnvelope, RecordError>>;
 
-    /// A source, if this node's own copy has it. Nobody is asked.
+    /// A source, if this node's own copy has it. No other node is asked.
     fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>>;
 
     /// A record with all that it rests on and that speaks about it.
@@ -125,8 +125,8 @@ pub trait Database: Send + Sync + 'static {
     /// The definitions of predicates that count, in the order of the predicates.
     fn predicates(&self) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>>;
 
-    /// Follows what is accepted anywhere in the cluster. Returns once whatever is accepted from
-    /// then on will be told.
+    /// Follows what is accepted anywhere in the cluster. Returns once every record accepted from
+    /// then on will be delivered.
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>>;
 
     /// Up to `limit` (at least 1) envelopes in the order of the log, from just after `after`;
@@ -159,7 +159,7 @@ pub trait Database: Send + Sync + 'static {
     /// Figures for an operator.
     fn status(&self) -> DatabaseFuture<'_, Result<NodeStatus, ReadError>>;
 
-    /// The cluster, as this node has it; nobody is asked.
+    /// The cluster, as this node has it; no other node is asked.
     fn cluster(&self) -> DatabaseFuture<'_, Result<Cluster, ReadError>>;
 
     /// Has the cluster keep each record on so many nodes, one of [`REPLICATION_FACTORS`]. It is
@@ -177,7 +177,7 @@ pub trait Database: Send + Sync + 'static {
         plan_only: bool,
     ) -> DatabaseFuture<'_, Result<ChangeReceipt, ChangeError>>;
 
-    /// Whose word counts for more, as this node knows it. Nobody is asked. Never fails.
+    /// Whose word counts for more, as this node knows it. No other node is asked. Never fails.
     fn authorities(&self) -> CurrentAuthorities;
 
     /// Has a ruling decided. It counts for the queries of this node when this returns, and for
@@ -226,11 +226,12 @@ pub trait Database: Send + Sync + 'static {
         max: u32,
     ) -> DatabaseFuture<'_, Result<bool, ChangeError>>;
 
-    /// How every node of the cluster is, ascending by name. All are asked at once; who does not
-    /// answer soon is told without figures.
+    /// How every node of the cluster is, ascending by name. All are asked at once; a node that does
+    /// not answer soon is listed without figures.
     fn nodes(&self) -> DatabaseFuture<'_, Result<Vec<NodeView>, ReadError>>;
 
-    /// How far this node is with having the same as others. Nobody is asked. Cheap, never fails.
+    /// How far this node is with having the same as others. No other node is asked. Cheap, never
+    /// fails.
     fn repair(&self) -> RepairStatus;
 
     /// Changes something of that, until the node stops. It counts when this returns.
@@ -250,7 +251,7 @@ pub trait Database: Send + Sync + 'static {
     fn findings(&self) -> Vec<ReportedFinding>;
 
     /// What is not well with the cluster and its nodes, and what works, as far as this node knows.
-    /// Nobody is asked. Cheap.
+    /// No other node is asked. Cheap.
     fn judgement(&self) -> NodeJudgement;
 
     /// All metrics in Prometheus' text format, version 0.0.4.
@@ -263,8 +264,8 @@ pub trait Database: Send + Sync + 'static {
     /// The wall clock, in milliseconds since the Unix epoch: it dates answers.
     fn wall_ms(&self) -> u64;
 
-    /// Notes who was answered what. Never waits: what there is no room for is counted, and not
-    /// kept.
+    /// Notes who was answered what. Never waits: an entry for which there is no room is counted,
+    /// and not kept.
     fn note_asked(&self, asked: AskedQuestion);
 
     /// Which questions this node was asked, the last first.

@@ -24,8 +24,7 @@ pub struct QuestionSelection {
     pub predicate: Option<Predicate>,
     /// Only claims that look like this: those that were found, which may not be all.
     pub near: Option<SimilarityQuery>,
-    /// Whether what is said of other names of `subject` counts as said of it. Never without
-    /// `subject`.
+    /// Whether claims on aliases of `subject` count as claims on it. Never without `subject`.
     pub follow_aliases: bool,
     /// Only questions with a claim that a curator has set aside.
     pub quarantined: bool,
@@ -91,7 +90,7 @@ pub struct QueryPlan {
     pub filter: ClaimFilter,
     /// How they are resolved.
     pub lens: Lens,
-    /// What was accepted later is not seen. Without it: everything accepted so far;
+    /// Records accepted later are not seen. Without it: everything accepted so far;
     /// [`AnswerPage::as_of`] says until when.
     pub as_of: Option<Stamp>,
     /// Only claims that hold at that moment are candidates.
@@ -208,7 +207,7 @@ pub struct AnswerPage {
     pub placement_epoch: u64,
     /// How many copies were consulted.
     pub copies_consulted: u16,
-    /// How old what was read may be, in milliseconds; none if nobody knows.
+    /// How stale the data read may be, in milliseconds; none if that is unknown.
     pub freshness_ms: Option<u64>,
     /// The answers to `as_of` at or before this never change again.
     pub stable_at: Option<Stamp>,
@@ -223,8 +222,8 @@ pub struct AnswerPage {
 }
 
 impl AnswerPage {
-    /// Two pages of one moment as one: the answers of `other` follow, and what is said of how it
-    /// came about holds of both.
+    /// Two pages of one moment as one: the answers of `other` follow, and the metadata holds for
+    /// both.
     pub(crate) fn and(mut self, other: Self) -> Self {
         self.answers.extend(other.answers);
         self.damaged.extend(other.damaged);

@@ -164,7 +164,7 @@ fn a_refusal_names_the_rule_and_the_path() {
     ] {
         let wanted = (code, field.to_owned());
         let has = refused(from, to);
-        // What is no JSON at all is named as such first.
+        // Malformed JSON is reported before any other fault.
         let wanted = if to == "NaN" {
             (RefusalCode::MalformedJson, "body".to_owned())
         } else {

@@ -14,7 +14,7 @@ use std::num::NonZeroUsize;
 
 /// The most subjects that are asked about for one context.
 const SUBJECTS_MAX: usize = 32;
-/// Rules are asked of present epochs alone: nobody is bound by a rule of an edition that another
+/// Rules are asked of present epochs alone: no agent is bound by a rule of an edition that another
 /// one replaced.
 pub(crate) const CONSTRAINTS_LENS: Lens = Lens {
     rule: Rule::Constraints,

@@ -141,7 +141,7 @@ const PARAMETERS: &[Described] = &[
         name: "q",
         takes: Takes::Text { bytes_max: 1024 },
         what: "Words of subject, predicate, value, notes or source, in any order and language. \
-               Words that nobody wrote are taken as the beginning of others, or as misspelt.",
+               Words that occur nowhere are taken as the beginning of others, or as misspelt.",
     },
     Described {
         name: "id",

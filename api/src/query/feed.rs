@@ -107,7 +107,7 @@ pub(crate) fn feed(
     Ok((plan, in_lines))
 }
 
-/// Whatever is neither a word nor a time is left to the database to read.
+/// Text that is neither a word nor a time is left to the database to read.
 fn start(text: &str) -> Option<FeedStart> {
     Some(match text {
         "" => return None,
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_feed_begins_where_it_is_told() {
+    fn a_feed_begins_at_the_requested_position() {
         let at = |ms, counter| FeedStart::After(Stamp::new(ms, counter).unwrap());
         assert_eq!(
             feed(None, None).unwrap().0,

@@ -317,7 +317,7 @@ fn near(parameters: &QueryParameters) -> Result<Option<SimilarityQuery>, Request
 /// The nearest 32-bit float, as a client's decimal digits mean it.
 #[expect(
     clippy::cast_possible_truncation,
-    reason = "rounding is what is wanted; what is too large becomes infinite and is refused"
+    reason = "rounding is intended; too large a number becomes infinite and is refused"
 )]
 fn narrow(element: f64) -> f64 {
     f64::from(element as f32)

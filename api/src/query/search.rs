@@ -21,7 +21,7 @@ const FOUND_MAX: usize = 100;
 const MS_A_DAY: i64 = 86_400_000;
 const ID_CHARS: usize = 64;
 
-/// What is searched for, and how what is found is answered.
+/// A search, and how its matches are answered.
 #[derive(Debug)]
 pub(crate) struct SearchRequest {
     pub(crate) plan: SearchPlan,

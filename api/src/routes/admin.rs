@@ -39,8 +39,8 @@ pub(super) fn routes() -> DescribedRoutes {
 ///
 /// Its id and stamp remain, so that it never comes back. Compaction removes the bytes from the log.
 /// Nodes that are down follow when they return: until then the status is `under_way`, and asking
-/// again tells who is left. Backups hold the record until they expire, unless `backups` has them
-/// rewritten.
+/// again lists the nodes that are left. Backups hold the record until they expire, unless `backups`
+/// has them rewritten.
 #[utoipa::path(
     post, path = "/v1/admin/erase", tag = "admin", request_body = Naming,
     responses((status = 200, description = "The record is erased.", body = Erased), EraseProblems),
@@ -57,7 +57,7 @@ pub(crate) async fn erase(
         ErasureReceipt::AlreadyErased => ("already_erased", Vec::new()),
         ErasureReceipt::UnderWay { still_at } => ("under_way", still_at),
     };
-    // As long as a node has the record, nobody knows when its last backup with it expires.
+    // As long as a node has the record, the expiry of its last backup with the record is unknown.
     let copies = if still_at.is_empty() || order.backups {
         database.erase_in_backups(order).await?
     } else {
@@ -283,8 +283,8 @@ pub(crate) async fn repair(app: App) -> Result<Json<RepairStatus>, RequestFault>
 /// Pause, limit or force repair, on this node and until it stops.
 ///
 /// While it is paused, comparisons go on and this node neither takes nor gives records by them;
-/// homes that move from or to it wait. What other nodes kept for it while it was away, and what is
-/// damaged here, still comes.
+/// homes that move from or to it wait. It still receives the hints that other nodes kept while it
+/// was away, and copies of records that are damaged here.
 #[utoipa::path(
     post, path = "/v1/admin/repair", tag = "admin", request_body = SteeringShape,
     responses(

@@ -89,8 +89,8 @@ pub(crate) struct AuditedQuestion<'a> {
     pub(crate) subject: Option<&'a Subject>,
 }
 
-/// Sends an answer, its result and what is said of it, and has it noted who got it. Nobody waits
-/// for that.
+/// Sends an answer, its result and what is said of it, and has it noted who got it. The request
+/// does not wait for that.
 pub(crate) fn noted(
     app: &App,
     who: Requester,

@@ -124,8 +124,8 @@ impl BodyPieces {
         })
     }
 
-    /// The next piece; nothing at the end of the body. What has arrived is kept if nobody waits any
-    /// more.
+    /// The next piece; nothing at the end of the body. Bytes that have arrived are kept if the
+    /// future is dropped.
     pub(crate) async fn next(&mut self, app: &App) -> Result<Option<Bytes>, RequestFault> {
         loop {
             if let Some(piece) = self
@@ -173,7 +173,8 @@ impl BodyPace {
     }
 }
 
-/// A gzip stream, unpacked little by little: what little becomes can be a thousand times as much.
+/// A gzip stream, unpacked little by little: the output can be a thousand times as large as the
+/// input.
 struct GzipBody {
     decoder: MultiGzDecoder<Vec<u8>>,
     /// What has arrived and is not unpacked.

@@ -338,7 +338,7 @@ impl BodyLines {
         }
     }
 
-    /// The body broke off: what has arrived of a last line does not count.
+    /// The body broke off: an incomplete last line does not count.
     fn break_off(&mut self, batch: &mut LineBatch, fault: RequestFault) {
         self.ended = true;
         batch.refuse(self.number + 1, fault);

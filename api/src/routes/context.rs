@@ -84,8 +84,8 @@ impl HandlerState {
         self.sources.of(self.database.as_ref(), answers).await
     }
 
-    /// As [`Database::source`], for a claim that the request may see: what that rests on is no
-    /// secret.
+    /// As [`Database::source`], for a claim that the request may see: the source of such a claim is
+    /// no secret.
     pub(crate) async fn source_of_a_claim(&self, id: RecordId) -> Option<Source> {
         self.database.source(id).await
     }
@@ -128,7 +128,7 @@ impl HandlerState {
     /// As [`Database::log_in`]. A cluster without keys stays open.
     pub(crate) async fn login(&self, token: String) -> Result<IssuedKey, RequestFault> {
         if self.database.key_ring().is_open() {
-            let why = "the cluster is open, and nobody needs a key; `stemedb key create --root` \
+            let why = "the cluster is open, and no client needs a key; `stemedb key create --root` \
                        on the machine of a node closes it";
             return Err(RequestFault::Conflict(why.to_owned()));
         }

@@ -152,7 +152,7 @@ fn of_vote(voters: &[AgentId], target: Result<Envelope, RequestFault>) -> Option
     Some(if target.body().assertion().is_none() {
         WriteEffect::none("its target is no claim")
     } else if voters.iter().all(|voter| authors.contains(voter)) {
-        WriteEffect::none("nobody votes on a claim of its own")
+        WriteEffect::none("an author cannot vote on its own claim")
     } else {
         WriteEffect::of(
             true,

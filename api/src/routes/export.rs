@@ -24,8 +24,8 @@ const STRETCH: usize = 256;
 ///
 /// In the order in which this node stored them, without those erased. `POST /v1/records` takes them
 /// anywhere, byte for byte. If the node cannot go on, or if damage on its disk keeps records out,
-/// the answer breaks off instead of ending, so that nobody takes it for whole; with `damaged=skip`
-/// damage is passed over.
+/// the answer breaks off instead of ending, so that no client takes it for complete; with
+/// `damaged=skip` damage is passed over.
 #[utoipa::path(
     get, path = "/v1/records", tag = "read",
     params(

@@ -185,8 +185,8 @@ fn notice_text(notice: FeedNotice) -> (&'static str, String) {
         FeedNotice::Waiting(homes) => (
             "waiting",
             format!(
-                "no owner answers for {homes} of 257 parts of the data; what is accepted there \
-                 comes later"
+                "no owner answers for {homes} of 257 parts of the data; records accepted there \
+                 come later"
             ),
         ),
     }

@@ -21,7 +21,7 @@ pub(crate) struct KeyList {
     keys: Vec<KeyShape>,
 }
 
-/// A key, without its secret, which nobody keeps.
+/// A key, without its secret, which no node keeps.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Key)]
 pub(crate) struct KeyShape {

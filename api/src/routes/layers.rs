@@ -144,7 +144,7 @@ async fn admit(
     match RequestMeter::begin(app, &access, client, (now, is_timed)) {
         Ok(None) => take_place(app, admission, (client, now), request, next).await,
         Ok(Some(mut meter)) => {
-            // What is written may dawdle, and others of the client would wait for it.
+            // A write's body may arrive slowly, and would hold up the client's other requests.
             let is_read = request.method() == Method::GET || request.uri().path() == LONG_QUERY;
             let turn = match is_timed && is_read {
                 true => meter.turn(app).await,
@@ -226,7 +226,7 @@ fn as_problem(mut response: Response) -> Response {
     problem
 }
 
-/// The answer to a path that nobody has.
+/// The answer to a path that matches no route.
 pub(crate) async fn no_such_path() -> RequestFault {
     RequestFault::NotFound("there is no such path")
 }

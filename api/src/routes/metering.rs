@@ -13,15 +13,15 @@ use tokio::sync::OwnedSemaphorePermit;
 
 /// A request with a longer body is counted as it arrives: perhaps not all of it comes.
 const BYTES_AT_ONCE: u64 = 64 * 1024;
-/// A stream that is over its limit goes on after this at the latest, so that nobody takes it for
-/// broken.
+/// A stream that is over its limit goes on after this at the latest, so that the client does not
+/// take it for broken.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 const LIMIT: HeaderName = HeaderName::from_static("x-quota-limit");
 const LEFT: HeaderName = HeaderName::from_static("x-quota-remaining");
 const RESET: HeaderName = HeaderName::from_static("x-quota-reset");
 
-/// A request whose use is counted. If it is dropped before it ends, nobody waits for the answer any
-/// more; the work was done all the same.
+/// A request whose use is counted. If it is dropped before it ends, the client no longer waits for
+/// the answer; the work was done all the same.
 pub(super) struct RequestMeter {
     counter: BodyCounter,
     began: Duration,

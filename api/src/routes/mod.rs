@@ -180,7 +180,7 @@ fn behind(
     router.layer(from_fn_with_state((app.clone(), admission), layers::front))
 }
 
-/// The same for what is not described, and for paths that nobody has.
+/// The same for what is not described, and for paths that match no route.
 fn elsewhere(app: &SharedState, routes: Router<SharedState>) -> Router<SharedState> {
     let router = routes.fallback(layers::no_such_path);
     router.layer(from_fn_with_state(

@@ -23,8 +23,8 @@ pub(crate) struct Predicates {
 pub(crate) struct PredicateShape {
     /// Its name.
     predicate: String,
-    /// `one`: what an author says replaces what it said before. `many`: each value stands until it
-    /// is taken back.
+    /// `one`: an author's new value replaces its earlier one. `many`: each value stands until it is
+    /// taken back.
     #[schema(value_type = String, examples("many"))]
     cardinality: &'static str,
     /// What it means.

@@ -220,7 +220,7 @@ pub(crate) async fn resolve(
     };
     let page = match request.verdict {
         None => match ask(app, request.plan.clone()).await? {
-            // What another node printed cannot be cut here.
+            // An answer that another node rendered cannot be cut here.
             page if is_long(&page) => ask(app, request.plan.clone().unrelayed()).await?,
             page => page,
         },

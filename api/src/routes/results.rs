@@ -47,8 +47,8 @@ impl ResultStart {
         }
     }
 
-    /// What suits a request that does not say: who knows how long it will be has decided on all of
-    /// it.
+    /// The default for a request: a client that sends `Content-Length` has already decided on the
+    /// whole body.
     pub(super) fn of_request(headers: &HeaderMap) -> Self {
         if headers.contains_key(header::CONTENT_LENGTH) {
             Self::Late

@@ -116,7 +116,7 @@ pub(crate) async fn search(
         parameters,
     } = query::search(query.as_deref(), &app.settings)?;
     let limit = plan.limit;
-    // Some of what is found was replaced since.
+    // Some matching claims were replaced since.
     let wanted = NonZeroUsize::new(limit.get() * 2).unwrap_or(limit);
     let subject = match plan.search.subjects.as_slice() {
         [SubjectPart::One(subject)] => Some(subject.clone()),

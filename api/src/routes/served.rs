@@ -15,7 +15,7 @@ use std::sync::{Arc, OnceLock};
 const AGENT_BYTES_MAX: usize = 256;
 /// The longest path with parameters, and the longest body of an operator, in bytes.
 const TEXT_BYTES_MAX: usize = 1024;
-/// What is noted with its answer, or by nobody.
+/// Routes that are audited with their answer, or not at all.
 const ELSEWHERE: &[&str] = &[
     "/v1/query",
     "/v1/skeptic",

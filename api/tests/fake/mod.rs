@@ -334,10 +334,10 @@ impl Database for FakeDatabase {
 
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
         self.feeds.lock().unwrap().push(plan);
-        let told = self.feed.lock().unwrap().take();
+        let parts = self.feed.lock().unwrap().take();
         Box::pin(async move {
-            told.map_or(Err(FeedError::Cursor), |told| {
-                Ok(Box::new(FakeFeed(told)) as Box<dyn Feed>)
+            parts.map_or(Err(FeedError::Cursor), |parts| {
+                Ok(Box::new(FakeFeed(parts)) as Box<dyn Feed>)
             })
         })
     }
@@ -439,7 +439,7 @@ impl Database for FakeDatabase {
                 active_version: version,
                 nodes: Vec::new(),
             }),
-            MembershipChange::Remove(_) => Err(ChangeError::Refused("nobody else has it".into())),
+            MembershipChange::Remove(_) => Err(ChangeError::Refused("no other node has it".into())),
             MembershipChange::Drain(_)
             | MembershipChange::Keep(_)
             | MembershipChange::Replace { .. }

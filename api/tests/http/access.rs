@@ -294,7 +294,7 @@ async fn agents_stay_with_a_key_that_is_made_anew_until_it_ends() {
     assert_eq!(
         send(&old, "/v1/assert").await,
         201,
-        "a dry run enrols nobody"
+        "a dry run enrols no agent"
     );
     let between = change("rotate", json!({"id": first, "grace_ms": 60_000})).await;
     assert_eq!(send(&old, "/v1/assert").await, 200, "for a minute yet");

@@ -14,9 +14,9 @@ use std::sync::Arc;
 #[tokio::test]
 async fn every_answer_is_noted_with_its_client() {
     let http = TestHttp::new();
-    let mut told = page();
-    Arc::make_mut(&mut told.answers[0]).question.subject = Subject::new("a b").unwrap();
-    *http.fake.page.lock().unwrap() = Some(Ok(told));
+    let mut answer_page = page();
+    Arc::make_mut(&mut answer_page.answers[0]).question.subject = Subject::new("a b").unwrap();
+    *http.fake.page.lock().unwrap() = Some(Ok(answer_page));
     let from: SocketAddr = ([10, 0, 0, 7], 4711).into();
     let request = Request::get("/v1/query?subject=a+b&lens=recency")
         .header("user-agent", "curl")
@@ -116,13 +116,13 @@ async fn all_else_that_is_done_is_noted_with_its_status() {
     let keys = Request::get("/v1/admin/keys").body(Body::empty()).unwrap();
     assert_eq!(http.send(&http.admin, keys).await.status, 403);
     let served = http.fake.served.lock().unwrap();
-    let told = served.iter().map(|served| {
+    let entries = served.iter().map(|served| {
         let body = served.body.as_deref().unwrap_or("-");
         let agent = served.agent.as_deref().unwrap_or("-");
         format!("{} {} {agent} {body}", served.request, served.status)
     });
     assert_eq!(
-        told.collect::<Vec<_>>(),
+        entries.collect::<Vec<_>>(),
         [
             "GET /v1/records 200 - -",
             "POST /v1/assert 201 - -",

@@ -26,7 +26,7 @@ fn records() -> Vec<Arc<FeedRecord>> {
 
 async fn get(http: &TestHttp, path: &str, headers: &[(&str, &str)]) -> TestReply {
     let id = RecordId([7; 32]);
-    let told = [
+    let parts = [
         vec![FeedItem::Cursor("01".to_owned())],
         vec![
             FeedItem::Record(records().swap_remove(0)),
@@ -39,7 +39,7 @@ async fn get(http: &TestHttp, path: &str, headers: &[(&str, &str)]) -> TestReply
             FeedItem::Notice(FeedNotice::Waiting(3)),
         ],
     ];
-    *http.fake.feed.lock().unwrap() = Some(told.into());
+    *http.fake.feed.lock().unwrap() = Some(parts.into());
     let request = headers
         .iter()
         .fold(Request::get(path), |request, (name, value)| {
@@ -76,12 +76,15 @@ async fn events_and_lines_tell_the_same() {
         data
     );
     let record = records().swap_remove(0);
-    let told: serde_json::Value = serde_json::from_str(data[1]).unwrap();
+    let record_event: serde_json::Value = serde_json::from_str(data[1]).unwrap();
     assert_eq!(
-        (told["id"].as_str(), told["received_at"].as_str()),
+        (
+            record_event["id"].as_str(),
+            record_event["received_at"].as_str()
+        ),
         (Some(&*record.id.to_string()), Some("7.1"))
     );
-    let envelope = parse_envelope(told["record"].to_string().as_bytes(), None).unwrap();
+    let envelope = parse_envelope(record_event["record"].to_string().as_bytes(), None).unwrap();
     assert_eq!(accept(envelope).unwrap().id(), record.id);
     expect_file!["snapshots/feed_events.txt"].assert_eq(&events.text.replace(data[1], "{...}"));
 }

@@ -215,9 +215,9 @@ async fn a_node_that_cannot_tell_of_its_cluster_tells_of_itself() {
         http.send(&http.admin, Request::get(path).body(Body::empty()).unwrap())
             .await
     };
-    let told = ask("/v1/admin/status").await.json();
+    let status_report = ask("/v1/admin/status").await.json();
     assert_eq!(
-        (&told["records"], &told["cluster"]),
+        (&status_report["records"], &status_report["cluster"]),
         (&9.into(), &Value::Null)
     );
     let refused = ask("/v1/admin/nodes").await;
@@ -269,11 +269,11 @@ async fn a_change_of_the_cluster_is_planned_made_or_refused_with_the_reason() {
             refused.problem(),
             refused.json()["detail"].as_str().unwrap()
         ),
-        ("409 conflict -".into(), "nobody else has it")
+        ("409 conflict -".into(), "no other node has it")
     );
-    let unheard = change(r#"{"change":"join","node":"00000000000000aa"}"#).await;
+    let unknown_node = change(r#"{"change":"join","node":"00000000000000aa"}"#).await;
     assert!(
-        unheard.json()["detail"]
+        unknown_node.json()["detail"]
             .as_str()
             .unwrap()
             .contains("node 00000000000000aa waits for nothing here")

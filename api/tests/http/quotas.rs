@@ -63,7 +63,7 @@ fn standing(reply: &TestReply) -> [&str; 3] {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_over_its_limit_is_told_when_to_come_back() {
+async fn a_client_over_its_limit_learns_when_to_come_back() {
     let client = LimitedClient::new(json!({"requests": 2})).await;
     assert_eq!(standing(&client.ask("/v1/query").await), ["2", "1", "1"]);
     assert_eq!(standing(&client.ask("/v1/query").await), ["2", "0", "1"]);
@@ -121,7 +121,7 @@ async fn a_key_at_its_storage_limit_still_reads_and_gets_its_receipts() {
         client.store(path, &["assertion"].map(envelope_of)).await,
         "exists"
     );
-    assert_eq!(stored().await, first, "what is there costs nothing");
+    assert_eq!(stored().await, first, "a stored record costs nothing");
 
     // The last one may go beyond the limit.
     assert_eq!(
@@ -202,11 +202,11 @@ async fn without_keys_addresses_are_counted_if_the_operator_wants_it() {
 async fn an_agent_has_bytes_of_its_own() {
     let client = LimitedClient::new(json!({"agent_bytes": 65_536})).await;
     let claim = envelope_of("assertion");
-    let told = client.store("/v1/records", &vec![claim.clone(); 400]).await;
+    let outcomes = client.store("/v1/records", &vec![claim.clone(); 400]).await;
     let body = api::json::parse_envelope(claim.as_bytes(), None).unwrap();
     let bytes = model::canonical::canonical_bytes(body.body()).len();
     let fit = 65_536_usize.div_ceil(bytes + size_of_val(body.signatures()));
-    assert_eq!(told.matches("quota_exceeded").count(), 400 - fit);
+    assert_eq!(outcomes.matches("quota_exceeded").count(), 400 - fit);
     let of_other = |envelope: &String| envelope.contains("\"agent_id\":\"813977");
     let both = [claim, envelopes().into_iter().find(of_other).unwrap()];
     let path = "/v1/records";

@@ -75,7 +75,7 @@ pub(crate) struct NodesShape {
 }
 
 impl NodesShape {
-    /// Who of `nodes` was asked and who leads is told by name.
+    /// `own` is the name of the node that was asked, and `leader` that of the leader.
     pub(crate) fn new(nodes: Vec<NodeView>, own: &str, leader: Option<&str>) -> Self {
         let shape = |view: NodeView| {
             let is_self = view.member.node_id == own;
@@ -88,7 +88,7 @@ impl NodesShape {
     }
 }
 
-/// How one node is. What only it can say is null if it did not answer.
+/// How one node is. The figures that only it can report are null if it did not answer.
 #[derive(Debug, Serialize, ToSchema)]
 struct NodeShape {
     /// Its name, 16 hex digits, for ever.
@@ -120,7 +120,7 @@ struct NodeShape {
     /// Records not yet on all their owners, of the homes that it counts for.
     under_replicated: Option<Shortfall>,
     /// The version that its log was raised to; left out as long as the node that was asked does not
-    /// go by version 2, or if nobody answered.
+    /// go by version 2, or if the listed node did not answer.
     #[cfg(feature = "next")]
     #[serde(skip_serializing_if = "Option::is_none")]
     log_version: Option<u16>,

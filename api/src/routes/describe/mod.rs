@@ -90,7 +90,7 @@ macro_rules! problems {
 problems! {
     /// Of a route that takes one record.
     WriteProblems: 400 408 410 413 415 422 429 500 503 507;
-    /// Of a route that takes a stream of records; what is wrong with one of them stands in its
+    /// Of a route that takes a stream of records; the error of a single record is reported in its
     /// line.
     StreamProblems: 400 415 429 500 503 507;
     /// Of a route that gives a stream of records.
@@ -115,7 +115,7 @@ problems! {
     AdminProblems: 500 503;
 }
 
-/// Of who logs in, and has no key yet.
+/// Of a login, whose client has no key yet.
 pub(crate) struct LoginProblems;
 
 impl IntoResponses for LoginProblems {
@@ -151,7 +151,7 @@ fn problem(status: u16) -> Response {
         410 => "The record was erased.",
         413 => "The body is too large.",
         415 => "The body is of another media type.",
-        422 => "What the request says breaks a rule.",
+        422 => "The content of the request breaks a rule.",
         429 => "The client used more than it may. `Retry-After` says when to try again.",
         500 => "A fault of the node.",
         503 => {

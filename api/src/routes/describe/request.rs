@@ -352,8 +352,8 @@ pub(crate) struct PredicateEnvelope {
     /// Which predicate.
     #[schema(min_length = 1, max_length = 256)]
     predicate: String,
-    /// `one`: what an author says replaces what it said before. `many`: each value stands until it
-    /// is taken back.
+    /// `one`: an author's new value replaces its earlier one. `many`: each value stands until it is
+    /// taken back.
     #[schema(pattern = "^(one|many)$")]
     cardinality: String,
     /// What it means; left out if empty.
