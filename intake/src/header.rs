@@ -6,8 +6,8 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// How many notes of a table are told one by one, and how much of each.
-const NOTES_TOLD: u64 = 5;
+/// How many notes of a table are reported one by one, and how much of each.
+const NOTES_REPORTED: u64 = 5;
 const NOTE_CHARS_MAX: usize = 60;
 
 /// The number of a line, and its cells.
@@ -44,8 +44,8 @@ pub(crate) fn headed(
     };
     if titles > 0 {
         table.left_out.push(format!(
-            "line {place} names the columns, and what is above it is left out; --header corrects \
-             that"
+            "line {place} names the columns, and the lines above it are left out; --header \
+             corrects that"
         ));
     }
     Ok(table)
@@ -61,11 +61,11 @@ fn row(names: &[Arc<str>], (place, cells): CellLine) -> Row {
     Row::of_cells(place, names.iter().cloned().zip(cells).collect())
 }
 
-/// What stands for the note of that number, unless enough were told.
+/// What stands for the note of that number, unless enough were reported.
 fn note(place: u64, cells: &[Value], number: u64) -> Option<Row> {
     let first = cells.first().and_then(Value::as_str).unwrap_or_default();
     let first: String = first.chars().take(NOTE_CHARS_MAX).collect();
-    let told = match number.cmp(&(NOTES_TOLD + 1)) {
+    let message = match number.cmp(&(NOTES_REPORTED + 1)) {
         Ordering::Less => format!("line {place} is a note, and is left out: {first}"),
         Ordering::Equal => {
             format!("line {place} is a note, too; further ones are left out without a word")
@@ -73,13 +73,13 @@ fn note(place: u64, cells: &[Value], number: u64) -> Option<Row> {
         Ordering::Greater => return None,
     };
     Some(Row {
-        left_out: Some(told),
+        left_out: Some(message),
         ..Row::of_cells(place, Vec::new())
     })
 }
 
-/// Whether a line is a note below a table, like `Source: WHO, 2024`. A comma may cut a note in
-/// two; what fills more columns, and all of them, is a row.
+/// Whether a line is a note below a table, like `Source: WHO, 2024`. A comma may cut a note in two;
+/// a line that fills more columns, and all of them, is a row.
 fn is_note(cells: &[Value], columns: usize) -> bool {
     if columns > 2 && filled(cells) == columns {
         return false;

@@ -32,7 +32,7 @@ pub fn json_fault(text: &[u8], error: &serde_json::Error) -> String {
 
 #[test]
 fn text_that_resembles_json_is_refused_with_the_cause() {
-    for (text, told) in [
+    for (text, expected) in [
         (
             "{\"a\":NaN}",
             "JSON has no NaN or Infinity: leave out what has no value; at line 1 column 6",
@@ -55,6 +55,6 @@ fn text_that_resembles_json_is_refused_with_the_cause() {
         ("[1,]", "trailing comma at line 1 column 4"),
     ] {
         let error = serde_json::from_str::<serde_json::Value>(text).unwrap_err();
-        assert_eq!(json_fault(text.as_bytes(), &error), told);
+        assert_eq!(json_fault(text.as_bytes(), &error), expected);
     }
 }

@@ -20,7 +20,7 @@ pub struct Mapping {
     /// Of such a table: the column with the value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
-    /// Who says so.
+    /// The source of a row's claims.
     pub source: Template,
     /// When that was published.
     #[serde(default, skip_serializing_if = "Option::is_none")]

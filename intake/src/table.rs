@@ -200,7 +200,7 @@ impl Table {
     }
 }
 
-/// Whether nobody filled a cell in.
+/// Whether a cell was left empty.
 pub(crate) fn is_empty(cell: &Value) -> bool {
     match cell {
         Value::Null => true,

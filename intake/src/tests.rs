@@ -12,10 +12,10 @@ fn read(file: impl std::io::Read + 'static) -> Result<Table, TableError> {
 fn claims(file: &str, bytes: impl Into<Vec<u8>>) -> Vec<String> {
     let table = read(Cursor::new(bytes.into())).unwrap();
     let mapping = guess(&table, file);
-    told(&mapping, table)
+    claim_lines(&mapping, table)
 }
 
-/// What a table seems to mean if nobody corrects it.
+/// What a table seems to mean without corrections.
 fn guess(table: &Table, file: &str) -> Mapping {
     let mut mapping = Mapping::guess(table, file);
     mapping.name_columns(table);
@@ -23,7 +23,7 @@ fn guess(table: &Table, file: &str) -> Mapping {
     mapping
 }
 
-fn told(mapping: &Mapping, table: Table) -> Vec<String> {
+fn claim_lines(mapping: &Mapping, table: Table) -> Vec<String> {
     let rows = table.rows().map(|row| mapping.claims(&row.unwrap()));
     let text = |claim: &Value, name: &str| match claim[name].as_str() {
         Some(text) => text.to_owned(),
@@ -184,10 +184,10 @@ fn a_mapping_corrects_the_guess_and_is_kept_as_text() {
     );
     let ambiguous = "{Seen}: \"3/4/2026\", which may be 2026-04-03 or 2026-03-04";
     let unnamed = "drug://{Drug}: a cell that is filled in";
-    assert_eq!(told(&mapping, table()), [ambiguous, unnamed]);
+    assert_eq!(claim_lines(&mapping, table()), [ambiguous, unnamed]);
     mapping.date_order = Some(crate::DateOrder::Dmy);
     assert_eq!(
-        told(&mapping, table()),
+        claim_lines(&mapping, table()),
         [
             "drug://A kind \"x\" WHO 2026-04-03",
             "drug://A kind \"y\" WHO 2026-04-03",
@@ -474,7 +474,7 @@ fn no_row_is_taken_for_the_names_of_the_columns() {
         sheet: None,
     };
     let table = crate::read(&b"by:Ann\nname:age\na:1\nb:2\n"[..], &layout).unwrap();
-    assert_eq!(told(&guess(&table, "t"), table), both);
+    assert_eq!(claim_lines(&guess(&table, "t"), table), both);
 }
 
 #[test]
@@ -584,7 +584,7 @@ fn a_document_tells_which_of_its_parts_is_read() {
         };
         let table = crate::read(&file[..], &layout).map_err(|error| error.to_string())?;
         let left_out = table.left_out.concat();
-        Ok::<_, String>((told(&guess(&table, "t"), table).remove(0), left_out))
+        Ok::<_, String>((claim_lines(&guess(&table, "t"), table).remove(0), left_out))
     };
     let (first, left_out) = part(None).unwrap();
     assert_eq!(first, "t://Rex age 3 t");
@@ -635,7 +635,7 @@ fn a_format_is_not_mistaken_by_its_beginning() {
 }
 
 #[test]
-fn notes_between_the_rows_are_left_out_and_told() {
+fn notes_between_the_rows_are_left_out_and_reported() {
     let rows: String = (0..150).map(|row| format!("n{row},{row}\n")).collect();
     let file = format!(
         "name,age\nNote: in years\n{rows}{}",
@@ -675,7 +675,7 @@ fn names_of_columns_alone_are_told_from_an_empty_file() {
 fn the_column_of_the_subject_is_no_property_beside_one_of_the_same_name() {
     let table = read(Cursor::new("Name (en),Name (de)\nMunich,München\n")).unwrap();
     assert_eq!(
-        told(&guess(&table, "t"), table),
+        claim_lines(&guess(&table, "t"), table),
         ["t://Munich name \"München\" t"]
     );
 }

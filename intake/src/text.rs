@@ -8,8 +8,8 @@ const PART_BYTES: usize = 64 * 1024;
 
 /// Reads text with or without a byte order mark, in UTF-8, UTF-16 or Windows-1252, as UTF-8.
 ///
-/// What has no mark is UTF-8 until a byte says otherwise. If everything before that was ASCII, it
-/// is Windows-1252; else it is an error, and never a wrong letter.
+/// Text without a mark is UTF-8 until a byte says otherwise. If everything before that was ASCII,
+/// it is Windows-1252; else it is an error, and never a wrong letter.
 #[derive(Debug)]
 pub struct TextReader<R> {
     source: R,

@@ -20,7 +20,7 @@ pub(crate) struct CellStyle {
     /// Whether a comma parts the whole of a number from the rest, if that is known.
     pub(crate) decimal_comma: Option<bool>,
     pub(crate) order: Option<DateOrder>,
-    /// Whether what looks like a number may be a name, like the version 1.10.
+    /// Whether a text that looks like a number may be a name, like the version 1.10.
     pub(crate) is_name: bool,
 }
 
@@ -207,8 +207,8 @@ fn number(text: &str, style: CellStyle) -> Option<Number> {
         .filter(|_| whole.len() + rest.len() <= 15)
 }
 
-/// The text with ordinary digits, in groups that are parted as others are. What has groups of both
-/// kinds stays as it is.
+/// The text with ordinary digits, in groups that are parted as others are. A text with groups of
+/// both kinds stays as it is.
 fn plain(text: &str, style: CellStyle) -> Cow<'_, str> {
     let (comma, group) = style.marks();
     let has_blanks = text.contains(comma);

@@ -49,7 +49,7 @@ impl fmt::Debug for ClaimIndex {
 }
 
 impl ClaimIndex {
-    /// Begins an index in this folder; what is there is deleted. It starts threads, which end with
+    /// Begins an index in this folder; its contents are deleted. It starts threads, which end with
     /// it and have the priority of the caller's.
     ///
     /// # Errors
@@ -111,7 +111,7 @@ impl ClaimIndex {
         Ok(())
     }
 
-    /// Removes a record; what is added later stays. Its words may stay in a file.
+    /// Removes a record; a record that is added later stays. Its words may stay in a file.
     pub fn remove(&mut self, id: &RecordId) {
         self.writer
             .delete_term(Term::from_field_u64(self.fields.key, key(id)));

@@ -9,7 +9,7 @@ const DIGITS: u8 = 3;
 /// How many different reasons are kept; of more only their number.
 const REASONS_MAX: usize = 16;
 
-/// What takes longer than a quarter of an hour counts as that, in microseconds.
+/// The highest latency, in microseconds: a slower request counts as a quarter of an hour.
 const LATENCY_US_MAX: u64 = 900_000_000;
 
 /// An empty histogram of microseconds.

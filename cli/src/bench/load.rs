@@ -195,10 +195,10 @@ impl LoadRun<'_> {
         let core = core_time();
         let begun = clock.monotonic();
         begin.send(begun).or(Err(CommandFailure::Failed(
-            "nobody says what is due".to_owned(),
+            "the thread that schedules requests has ended".to_owned(),
         )))?;
         let due_after = |number| self.due_after(number);
-        let heard = join_all(
+        let received = join_all(
             listeners
                 .into_iter()
                 .map(|feed| subscribers.hear(feed, clock, begun, due_after)),
@@ -215,7 +215,7 @@ impl LoadRun<'_> {
             subscribers.settled().await;
             (took, share)
         };
-        match select(pin!(sent), pin!(heard)).await {
+        match select(pin!(sent), pin!(received)).await {
             Either::Left((done, _)) => Ok(done),
             Either::Right((_, sent)) => Ok(sent.await),
         }

@@ -30,7 +30,7 @@ use std::time::Duration;
 use subscribers::{BenchSubscribers, WrittenRecords};
 use url::Url;
 
-/// What is told of it in full.
+/// The command's long help.
 pub(super) const HELP: &str = "\
 Sends requests at a steady rate, and shows how long answers take; or finds the highest rate that \
                                holds

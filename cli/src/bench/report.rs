@@ -123,7 +123,7 @@ impl RateReport {
                 latency_ms: LatencyFigures::of(&counted.latency_us),
                 latency_us: counted.latency_us,
             });
-        let heard = subscribers.heard();
+        let latencies = subscribers.latencies();
         Self {
             rate,
             seconds,
@@ -133,8 +133,8 @@ impl RateReport {
             feed: (subscribers.count > 0).then(|| SubscriberFigures {
                 subscribers: subscribers.count,
                 expected: subscribers.expected(),
-                heard: heard.len(),
-                latency_ms: LatencyFigures::of(&heard),
+                heard: latencies.len(),
+                latency_ms: LatencyFigures::of(&latencies),
             }),
             failures: ran.counts.reasons,
         }

@@ -32,17 +32,17 @@ pub(super) struct BenchSubscribers {
     pub(super) count: usize,
     /// What is written, ascending.
     written: WrittenRecords,
-    heard: Mutex<Option<Histogram<u64>>>,
+    latencies: Mutex<Option<Histogram<u64>>>,
 }
 
 impl BenchSubscribers {
-    /// So many who are to hear of these records.
+    /// `count` subscribers that are to receive these records.
     pub(super) fn of(count: usize, mut written: WrittenRecords) -> Self {
         written.sort_unstable();
         Self {
             count,
             written,
-            heard: Mutex::default(),
+            latencies: Mutex::default(),
         }
     }
 
@@ -53,7 +53,7 @@ impl BenchSubscribers {
 
     /// From when a record was due to be sent until a subscriber had it, in microseconds, of all
     /// that was heard.
-    pub(super) fn heard(&self) -> Histogram<u64> {
+    pub(super) fn latencies(&self) -> Histogram<u64> {
         self.lock().clone().unwrap_or_else(histogram)
     }
 
@@ -91,8 +91,8 @@ impl BenchSubscribers {
                 };
                 if !std::mem::replace(had, true) {
                     let late = now.saturating_sub(begun + due_after(number)).as_micros();
-                    let mut heard = self.lock();
-                    heard
+                    let mut latencies = self.lock();
+                    latencies
                         .get_or_insert_with(histogram)
                         .saturating_record(u64::try_from(late).unwrap_or(u64::MAX));
                 }
@@ -119,7 +119,9 @@ impl BenchSubscribers {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Histogram<u64>>> {
-        self.heard.lock().unwrap_or_else(PoisonError::into_inner)
+        self.latencies
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -128,9 +130,8 @@ pub(super) async fn listen(
     node: &str,
     authorization: Option<&str>,
 ) -> Result<Incoming, CommandFailure> {
-    let failed = |why: String| {
-        CommandFailure::Failed(format!("nobody can follow the feed of {node}: {why}"))
-    };
+    let failed =
+        |why: String| CommandFailure::Failed(format!("cannot follow the feed of {node}: {why}"));
     let path = format!(
         "/v1/feed?format=ndjson&from=now&prefix={}",
         SCHEME.replace(':', "%3A").replace('/', "%2F")

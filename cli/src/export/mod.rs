@@ -92,7 +92,7 @@ fn to_file(
 }
 
 /// Said when the node did not come to the end.
-const BROKEN_OFF: &str = "the export broke off; what was written is not whole. If records are \
+const BROKEN_OFF: &str = "the export broke off; the output is not whole. If records are \
                           damaged on the node's disk (its log and `stemedb verify` say so), \
                           --skip-damaged exports the others";
 
@@ -117,7 +117,7 @@ fn copy(mut envelopes: impl Read, out: &mut dyn Write) -> Result<u64, CommandFai
         return Ok(records);
     }
     Err(CommandFailure::Failed(
-        "the export broke off in the middle of a record; what was written is not whole".to_owned(),
+        "the export broke off in the middle of a record; the output is not whole".to_owned(),
     ))
 }
 

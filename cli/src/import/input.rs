@@ -25,7 +25,7 @@ pub const LINE_BYTES_MAX: usize = 2400 * 1024;
 const PART_BYTES: usize = 64 * 1024;
 /// and how often ahead of the import.
 const PARTS_MAX: usize = 4;
-/// How often somebody who waits for input looks whether to stop.
+/// How often a reader that waits for input checks whether to stop.
 const LOOK: Duration = Duration::from_millis(100);
 
 /// An open input.
@@ -239,7 +239,8 @@ fn content(text: &[u8], from: usize) -> &[u8] {
 /// Whether a line is meant as a claim, or was written by `feed` or `export`.
 fn is_claim(line: &[u8], is_mapped: bool) -> bool {
     let Ok(Value::Object(fields)) = serde_json::from_slice(line) else {
-        // A broken claim is told what is wrong with it. A document goes on behind its first line.
+        // A broken claim counts as one, so that its fault is reported. A document goes on behind
+        // its first line.
         let is_meant = line.ends_with(b"}") && line.len() < LINE_BYTES_MAX || names_predicate(line);
         return !is_mapped && line.starts_with(b"{") && is_meant;
     };
@@ -364,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn gzip_is_told_by_content() {
+    fn gzip_is_detected_by_content() {
         let text = b"a\r\n\n  \nb";
         let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
         gzip.write_all(text).unwrap();

@@ -5,6 +5,7 @@
 //! already are sent as they stand.
 
 pub mod claim;
+mod counts;
 pub mod input;
 mod journal;
 pub mod ledger;
@@ -22,7 +23,6 @@ pub mod sources;
 mod stated;
 mod stated_questions;
 mod table;
-mod tally;
 mod undo;
 
 use super::client::NodeClient;
@@ -32,6 +32,7 @@ use super::keys::KeyFolder;
 use super::schemes::SchemeChoice;
 use super::stop::StopRequest;
 use super::text::grouped;
+use counts::{RefusalKinds, SourceCounts};
 use input::ImportInput;
 use journal::ImportJournal;
 use ledger::ImportLedger;
@@ -49,7 +50,6 @@ use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub use table::TableOptions;
-use tally::{RefusalKinds, SourceTally};
 pub use undo::ImportsCommand;
 
 /// A batch is sent once it has this many lines.
@@ -111,7 +111,7 @@ impl ImportCommand {
     ) -> Result<ImportSummary, CommandFailure> {
         let stop = Arc::new(StopRequest::default());
         let mut found = ImportFiles::of(&self.file, &stop)?;
-        // Tables that nobody explained are only shown, which takes neither a node nor keys.
+        // Tables without a given mapping are only shown, which takes neither a node nor keys.
         let mut files = found.files.iter();
         while let Some(file) = files.next() {
             if let Some(input) = self.open(file, found.stream.take(), json, console)? {
@@ -160,7 +160,7 @@ impl ImportCommand {
             sources: sources.unwrap_or_default(),
             keys: KeyFolder::new(keys, self.dry_run).of_sources(resumed.unwrap_or(now)),
             sources_met: BTreeMap::new(),
-            tally: SourceTally::default(),
+            source_counts: SourceCounts::default(),
             without_value: 0,
             unread: BTreeSet::new(),
             ledger,

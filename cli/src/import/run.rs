@@ -1,12 +1,12 @@
 //! An import under way: one thread reads lines, and others sign and send them in batches.
 
+use super::counts::RefusalKinds;
 use super::input::{self, ImportInput, InputLine};
 use super::progress::ImportProgress;
 use super::report::RefusedLine;
 use super::send::{BatchSender, SendItem, refused};
 use super::settle::FileSettler;
 use super::sign::{LineSigner, UnsentReason};
-use super::tally::RefusalKinds;
 use super::{BATCH_LINES_MAX, lock};
 use crate::console::CommandConsole;
 use crate::failure::CommandFailure;
@@ -179,8 +179,8 @@ impl ImportRun<'_, '_> {
                 unread.join(", ")
             )
         });
-        let sources = self.signer.tally.table(self.console);
-        let misspelt = self.signer.tally.misspelt(&self.signer.sources);
+        let sources = self.signer.source_counts.table(self.console);
+        let misspelt = self.signer.source_counts.misspelt(&self.signer.sources);
         for note in self
             .kinds
             .rest()
@@ -208,11 +208,11 @@ impl ImportRun<'_, '_> {
         progress.aside(|| {
             for refused in refused {
                 if *json {
-                    let mut told = refused.json();
-                    if let (Some(file), Some(fields)) = (file.as_deref(), told.as_object_mut()) {
+                    let mut output = refused.json();
+                    if let (Some(file), Some(fields)) = (file.as_deref(), output.as_object_mut()) {
                         fields.insert("file".to_owned(), file.into());
                     }
-                    console.line(told)?;
+                    console.line(output)?;
                 } else if kinds.is_printed(&refused) {
                     let file = file
                         .as_ref()

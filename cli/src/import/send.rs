@@ -313,7 +313,7 @@ fn read_outcome(line: &[u8]) -> LineOutcome {
 
 #[test]
 fn an_answer_is_told_apart() {
-    let told = |line: &str| match read_outcome(line.as_bytes()) {
+    let describe = |line: &str| match read_outcome(line.as_bytes()) {
         LineOutcome::Created => "created".to_owned(),
         LineOutcome::Exists => "exists".to_owned(),
         LineOutcome::Refused {
@@ -351,6 +351,6 @@ fn an_answer_is_told_apart() {
         ),
         ("half a li", "again: the node's answer is not understood"),
     ] {
-        assert_eq!(told(line), expected, "{line}");
+        assert_eq!(describe(line), expected, "{line}");
     }
 }

@@ -33,7 +33,7 @@ pub(super) struct FileSettler<'a> {
     pub sender: &'a BatchSender<'a>,
     pub ledger: &'a mut ImportLedger,
     pub keys: BTreeMap<AgentId, Arc<NamedKey>>,
-    /// Whether what the sources said stays beside the file.
+    /// Whether the sources' earlier claims stay beside the file.
     pub add: bool,
     pub now: Timestamp,
 }
@@ -101,7 +101,7 @@ impl FileSettler<'_> {
             .map(|claim| claim.value.as_str())
             .collect();
         let mut report = self.report();
-        // What only gets another date, class or confidence is still said.
+        // A value that only gets another date, class or confidence does not count as replaced.
         let replaced = replaced.into_iter();
         for claim in replaced.filter(|claim| !by.contains(&claim.value.as_str())) {
             report.replace(ReplacedClaim {
@@ -159,8 +159,8 @@ impl FileSettler<'_> {
         Ok(())
     }
 
-    /// The claims of the file that their own source took back: the file says them again. What a
-    /// curator took back stays so.
+    /// The claims of the file that their own source took back: the file says them again. A claim
+    /// that a curator retracted stays retracted.
     fn taken_back_by_source(
         &self,
         question: &OpenQuestion,
@@ -268,7 +268,7 @@ impl FileSettler<'_> {
             .take_refused();
         match refusals.first() {
             Some(refused) => Err(CommandFailure::Refused(format!(
-                "what the file replaces could not be taken back: {}",
+                "the claims that the file replaces could not be taken back: {}",
                 refused.text()
             ))),
             None => Ok(()),

@@ -2,11 +2,11 @@
 //! open.
 
 use super::claim::{self, ImportLine};
+use super::counts::SourceCounts;
 use super::ledger::ImportLedger;
 use super::send::{ImportedClaim, SendPayload};
 use super::sources::KnownSources;
 use super::stated::{Saying, SourceQuestion, StatedClaim};
-use super::tally::SourceTally;
 use crate::failure::CommandFailure;
 use crate::keys::{KeyFolder, NamedKey};
 use crate::schemes::SchemeChoice;
@@ -37,7 +37,7 @@ pub(super) struct LineSigner {
     /// Names of fields that say nothing to the database, as far as they were met.
     pub(super) unread: BTreeSet<String>,
     /// Whose claims the file has.
-    pub(super) tally: SourceTally,
+    pub(super) source_counts: SourceCounts,
     /// What the claims of each agent rest on, by the class of that source.
     pub(super) sources_met: BTreeMap<(AgentId, SourceClass), Option<RecordId>>,
 }
@@ -89,7 +89,8 @@ impl LineSigner {
         let class = listed_class.map_or(class, |listed| listed.min(class));
         let (rests_on, source) = self.source_of(&key, class).map_err(UnsentReason::Refused)?;
         assertion.source_hash = assertion.source_hash.or(rests_on);
-        self.tally.count(agent, &key.name, assertion.source_class);
+        self.source_counts
+            .count(agent, &key.name, assertion.source_class);
         let saying = saying(&assertion, date.is_some());
         let is_resumed = self.resumed.is_some() && key.source_since == self.resumed;
         let is_new = is_resumed || self.keys.is_new(agent);

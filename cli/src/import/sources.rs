@@ -17,7 +17,7 @@ use std::path::Path;
 /// What stands in for what a line leaves out.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct LineDefaults {
-    /// What the source rests on; if nobody says so, that goes by the scheme of a subject.
+    /// What the source rests on; if it is not given, the scheme of the subject decides.
     pub source_class: Option<SourceClass>,
     /// How sure it is.
     pub confidence: Confidence,

@@ -199,7 +199,7 @@ impl StatedAnswer {
             .claims
             .iter()
             .filter_map(|claim| Some((claim, *times.get(&claim.date)?)));
-        // What a curator took back or superseded is not said again with the others.
+        // A claim that a curator retracted or superseded is not repeated with the others.
         let is_overruled = |claim: &StatedClaim| match states.get(&claim.id) {
             Some(ClaimState::Retracted(_)) => !retracted.contains(&claim.id),
             Some(ClaimState::Excluded) => true,

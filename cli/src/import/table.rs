@@ -108,7 +108,7 @@ fn pair(text: &str) -> Result<(String, String), String> {
 }
 
 impl TableOptions {
-    /// The claims of an input, if it is to be imported. A table that nobody explained is shown,
+    /// The claims of an input, if it is to be imported. A table without a given mapping is shown,
     /// with what would become of it, and nothing comes back.
     ///
     /// # Errors
@@ -128,8 +128,8 @@ impl TableOptions {
         if input.is_empty().map_err(unreadable)? {
             return Ok(Some(input));
         }
-        if !input.is_table(self.is_told()).map_err(unreadable)? {
-            if self.is_told() {
+        if !input.is_table(self.is_mapped()).map_err(unreadable)? {
+            if self.is_mapped() {
                 let what =
                     format!("{file} has claims already: they need no --subject or --mapping");
                 return Err(CommandFailure::Usage(what));
@@ -171,9 +171,9 @@ impl TableOptions {
                 |error| CommandFailure::of(format!("cannot write {}", path.display()), &error);
             written.map_err(failed)?;
         }
-        // What this table shows of its numbers and days is not kept: the next one may differ.
+        // This table's number and date formats are not saved: the next table may differ.
         mapping.read_conventions(&table);
-        if !self.yes && !self.is_told() && !table.has_claims() {
+        if !self.yes && !self.is_mapped() && !table.has_claims() {
             if !json {
                 console.line(console.paint(TextTone::Strong, &harmless(&file.to_string())))?;
             }
@@ -192,8 +192,8 @@ impl TableOptions {
         Ok(Some(ImportInput::of_claims(Box::new(claims), progress)))
     }
 
-    /// Whether somebody said what the table means.
-    fn is_told(&self) -> bool {
+    /// Whether the user said what the table means.
+    fn is_mapped(&self) -> bool {
         self.subject.is_some() || self.predicate.is_some() || self.mapping.is_some()
     }
 

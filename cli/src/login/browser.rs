@@ -20,7 +20,7 @@ use std::time::Duration;
 use url::Url;
 
 /// How long a person may take.
-const PATIENCE: Duration = Duration::from_secs(300);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a browser may take to send one request.
 const REQUEST_WITHIN: Duration = Duration::from_secs(5);
 /// The longest first line of a request, in bytes.
@@ -57,7 +57,7 @@ pub(super) struct BrowserLogin<'a> {
     /// Those of the cluster, if the system does not trust the issuer.
     authorities: Option<&'a Path>,
     scope: String,
-    /// What ties the answers to this login: nobody else knows them.
+    /// What ties the answers to this login: no other party knows these values.
     state: String,
     nonce: String,
     verifier: String,
@@ -132,22 +132,22 @@ impl<'a> BrowserLogin<'a> {
         console.line(console.paint(TextTone::Dim, what))?;
         console.line(&address)?;
         console.out.flush()?;
-        let (tell, told) = mpsc::channel();
+        let (sender, receiver) = mpsc::channel();
         let state = self.state.clone();
-        // It ends with the process, if nobody comes.
+        // It ends with the process, if no browser connects.
         let waits = std::thread::Builder::new().name("browser".to_owned());
         let answered = waits.spawn(move || {
             let browsers = listener.incoming().flatten();
             let brought = browsers.filter_map(|browser| answer(browser, &state).ok().flatten());
             for brought in brought {
-                if tell.send(brought).is_err() {
+                if sender.send(brought).is_err() {
                     return;
                 }
             }
         });
         answered.map_err(failed)?;
-        let brought = told.recv_timeout(PATIENCE).map_err(|_timeout| {
-            CommandFailure::Failed("nobody logged in for five minutes".to_owned())
+        let brought = receiver.recv_timeout(LOGIN_TIMEOUT).map_err(|_timeout| {
+            CommandFailure::Failed("the login was not completed within five minutes".to_owned())
         })?;
         let Some(code) = brought.get("code") else {
             let why = brought.get("error_description").or(brought.get("error"));
@@ -242,7 +242,7 @@ fn answer(browser: TcpStream, state: &str) -> std::io::Result<Option<BroughtBack
     Ok(Some(brought).filter(|_| is_ours))
 }
 
-/// Whether a browser was asked to open an address. Where there is none, nobody hears of it.
+/// Whether a browser was asked to open an address. A missing browser is not reported as an error.
 fn open(address: &str) -> bool {
     let program = if cfg!(target_os = "macos") {
         "open"
@@ -255,7 +255,7 @@ fn open(address: &str) -> bool {
     command.spawn().is_ok()
 }
 
-/// 64 characters that nobody can guess.
+/// 64 unguessable characters.
 fn random() -> Result<String, CommandFailure> {
     let mut bytes = [0; 32];
     getrandom::fill(&mut bytes)

@@ -59,7 +59,7 @@ impl LoginCommand {
     /// # Errors
     ///
     /// [`CommandFailure::Refused`] if the cluster has no issuer, or grants the person nothing;
-    /// [`CommandFailure::Failed`] if nobody logs in.
+    /// [`CommandFailure::Failed`] if the login times out.
     pub fn run(
         &self,
         place: LoginPlace<'_>,
@@ -127,12 +127,12 @@ impl LoginPlace<'_> {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if nobody is logged in; [`CommandFailure::Failed`] if the node
-    /// does not answer: then the key is kept.
+    /// [`CommandFailure::Refused`] if no login key is stored; [`CommandFailure::Failed`] if the
+    /// node does not answer: then the key is kept.
     pub fn log_out(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         let Some(key) = kept(self.keys, self.client.url()) else {
             return Err(CommandFailure::Refused(
-                "nobody is logged in here".to_owned(),
+                "you are not logged in here".to_owned(),
             ));
         };
         let client = self.client.clone().with_key(Some(key));

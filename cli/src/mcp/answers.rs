@@ -31,7 +31,7 @@ pub(super) fn bounded(mut text: String) -> String {
 pub(super) fn held(printed: &str, names: &BTreeMap<String, String>) -> String {
     let reply = AgentReply::read(printed, names);
     let text = match reply.answers() {
-        [] => "Nobody claims anything on that.".to_owned(),
+        [] => "There are no claims on that.".to_owned(),
         [answer] => fitted(|value_bytes_max| reply.one(answer, value_bytes_max)),
         answers => page(answers.iter().map(|answer| reply.brief(answer)).collect()),
     };
@@ -80,7 +80,7 @@ pub(super) fn history(printed: &str, names: &BTreeMap<String, String>) -> String
         }));
     }
     if claims.is_empty() {
-        return "Nobody ever claimed anything on that.".to_owned();
+        return "There were never any claims on that.".to_owned();
     }
     claims.sort_by_key(|(claim, _)| Reverse(claim.get("timestamp").and_then(Value::as_u64)));
     reply.with_warnings(fitted(|value_bytes_max| {
@@ -216,10 +216,11 @@ impl<'a> AgentReply<'a> {
         let cursor = meta.get("cursor").and_then(Value::as_str);
         let more =
             cursor.map(|cursor| format!("There is more: ask again with the cursor {cursor}"));
-        let told = |name: &str, what: &str| (!list(meta, name).is_empty()).then(|| what.to_owned());
-        let damaged = told("damaged", "Some is left out, since it is damaged.");
-        let abridged = told("abridged", "Only the newest claims are looked at.");
-        let cut = told("more_claims", "Only the strongest claims are listed.");
+        let warning =
+            |name: &str, what: &str| (!list(meta, name).is_empty()).then(|| what.to_owned());
+        let damaged = warning("damaged", "Some is left out, since it is damaged.");
+        let abridged = warning("abridged", "Only the newest claims are looked at.");
+        let cut = warning("more_claims", "Only the strongest claims are listed.");
         let lines = [Some(answer), more, damaged, abridged, cut]
             .into_iter()
             .flatten();
@@ -277,7 +278,7 @@ There is more: ask again with the cursor x"#
         assert!(both.contains("; 1 overruled\n"), "{both}");
         assert_eq!(
             held(r#"{"result":{"answers":[]}}"#, &names()),
-            "Nobody claims anything on that."
+            "There are no claims on that."
         );
     }
 

@@ -43,8 +43,8 @@ const INSTRUCTIONS: &str = "A memory that many agents share. Each says what it h
                             nothing is overwritten, and contradictions stay visible. Subjects \
                             look like `project://apollo` or `person://ada`, properties like \
                             `deadline`: look at `words` before you make up new ones. Ask before \
-                            you rely on something, and remember what you learn. What you say \
-                            again replaces what you said before; what others say stays.";
+                            you rely on something, and remember what you learn. Your new claim \
+                            replaces your earlier one; the claims of others stay.";
 
 /// Serves agents.
 #[derive(Clone, Debug, clap::Args)]

@@ -128,7 +128,7 @@ pub(super) const TOOLS: [AgentTool; 7] = [
     },
     AgentTool {
         name: "forget",
-        about: "Takes back what you said of a property. What others say stays.",
+        about: "Takes back what you said of a property. The claims of others stay.",
         fields: &[
             SUBJECT,
             PROPERTY,
@@ -217,7 +217,7 @@ impl AgentTool {
         if let Some(value) = given.get("value") {
             typed.push(format!("--type={}", type_of(value)?));
         }
-        // What follows is no flag, whatever it begins with.
+        // The remaining arguments are not flags, even if they begin with a dash.
         typed.push("--".to_owned());
         typed.extend(self.words.iter().filter_map(|name| text(name)));
         Ok(typed)
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_call_is_told_what_is_wrong() {
+    fn a_wrong_call_is_refused_with_the_cause() {
         let missing = typed("ask", json!({}));
         assert_eq!(
             missing.unwrap_err(),

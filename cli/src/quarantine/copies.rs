@@ -161,10 +161,10 @@ mod tests {
         assert!(are_alike(REPORT, &REPORT.to_uppercase()));
         assert!(are_alike(REPORT, &format!("{REPORT}!! Read more")));
         assert!(are_alike(REPORT, &REPORT.replace("Tuesday", "Monday")));
-        let told_otherwise = "Lorries of more than twelve tons may not cross the new bridge, the \
-                              committee said after it had met, as the northern pier must be \
-                              repaired first";
-        assert!(!are_alike(REPORT, told_otherwise));
+        let reworded = "Lorries of more than twelve tons may not cross the new bridge, the \
+                        committee said after it had met, as the northern pier must be \
+                        repaired first";
+        assert!(!are_alike(REPORT, reworded));
     }
 
     #[test]

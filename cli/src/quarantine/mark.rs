@@ -62,7 +62,7 @@ impl Curator<'_> {
         for attempt in 0..LOOKS {
             let answer = self.post(&line)?.taken()?;
             let counts = answer.pointer("/effect/counts").and_then(Value::as_bool);
-            // An owner may not have the claim yet, or nobody has it any more.
+            // An owner may not have the claim yet, or the claim may be gone from all nodes.
             let claim = format!("/v1/records/{}", mark.claim);
             let is_gone = || Ok::<_, CommandFailure>(self.client.get(&claim, &[])?.status == 410);
             if counts != Some(false) || is_gone()? {

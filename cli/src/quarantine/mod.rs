@@ -168,7 +168,7 @@ fn release(claim: &ReviewedClaim<'_>) -> Result<(), CommandFailure> {
     }
     if let Some(by) = others.first() {
         return Err(CommandFailure::Refused(format!(
-            "{id} was taken back by {by}: who signed that can retract it"
+            "{id} was taken back by {by}: the signer of that record can retract it"
         )));
     }
     if marks.is_empty() {

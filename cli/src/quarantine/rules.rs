@@ -133,7 +133,8 @@ impl FedClaim {
         let list = |name: &str| answer.get(name).and_then(Value::as_array);
         let beside = list("beside").into_iter().flatten();
         let winner = answer.get("winner").filter(|winner| !winner.is_null());
-        // Where others stand beside the winner, the predicate has many values: nobody contradicts.
+        // Where others stand beside the winner, the predicate has many values: the claims do not
+        // conflict.
         let by = winner.map(agents).unwrap_or_default();
         if beside.clone().any(|other| agents(other).is_disjoint(&by)) {
             return false;
@@ -179,7 +180,7 @@ impl ContentRules {
         } else {
             None
         };
-        // Who names a source can be asked for it, and those who rest on one count as one.
+        // A named source can be checked, and claims that rest on the same source count as one.
         if claim.has_source {
             return odd;
         }
@@ -233,7 +234,7 @@ impl ContentRules {
     }
 }
 
-/// Whether a text is what a program writes where it has no value, or a template nobody filled in.
+/// Whether a text is what a program writes where it has no value, or an unfilled template.
 fn is_empty(text: &str) -> bool {
     let text = text.trim().to_lowercase();
     let is_template = text.starts_with("{{") && text.ends_with("}}");
@@ -305,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_that_is_told_before_its_original_is_still_the_copy() {
+    fn a_copy_that_arrives_before_its_original_is_still_the_copy() {
         let mut rules = ContentRules::default();
         let copy = claim(2, "bob", REPORT);
         assert_eq!(rules.judge(&copy), None);

@@ -140,7 +140,7 @@ fn stands_alone(client: &NodeClient, claim: &FedClaim) -> Result<bool, CommandFa
         ("as_of", claim.received_at.to_string()),
     ];
     let reply = client.get("/v1/query", &asked)?;
-    // Of a question that cannot be answered nobody knows.
+    // If the query fails, the claim is not known to stand alone.
     Ok(reply.is_success() && claim.stands_alone(&whole(client, ("/v1/query", &asked), reply)?))
 }
 

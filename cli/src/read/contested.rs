@@ -87,7 +87,7 @@ impl ContestedQuestion {
         let conflict = conflict(&answer)?;
         let score = conflict.score.unwrap_or(0.0);
         let spread = spread(conflict);
-        // What disagrees a little is less contested than what disagrees by a lot.
+        // A question is more contested the further its values lie apart.
         let weight = Reverse((score * spread * 1e9) as u64);
         Some(Self {
             score,

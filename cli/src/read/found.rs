@@ -148,7 +148,7 @@ impl SearchCommand {
         }
         let SearchReply { result, meta } = understood(answer)?;
         if result.hits.is_empty() {
-            console.line("Nobody claims anything like that.")?;
+            console.line("There are no claims like that.")?;
         } else {
             let names = KeyFolder::new(keys, true).names();
             let mut show = ShowOptions::new(console, names);
@@ -163,7 +163,8 @@ impl SearchCommand {
     }
 }
 
-/// A row a question, with the value that won. What was found stands beside it if that is another.
+/// A row a question, with the value that won. The matching claim stands beside it if that is
+/// another one.
 fn show_hits(hits: &[HitReply], show: &mut ShowOptions<'_, '_>) -> std::io::Result<()> {
     let header = ["Subject", "Predicate", "Value", "Who", "When", "Found"];
     let mut table = show.console.table(&header);

@@ -260,8 +260,8 @@ impl LayeredCommand {
     }
 }
 
-/// Has a node answer. What a load balancer would take for too long an address goes as a body, which
-/// all lenses take at one path.
+/// Has a node answer. A query whose address would be too long for a load balancer goes as a body,
+/// which all lenses take at one path.
 fn reply(
     client: &NodeClient,
     path: &str,

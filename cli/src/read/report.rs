@@ -98,7 +98,7 @@ impl ReportCommand {
             parameters.push(("cursor", next));
         }
         if sections.is_empty() {
-            let what = format!("nobody claims anything on {}", self.subject);
+            let what = format!("there are no claims on {}", self.subject);
             return Err(CommandFailure::Refused(what));
         }
         let is_html = |path: &PathBuf| {

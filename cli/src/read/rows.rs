@@ -177,11 +177,11 @@ fn moment(time: Timestamp) -> Option<String> {
 /// What the rows of a page do not show.
 fn missing(meta: &AnswerMeta) -> impl Iterator<Item = String> {
     let old = (meta.freshness_ms.is_none()).then(|| "the rows may be old".to_owned());
-    let told = |count: usize, what: &str| (count > 0).then(|| format!("{count} {what}"));
+    let warning = |count: usize, what: &str| (count > 0).then(|| format!("{count} {what}"));
     let damaged = "questions are left out, since claims on them are damaged: see --json";
     let abridged = "questions are answered from their newest claims: see --json";
-    let damaged = told(meta.damaged.len(), damaged);
-    let abridged = told(meta.abridged.len(), abridged);
+    let damaged = warning(meta.damaged.len(), damaged);
+    let abridged = warning(meta.abridged.len(), abridged);
     let more = meta.more_claims.iter().map(|more| more.text());
     [old, damaged, abridged].into_iter().flatten().chain(more)
 }

@@ -110,7 +110,7 @@ impl ReadableAnswer for ConstraintsReply {
         }
         if result.must_use.iter().any(|binding| binding.is_conflicting) {
             let warning = "! is both required and forbidden. Nothing is decided between the two: \
-                           ask whoever states them.";
+                           ask their authors.";
             let warning = show.console.paint(TextTone::Bad, warning);
             show.console.line(warning)?;
         }

@@ -21,7 +21,7 @@ pub(super) struct AnswerMeta {
     #[serde(default)]
     pub(super) as_of: String,
     pub(super) cursor: Option<String>,
-    /// How old what was read may be; none if nobody knows.
+    /// How old the data may be; none if its age is unknown.
     pub(super) freshness_ms: Option<u64>,
     #[serde(default)]
     pub(super) damaged: Vec<UnansweredReply>,

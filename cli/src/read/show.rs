@@ -64,7 +64,7 @@ impl ReadableAnswer for QueryReply {
         show.agents.clone_from(&meta.agents);
         show.age(meta)?;
         if result.answers.is_empty() && meta.damaged.is_empty() && meta.cursor.is_none() {
-            return show.console.line("Nobody claims anything on that.");
+            return show.console.line("There are no claims on that.");
         }
         for (position, answer) in result.answers.iter().enumerate() {
             if position > 0 {
@@ -99,7 +99,7 @@ impl<'a, 'c> ShowOptions<'a, 'c> {
 }
 
 impl ShowOptions<'_, '_> {
-    /// A warning if nobody knows how old the answer is.
+    /// A warning if the age of the answer is unknown.
     pub(super) fn age(&mut self, meta: &AnswerMeta) -> io::Result<()> {
         if meta.freshness_ms.is_some() {
             return Ok(());

@@ -99,7 +99,7 @@ fn a_decision_shows_who_won_and_why() {
 }
 
 #[test]
-fn trust_votes_and_tiers_that_are_not_granted_are_told() {
+fn trust_votes_and_tiers_that_are_not_granted_are_reported() {
     let votes = concat!(
         r#","weight":3.5,"votes":{"weight":-1.5,"voters":3},"trust":0.9,"source_class":"expert","#,
         r#""effective_tier":"anecdotal""#,
@@ -252,7 +252,7 @@ fn an_empty_answer_says_that_there_are_no_claims() {
         r#"{"result":{"answers":[]},"meta":{"lens":"authority","as_of":"1.0","freshness_ms":2100,"#,
         r#""cursor":null}}"#,
     );
-    assert_eq!(shown(empty, true), "Nobody claims anything on that.\n");
+    assert_eq!(shown(empty, true), "There are no claims on that.\n");
 }
 
 #[test]

@@ -32,10 +32,10 @@ pub enum ImportLine {
     Unsigned(Box<UnsignedClaim>),
 }
 
-/// A claim as its line gives it; what is missing comes from its source.
+/// A claim as its line gives it; missing fields come from its source.
 #[derive(Debug)]
 pub struct UnsignedClaim {
-    /// Who says so: names the signing key.
+    /// The name of the source, which selects the signing key.
     pub source: String,
     /// When, if the line says.
     pub timestamp: Option<Timestamp>,
@@ -58,8 +58,8 @@ pub struct UnsignedClaim {
 }
 
 impl UnsignedClaim {
-    /// Whether its value is an empty text, as tables have it where nobody knows the answer. It
-    /// would win as any other value.
+    /// Whether its value is an empty text, as tables have it where the answer is unknown. It would
+    /// win as any other value.
     pub fn has_no_value(&self) -> bool {
         matches!(&self.object, Object::Text(text) if text.as_str().trim().is_empty())
     }
@@ -105,7 +105,7 @@ impl UnsignedClaim {
 /// [`InputRefusal`] with the field and what would be accepted.
 pub fn parse(line: &[u8]) -> Result<ImportLine, InputRefusal> {
     let malformed = |error: serde_json::Error| {
-        // The line is the import's: what the library counts is always its first.
+        // The import numbers the lines: the JSON parser always reports line 1.
         let why = json_fault(line, &error).replace("at line 1 column ", "at column ");
         let expected = format!("one JSON object a line: {why}");
         InputRefusal::new(RefusalCode::MalformedJson, "body", expected)
@@ -204,7 +204,7 @@ fn unsigned(mut fields: JsonFields<'_>) -> Result<UnsignedClaim, InputRefusal> {
     })
 }
 
-/// When a claim was published; an empty text says that nobody knows.
+/// When a claim was published; an empty text means that the date is unknown.
 fn published(raw: &RawValue) -> Result<Option<Timestamp>, InputRefusal> {
     let wrong = |expected| InputRefusal::new(RefusalCode::OutOfRange, "published", expected);
     match text("published", raw)?.as_str() {
@@ -326,7 +326,7 @@ fn text(field: &str, raw: &RawValue) -> Result<String, InputRefusal> {
 fn source(raw: &RawValue) -> Result<String, InputRefusal> {
     let name = string("source", raw)?;
     if name.trim().is_empty() {
-        let expected = "the name of whoever says so";
+        let expected = "the name of the claim's source";
         return Err(InputRefusal::new(RefusalCode::Empty, "source", expected));
     }
     Ok(name)

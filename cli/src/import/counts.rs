@@ -21,7 +21,7 @@ const KINDS_MAX: usize = 1000;
 
 /// The claims of each source.
 #[derive(Debug, Default)]
-pub(super) struct SourceTally(BTreeMap<AgentId, SourceClaims>);
+pub(super) struct SourceCounts(BTreeMap<AgentId, SourceClaims>);
 
 #[derive(Debug)]
 struct SourceClaims {
@@ -30,7 +30,7 @@ struct SourceClaims {
     classes: BTreeSet<&'static str>,
 }
 
-impl SourceTally {
+impl SourceCounts {
     /// Counts a claim.
     pub(super) fn count(&mut self, agent: AgentId, name: &str, class: SourceClass) {
         let source = self.0.entry(agent).or_insert_with(|| SourceClaims {
