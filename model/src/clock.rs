@@ -19,9 +19,9 @@ pub const CEILING_RESERVE_MS_MAX: u64 = 5_000;
 /// due.
 const SYNCS_RESERVED: u64 = 3;
 /// Once in so many milliseconds the wall clock may leave the monotonic one by a millisecond, and
-/// that is no jump. What sets a clock right now and then by a small step, as `ntpdate` in a `cron`
-/// table does, moves the wall clock alone: a quartz is off by a tenth of this, which adds up in
-/// some days.
+/// that is no jump. A tool that sets a clock right now and then by a small step, as `ntpdate` in a
+/// `cron` table does, moves the wall clock alone: a quartz is off by a tenth of this, which adds up
+/// in some days.
 const STEERED_MS: u64 = 1_000;
 /// The default of `clock_offset_max`, in milliseconds: how far clocks of a cluster may lie apart.
 pub const OFFSET_MS_MAX: u64 = 10_000;
@@ -99,7 +99,7 @@ pub struct HybridClock {
     steered_until_ms: u64,
     /// The wall clock may lie below the ceiling: somebody accepted the jump.
     low_wall_accepted: bool,
-    /// Nobody knows whether the wall clock is right.
+    /// The node cannot tell whether the wall clock is right.
     is_wall_doubted: bool,
 }
 
@@ -183,8 +183,8 @@ impl HybridClock {
         Some(self.ceiling_for(stamp, wall_ms)).filter(|ceiling| *ceiling > self.ceiling)
     }
 
-    /// Takes note of how long it took until what was logged was durable: ceilings are reserved so
-    /// far ahead that stamps last until the next one is. On a disk that takes a second and more
+    /// Takes note of how long it took until the logged ceiling was durable: ceilings are reserved
+    /// so far ahead that stamps last until the next one is. On a disk that takes a second and more
     /// they would be used up before they count. A slow disk is believed to be fast again only after
     /// many syncs.
     pub fn synced_in(&mut self, took_ms: u64) {
@@ -231,7 +231,8 @@ impl HybridClock {
         reserved.max(just_above).max(stamp)
     }
 
-    /// Takes note of a peer's stamp, so that what this node accepts later is stamped later.
+    /// Takes note of a peer's stamp, so that records which this node accepts later get later
+    /// stamps.
     ///
     /// The ceiling stays: the next stamp given brings a new one if it needs it.
     ///

@@ -6,7 +6,7 @@ use crate::id::{AgentId, RecordId, Signature};
 use crate::time::Stamp;
 use ed25519_dalek::{Signer as _, SigningKey};
 
-/// What a node signs begins so. Authors never sign anything that does.
+/// Every message that a node signs begins so. Authors never sign anything that does.
 pub const RECEIPT_TAG: &[u8; 19] = b"stemedb-v1-receipt:";
 
 /// The word of one node that it has synced a record.

@@ -84,8 +84,8 @@ impl SetKey {
         hasher.finalize().into()
     }
 
-    /// The first 8 bytes of a hash of `bytes` under the key. What is hashed so for different
-    /// purposes has different lengths: a leaf 16, its own name 18, a node of the tree 34.
+    /// The first 8 bytes of a hash of `bytes` under the key. Inputs for different purposes have
+    /// different lengths: a leaf 16, its own name 18, a node of the tree 34.
     pub(crate) fn tagged(&self, bytes: &[u8; 34]) -> u64 {
         let [first, ..] = *blake3::keyed_hash(&self.0, bytes)
             .as_bytes()

@@ -35,7 +35,7 @@ fn bent(envelope: &Envelope, place: usize, byte: usize, bits: u8) -> Envelope {
     Envelope::new(envelope.body().clone(), signatures).unwrap()
 }
 
-/// A body of a kind nobody knows, as another node would hand it over.
+/// A body of an unknown kind, as another node would hand it over.
 fn opaque(keys: &[SigningKey], named: &Authors, fill: usize) -> Envelope {
     let authors = bodies::authors(keys);
     let list: Vec<_> = named

@@ -346,7 +346,7 @@ fn index_settings() -> storage::index::IndexSettings {
     }
 }
 
-/// A claim that nobody signed.
+/// A claim without a valid signature.
 struct UnsignedClaim {
     id: RecordId,
     envelope: Envelope,

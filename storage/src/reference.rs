@@ -286,7 +286,7 @@ impl StoredRecord {
             .collect();
         if !by_signer.is_empty() {
             let agents = self.agents();
-            let told = |RecordReference { to, relation }: &RecordReference| {
+            let per_signer = |RecordReference { to, relation }: &RecordReference| {
                 let to = *to;
                 let relation = *relation;
                 agents
@@ -297,7 +297,7 @@ impl StoredRecord {
                     })
                     .collect::<Vec<_>>()
             };
-            all.extend(by_signer.iter().flat_map(told));
+            all.extend(by_signer.iter().flat_map(per_signer));
         }
         all
     }

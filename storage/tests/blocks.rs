@@ -226,7 +226,7 @@ fn ask(world: &BlockWorld) -> (OpenedStore, StoreStatement) {
             IdLookup::Damaged(position) => {
                 assert!(
                     named.contains(&record.id()),
-                    "nobody is asked for {number}, which is damaged at {position}"
+                    "no repair is requested for {number}, which is damaged at {position}"
                 );
                 said.damaged.insert(number);
             }
@@ -237,7 +237,7 @@ fn ask(world: &BlockWorld) -> (OpenedStore, StoreStatement) {
                 );
                 said.lost.insert(number);
             }
-            IdLookup::Erased(_) => panic!("nobody erased {number}"),
+            IdLookup::Erased(_) => panic!("{number} was never erased"),
         }
         let RecordBody::Assertion(claim) = record.envelope().body() else {
             panic!("it is a claim")

@@ -41,7 +41,7 @@ pub(super) fn decode_canonical(bytes: &[u8; 32]) -> Option<EdwardsPoint> {
 
 /// Decoded keys that may sign, kept from batch to batch. It saves time and never changes a verdict.
 ///
-/// About 200 bytes a key. When full it is emptied: what is in use comes back with the next batch.
+/// About 200 bytes a key. When full it is emptied: keys in use come back with the next batch.
 #[derive(Clone, Debug)]
 pub struct KeyCache {
     points: BTreeMap<AgentId, EdwardsPoint>,

@@ -20,7 +20,7 @@ pub fn write_number(number: f64, out: &mut Vec<u8>) {
 ///
 /// The nearest double, -0 as 0. An integer literal (no `.`, `e` or `E`) beyond ±2^53 must be
 /// exactly what canonical bytes would print: `1152921504606847000` is 2^60, `1152921504606846976`
-/// is refused, so that nobody signs digits that are not kept.
+/// is refused, so that no author signs digits that are not kept.
 ///
 /// # Errors
 ///

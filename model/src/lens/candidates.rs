@@ -43,8 +43,8 @@ pub(super) struct QuestionClaims<'c, 'a> {
 }
 
 impl<'c, 'a> QuestionClaims<'c, 'a> {
-    /// Sifts the claims. What is not `chosen` supersedes as ever, but is neither candidate nor
-    /// excluded. Cost: O(n log n).
+    /// Sifts the claims. A claim that is not `chosen` supersedes as ever, but is neither candidate
+    /// nor excluded. Cost: O(n log n).
     pub(super) fn sift(&self, chosen: &dyn Fn(&StoredClaim<'_>) -> bool) -> SiftedClaims<'c, 'a> {
         let overruled = OverrulingRecords::by(self);
         let mut remaining = Vec::with_capacity(self.claims.len());

@@ -17,7 +17,7 @@ use std::cmp::Ordering;
 pub const TIMESTAMP_LEAD_MS_MAX: u64 = 5 * 60 * 1000;
 
 /// When a claim or a vote counts as made: at its timestamp, but at most [`TIMESTAMP_LEAD_MS_MAX`]
-/// after it was accepted, so that nobody wins by claiming the future.
+/// after it was accepted, so that no author wins by claiming the future.
 pub fn clamped(timestamp: Timestamp, received_at: Stamp) -> Timestamp {
     let latest = Timestamp::from_ms(received_at.ms() + TIMESTAMP_LEAD_MS_MAX);
     latest.map_or(timestamp, |latest| timestamp.min(latest))

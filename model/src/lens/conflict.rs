@@ -95,7 +95,7 @@ pub(super) fn between(
     values.sort_by_key(|value| std::cmp::Reverse(value.weight));
     let statements = statements(&voices, values.len());
     let score = match cardinality {
-        // Who does not state a value does not deny it.
+        // An author who does not state a value does not deny it.
         Cardinality::Many => (total > 0).then_some(0),
         Cardinality::One => score(&voices, values.len(), statements, total),
     };

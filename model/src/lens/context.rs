@@ -83,7 +83,8 @@ impl Default for AuthorStanding {
 }
 
 impl AuthorStanding {
-    /// Whether what `signers` say of a record counts: one of them is an author of it, or a curator.
+    /// Whether a statement by `signers` on a record counts: one of them is an author of it, or a
+    /// curator.
     pub fn may_judge<Signer, Author>(&self, signers: &[Signer], authors: &[Author]) -> bool
     where
         for<'a> AgentId: From<&'a Signer> + From<&'a Author>,
@@ -138,7 +139,8 @@ where
 }
 
 /// A retraction of a claim, or of such a retraction. It counts if [`AuthorStanding::may_judge`]
-/// says so of its signers and the authors of the claim, and if nobody who may has taken it back.
+/// says so of its signers and the authors of the claim, and if no authorised agent has taken it
+/// back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClaimRetraction {
     /// The claim.

@@ -87,8 +87,8 @@ pub fn resolve(
 }
 
 /// [`resolve`] among the `chosen` claims only: the others are neither candidates nor excluded, and
-/// yet what they supersede stays superseded. A filter narrows an answer; it never brings back what
-/// its author has left behind.
+/// yet the claims that they supersede stay superseded. A filter narrows an answer; it never brings
+/// back what its author has left behind.
 pub fn resolve_chosen(
     lens: Lens,
     claims: &[StoredClaim<'_>],

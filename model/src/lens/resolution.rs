@@ -169,7 +169,7 @@ pub struct HeldValue {
 /// A conflict in a word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConflictVerdict {
-    /// Nobody says anything.
+    /// No author states a value.
     Silent,
     /// All authors state the same: one value, or the same several.
     Unanimous,

@@ -11,7 +11,7 @@ const YEAR_MS: u64 = 365 * DAY_MS;
 /// Under which terms claims are resolved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LensTerms {
-    /// What was accepted later is not seen at all: neither candidate nor excluded.
+    /// A claim accepted later is not seen at all: neither candidate nor excluded.
     pub as_of: Stamp,
     /// If given, claims that do not hold at that moment are excluded.
     pub valid_at: Option<Timestamp>,

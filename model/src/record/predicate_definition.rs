@@ -106,7 +106,7 @@ impl OpaqueKind for PredicateDefinition {
             object_type,
             unit: Brief::new(unit).ok()?,
         };
-        // There is one spelling, so what reads as something else is not ours.
+        // There is one spelling, so bytes that encode back differently are not ours.
         (definition.canonical() == canonical).then_some(definition)
     }
 

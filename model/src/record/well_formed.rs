@@ -74,7 +74,7 @@ well_formed! {
 }
 
 impl ArchivedStoredOpaque {
-    /// Whether it has one signature per author. What its canonical bytes say is not looked at.
+    /// Whether it has one signature per author. The content of its canonical bytes is not checked.
     pub fn is_well_formed(&self) -> bool {
         is_signed(self.authors.as_slice(), self.signatures.len())
     }

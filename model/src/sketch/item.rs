@@ -80,8 +80,8 @@ pub struct SketchItem {
 impl SketchItem {
     /// Its length in bytes.
     pub const LENGTH: usize = 12;
-    /// The greatest number of milliseconds that an item holds, in the year 6429. Whatever is
-    /// stamped later has it too.
+    /// The greatest number of milliseconds that an item holds, in the year 6429. Items with later
+    /// stamps hold this number too.
     pub const MS_MAX: u64 = (1 << Self::MS_BITS) - 1;
 
     const MS_BITS: u32 = 47;

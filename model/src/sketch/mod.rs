@@ -59,8 +59,8 @@ pub const SYMBOLS_KEPT: usize = 1_024;
 /// The first [`SYMBOLS_KEPT`] symbols of a set, 20,480 bytes.
 ///
 /// Sketches under different keys mean nothing to each other, which nothing here notices. To have an
-/// item twice is not the same as to have it once: who adds an element that is there already breaks
-/// the sketch.
+/// item twice is not the same as to have it once: a caller that adds an element that is there
+/// already breaks the sketch.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SetSketch {
     symbols: Box<[SketchSymbol; SYMBOLS_KEPT]>,

@@ -9,13 +9,13 @@ pub enum ControlLogError {
     /// There is no room. Nothing of it was acknowledged. Free some space, then open the log again.
     #[error("the disk is full: free some space, then open the control log again")]
     DiskFull(#[source] io::Error),
-    /// A write or a sync failed, now or before, so what the disk holds is unknown. Stop the node
-    /// and look at the disk.
+    /// A write or a sync failed, now or before, so the contents of the disk are unknown. Stop the
+    /// node and look at the disk.
     #[error(
         "the control log stopped after a failed write or sync: stop the node and check the disk"
     )]
     Stopped(#[source] Option<io::Error>),
-    /// What was acknowledged is not there any more, so this node might vote twice. Have another one
+    /// Acknowledged data is not there any more, so this node might vote twice. Have another one
     /// take its place.
     #[error(
         "{file} of the control log is damaged at byte {at}, so this node may have forgotten how \

@@ -147,8 +147,8 @@ pub(super) fn read_header(bytes: &[u8], generation: u64) -> Option<ControlFrameH
 }
 
 /// Whether a frame that should begin at `at`, but is not in order, is what a write leaves that did
-/// not come to its end: its end or one of its sectors still zero. Anything else means that what was
-/// once written has changed.
+/// not come to its end: its end or one of its sectors still zero. Anything else means that bytes
+/// have changed since they were written.
 pub(super) fn is_torn(bytes: &[u8], at: usize, generation: u64) -> bool {
     let rest = bytes.get(at..).unwrap_or_default();
     let header = read_header(rest, generation);

@@ -24,7 +24,7 @@ use std::io;
 use std::path::Path;
 
 /// Whether an error, or one that caused it, says that there is no room: on the disk, in a quota, or
-/// in the longest file that is allowed. That passes without a restart, and what is there can be
+/// in the longest file that is allowed. That passes without a restart, and existing data can be
 /// read meanwhile.
 pub fn is_full(error: &(dyn Error + 'static)) -> bool {
     let of_io = |error: &io::Error| {
@@ -33,7 +33,7 @@ pub fn is_full(error: &(dyn Error + 'static)) -> bool {
             io::ErrorKind::QuotaExceeded,
             io::ErrorKind::FileTooLarge,
         ];
-        // What an I/O error was made of is not among its sources.
+        // The error that an I/O error wraps is not among its sources.
         full.contains(&error.kind()) || error.get_ref().is_some_and(|inner| is_full(inner))
     };
     let mut causes = std::iter::successors(Some(error), |error: &&(dyn Error + 'static)| {
@@ -72,7 +72,7 @@ pub trait Disk: Debug + Send + Sync {
     /// What the disk says.
     fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
-    /// [`Disk::create`] for a secret: nobody but the owner may read the file.
+    /// [`Disk::create`] for a secret: only the owner may read the file.
     ///
     /// # Errors
     ///

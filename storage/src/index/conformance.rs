@@ -73,7 +73,7 @@ fn a_key_holds_its_last_value() {
 }
 
 #[test]
-fn a_scan_stays_in_its_prefix_starts_where_it_is_told_and_stops_when_it_is_told() {
+fn a_scan_stays_in_its_prefix_starts_at_the_given_key_and_stops_on_request() {
     on_every_engine(|engine, folder| {
         let index = engine.open(folder, &SMALL).unwrap();
         index

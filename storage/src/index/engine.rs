@@ -80,8 +80,8 @@ pub struct IndexSettings {
     /// Size of the segments of sled's file: bytes, a power of two from 256. Default 512 KiB, sled's
     /// own.
     pub sled_segment_bytes: usize,
-    /// How often sled writes by itself what nobody flushed: milliseconds. Default 500, sled's own.
-    /// `None`: never, so that what a kill leaves depends on no clock.
+    /// How often sled writes unflushed changes by itself: milliseconds. Default 500, sled's own.
+    /// `None`: never, so that the state after a kill depends on no clock.
     pub sled_flush_ms: Option<u64>,
 }
 

@@ -34,8 +34,8 @@ const KEYSPACE: &str = "entries";
 /// An index in a folder of fjall's.
 ///
 /// A panic in fjall may leave a lock poisoned on which its own drop panics too, and two panics at a
-/// time end the process. So no handle is dropped while a panic unwinds, nor after one: what
-/// panicked once is left alone until the process ends.
+/// time end the process. So no handle is dropped while a panic unwinds, nor after one: an engine
+/// that panicked once is left alone until the process ends.
 pub(super) struct FjallIndex {
     /// `None` until it is open, and once it is closed.
     entries: Option<Keyspace>,
@@ -137,8 +137,8 @@ impl Index for FjallIndex {
         self.call("write", || {
             let database = self.database()?;
             let entries = self.entries()?;
-            // What a crash loses is replayed from the log: fjall writes when its buffer is full,
-            // and not for each batch.
+            // Changes lost in a crash are replayed from the log: fjall writes when its buffer is
+            // full, and not for each batch.
             let mut changes = database.batch().durability(None);
             for (key, value) in batch {
                 match value {

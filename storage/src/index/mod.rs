@@ -102,7 +102,7 @@ pub enum IndexError {
 }
 
 impl IndexError {
-    /// Whether the engine found no room on its disk. What it holds can still be read; whether it
+    /// Whether the engine found no room on its disk. Its entries can still be read; whether it
     /// takes writes again once there is room is up to the engine: sled and fjall do not.
     pub fn is_no_room(&self) -> bool {
         matches!(self, Self::Broken { source, .. } if is_full(source.as_ref()))

@@ -38,7 +38,8 @@ pub(super) struct SledIndex {
     last: ::sled::Tree,
     /// The longest batch that `last` takes: bytes.
     last_bytes_max: usize,
-    /// Held to write while a batch is applied, and to read for each entry: nobody sees half of one.
+    /// Held to write while a batch is applied, and to read for each entry: no reader sees half a
+    /// batch.
     whole: RwLock<()>,
     _quiet: QuietWhenDropped,
 }
@@ -50,7 +51,7 @@ struct QuietWhenDropped(PathBuf);
 
 impl Drop for QuietWhenDropped {
     fn drop(&mut self) {
-        // Without the file, or without locks, there is nobody to wait for.
+        // Without the file, or without locks, there is no lock holder to wait for.
         File::open(&self.0).and_then(|file| file.lock()).ok();
     }
 }
@@ -201,8 +202,8 @@ fn a_kill_leaves_only_whole_batches_small_and_large() {
         )
     };
     for n in 0..100_u8 {
-        // Every seventh is more than `last` takes. The others differ in length, so what sled has
-        // written by itself ends anywhere.
+        // Every seventh is more than `last` takes. The others differ in length, so sled's own
+        // flushes end anywhere.
         let short = usize::from(n % 5);
         let length = if n % 7 == 0 { 60 } else { short };
         let value = |first, length| [&[first][..], &vec![0; length]].concat();

@@ -61,7 +61,7 @@ pub trait FrameKnowledge {
     fn lost(&mut self, from: LogPosition, to: LogPosition) -> io::Result<Vec<LostRecord>>;
 
     /// Whether a body in the segment was erased: then nothing damaged is copied aside, and copies
-    /// from before go, for nobody can tell what they hold.
+    /// from before go, for their contents cannot be determined.
     fn erases(&self) -> bool;
 }
 
@@ -113,8 +113,8 @@ impl LogCompactor {
     /// Rewrites a sealed segment with the frames that are needed, and with a `lost` frame for each
     /// damaged one that is known.
     ///
-    /// `now` goes into the frames that compaction writes itself. Cost: the segment is read and what
-    /// is kept of it is written and synced. Memory: 8 bytes a kept frame and one batch.
+    /// `now` goes into the frames that compaction writes itself. Cost: the segment is read, and the
+    /// kept frames are written and synced. Memory: 8 bytes a kept frame and one batch.
     ///
     /// # Errors
     ///
@@ -461,7 +461,7 @@ impl SegmentRewrite {
         align(self.end).saturating_add(narrow(self.buffer.len()))
     }
 
-    /// Something in the old segment is damaged: from here on, what is known to be in it must be
+    /// Something in the old segment is damaged: from here on, each frame known to be in it must be
     /// found, or is lost.
     fn expect_all(
         &mut self,

@@ -16,7 +16,7 @@ use std::ops::Range;
 /// Why nothing can be erased in a copy of a segment. It is as it was.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CopyError {
-    /// Its header is damaged, so nobody can tell where its frames are.
+    /// Its header is damaged, so its frames cannot be located.
     #[error("the header of this segment is damaged")]
     Header,
     /// A later release wrote it. Run that one.
@@ -57,7 +57,7 @@ pub fn erase_in_copy(
     let mut at = SEGMENT_HEADER;
     let mut any = false;
     while let Some((header_at, header)) = copied.next_batch(bytes, at) {
-        // What lies between may be what is left of damaged batches.
+        // The bytes in between may be the remains of damaged batches.
         any |= copied.erase(bytes, at..header_at);
         let frames_at = header_at + BATCH_HEADER;
         at = frames_at + header.length;

@@ -11,8 +11,8 @@ pub enum LogError {
     /// room again.
     #[error("the disk is full: free some space, the log goes on by itself")]
     DiskFull(#[source] io::Error),
-    /// A write or a sync failed, now or before, so what the disk holds is unknown. Stop the node
-    /// and look at the disk.
+    /// A write or a sync failed, now or before, so the contents of the disk are unknown. Stop the
+    /// node and look at the disk.
     #[error("the log stopped after a failed write or sync: stop the node and check the disk")]
     Stopped(#[source] Option<io::Error>),
     /// One frame is longer than a segment. Refuse it.
@@ -87,7 +87,7 @@ pub enum LogError {
 /// Why a frame could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum FrameReadError {
-    /// What is there is not what was written. Fetch the record from a replica.
+    /// The stored bytes differ from those written. Fetch the record from a replica.
     #[error("the frame at {0} is damaged: fetch it from a replica")]
     Damaged(LogPosition),
     /// Compaction dropped it, or nothing was ever there.

@@ -21,7 +21,7 @@ pub struct SegmentExtent {
 }
 
 impl LogReader {
-    /// The extents of all segments, in the order of the log. What is written meanwhile may or may
+    /// The extents of all segments, in the order of the log. Frames written meanwhile may or may
     /// not be in the last one.
     pub fn extents(&self) -> Vec<SegmentExtent> {
         let sealed = self.shared.sealed();

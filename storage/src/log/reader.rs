@@ -73,8 +73,8 @@ impl LogReader {
     /// # Errors
     ///
     /// [`FrameReadError::Gone`] if compaction dropped it or nothing was ever there,
-    /// [`FrameReadError::Damaged`] if what is there is not a frame of that length written at that
-    /// position.
+    /// [`FrameReadError::Damaged`] if the bytes there are not a frame of that length written at
+    /// that position.
     pub fn read(&self, position: LogPosition, length: u32) -> Result<OwnedFrame, FrameReadError> {
         let failed = |source| FrameReadError::Io {
             at: position,
@@ -280,8 +280,7 @@ pub(super) fn visit_next(
         {
             (frames_at, true)
         }
-        // What is whole in it is handed on, too, but it need not be all that was there, nor from
-        // there.
+        // Its intact frames are handed on, too, but some may be missing, or come from elsewhere.
         WalkItem::Broken { from, to }
         | WalkItem::Tail {
             frames_at: from,

@@ -548,8 +548,8 @@ fn read(segment: &SharedSegment, from: u32, to: u32) -> Result<Vec<u8>, LogError
     Ok(bytes)
 }
 
-/// Surveys a segment that nobody else has yet; `first` is the number that its first batch must
-/// have, if known.
+/// Surveys a segment that is not shared yet; `first` is the number that its first batch must have,
+/// if known.
 fn survey(
     segment: &mut Arc<SharedSegment>,
     first: Option<u64>,

@@ -11,8 +11,8 @@ use std::fmt;
 pub enum DamageKind {
     /// The manifest was missing or unreadable and was made anew from the segments.
     Manifest,
-    /// A segment is not there, though the manifest names it or later ones are. What it held is
-    /// gone, as far as this log knows.
+    /// A segment is not there, though the manifest names it or later ones are. Its frames are gone,
+    /// as far as this log knows.
     SegmentMissing,
     /// A segment's header is not what was written; its identity was taken from the manifest.
     SegmentHeader,

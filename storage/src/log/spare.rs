@@ -37,7 +37,7 @@ pub struct SpareJob {
 }
 
 impl SpareJob {
-    /// A job, if nobody has it and there is no spare.
+    /// A job, if no other thread has it and there is no spare.
     pub(super) fn take(shared: &Arc<SharedLog>) -> Option<Self> {
         let mut spare = shared.spare();
         if *spare != SpareSegment::Absent {

@@ -96,7 +96,7 @@ impl ReadAhead {
         }
         let more = wide(limit.saturating_sub(from)).min(AHEAD_BYTES);
         if known.is_none() || more <= wanted.len() {
-            // The first read, or one far from the last: what follows may never be wanted.
+            // The first read, or one far from the last: the following bytes may never be wanted.
             (self.from, self.bytes) = (from.saturating_add(narrow(wanted.len())), Vec::new());
             return file.read_exact_at(wanted, u64::from(from));
         }

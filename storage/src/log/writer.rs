@@ -84,8 +84,8 @@ impl LogWriter {
     ///
     /// [`LogError::Locked`] if another process has it; [`LogError::Upgrade`] or
     /// [`LogError::Version`] if a newer release wrote it; [`LogError::ForeignSegment`];
-    /// [`LogError::DiskFull`] if what must be cut cannot be copied aside; [`LogError::Io`]. Damage
-    /// is no error: it is in the [`LogRecovery`].
+    /// [`LogError::DiskFull`] if the bytes to be cut cannot be copied aside; [`LogError::Io`].
+    /// Damage is no error: it is in the [`LogRecovery`].
     pub fn open(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -308,7 +308,7 @@ impl LogWriter {
         }
     }
 
-    /// Seals the open segment and begins the next. What may meet a full disk comes first.
+    /// Seals the open segment and begins the next. The steps that may meet a full disk come first.
     fn roll(&mut self) -> Result<(), LogError> {
         let prepared = self.prepared()?;
         self.end_segment()?;
@@ -547,7 +547,7 @@ impl LogWriter {
         }
     }
 
-    /// Stops the log on any error: of a sync that failed for want of room nobody knows what it did.
+    /// Stops the log on any error: the effect of a sync that failed for want of room is unknown.
     pub(super) fn or_stop_hard<T>(&mut self, result: io::Result<T>) -> Result<T, LogError> {
         result.map_err(|error| {
             self.stopped = true;

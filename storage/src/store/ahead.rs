@@ -46,7 +46,7 @@ impl SharedStore {
         Ok((read == STEP && entries < ENTRIES_MAX).then_some(IndexReadAhead { next, entries }))
     }
 
-    /// Whether reading ahead is the next thing to do: nobody waits for anything else, and the index
+    /// Whether reading ahead is the next thing to do: no more urgent work is pending, and the index
     /// keeps its pages on a disk.
     pub(super) fn may_read_ahead(&self) -> bool {
         self.place.engine.has_folder()

@@ -272,7 +272,8 @@ impl StoreWriter {
         });
         writer.rewrites += rewrites;
         writer.discharges += discharges;
-        // What is in the log and not in the index is taken up by the next step of maintenance.
+        // Frames that are in the log and not in the index are taken up by the next step of
+        // maintenance.
         let applied = applied
             .map(|summary| writer.summary = summary)
             .map_err(AppendError::Index);

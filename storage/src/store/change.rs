@@ -203,7 +203,8 @@ impl<'a> IndexChanges<'a> {
         }
     }
 
-    /// A damaged frame of which only this is known. What can be read of the id counts more.
+    /// A damaged frame of which only this is known. A readable frame of the same id takes
+    /// precedence.
     fn note_lost(&mut self, lost: &LostRecord) -> Result<(), ReadError> {
         let LostRecord {
             home,

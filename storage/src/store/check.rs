@@ -48,7 +48,7 @@ pub(super) struct FrameCounts {
     erased_in: BTreeSet<u32>,
     /// Some frames cannot be read, so that the counts cannot be told.
     is_damaged: bool,
-    /// [`IndexWriter::rewrites`] at the beginning: what was seen before such a change may have been
+    /// [`IndexWriter::rewrites`] at the beginning: frames seen before such a change may have been
     /// counted otherwise.
     rewrites: u64,
     /// [`IndexWriter::discharges`] at the beginning; hints come and go too often to begin again for
@@ -175,7 +175,7 @@ impl IndexCheck<'_> {
             Some(error) => Err(error),
             None if compared == STEP => Ok((compared_in_all, Some(CheckProgress::Log(next, seen)))),
             None if seen.rewrites != writer.rewrites => {
-                // What was counted cannot be told any more. Where nothing is in doubt the entries
+                // The counts cannot be verified any more. Where nothing is in doubt the entries
                 // alone will do, or it might never end.
                 let next = if writer.is_doubted {
                     CheckProgress::new(writer)

@@ -18,15 +18,15 @@ impl StoreReader {
     /// Closes what lies at or below `until`, as far as the durable ceiling allows. Returns up to
     /// where it is closed now.
     ///
-    /// Waits for an append or a merge that is under way, so what these were to store at or below it
-    /// is there: a sum or a list that is read from now on has it. Cost: nothing else;
+    /// Waits for an append or a merge that is under way, so their records at or below it are there:
+    /// a sum or a list that is read from now on has them. Cost: nothing else;
     /// [`super::StoreWriter::raise_ceiling`] is what writes.
     pub fn close(&self, until: Stamp) -> Stamp {
         let shared = &self.shared;
         let _writer = shared.writer();
         let before = shared.closed();
         let mut clock = shared.clock();
-        // What a stopped log holds shows at the next start only: until then nothing more can be
+        // The contents of a stopped log show at the next start only: until then nothing more can be
         // said of it.
         if shared.moment().is_poisoned() {
             return before;
@@ -50,8 +50,8 @@ impl SharedStore {
         self.closed_is_lost.store(true, Ordering::Relaxed);
     }
 
-    /// Sees to that before something is written at `wall_ms`; the writer is held. What a clock in
-    /// doubt says is asked for again.
+    /// Sees to that before something is written at `wall_ms`; the writer is held. While the clock
+    /// is in doubt, the next call reads it again.
     pub(super) fn close_what_was(&self, wall_ms: u64) {
         if !self.closed_is_lost.load(Ordering::Relaxed) {
             return;

@@ -40,7 +40,8 @@ pub(super) const STEP: usize = if cfg!(test) { 3 } else { 64 };
 pub(super) struct DroppedHome {
     /// Of what lies before it, only erased ids are in the index.
     pub(super) out: LogPosition,
-    /// What lies before it is to go: the last `home dropped` frame. Equal to `out` once it is gone.
+    /// The last `home dropped` frame: the home's records before it are to go. Equal to `out` once
+    /// they are gone.
     pub(super) before: LogPosition,
     /// The last element that the steps went over, if `before` lies after `out`.
     after: (Stamp, RecordId),

@@ -97,8 +97,8 @@ impl StoreWriter {
     /// found when this returns. It leaves the log when [`super::StoreMaintenance::compact`] has
     /// rewritten its segment. Erasing again changes nothing and returns the first erasure. `eraser`
     /// is the key that ordered it, `at` when. The signatures digest of a record that is damaged is
-    /// all zero. Whatever the log holds of hints of the id goes too, also where nothing else is
-    /// known of it. Cost: two syncs; of a damaged record a look at the whole index besides.
+    /// all zero. All hints of the id in the log go too, also where nothing else is known of it.
+    /// Cost: two syncs; of a damaged record a look at the whole index besides.
     ///
     /// # Errors
     ///
@@ -133,8 +133,8 @@ impl StoreWriter {
         Ok(erasure)
     }
 
-    /// Carries out erasures that were ordered for all stores of a cluster. Whatever this one has of
-    /// a record goes, and what stays of it is the same in all of them. Of a record that is not
+    /// Carries out erasures that were ordered for all stores of a cluster. Every copy of a record
+    /// in this store goes, and the remnant is the same in all of them. Of a record that is not
     /// known here the id is taken if it is `owned`. Cost: two syncs for each that is new.
     ///
     /// # Errors

@@ -112,7 +112,7 @@ impl IndexChanges<'_> {
             .for_each(|key| self.batch.put(key, posting.value()));
         if let Some((question, origins)) = filing.claim {
             let predicate = predicate_key(&question);
-            // Nobody has said anything yet on a question that is new.
+            // A new question has no earlier statements.
             let is_new = self.get(&predicate)?.is_none();
             if is_new {
                 self.batch.put(predicate, Vec::new());

@@ -41,7 +41,7 @@ pub struct HintPage {
 
 impl StoreReader {
     /// The hints behind `after`, of all homes: at most `limit`, of at most [`HINT_PAGE_BYTES_MAX`]
-    /// bytes unless the first is longer. What is discharged meanwhile may or may not be among them.
+    /// bytes unless the first is longer. Hints discharged meanwhile may or may not be among them.
     /// Goes on during most of a rebuild. Cost: a read of the log each.
     ///
     /// # Errors
@@ -71,7 +71,7 @@ impl StoreReader {
     }
 
     /// The homes and ids of the hints behind `after`, of all homes but some: at most `limit`, and
-    /// whether there are more. As [`StoreReader::hints`], but what is damaged is among them. Cost:
+    /// whether there are more. As [`StoreReader::hints`], but damaged hints are among them. Cost:
     /// no read of the log, and none for the homes left out.
     ///
     /// # Errors

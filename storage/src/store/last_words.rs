@@ -90,8 +90,8 @@ impl StoreReader {
     /// statements: one after the other, until `cover` says that they count at all moments asked
     /// about, whatever else is known. At most `max` claims of `bytes_max` bytes.
     ///
-    /// Cost: a look into the index and a read of the log for each statement; what an author said
-    /// before costs nothing.
+    /// Cost: a look into the index and a read of the log for each statement; an author's earlier
+    /// statements cost nothing.
     ///
     /// # Errors
     ///
@@ -128,8 +128,8 @@ impl StoreReader {
 
 impl StoreReader {
     /// What `agent` claims on `question` with a stamp at or before `as_of`, the newest statement
-    /// first: at most `max` claims, whose frames have at most `bytes_max` bytes. What others claim
-    /// there costs nothing.
+    /// first: at most `max` claims, whose frames have at most `bytes_max` bytes. Other authors'
+    /// claims there cost nothing.
     ///
     /// # Errors
     ///

@@ -212,7 +212,7 @@ impl SharedStore {
                     Err(TailError::Lost)
                 }
             }
-            // A later frame took its place: what that says may be asked for before it is reached.
+            // A later frame took its place: its content may be looked up before it is reached.
             Some(_) => self.known_now(&record.id),
             None => Ok(None),
         }

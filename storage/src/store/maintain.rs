@@ -43,8 +43,8 @@ pub struct ScrubResult {
     pub bytes: u64,
     /// Stretches of the log that are not what was written.
     pub damages: Vec<LogDamage>,
-    /// Records whose frame is sound and whose content does not hash to their id. Nobody is served
-    /// them.
+    /// Records whose frame is sound and whose content does not hash to their id. They are never
+    /// served.
     pub misnamed: Vec<(LogPosition, Home, RecordId)>,
     /// Whether this stretch ended at the end of the log; the next one begins at its start.
     pub finished: bool,
@@ -88,7 +88,7 @@ impl StoreMaintenance {
     }
 
     /// Has the index, the trees and the sums compared with the log again by the next steps, unless
-    /// they are being compared. What is found wrong ends in an index made anew.
+    /// they are being compared. Any mismatch causes a rebuild of the index.
     pub fn check_again(&mut self) {
         let mut writer = self.shared.writer();
         if writer.check.is_none() && self.shared.state() == StoreState::Ready {
@@ -106,7 +106,7 @@ impl StoreMaintenance {
         self.shared.progress()
     }
 
-    /// Has those who are refused because of a rebuild told how many seconds it still takes.
+    /// Sets the remaining seconds of a rebuild, which are reported to the callers that it refuses.
     pub fn expect_rebuilt_in(&mut self, seconds: Option<u64>) {
         self.shared.expect_rebuilt_in(seconds);
     }
@@ -170,12 +170,13 @@ impl StoreMaintenance {
         let shared = &self.shared;
         shared.must_have_postings()?;
         let due = self.due()?;
-        // While a home is being dropped, what is counted as garbage of it may not go yet.
+        // While a home is being dropped, the frames counted as its garbage may not go yet.
         let Some(dropped) = shared.dropped_for_good() else {
             return Ok(None);
         };
         for (segment, before) in due {
-            // What compaction drops must not be missed by an index that a crash takes back in time.
+            // The frames that compaction drops must not be missed by an index that a crash takes
+            // back in time.
             shared.with_index(|index| Ok(index.flush()?))?;
             let superseded = shared.superseded_in(segment)?;
             let mut known = CompactionKnowledge {
@@ -225,7 +226,8 @@ impl StoreMaintenance {
     }
 
     /// Reads on in the log for about `bytes_max` bytes, checking every checksum, and every id once
-    /// in the life of the store: what has the checksum that it had then is what was hashed then.
+    /// in the life of the store: a record with an unchanged checksum has the content that was
+    /// hashed then.
     ///
     /// # Errors
     ///
@@ -429,8 +431,8 @@ impl SharedStore {
             }),
             // Both copies of an erasure are.
             Frame::Erased { .. } => Ok(true),
-            // What stands elsewhere than the frame that it tells of tells a rebuild of an erased
-            // body.
+            // A `lost` frame that stands elsewhere than the frame it describes tells a rebuild of
+            // an erased body.
             Frame::Lost(lost) if lost.position != position => Ok(true),
             Frame::Lost(lost) => unless(&lost.home, &lost.id, &|entry| entry.position != position),
             #[cfg(feature = "planted")]
@@ -494,9 +496,9 @@ impl SharedStore {
         })
     }
 
-    /// Takes out entries that nobody looks for any more, some at a time: readers and the writer
-    /// wait while a batch is applied. The writer's lock is not needed: nobody else changes or reads
-    /// entries of frames that are gone.
+    /// Takes out entries that no reader looks for any more, some at a time: readers and the writer
+    /// wait while a batch is applied. The writer's lock is not needed: no other thread changes or
+    /// reads entries of frames that are gone.
     fn forget(&self, keys: Vec<Vec<u8>>, rest: &mut dyn FnMut()) -> Result<(), ReadError> {
         let mut keys = keys.into_iter().peekable();
         while keys.peek().is_some() {

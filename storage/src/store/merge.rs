@@ -21,7 +21,7 @@ pub enum RecordSource {
     /// Another owner of its home, who holds it so: the smaller stamp and the smaller signatures
     /// stay.
     Owner {
-        /// What this store has at or below it is settled, and does not change.
+        /// This store's records at or below it are settled, and do not change.
         settled: Option<Stamp>,
     },
     /// One whom this store follows: where it or this store has it at or below this stamp, it is
@@ -92,9 +92,9 @@ impl StoreWriter {
     /// The answers stand in the order of `entries`. Of two stamps of one id the smaller is kept, of
     /// two lists of signatures the bytewise smaller; at or below the closed time the
     /// [`RecordSource`] decides. Every stamp that is not too far ahead raises the clock, so that
-    /// what this node stamps from now on lies above it. When this returns, everything it names is
-    /// durable and, if owned, visible. Cost: one sync, unless everything is known; for what is
-    /// known a read of the log each.
+    /// this node's later stamps lie above it. When this returns, everything it names is durable
+    /// and, if owned, visible. Cost: one sync, unless everything is known; for what is known a read
+    /// of the log each.
     ///
     /// # Errors
     ///
@@ -262,7 +262,7 @@ impl MergeTerms {
         self.follows.is_some_and(is_below)
     }
 
-    /// Whether what is known under this stamp may change.
+    /// Whether the record known under this stamp may change.
     pub(super) fn may_change(&self, known: Option<Stamp>) -> bool {
         known
             .zip(self.closed)

@@ -46,7 +46,7 @@ pub(super) struct IndexNote {
 pub(super) enum IndexCondition {
     /// In use, or after a crash.
     Open,
-    /// Being opened after a crash; what came of it nobody noted.
+    /// Being opened after a crash; the outcome was not recorded.
     Trying,
     /// Closed in order, with these contents.
     Clean(String),

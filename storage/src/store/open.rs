@@ -227,8 +227,8 @@ impl SharedStore {
     }
 
     /// Notes, durably, how the index folder with this number is left. On a full disk it stays as it
-    /// was noted before, and reads go on: what was closed in order has other contents by the next
-    /// start, and is made anew then.
+    /// was noted before, and reads go on: an index that was closed in order has other contents by
+    /// the next start, and is made anew then.
     fn mark(&self, number: u32, condition: IndexCondition) -> Result<(), StoreError> {
         let place = &self.place;
         match self
@@ -410,8 +410,8 @@ impl SharedStore {
     }
 }
 
-/// Up to where the log is still what an index may have seen: what was cut and written anew
-/// elsewhere comes after. Where the last segment is missing, that is told by itself.
+/// Up to where the log is still what an index may have seen: frames that were cut and written anew
+/// elsewhere come after. Where the last segment is missing, that is reported separately.
 fn known_until(recovery: &LogRecovery) -> LogPosition {
     let cut = recovery
         .damages

@@ -184,7 +184,7 @@ impl MergePlan {
             KnownId::Damaged { stamp: first } if terms.is_exact(Some(first)) => {
                 self.add(offered, role, stamp, RecordVerdict::Exists)
             }
-            // What the disk lost comes back with the envelope.
+            // A record that the disk lost comes back with the envelope.
             KnownId::Damaged { stamp: first } => {
                 let least = stamp.map_or(first, |stamp| stamp.min(first));
                 self.add(offered, role, Some(least), RecordVerdict::Exists)

@@ -149,7 +149,7 @@ impl StoreReader {
     }
 
     /// The records that refer to something in this relation, with a stamp at or before `as_of`, in
-    /// log order: the votes on a claim, for one. What they refer to need not be known.
+    /// log order: the votes on a claim, for one. Their target need not be known.
     ///
     /// # Errors
     ///
@@ -270,8 +270,8 @@ impl StoreReader {
     }
 
     /// Whether it is worth while to ask what each of `signers` says of something in this relation,
-    /// of any time: nobody says anything if not. Watches are over what they say, and not over what
-    /// others do.
+    /// of any time: if not, none of them says anything. Watches are over what they say, and not
+    /// over what others do.
     ///
     /// # Errors
     ///
@@ -479,7 +479,8 @@ impl StoreReader {
         fits: &impl Fn(&StoredRecord) -> bool,
     ) -> Result<FiledPosting, ReadError> {
         match read_posting(&self.shared.log, posting) {
-            // Once it was written anew, it is filed by what it says, and this place is nobody's.
+            // Once it was written anew, it is filed by what it says, and this posting belongs to no
+            // record.
             Ok(record) if !self.shared.is_named_right(posting.position, &record) => {
                 let entry = self.shared.id_entry(&record.id())?;
                 let is_needed = entry.is_some_and(|entry| entry.position == posting.position);

@@ -112,7 +112,7 @@ impl StoreReader {
     }
 
     /// Which index is in use, counted from the start. Another number: it was made anew from the
-    /// log, and what the log cannot read any more is in it no longer.
+    /// log, and records that the log cannot read any more are no longer in it.
     pub fn index_number(&self) -> u64 {
         self.shared.generation()
     }
@@ -140,10 +140,10 @@ impl StoreReader {
     /// node it stands still about a second after the last stamp. An erasure takes from what is
     /// found under it; healing a damaged record adds to it.
     ///
-    /// What [`super::StoreWriter::merge`] stores later may be stamped at or before it: a record
-    /// from elsewhere comes under the stamp it was given there, and a known one may get a smaller
-    /// stamp. A [`super::Stamper`] stamps above every moment handed out before, but what it stamped
-    /// is stored only later.
+    /// A record that [`super::StoreWriter::merge`] stores later may be stamped at or before it: a
+    /// record from elsewhere comes under the stamp it was given there, and a known one may get a
+    /// smaller stamp. A [`super::Stamper`] stamps above every moment handed out before, but the
+    /// records that it stamped are stored only later.
     pub fn now(&self, wall_ms: u64) -> Stamp {
         let mut clock = self.shared.clock();
         let now = self.shared.moment().now(wall_ms);
@@ -152,7 +152,7 @@ impl StoreReader {
     }
 
     /// Visits every record from `from` on that is neither erased nor superseded, in log order,
-    /// until `visit` breaks. What is appended meanwhile may or may not be among them.
+    /// until `visit` breaks. Records appended meanwhile may or may not be among them.
     ///
     /// # Errors
     ///
@@ -166,7 +166,7 @@ impl StoreReader {
     ) -> Result<ExportSummary, ReadError> {
         let mut exported = ExportSummary::default();
         let mut failed = None;
-        // What lies behind has no entry yet: the next export finds it.
+        // Later records have no entry yet: the next export finds them.
         let (generation, known) = self.shared.index_with(IndexNeeds::Ids, |_, generation| {
             Ok((generation, self.shared.ids()))
         })?;

@@ -36,7 +36,7 @@ pub(super) struct ReadTimestamp {
     promised: Stamp,
     /// What is being written.
     pending: Option<PendingStamps>,
-    /// What is in flight may be found after a restart, and never before.
+    /// The pending batch may be found after a restart, and never before.
     poisoned: bool,
 }
 
@@ -124,12 +124,12 @@ impl ReadTimestamp {
         self.poisoned = true;
     }
 
-    /// Whether what the log holds is not known before a restart.
+    /// Whether the contents of the log are unknown before a restart.
     pub(super) fn is_poisoned(&self) -> bool {
         self.poisoned
     }
 
-    /// What is in the log is visible, and nothing else will be.
+    /// The records in the log are visible, and nothing else will be.
     pub(super) fn publish(&mut self) {
         if !self.poisoned
             && let Some(pending) = self.pending.take()
@@ -173,7 +173,7 @@ mod tests {
         Stop {
             kept: bool,
         },
-        /// Killed; what is not in the log, and on a torn end what is, may be lost.
+        /// Killed; unlogged writes may be lost, and on a torn end logged ones too.
         Restart {
             kept: bool,
         },

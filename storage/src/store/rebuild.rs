@@ -40,7 +40,7 @@ struct RebuildStep {
 }
 
 impl SharedStore {
-    /// Begins a new, empty index, under a new number; what was there is set aside.
+    /// Begins a new, empty index, under a new number; the old one is set aside.
     pub(super) fn start_over(&self, writer: &mut IndexWriter) -> Result<(), StoreError> {
         let place = &self.place;
         let failed = |doing| move |source| StoreError::Folder { doing, source };

@@ -61,8 +61,8 @@ impl StoreReader {
     }
 
     /// The elements of `home` behind `after` with stamps at or before `until`, in the order of
-    /// stamp and id, at most `limit`. A page shorter than `limit` is the last. What changes while
-    /// pages are read may be missed or seen twice.
+    /// stamp and id, at most `limit`. A page shorter than `limit` is the last. Elements that change
+    /// while pages are read may be missed or seen twice.
     ///
     /// # Errors
     ///

@@ -25,7 +25,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
-/// Where the store is, and what it was told.
+/// Where the store is, and its settings.
 #[derive(Debug)]
 pub(super) struct StorePlace {
     /// The disk of the log.
@@ -231,8 +231,8 @@ impl SharedStore {
         self.moment.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs `work` on the index; it must not come back here. If it finds the index broken, nobody
-    /// uses it again.
+    /// Runs `work` on the index; it must not come back here. If it finds the index broken, no
+    /// caller uses it again.
     pub(super) fn with_index<T>(
         &self,
         work: impl FnOnce(&dyn Index) -> Result<T, ReadError>,
@@ -266,9 +266,9 @@ impl SharedStore {
         result
     }
 
-    /// An engine found no room on its disk. What the index holds is still true, so reads by id go
-    /// on with it: what they do not find was never acknowledged. A rebuild now would find no room
-    /// either.
+    /// An engine found no room on its disk. The entries of the index are still true, so reads by id
+    /// go on with it: a record that they do not find was never acknowledged. A rebuild now would
+    /// find no room either.
     fn fall_behind(&self, error: &IndexError) {
         if !self.no_room.swap(true, Ordering::Relaxed) {
             let error = error as &dyn std::error::Error;
@@ -294,7 +294,7 @@ impl SharedStore {
         }
     }
 
-    /// Whether an engine found no room on its disk and nobody looked since.
+    /// Whether an engine found no room on its disk and no room was found since.
     pub(super) fn lacks_room(&self) -> bool {
         self.no_room.load(Ordering::Relaxed)
     }

@@ -194,10 +194,10 @@ impl StoreReader {
         homes: &BTreeSet<Home>,
         until: Stamp,
     ) -> Result<Option<SetSketch>, ReadError> {
-        let told = self.shared.index_with(IndexNeeds::Postings, |_, _| {
+        let cached = self.shared.index_with(IndexNeeds::Postings, |_, _| {
             Ok(self.shared.sums().sketch(homes, until))
         })?;
-        let Some((mut sketch, later)) = told else {
+        let Some((mut sketch, later)) = cached else {
             return Ok(None);
         };
         let key = self.sketch_key();
@@ -210,8 +210,8 @@ impl StoreReader {
         sketch_key_of(&self.set_key())
     }
 
-    /// The newest stamp of a record that the store held when it was opened: what others have after
-    /// it may have been missed.
+    /// The newest stamp of a record that the store held when it was opened: later records at other
+    /// nodes may have been missed.
     pub fn held_until(&self) -> Stamp {
         self.shared.place.held_until
     }

@@ -92,9 +92,9 @@ impl StoreWriter {
         }
     }
 
-    /// Lets the time of queries go on while nobody writes: logs a new ceiling if the last one lies
-    /// more than a minute behind `wall_ms`. To be called now and then. Cost: one sync then, else
-    /// nothing.
+    /// Lets the time of queries go on while no writes arrive: logs a new ceiling if the last one
+    /// lies more than a minute behind `wall_ms`. To be called now and then. Cost: one sync then,
+    /// else nothing.
     ///
     /// # Errors
     ///

@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 
 /// The depth of the stretches: 16.4 s. An hour has 256.
 pub(super) const STRETCH_DEPTH: u8 = TimeSpan::HOUR_DEPTH + 2;
-/// How many hours are known at most, of some 16 KiB each; beyond that the one goes that nobody
-/// asked about for longest.
+/// How many hours are known at most, of some 16 KiB each; beyond that the least recently used one
+/// goes.
 const HOURS_MAX: usize = if cfg!(test) { 2 } else { 1_024 };
 
 /// See the module.

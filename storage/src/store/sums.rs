@@ -486,7 +486,7 @@ impl SetSums {
     }
 
     /// The sketch of all of `homes`, and the items that are in it of elements stamped after
-    /// `until`. `None` if one is being made or dropped, or if what is later is not known.
+    /// `until`. `None` if one is being made or dropped, or if the later elements are not known.
     pub(super) fn sketch(
         &self,
         homes: &BTreeSet<Home>,

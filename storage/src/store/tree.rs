@@ -23,8 +23,8 @@ use std::ops::{ControlFlow, RangeBounds};
 impl StoreReader {
     /// The sums of the sixteen stretches in each of `spans`, over all of `homes` together, of what
     /// is stamped at or before `until`; in the order of `spans`. Nothing is in a leaf. As long as
-    /// nothing is written they add up to [`StoreReader::root`]; what changes meanwhile may be
-    /// counted or not.
+    /// nothing is written they add up to [`StoreReader::root`]; concurrent changes may be counted
+    /// or not.
     ///
     /// Cost: one pass over the hours of each home in those of the spans that are longer than an
     /// hour; one over the elements of an hour when it is first asked about spans in it that are
@@ -69,8 +69,8 @@ impl StoreReader {
     }
 
     /// The elements of `home` in `span` behind `after`, stamped at or before `until`, in the order
-    /// of stamp and id, at most `limit`. A page shorter than `limit` is the last. What changes
-    /// while pages are read may be missed or seen twice.
+    /// of stamp and id, at most `limit`. A page shorter than `limit` is the last. Elements that
+    /// change while pages are read may be missed or seen twice.
     ///
     /// # Errors
     ///

@@ -51,7 +51,7 @@ impl StoreReader {
     ///
     /// # Errors
     ///
-    /// [`ReadError`] if it could not go on; what is wrong is no error, it is reported.
+    /// [`ReadError`] if it could not go on; a finding is no error, it is reported.
     pub fn verify(&self, progress: &mut dyn FnMut(u64)) -> Result<StoreVerification, ReadError> {
         let mut verified = StoreVerification::default();
         let mut batch = Vec::with_capacity(BATCH);

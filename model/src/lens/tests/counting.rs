@@ -117,19 +117,19 @@ proptest! {
 }
 
 fn history() -> impl Strategy<Value = Vec<CountedOutcome>> {
-    let told = (0..3u8, 0..4u8, any::<bool>(), 0..200u64);
-    let told = told.prop_map(|(agent, gold, correct, day)| CountedOutcome {
+    let outcome = (0..3u8, 0..4u8, any::<bool>(), 0..200u64);
+    let outcome = outcome.prop_map(|(agent, gold, correct, day)| CountedOutcome {
         number: 0,
         agent,
         gold,
         correct,
         day,
     });
-    vec(told, 0..30).prop_map(|mut history| {
+    vec(outcome, 0..30).prop_map(|mut history| {
         history
             .iter_mut()
             .zip(0..)
-            .for_each(|(told, number)| told.number = number);
+            .for_each(|(entry, number)| entry.number = number);
         history
     })
 }
@@ -152,13 +152,13 @@ fn trusted(outcomes: &[CountedOutcome], day: u64) -> BTreeMap<AgentId, Millionth
         curators: [AgentId::from(&curator[0])].into(),
         ..AuthorStanding::default()
     };
-    let judgement = |told: &CountedOutcome| StoredOutcome {
-        id: RecordId([told.number; 32]),
-        received_at: Stamp::new(told.day * DAY_MS, 0).unwrap(),
+    let judgement = |outcome: &CountedOutcome| StoredOutcome {
+        id: RecordId([outcome.number; 32]),
+        received_at: Stamp::new(outcome.day * DAY_MS, 0).unwrap(),
         signers: &curator,
-        agent: AgentId([told.agent; 32]),
-        gold: RecordId([told.gold; 32]),
-        correct: told.correct,
+        agent: AgentId([outcome.agent; 32]),
+        gold: RecordId([outcome.gold; 32]),
+        correct: outcome.correct,
     };
     trust(
         outcomes.iter().map(judgement),
@@ -167,17 +167,17 @@ fn trusted(outcomes: &[CountedOutcome], day: u64) -> BTreeMap<AgentId, Millionth
     )
 }
 
-/// The trust in agent 1 on a day after outcomes told as (gold standard, whether right, day).
+/// The trust in agent 1 on a day after outcomes given as (gold standard, whether right, day).
 fn after<const N: usize>(outcomes: [(u8, bool, u64); N], day: u64) -> Option<Millionths> {
-    let told = outcomes.into_iter().zip(0..);
-    let told = told.map(|((gold, correct, day), number)| CountedOutcome {
+    let numbered = outcomes.into_iter().zip(0..);
+    let numbered = numbered.map(|((gold, correct, day), number)| CountedOutcome {
         number,
         agent: 1,
         gold,
         correct,
         day,
     });
-    trusted(&told.collect::<Vec<_>>(), day)
+    trusted(&numbered.collect::<Vec<_>>(), day)
         .get(&AgentId([1; 32]))
         .copied()
 }

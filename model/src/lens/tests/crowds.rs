@@ -7,7 +7,7 @@ use crate::record::{Lifecycle, SourceClass, Validity};
 use crate::time::{Stamp, Timestamp};
 use std::time::Duration;
 
-/// As many claims as `like`, with names that nobody else has; each by another author if
+/// As many claims as `like`, with names that no other claim has; each by another author if
 /// `many_voices`.
 fn repeated(like: &str, number: usize, many_voices: bool) -> Vec<OwnedClaim> {
     let owned = LensScene::parse(like).owned.remove(0);
@@ -146,8 +146,8 @@ fn fastest(mut round: impl FnMut()) -> Duration {
     rounds.min().unwrap_or_default()
 }
 
-/// 10,000 candidates, each voted on, trusted, and retracted by somebody who may not. What grew with
-/// their square would take a hundred times as long as 1,000.
+/// 10,000 candidates, each voted on, trusted, and retracted by somebody who may not. A quadratic
+/// algorithm would take a hundred times as long as 1,000.
 #[test]
 fn ten_times_the_candidates_take_little_more_than_ten_times_as_long() {
     let crowd = crowd(10_000);

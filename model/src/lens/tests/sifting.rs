@@ -253,7 +253,7 @@ fn a_retraction_can_be_taken_back_by_its_signer() {
         &format!("{retracted}\n retraction s of r by ann"),
         back,
     );
-    // Nobody says for an author that it still stands by its word.
+    // No other agent can undo an author's own retraction.
     let gone = expect![[r#"
         all: nobody
         not a: retracted by r

@@ -6,7 +6,7 @@ use crate::time::{Stamp, Timestamp};
 use expect_test::expect;
 
 #[test]
-fn an_author_who_changed_her_mind_is_heard_by_every_lens() {
+fn an_author_who_changed_her_mind_is_respected_by_every_lens() {
     let turned = "a@10 ann january 0.9\n b@20 ann february 0.8";
     check(
         Rule::Authority,

@@ -93,7 +93,7 @@ fn a_bit_that_flips_on_the_way_never_becomes_a_wrong_record() {
         let disk = MemoryDisk::new();
         disk.fail_at(call, DiskFault::FlipRead);
         let mut expected = BTreeMap::new();
-        // Wrong records fail inside; what cannot be read is an error.
+        // Wrong records fail inside; an unreadable frame is an error.
         drop(work(&disk, &mut expected));
         disk.crash(DiskCrash::DropUnsynced);
         let (log, _) = open(&disk).unwrap();

@@ -134,19 +134,19 @@ proptest! {
                     }
                 }
                 CloseStep::Append(n) => drop(appender.append(vec![record(n)], world.wall_ms)),
-                // What is only kept for others becomes an element of the set when it is erased,
-                // under its stamp.
+                // A record that is only kept for others becomes an element of the set when it is
+                // erased, under its stamp.
                 CloseStep::Erase(n)
                     if matches!(reader.get(&record(n).id()), Ok(IdLookup::Absent) | Err(_)) => {}
                 CloseStep::Erase(n) => {
                     drop(appender.erase(record(n).id(), agent(0), Timestamp::from_ms(5).unwrap()))
                 }
-                // What an index shows that lags behind the log is no measure of what comes after.
+                // An index that lags behind the log is no measure of later states.
                 CloseStep::Close(_) if reader.state() != StoreState::Ready => {}
                 CloseStep::Close(ms) => {
-                    let told = reader.close(at(ms));
-                    prop_assert!(told >= closed && told <= reader.closed());
-                    (closed, frozen) = (told, below(&reader, told));
+                    let reported = reader.close(at(ms));
+                    prop_assert!(reported >= closed && reported <= reader.closed());
+                    (closed, frozen) = (reported, below(&reader, reported));
                 }
                 CloseStep::Raise(ms) => drop(appender.raise_ceiling(at(ms), world.wall_ms)),
                 CloseStep::Pass(ms) => world.wall_ms += ms,
@@ -385,7 +385,7 @@ proptest! {
 /// What was said to be closed, and the elements at or below it then.
 type ClosedTime = Vec<(Stamp, ClosedElements)>;
 
-fn run_script(world: &TestStore, told: &mut ClosedTime) -> Result<(), StoreError> {
+fn run_script(world: &TestStore, reported: &mut ClosedTime) -> Result<(), StoreError> {
     let (mut appender, reader, _) = world.try_open()?;
     for (round, number) in (0..8_u64).zip(0_usize..) {
         let wall_ms = world.wall_ms + 1_000 * round;
@@ -402,7 +402,7 @@ fn run_script(world: &TestStore, told: &mut ClosedTime) -> Result<(), StoreError
         drop(appender.raise_ceiling(at(1_000 * round), wall_ms));
         let closed = reader.close(at(1_000 * round));
         if reader.state() == StoreState::Ready {
-            told.push((closed, below(&reader, closed)));
+            reported.push((closed, below(&reader, closed)));
         }
     }
     appender.seal()
@@ -412,9 +412,9 @@ fn run_script(world: &TestStore, told: &mut ClosedTime) -> Result<(), StoreError
 fn a_reported_closed_time_and_its_set_survive_a_failure_at_any_call() {
     let calls = {
         let world = TestStore::new();
-        let mut told = ClosedTime::new();
-        run_script(&world, &mut told).unwrap();
-        assert_eq!(told.last().map(|(closed, _)| *closed), Some(at(7_000)));
+        let mut reported = ClosedTime::new();
+        run_script(&world, &mut reported).unwrap();
+        assert_eq!(reported.last().map(|(closed, _)| *closed), Some(at(7_000)));
         world.disk.calls()
     };
     for fault in [DiskFault::Once, DiskFault::ForEver] {
@@ -425,12 +425,12 @@ fn a_reported_closed_time_and_its_set_survive_a_failure_at_any_call() {
                 DiskCrash::Torn(call),
             ] {
                 let world = TestStore::new();
-                let mut told = ClosedTime::new();
+                let mut reported = ClosedTime::new();
                 world.disk.fail_at(call, fault);
-                drop(run_script(&world, &mut told));
+                drop(run_script(&world, &mut reported));
                 world.disk.crash(crash);
                 let (_appender, reader, _) = world.open();
-                for (closed, elements) in told {
+                for (closed, elements) in reported {
                     assert!(reader.closed() >= closed, "call {call}");
                     assert_eq!(
                         below(&reader, closed),
@@ -609,7 +609,7 @@ fn closing_waits_for_a_running_merge_so_the_reported_sum_includes_it() {
         begin,
         closed: Mutex::new(closed),
     }));
-    let told = std::thread::scope(|threads| {
+    let root_at_close = std::thread::scope(|threads| {
         let closing = threads.spawn(|| {
             begun.recv().unwrap();
             drop(begun);
@@ -628,5 +628,5 @@ fn closing_waits_for_a_running_merge_so_the_reported_sum_includes_it() {
         appender.merge(vec![entry], world.wall_ms).unwrap();
         closing.join().unwrap()
     });
-    assert_eq!(told, reader.root(late.home(), until).unwrap());
+    assert_eq!(root_at_close, reader.root(late.home(), until).unwrap());
 }

@@ -246,8 +246,8 @@ fn a_panic_of_fjall_while_it_opens_is_a_rebuild_and_does_not_end_the_process() {
 }
 
 /// Some changed bytes make an engine ask for more memory than there is, which no process survives.
-/// So the note says `trying` while an engine opens what a crash left, and who finds it so does not
-/// try again.
+/// So the note says `trying` while an engine opens what a crash left, and a process that finds it
+/// so does not try again.
 #[test]
 fn an_index_that_ended_the_process_while_it_was_opened_is_not_opened_again() {
     for engine in ENGINES {

@@ -84,7 +84,7 @@ fn erase(appender: &mut StoreWriter, n: usize, expected: &mut ExpectedStore) {
     }
 }
 
-/// Runs a fixed script; what fails is left, what is acknowledged is noted.
+/// Runs a fixed script; failed calls are skipped, acknowledged ones are recorded.
 fn run_script(world: &TestStore, acknowledged: &mut ExpectedStore) -> Result<(), StoreError> {
     let (mut appender, reader, _) = world.try_open()?;
     let mut maintenance = appender.maintenance();
@@ -120,7 +120,7 @@ fn nothing_wrong_is_served(reader: &StoreReader) {
     }
 }
 
-/// Something to do with a store: what fails is left, what is acknowledged is noted.
+/// Something to do with a store: failed calls are skipped, acknowledged ones are recorded.
 type CrashScript = fn(&TestStore, &mut ExpectedStore) -> Result<(), StoreError>;
 
 /// How many calls a script makes on a disk that does not fail.

@@ -378,7 +378,7 @@ fn the_scrubber_finds_which_records_cannot_be_read_until_healed_also_in_a_compac
         assert_eq!(
             reader.verify(&mut |_| {}).unwrap().damages.len(),
             damages.len(),
-            "nobody asked for it"
+            "no read has asked for it"
         );
         damages.iter().for_each(|damage| maintenance.mend(damage));
         while maintenance.compact().unwrap().is_some() {}
@@ -420,7 +420,7 @@ fn a_damaged_hint_is_reported_and_can_be_healed_delivered_and_erased() {
             .unwrap();
         (1..5).for_each(|n| damage_hint(&world, &reader, n));
         if compact_first {
-            // A body in the same segment has to go, and what is damaged there is not kept.
+            // A body in the same segment has to go, and damaged frames there are not kept.
             appender.erase(record(0).id(), agent(0), at()).unwrap();
             while appender.maintenance().compact().unwrap().is_some() {}
         }

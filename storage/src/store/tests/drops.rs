@@ -27,8 +27,8 @@ fn of_first_home() -> Vec<usize> {
         .collect()
 }
 
-/// All entries but those that say how the index came about, and those of ids that were erased: what
-/// an erased record was, nobody knows who never saw its body.
+/// All entries but those that say how the index came about, and those of ids that were erased: an
+/// index that never saw the body of an erased record does not know its kind.
 fn entries(reader: &StoreReader) -> BTreeMap<Vec<u8>, Vec<u8>> {
     let mut entries = BTreeMap::new();
     let scanned = reader.shared.with_index(|index| {
@@ -147,7 +147,7 @@ fn a_drop_goes_on_after_a_crash_between_any_two_steps() {
             expected.check(&reader);
         }
         world.disk.crash(crashes[steps % 3]);
-        // Next to no work at the start: what is left goes on in the background.
+        // Next to no work at the start: the remaining work goes on in the background.
         world.settings.open_frames_max = if steps % 2 == 0 { u64::MAX } else { 1 };
         let (appender, reader, _) = world.open();
         settle(&mut appender.maintenance());
@@ -297,7 +297,7 @@ fn the_frame_of_an_earlier_drop_leaves_the_log_and_the_last_stays() {
     expected.check(&reader);
 }
 
-/// What fails is left, what is acknowledged is noted; a drop that failed may have happened.
+/// Failed calls are skipped, acknowledged ones are recorded; a drop that failed may have happened.
 fn run_script(world: &TestStore, acknowledged: &mut ExpectedStore) -> Result<(), StoreError> {
     let (mut appender, reader, _) = world.try_open()?;
     let mut maintenance = appender.maintenance();
@@ -346,8 +346,8 @@ fn a_disk_that_fails_for_ever_from_any_call_of_a_drop_loses_nothing_and_brings_n
     every_call_fails(run_script, DiskFault::ForEver, DiskCrash::Torn);
 }
 
-/// A drop that cannot be read is one that did not happen: what it took comes back, and is handed
-/// over again.
+/// A drop that cannot be read is one that did not happen: the dropped records come back, and are
+/// handed over again.
 #[test]
 fn a_disk_that_returns_a_wrong_bit_at_any_read_of_a_drop_loses_nothing() {
     let script = |world: &TestStore, acknowledged: &mut ExpectedStore| {

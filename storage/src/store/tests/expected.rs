@@ -520,7 +520,7 @@ fn references(n: usize) -> Vec<RecordReference> {
     let mut all = references_of(n);
     if record.home() == Home::GLOBAL {
         let authors = record.body().authors().as_slice();
-        let told = |RecordReference { to, relation }: &RecordReference| {
+        let per_signer = |RecordReference { to, relation }: &RecordReference| {
             let to = *to;
             let relation = *relation;
             authors
@@ -531,7 +531,7 @@ fn references(n: usize) -> Vec<RecordReference> {
                 })
                 .collect::<Vec<_>>()
         };
-        all.extend(all.iter().flat_map(told).collect::<Vec<_>>());
+        all.extend(all.iter().flat_map(per_signer).collect::<Vec<_>>());
     }
     all
 }

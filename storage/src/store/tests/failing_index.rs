@@ -50,7 +50,7 @@ impl Index for FailingIndex {
         self.inner.get(key)
     }
 
-    /// What was visited before the failure was visited, as with every engine.
+    /// The entries before the failure have been visited, as with every engine.
     fn scan(
         &self,
         prefix: &[u8],

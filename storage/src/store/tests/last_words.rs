@@ -11,7 +11,7 @@ fn ids(records: &[StoredRecord]) -> BTreeSet<RecordId> {
     records.iter().map(StoredRecord::id).collect()
 }
 
-fn heard(reader: &StoreReader, n: usize, as_of: Stamp, cover: Coverage) -> LastWords {
+fn read_last_words(reader: &StoreReader, n: usize, as_of: Stamp, cover: Coverage) -> LastWords {
     reader
         .last_words(&question(n), as_of, (99, u64::MAX), |_| {
             Ok::<_, ReadError>(cover)
@@ -47,12 +47,12 @@ fn older_statements_of_an_author_are_read_only_if_the_newest_does_not_stand() {
             };
             let last: Vec<_> = claims.records.iter().filter(is_last).cloned().collect();
             replaced += claims.records.len() - last.len();
-            let words = heard(&reader, n, as_of, Coverage::ALL);
+            let words = read_last_words(&reader, n, as_of, Coverage::ALL);
             assert_eq!(
                 (ids(&words.claims.records), words.is_cut),
                 (ids(&last), false)
             );
-            let all = heard(&reader, n, as_of, Coverage::of(true, false));
+            let all = read_last_words(&reader, n, as_of, Coverage::of(true, false));
             assert_eq!(ids(&all.claims.records), ids(&claims.records));
         }
     }

@@ -142,7 +142,7 @@ proptest! {
         for (id, (home, _)) in &follower.known {
             prop_assert!(
                 held.contains_key(id) || dropped(home),
-                "{id} is gone, and nobody said so"
+                "{id} is gone, and the tail did not report it"
             );
         }
     }

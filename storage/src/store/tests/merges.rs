@@ -234,8 +234,8 @@ proptest! {
     }
 }
 
-/// What fails is left, what is acknowledged is noted; a discharge or an erasure that failed may
-/// have happened.
+/// Failed calls are skipped, acknowledged ones are recorded; a discharge or an erasure that failed
+/// may have happened.
 fn run_script(world: &TestStore, acknowledged: &mut ExpectedStore) -> Result<(), StoreError> {
     let (mut appender, _, _) = world.try_open()?;
     let mut maintenance = appender.maintenance();
@@ -482,8 +482,8 @@ fn an_erasure_reaches_every_body_that_was_ever_kept_for_others() {
     expected.check(&reader);
 }
 
-/// What comes ahead of the wall clock is found once the clock has passed it, and moves no time
-/// ahead of the wall clock.
+/// A record that comes ahead of the wall clock is found once the clock has passed it, and moves no
+/// time ahead of the wall clock.
 #[test]
 fn the_query_time_covers_merged_records_and_stays_behind_the_wall_clock() {
     let world = TestStore::new();

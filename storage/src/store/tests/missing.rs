@@ -162,9 +162,9 @@ fn check(engine: IndexEngine, gone: MissingPart) {
     for start in ["the first start", "a later one"] {
         let (appender, reader, report) = world.open();
         settle(&mut appender.maintenance());
-        let is_told = report.recovery.missing().next().is_some();
+        let is_reported = report.recovery.missing().next().is_some();
         assert_eq!(
-            is_told,
+            is_reported,
             gone.takes_records(),
             "{engine}, {gone:?}: {start} says {}",
             report.recovery

@@ -185,7 +185,7 @@ fn roots_at_old_and_recent_cutoffs_are_those_of_the_elements_also_after_a_restar
 /// Every so many entries are made wrong, so that the test is quick.
 const STRIDE: usize = 4;
 
-/// What a check finds is given up, so each wrong entry gets a store of its own.
+/// An index that fails a check is given up, so each wrong entry gets a store of its own.
 #[test]
 fn a_check_finds_every_wrong_entry_of_a_set_or_a_hint() {
     let world = TestStore::new().filled(0..RECORDS / 2);

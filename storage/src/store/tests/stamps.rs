@@ -77,8 +77,8 @@ proptest! {
                     Err(StampError::NeedsCeiling) => prop_assert!(stamper.is_low(world.wall_ms)),
                     Err(error) => panic!("{error}"),
                 },
-                // A stamp of an append that failed may be durable, so it counts too; nobody knows
-                // it.
+                // A stamp of an append that failed may be durable, so it counts too; the caller
+                // never learns it.
                 StampingEvent::Append(n) => {
                     if let Ok(answers) = appender.append(vec![record(n)], world.wall_ms)
                         && let [AppendOutcome::Created { stamp }] = answers[..]
