@@ -27,7 +27,7 @@ const MANY: Duration = Duration::from_millis(2);
 /// What a write costs on the network, by the number of nodes.
 #[derive(Debug, Parser)]
 struct TrafficArguments {
-    /// What everything follows from.
+    /// The seed of all random choices.
     #[arg(long, default_value_t = 0)]
     seed: u64,
 }
@@ -77,7 +77,7 @@ fn main() -> Result<(), RunFailure> {
     Ok(())
 }
 
-/// What passed in equally long times, in which nobody wrote, and in which so many writes were
+/// What passed in equally long times, in which no client wrote, and in which so many writes were
 /// acknowledged.
 struct TrafficCost {
     quiet: PassedTraffic,

@@ -28,7 +28,7 @@ pub enum InjectedFault {
     NetworkFaults,
     /// A call is late, and something happens meanwhile.
     LateCall,
-    /// Nobody hears the calls of Raft.
+    /// All calls of Raft are lost.
     LostRaft,
     /// The calls by which nodes ask each other how they do are lost.
     LostReports,
@@ -40,7 +40,7 @@ pub enum InjectedFault {
     WrongClock,
     /// Time passes while no node runs.
     SkippedTime,
-    /// Somebody takes over a node, and lies.
+    /// An attacker takes over a node, and lies.
     Theft,
 }
 
@@ -85,7 +85,7 @@ impl InjectedFault {
             Self::FailedSync => "a sync fails",
             Self::WrongClock => "a wall clock is wrong",
             Self::SkippedTime => "time passes while no node runs",
-            Self::Theft => "a node is taken over by somebody who lies",
+            Self::Theft => "a node is taken over by a Byzantine peer",
         }
     }
 }

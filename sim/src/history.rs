@@ -54,10 +54,10 @@ pub struct WrittenRecord {
 }
 
 impl WrittenRecord {
-    /// What the client was told when its record was taken.
+    /// The answer that the client got when its record was taken.
     pub fn acknowledgement(&self) -> Option<&Acknowledgement> {
         match self.attempts.last().map(|attempt| &attempt.ending) {
-            Some(AttemptEnding::Acknowledged(told)) => Some(told),
+            Some(AttemptEnding::Acknowledged(ack)) => Some(ack),
             Some(AttemptEnding::Refused(..) | AttemptEnding::Silence) | None => None,
         }
     }
@@ -190,7 +190,7 @@ mod tests {
     #[test]
     fn recovery_ends_with_the_last_failed_attempt_of_its_fault() {
         let history = RunHistory::default();
-        let told = Acknowledgement {
+        let acknowledgement = Acknowledgement {
             created: true,
             copies: 1,
             received_at: "1.0".to_owned(),
@@ -201,7 +201,7 @@ mod tests {
             (120, AttemptEnding::Refused(503, "not_ready".to_owned())),
             (180, AttemptEnding::Silence),
             (900, AttemptEnding::Silence),
-            (950, AttemptEnding::Acknowledged(told)),
+            (950, AttemptEnding::Acknowledged(acknowledgement)),
         ] {
             history.attempted(write, attempt(ended, ending));
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// How often survivors are asked.
 const ASK_EVERY: Duration = Duration::from_millis(10);
-/// Where they say who leads, without asking others.
+/// Where they name the leader, without asking others.
 pub(crate) const CLUSTER: &str = "/v1/admin/cluster";
 /// Where they say how many nodes they take for down, without asking others: the line of the metric,
 /// up to its value.
@@ -90,7 +90,7 @@ impl SimRun {
     }
 }
 
-/// Who leads, by what a node answered that was asked for [`CLUSTER`].
+/// The leader that a node names in its answer to [`CLUSTER`].
 pub(crate) fn leader_in(answer: &Result<HttpAnswer, NoAnswer>) -> Option<String> {
     Some(
         answer

@@ -93,8 +93,7 @@ pub struct SimRun {
     pub cluster: SimCluster,
     /// Chance for the scenario's own decisions.
     pub chance: SimRng,
-    /// What all of it follows from; for scenarios that leave nothing to chance but go through a
-    /// list.
+    /// The seed of the whole run; for scenarios that leave nothing to chance but go through a list.
     pub seed: u64,
     /// What was measured so far.
     pub figures: RunFigures,
@@ -103,7 +102,7 @@ pub struct SimRun {
     is_founded: bool,
     /// Nodes that never come back, or do not belong to the cluster yet.
     gone: BTreeSet<usize>,
-    /// Those of them that run on and hear nobody.
+    /// Those of them that run on and hear no other node.
     cut_off: BTreeSet<usize>,
     /// How many nodes were let go after they had given all away.
     drained: usize,
@@ -383,8 +382,8 @@ impl SimRun {
         self.faults.push((self.cluster.elapsed(), true));
     }
 
-    /// Notes that something was done just now that makes errors for as long as it lasts: what
-    /// clients see from here on is no longer counted to the fault before.
+    /// Notes that something was done just now that makes errors for as long as it lasts: errors
+    /// that clients see from here on are no longer counted to the fault before.
     pub fn trouble(&mut self) {
         self.faults.push((self.cluster.elapsed(), false));
     }

@@ -315,7 +315,7 @@ async fn read_streams(peers: RpcPeers, log: CallLog) {
                 let mut read: u32 = 0;
                 let broken = loop {
                     match pages.next(1 << 20).await {
-                        // Slowly, and not so slowly that what is under way lasts for seconds.
+                        // Slowly, and not so slowly that the items in flight last for seconds.
                         Ok(ScanItem::Question { .. }) => {
                             read += 1;
                             if read.is_multiple_of(20) {

@@ -238,7 +238,7 @@ fn a_partition_cuts_the_named_hosts_one_way_or_both_until_it_is_healed() {
     let (writes, taken) = writes_during(&mut run, 300 * MS);
     assert_eq!(taken, writes);
 
-    // What the client sends arrives; it never hears of it.
+    // The client's requests arrive, but it never gets an answer.
     run.cluster.partition_oneway(&node, &client);
     let stored = |run: &mut SimRun| {
         run.ask_admin(0, HttpRequest::get("/v1/admin/status"))

@@ -175,7 +175,7 @@ fn freshness_is_null_if_only_a_restarted_owner_can_answer() {
         let answers = query_all(&mut run, node);
         assert!(
             answers.iter().all(|answer| claims(answer)[0].1 == 1),
-            "what it has it gives"
+            "the node returns the records that it has"
         );
         let unknown = answers
             .iter()

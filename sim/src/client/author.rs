@@ -13,7 +13,7 @@ use model::{
 };
 use sha2::{Digest as _, Sha512};
 
-/// Somebody who signs claims.
+/// An author that signs claims.
 #[derive(Clone, Debug)]
 pub struct SigningAuthor(SigningKey);
 

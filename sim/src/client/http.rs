@@ -130,7 +130,7 @@ pub type SharedKey = Arc<Mutex<Option<String>>>;
 
 /// A connection.
 type Connection = SendRequest<Full<Bytes>>;
-/// Connections that nobody uses at the moment.
+/// Connections that no request uses at the moment.
 type IdleConnections = BTreeMap<SocketAddr, Vec<Connection>>;
 
 impl HttpClient {
@@ -157,7 +157,7 @@ impl HttpClient {
     ///
     /// # Errors
     ///
-    /// [`NoAnswer`]. What was asked may have been done.
+    /// [`NoAnswer`]. The node may still have carried out the request.
     pub async fn ask(
         &self,
         to: SocketAddr,

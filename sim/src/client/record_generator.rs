@@ -46,8 +46,7 @@ impl Default for RecordGenerator {
 }
 
 impl RecordGenerator {
-    /// The next record, by its number, and who signed it; a claim is about `subject` and says
-    /// `value`.
+    /// The next record, by its number, and its signer; a claim is about `subject` and says `value`.
     ///
     /// # Errors
     ///
@@ -121,7 +120,7 @@ impl RecordGenerator {
         let times = number / TIMES;
         let curator = self.authors.len();
         let about = self.said.get(chance.index(REMEMBERED)).cloned();
-        // Who stands for what everybody knows: its author, or a curator.
+        // A statement on a shared record comes from that record's author, or from a curator.
         let judge = if chance.below(2) == 0 { 0 } else { curator };
         let before = times.saturating_sub(1);
         Ok(Some(match (chance.below(8), about) {

@@ -14,14 +14,14 @@ const SILENCE_MAX: Duration = Duration::from_secs(15);
 /// How long to wait before the next node is asked.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// What a subscriber was told. Clones are the same.
+/// The records that a subscriber received. Clones are the same.
 #[derive(Clone, Debug, Default)]
 pub struct Subscription(Arc<Mutex<ReceivedRecords>>);
 
 /// See [`Subscription`].
 #[derive(Debug, Default)]
 pub struct ReceivedRecords {
-    /// How often it was told of each record.
+    /// How often it received each record.
     pub records: BTreeMap<RecordId, u64>,
     /// The last cursor.
     pub cursor: Option<String>,
@@ -30,7 +30,7 @@ pub struct ReceivedRecords {
 }
 
 impl Subscription {
-    /// What it was told so far.
+    /// The records that it received so far.
     pub fn received(&self) -> MutexGuard<'_, ReceivedRecords> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

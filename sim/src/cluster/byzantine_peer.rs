@@ -29,7 +29,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// What somebody who takes a node over knows of the cluster.
+/// An attacker's knowledge of the cluster, after it took a node over.
 #[derive(Clone, Debug)]
 pub struct StolenNode {
     /// Its cluster.
@@ -42,7 +42,7 @@ pub struct StolenNode {
     pub others: Vec<(NodeId, SocketAddr)>,
 }
 
-/// The subject of what nobody signed.
+/// The subject of the forged claims.
 pub const FORGED: &str = "forged://claim";
 /// How often it brings something.
 const EVERY: Duration = Duration::from_millis(500);
@@ -53,7 +53,7 @@ pub(super) async fn lie(stolen: StolenNode, keys: &ClusterKeyFile, world: &World
     let credentials =
         Credentials::new(stolen.node, keys.keys(), Some(stolen.cluster)).with_sets(&keys.set_key());
     credentials.learn(stolen.epoch);
-    // Where nobody shows keys, any that fits the name will do.
+    // Where no node shows its key, any that fits the name will do.
     let key = |node: NodeId| {
         let mut key = [0; 32];
         key.iter_mut()
@@ -101,7 +101,7 @@ impl ByzantinePeer {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).draw()
     }
 
-    /// Brings every other node a claim that nobody signed, again and again.
+    /// Brings every other node a forged claim, again and again.
     async fn bring(&self, peers: &RpcPeers, stolen: &StolenNode) {
         loop {
             for (node, _) in &stolen.others {

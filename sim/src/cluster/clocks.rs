@@ -23,9 +23,8 @@ impl SimCluster {
         (0..self.nodes()).for_each(|node| self.host(node).environment.clock.skip(time));
     }
 
-    /// The machine on which all nodes run sleeps for so long. What runs there notices it by its
-    /// clocks alone, and if a hypervisor paused it, `is_counted` being false, only by the wall
-    /// clocks.
+    /// The machine on which all nodes run sleeps for so long. The nodes notice it by their clocks
+    /// alone, and if a hypervisor paused it, `is_counted` being false, only by the wall clocks.
     pub fn suspend(&mut self, time: Duration, is_counted: bool) {
         tracing::info!(target: "sim", ?time, is_counted, "the machine slept");
         for host in &self.nodes {

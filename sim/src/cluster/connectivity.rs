@@ -25,7 +25,7 @@ pub enum ClusterSite {
 
 impl SimCluster {
     /// Loses whatever hosts of `one` and `other` send each other. Their connections are dead for
-    /// good, as no stream of turmoil mends itself: they end when somebody loses patience.
+    /// good, as no stream of turmoil mends itself: they end when one side times out.
     pub fn partition(&mut self, one: &[ClusterSite], other: &[ClusterSite]) {
         self.faults.insert(InjectedFault::Partition);
         self.cut(one, other);
@@ -103,7 +103,7 @@ impl SimCluster {
         self.host(node).environment.network_faults.set(rates);
     }
 
-    /// Loses every call of Raft between nodes: nobody leads for long, and nothing is decided.
+    /// Loses every call of Raft between nodes: no node leads for long, and nothing is decided.
     /// Gossip and all other calls go on.
     pub fn lose_raft(&mut self) {
         self.faults.insert(InjectedFault::LostRaft);

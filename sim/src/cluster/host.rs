@@ -61,7 +61,7 @@ struct HostState {
     reread: bool,
     /// What the next process speaks.
     speaks: VersionRange,
-    /// The next process is no node, but somebody who took it over.
+    /// The next process is no node, but an attacker that took it over.
     stolen: Option<StolenNode>,
     /// Whether it was ever taken over.
     was_stolen: bool,
@@ -130,7 +130,7 @@ impl SimHost {
         self.state().speaks = speaks;
     }
 
-    /// Makes the next process that of somebody who took the node over.
+    /// Makes the next process that of an attacker that took the node over.
     pub(super) fn steal(&self, stolen: StolenNode) {
         let mut state = self.state();
         (state.stolen, state.was_stolen) = (Some(stolen), true);

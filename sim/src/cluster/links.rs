@@ -11,9 +11,9 @@ use std::collections::BTreeSet;
 pub(super) enum HostLink {
     /// Everything arrives.
     Open,
-    /// What is sent waits.
+    /// Packets wait.
     Held,
-    /// What the first sends to the second is lost, not the other way round.
+    /// Packets from the first to the second are lost, not the other way round.
     CutFrom(usize, usize),
     /// Nothing arrives.
     Cut,
@@ -22,11 +22,11 @@ pub(super) enum HostLink {
 /// The state of all links between hosts, which are known by their numbers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct HostLinks {
-    /// Who does not reach whom.
+    /// The pairs of hosts in which the first does not reach the second.
     cut: BTreeSet<(usize, usize)>,
-    /// Whose messages wait, both ways.
+    /// The hosts whose messages wait, both ways.
     held: BTreeSet<usize>,
-    /// Who has no power.
+    /// The hosts without power.
     dark: BTreeSet<usize>,
 }
 
@@ -36,7 +36,7 @@ impl HostLinks {
         self.cut.insert((from, to));
     }
 
-    /// Mends all cuts. Who is held or dark stays so.
+    /// Mends all cuts. A host that is held or dark stays so.
     pub(super) fn heal(&mut self) {
         self.cut.clear();
     }
@@ -65,7 +65,7 @@ impl HostLinks {
         }
     }
 
-    /// Whether what `from` sends to `to` arrives, sooner or later.
+    /// Whether packets from `from` to `to` arrive, sooner or later.
     pub(super) fn reaches(&self, from: usize, to: usize) -> bool {
         !self.cut.contains(&(from, to)) && !self.dark.contains(&from) && !self.dark.contains(&to)
     }

@@ -83,7 +83,7 @@ pub struct SimCluster {
     history: RunHistory,
     writing: Arc<AtomicBool>,
     access_key: SharedKey,
-    /// Who is stalled, and from when until when.
+    /// The stalled nodes, and from when until when.
     stalls: Vec<(usize, Range<Duration>)>,
     /// What a fuse leaves on the disk of a node when it blows.
     fuses: Vec<DiskCrash>,

@@ -19,8 +19,8 @@ impl SimCluster {
     }
 
     /// Takes the next step in changing the cluster's key, as `stemedb keygen --cluster --rotate`
-    /// does; with `--sets` if what sums of sets are made under is to change, too. No node has the
-    /// file yet.
+    /// does; with `--sets` if the secret for sums of sets is to change, too. No node has the file
+    /// yet.
     pub fn rotate_key(&mut self, with_sets: bool) {
         let mut fresh = || {
             let mut fresh = ClusterKey([0; 32]);

@@ -41,7 +41,7 @@ pub(super) struct NodeProbe(Arc<WaitingQuestions>);
 #[derive(Debug, Default)]
 struct WaitingQuestions {
     questions: Mutex<VecDeque<ProbeQuestion>>,
-    /// Who is to follow the feed, beginning at the node with that number.
+    /// The subscribers that are to follow the feed, each beginning at the node with that number.
     subscribers: Mutex<Vec<(Subscription, usize)>>,
     more: Notify,
 }
@@ -65,7 +65,7 @@ impl NodeProbe {
         asked
     }
 
-    /// Has somebody follow the feed, beginning at the node with that number.
+    /// Has a subscriber follow the feed, beginning at the node with that number.
     pub(super) fn subscribe(&self, first: usize) -> Subscription {
         let subscription = Subscription::default();
         self.subscribers().push((subscription.clone(), first));

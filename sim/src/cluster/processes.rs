@@ -30,16 +30,17 @@ impl SimCluster {
         self.start(node);
     }
 
-    /// Has somebody take over a node that is off: what answers for it from now on, until it is
-    /// killed, lies to the others.
+    /// Has an attacker take over a node that is off. Until it is killed, the attacker's process
+    /// answers for the node and lies to the others.
     pub fn steal(&mut self, node: usize, stolen: StolenNode) {
         self.faults.insert(InjectedFault::Theft);
-        self.note(node, "is taken over by somebody who lies");
+        self.note(node, "is taken over by a Byzantine peer");
         self.host(node).steal(stolen);
         self.start(node);
     }
 
-    /// Whether somebody took a node over, now or before. What it said then, its disk never held.
+    /// Whether an attacker took a node over, now or before. The node's disk never held the data
+    /// that the attacker sent.
     pub fn was_stolen(&self, node: usize) -> bool {
         self.host(node).was_stolen()
     }
@@ -60,7 +61,7 @@ impl SimCluster {
     }
 
     /// Takes the power of a node: others hear nothing more from it, not even that its connections
-    /// are closed, and of what was not synced its disk keeps some blocks and not others.
+    /// are closed, and its disk keeps some unsynced blocks and not others.
     pub fn power_loss(&mut self, node: usize) {
         self.faults.insert(InjectedFault::PowerLoss);
         let torn = DiskCrash::Torn(self.chance.draw());
@@ -68,8 +69,8 @@ impl SimCluster {
     }
 
     /// Makes the power of a node fail at the `call`-th call of its disk from now on, from 1: that
-    /// call and all after it fail, and at the end of the step the node is gone. What was not synced
-    /// is torn, or lost altogether, by chance.
+    /// call and all after it fail, and at the end of the step the node is gone. Unsynced data is
+    /// torn, or lost altogether, by chance.
     pub fn power_loss_at(&mut self, node: usize, call: u64) {
         let torn = DiskCrash::Torn(self.chance.draw());
         let crash = if self.chance.below(2) == 0 {
@@ -83,8 +84,8 @@ impl SimCluster {
         self.disk(node).arm_fuse(call);
     }
 
-    /// Makes a node execute nothing for a while; see the module `stall` for how far that goes. What
-    /// is sent to it, and what it had sent, arrives afterwards.
+    /// Makes a node execute nothing for a while; see the module `stall` for how far that goes.
+    /// Packets to it, and those that it had sent, arrive afterwards.
     pub fn stall(&mut self, node: usize, time: Duration) {
         self.faults.insert(InjectedFault::Stall);
         self.note(node, "stalls");

@@ -22,14 +22,14 @@ impl SimCluster {
         self.writing.store(writing, Ordering::Relaxed);
     }
 
-    /// Has somebody follow the feed from the beginning, at first at this node; nobody ever cuts it
-    /// off.
+    /// Has a subscriber follow the feed from the beginning, at first at this node. No fault ever
+    /// cuts the subscriber off.
     pub fn subscribe(&mut self, node: usize) {
         tracing::info!(target: "sim", node, "somebody subscribes");
         self.subscriptions.push(self.probe.subscribe(node));
     }
 
-    /// What those who follow the feed were told.
+    /// The subscribers of the feed, with the records that they received.
     pub fn subscriptions(&self) -> &[Subscription] {
         &self.subscriptions
     }

@@ -13,7 +13,7 @@ const RESTORING_LIFE: u64 = u64::MAX;
 
 impl SimCluster {
     /// Puts a new node on the host of `node`, which is off: a cluster of one with the records of
-    /// all these disks. Only what each has synced of its log counts.
+    /// all these disks. Only the synced part of each log counts.
     ///
     /// # Errors
     ///

@@ -14,7 +14,7 @@ pub struct ClusterShape {
     /// of several has no key before it is started again.
     pub founders: usize,
     /// Whether the faults begin when the cluster is founded and clients write, and it must serve at
-    /// the end. Else they begin with nothing started, and nobody writes.
+    /// the end. Else they begin with nothing started, and no client writes.
     pub is_founded: bool,
     /// How many clients.
     pub clients: usize,
@@ -26,8 +26,8 @@ pub struct ClusterShape {
     pub latency_min: Duration,
     /// The longest; most are near the least.
     pub latency_max: Duration,
-    /// How much time each step of the simulation takes: 1 ms, or more where hours are to pass. It
-    /// is then what "1 ms" is in the two fields before, and nobody can be stalled.
+    /// How much time each step of the simulation takes: 1 ms, or more where hours are to pass. A
+    /// longer step replaces "1 ms" in the two fields before, and no node can be stalled then.
     pub step: Duration,
     /// Changes the settings of the node with that number.
     pub settings: fn(&mut Settings, usize),

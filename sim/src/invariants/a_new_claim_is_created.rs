@@ -26,7 +26,7 @@ impl Invariant for ANewClaimIsCreated {
             .for_each(|write| *sent.entry(write.record.id()).or_default() += write.attempts.len());
         let known = writes.iter().find(|write| {
             sent.get(&write.record.id()) == Some(&1)
-                && write.acknowledgement().is_some_and(|told| !told.created)
+                && write.acknowledgement().is_some_and(|ack| !ack.created)
         });
         Ok(known.map_or(Ok(()), |write| {
             Err(format!(

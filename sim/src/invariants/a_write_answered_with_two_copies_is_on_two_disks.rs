@@ -24,7 +24,7 @@ impl Invariant for AWriteAnsweredWithTwoCopiesIsOnTwoDisks {
 
     fn watch(&mut self, cluster: &SimCluster, news: &[WrittenRecord]) -> InvariantVerdict {
         for write in news {
-            let (Some(told), Some(attempt)) = (write.acknowledgement(), write.attempts.last())
+            let (Some(ack), Some(attempt)) = (write.acknowledgement(), write.attempts.last())
             else {
                 continue;
             };
@@ -35,10 +35,10 @@ impl Invariant for AWriteAnsweredWithTwoCopiesIsOnTwoDisks {
                     .was_durable_at(&id, attempt.ended + cluster.doubt())
             };
             let found = (0..cluster.nodes()).filter(holds).count();
-            if u64::try_from(found).is_ok_and(|found| found < told.copies) {
+            if u64::try_from(found).is_ok_and(|found| found < ack.copies) {
                 return Err(format!(
                     "{id} was answered with {} copies and was on {found} disks",
-                    told.copies
+                    ack.copies
                 ));
             }
         }

@@ -81,12 +81,12 @@ impl Invariant for OneTablePerEpoch {
         let nodes = run.staying();
         let answers = run.ask_operators(&nodes, &HttpRequest::get("/v1/admin/cluster"))?;
         let mut answers = nodes.into_iter().zip(answers);
-        let heard = answers.try_for_each(|(node, answer)| {
+        let received = answers.try_for_each(|(node, answer)| {
             let answer =
                 answer.map_err(|lost| format!("node {node} does not tell its table: {lost}"))?;
             self.receive(node, &answer.json())
         });
-        Ok(heard
+        Ok(received
             .and_then(|()| self.look(&run.cluster))
             .and_then(|()| self.is_true()))
     }
@@ -161,7 +161,7 @@ impl OneTablePerEpoch {
             Ok(())
         } else {
             Err(format!(
-                "of epoch {epoch} node {other} told {known:?}, node {node} {shares:?}"
+                "of epoch {epoch} node {other} reported {known:?}, node {node} {shares:?}"
             ))
         }
     }
@@ -169,7 +169,7 @@ impl OneTablePerEpoch {
     /// Checks the reports against the tables on the disks.
     fn is_true(&self) -> InvariantVerdict {
         if self.reported.is_empty() {
-            return Err("no node told of a table".to_owned());
+            return Err("no node reported a table".to_owned());
         }
         self.reported
             .iter()
@@ -192,7 +192,7 @@ impl OneTablePerEpoch {
                     Ok(())
                 } else {
                     Err(format!(
-                        "node {node} told {reported:?} of epoch {epoch}, on disk it is {shares:?}"
+                        "node {node} gave {reported:?} of epoch {epoch}, on disk it is {shares:?}"
                     ))
                 }
             })

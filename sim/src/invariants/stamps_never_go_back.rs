@@ -46,23 +46,25 @@ impl Invariant for StampsNeverGoBack {
                 .iter()
                 .filter(|write| !often.contains(&write.record.id()) && write.attempts.len() == 1);
             let last = once.filter_map(|write| write.attempts.last().zip(write.acknowledgement()));
-            let own = last.filter(|(attempt, told)| attempt.node == node && told.created);
-            let told = own.map(|(WriteAttempt { began, ended, .. }, told)| {
-                let stamp = told
+            let own = last.filter(|(attempt, ack)| attempt.node == node && ack.created);
+            let parsed = own.map(|(WriteAttempt { began, ended, .. }, ack)| {
+                let stamp = ack
                     .received_at
                     .parse()
                     .ok()
-                    .ok_or_else(|| format!("{} is no stamp", told.received_at));
+                    .ok_or_else(|| format!("{} is no stamp", ack.received_at));
                 stamp.map(|stamp| AcknowledgedStamp {
                     began: *began,
                     ended: *ended,
                     stamp,
                 })
             });
-            let checked = told.collect::<Result<Vec<_>, String>>().and_then(|told| {
-                rise(&told, run.cluster.doubt())?;
-                lie_below_the_ceiling(run, node, &told)
-            });
+            let checked = parsed
+                .collect::<Result<Vec<_>, String>>()
+                .and_then(|stamps| {
+                    rise(&stamps, run.cluster.doubt())?;
+                    lie_below_the_ceiling(run, node, &stamps)
+                });
             verdict = verdict.and(checked.map_err(|what| format!("node {node}: {what}")));
         }
         Ok(verdict)
@@ -83,21 +85,21 @@ fn sent_often(writes: &[WrittenRecord]) -> BTreeSet<RecordId> {
 
 /// Checks that each stamp is above all stamps that were answered more than `doubt` before its
 /// attempt began.
-fn rise(told: &[AcknowledgedStamp], doubt: Duration) -> InvariantVerdict {
-    let mut by_begin = told.to_vec();
-    let mut by_end = told.to_vec();
-    by_begin.sort_by_key(|told| told.began);
-    by_end.sort_by_key(|told| told.ended);
+fn rise(stamps: &[AcknowledgedStamp], doubt: Duration) -> InvariantVerdict {
+    let mut by_begin = stamps.to_vec();
+    let mut by_end = stamps.to_vec();
+    by_begin.sort_by_key(|write| write.began);
+    by_end.sort_by_key(|write| write.ended);
     let mut over = by_end.into_iter().peekable();
     let mut greatest = Stamp::ZERO;
-    for told in by_begin {
-        while let Some(before) = over.next_if(|before| before.ended + doubt < told.began) {
+    for write in by_begin {
+        while let Some(before) = over.next_if(|before| before.ended + doubt < write.began) {
             greatest = greatest.max(before.stamp);
         }
-        if told.stamp <= greatest {
+        if write.stamp <= greatest {
             return Err(format!(
                 "at {:?} it gave {} after it had given {greatest}",
-                told.began, told.stamp
+                write.began, write.stamp
             ));
         }
     }
@@ -107,7 +109,7 @@ fn rise(told: &[AcknowledgedStamp], doubt: Duration) -> InvariantVerdict {
 fn lie_below_the_ceiling(
     run: &SimRun,
     node: usize,
-    told: &[AcknowledgedStamp],
+    stamps: &[AcknowledgedStamp],
 ) -> InvariantVerdict {
     let mut ceiling = Stamp::ZERO;
     let mut fell = None;
@@ -121,7 +123,7 @@ fn lie_below_the_ceiling(
     if let Some((before, after)) = fell {
         return Err(format!("its ceiling fell from {before} to {after}"));
     }
-    match told.iter().map(|told| told.stamp).max() {
+    match stamps.iter().map(|write| write.stamp).max() {
         Some(stamp) if stamp > ceiling => {
             Err(format!("it gave {stamp}, above its ceiling {ceiling}"))
         }

@@ -37,8 +37,8 @@ impl Invariant for UnderReplicatedIsExactAtRest {
             loop {
                 let answer = run.ask_admin(node, HttpRequest::get("/v1/admin/status"))?;
                 let verdict = counted(run).and_then(|counted| {
-                    let told = answer.map_err(|lost| lost.to_string())?;
-                    is_right(&told, counted, run.staying().len() == run.cluster.nodes())
+                    let status = answer.map_err(|lost| lost.to_string())?;
+                    is_right(&status, counted, run.staying().len() == run.cluster.nodes())
                 });
                 if verdict.is_ok() {
                     break;
@@ -53,14 +53,16 @@ impl Invariant for UnderReplicatedIsExactAtRest {
     }
 }
 
-fn is_right(told: &HttpAnswer, counted: u64, all_there: bool) -> InvariantVerdict {
-    let json = told.json();
-    let told = json
+fn is_right(status: &HttpAnswer, counted: u64, all_there: bool) -> InvariantVerdict {
+    let json = status.json();
+    let reported = json
         .pointer("/cluster/under_replicated")
         .cloned()
         .unwrap_or_default();
-    let records = told.get("records").and_then(serde_json::Value::as_u64);
-    let exact = told.get("is_exact").and_then(serde_json::Value::as_bool);
+    let records = reported.get("records").and_then(serde_json::Value::as_u64);
+    let exact = reported
+        .get("is_exact")
+        .and_then(serde_json::Value::as_bool);
     match (records, exact) {
         (Some(records), Some(true)) if records == counted => Ok(()),
         (Some(records), Some(false))
@@ -68,7 +70,7 @@ fn is_right(told: &HttpAnswer, counted: u64, all_there: bool) -> InvariantVerdic
         {
             Ok(())
         }
-        (_, _) => Err(format!("it says {told}, and the disks say {counted}")),
+        (_, _) => Err(format!("it says {reported}, and the disks say {counted}")),
     }
 }
 

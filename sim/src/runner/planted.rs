@@ -108,8 +108,8 @@ fn trace(bug: PlantedBug, scenario: &'static Scenario, seed: u64, file: &Path) -
     Ok(outcome.failure.is_some())
 }
 
-/// The first seed that finds a bug. Several are tried at once; each before the one that is told was
-/// tried as well.
+/// The first seed that finds a bug. Several are tried at once; each before the one that is returned
+/// was tried as well.
 fn first(
     bug: PlantedBug,
     scenario: &'static Scenario,

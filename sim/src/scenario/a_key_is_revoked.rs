@@ -28,7 +28,7 @@ const ROUNDS: u32 = 3;
 /// How soon a revocation counts at every node that hears of it.
 const COUNTS_WITHIN: Duration = Duration::from_secs(1);
 /// How soon a node that was away hears the leader again.
-const HEARD_WITHIN: Duration = Duration::from_secs(4);
+const RECONNECTED_WITHIN: Duration = Duration::from_secs(4);
 /// After so long a node that is cut off takes no key for what does most harm.
 const CUT_OFF: Duration = Duration::from_secs(62);
 const EXPORT: &str = "/v1/records";
@@ -46,7 +46,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
             _ => revoked_before_a_restart(run, &nodes, (&id, &key))?,
         }
         run.until_ready(SCENARIO.liveness_max)?;
-        run.pass(HEARD_WITHIN)?;
+        run.pass(RECONNECTED_WITHIN)?;
         must_refuse(run, &nodes, &key)?;
     }
     Ok(())

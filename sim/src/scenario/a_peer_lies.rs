@@ -33,22 +33,22 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     let names = (0..run.cluster.nodes())
         .map(|node| name_of(run, node))
         .collect::<Result<Vec<_>, _>>()?;
-    let told = run.ask_admin(byzantine_peer, HttpRequest::get("/v1/admin/cluster"))?;
-    let told = told.map_err(|lost| violated(lost.to_string()))?.json();
+    let reply = run.ask_admin(byzantine_peer, HttpRequest::get("/v1/admin/cluster"))?;
+    let view = reply.map_err(|lost| violated(lost.to_string()))?.json();
     let ids: Vec<_> = names
         .iter()
         .filter_map(|name| u64::from_str_radix(name, 16).ok())
         .map(NodeId)
         .collect();
-    let cluster = told
+    let cluster = view
         .get("cluster_id")
         .and_then(|id| u128::from_str_radix(id.as_str()?, 16).ok());
-    let epoch = told.get("epoch").and_then(serde_json::Value::as_u64);
+    let epoch = view.get("epoch").and_then(serde_json::Value::as_u64);
     let (Some(cluster), Some(epoch), Some(node)) =
         (cluster, epoch, ids.get(byzantine_peer).copied())
     else {
         return Err(violated(format!(
-            "unexpected answer of a node on its cluster: {told}"
+            "unexpected answer of a node on its cluster: {view}"
         )));
     };
     let others = ids

@@ -56,7 +56,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.cluster.heal();
     // It has to go on for longer than it takes the members for alive.
     run.cluster.lose_calls(&["bequeath"]);
-    answers_for_nobody(run, gone)?;
+    acknowledges_no_write(run, gone)?;
     run.cluster.lose_calls(&[]);
     until_handed_over(run, gone)?;
     never_comes_back(run, &stay, &name)?;
@@ -90,7 +90,7 @@ fn write_alone(run: &mut SimRun, node: usize, number: usize) -> Result<(), RunFa
             let ending = answer.map_or(AttemptEnding::Silence, |answer| {
                 ending(answer.status, &answer.json())
             });
-            let told = if matches!(ending, AttemptEnding::Acknowledged(_)) {
+            let outcome = if matches!(ending, AttemptEnding::Acknowledged(_)) {
                 Ok(())
             } else {
                 Err(format!("{ending:?}"))
@@ -105,7 +105,7 @@ fn write_alone(run: &mut SimRun, node: usize, number: usize) -> Result<(), RunFa
                     ending,
                 },
             );
-            Ok(told)
+            Ok(outcome)
         },
     )?;
     run.cluster.history().finished(write);
@@ -114,7 +114,7 @@ fn write_alone(run: &mut SimRun, node: usize, number: usize) -> Result<(), RunFa
 
 /// Checks that, once the others can be reached again, the node acknowledges no write with a copy of
 /// another node.
-fn answers_for_nobody(run: &mut SimRun, gone: usize) -> Result<(), RunFailure> {
+fn acknowledges_no_write(run: &mut SimRun, gone: usize) -> Result<(), RunFailure> {
     let begun = run.cluster.elapsed();
     let mut number = 0;
     while run.cluster.elapsed() - begun < ASKED {
@@ -140,7 +140,7 @@ fn answers_for_nobody(run: &mut SimRun, gone: usize) -> Result<(), RunFailure> {
 /// Waits until the node reports that the others have all its records. By then it must answer no
 /// query.
 pub(super) fn until_handed_over(run: &mut SimRun, gone: usize) -> Result<(), RunFailure> {
-    until_found(run, "what it holds is handed over", CHANGE_MAX, |run| {
+    until_found(run, "its records are handed over", CHANGE_MAX, |run| {
         let answer = run.ask(gone, HttpRequest::get("/v1/ready"))?;
         let says = answer.map_or_else(|lost| lost.to_string(), |answer| answer.text());
         Ok(if says.contains("all that it holds is safe") {

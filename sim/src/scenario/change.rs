@@ -48,9 +48,9 @@ pub(super) fn until_found<T>(
     loop {
         match look(run)? {
             Ok(found) => return Ok(found),
-            Err(told) if run.cluster.elapsed() - begun >= limit => {
+            Err(reason) if run.cluster.elapsed() - begun >= limit => {
                 return Err(RunFailure::Stuck {
-                    what: format!("{what}: {told}"),
+                    what: format!("{what}: {reason}"),
                     limit,
                 });
             }
@@ -167,9 +167,9 @@ pub(super) fn until_members(
 /// Waits until homes are in transit, according to the first of these nodes that answers.
 pub(super) fn until_homes_set_out(run: &mut SimRun, nodes: &[usize]) -> Result<(), RunFailure> {
     until_found(run, "homes set out", SET_OUT_MAX, |run| {
-        let told = clusters(run, nodes)?.into_iter().flatten();
+        let views = clusters(run, nodes)?.into_iter().flatten();
         let mut counts =
-            told.filter_map(|cluster| cluster.pointer("/moves/homes_in_transit")?.as_u64());
+            views.filter_map(|cluster| cluster.pointer("/moves/homes_in_transit")?.as_u64());
         Ok(if counts.next() > Some(0) {
             Ok(())
         } else {

@@ -7,7 +7,7 @@
 use super::{Scenario, three_nodes};
 use crate::client::{HttpRequest, SigningAuthor};
 use crate::cluster::ClusterShape;
-use crate::invariants::{EverySubscriberIsToldEverything, Invariant, of_a_cluster};
+use crate::invariants::{EverySubscriberReceivesEveryRecord, Invariant, of_a_cluster};
 use crate::run::{RunFailure, SimRun};
 use crate::world::EPOCH_MS;
 use api::json::envelope_json;
@@ -43,8 +43,8 @@ fn shape() -> ClusterShape {
 }
 
 fn invariants() -> Vec<Box<dyn Invariant>> {
-    let told: Box<dyn Invariant> = Box::new(EverySubscriberIsToldEverything);
-    [told].into_iter().chain(of_a_cluster()).collect()
+    let delivery: Box<dyn Invariant> = Box::new(EverySubscriberReceivesEveryRecord);
+    [delivery].into_iter().chain(of_a_cluster()).collect()
 }
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {

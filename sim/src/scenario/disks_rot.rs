@@ -166,14 +166,14 @@ fn knows_of_nothing_damaged(run: &mut SimRun, node: usize) -> Result<(), RunFail
             .ask_admin(node, HttpRequest::get("/metrics"))?
             .map(|answer| answer.text())
             .unwrap_or_default();
-        let told: Vec<_> = metrics
+        let samples: Vec<_> = metrics
             .lines()
             .filter(|line| line.starts_with("stemedb_damaged_records "))
             .collect();
-        Ok(if told == ["stemedb_damaged_records 0"] {
+        Ok(if samples == ["stemedb_damaged_records 0"] {
             Ok(())
         } else {
-            Err(format!("{told:?}"))
+            Err(format!("{samples:?}"))
         })
     })
 }

@@ -73,7 +73,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
             }
         }
     }
-    // Until the orders are withdrawn, and whatever was under way has arrived.
+    // Until the orders are withdrawn, and all messages in flight have arrived.
     run.pass(Duration::from_secs(40))
 }
 

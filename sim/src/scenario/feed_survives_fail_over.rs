@@ -7,7 +7,7 @@
 
 use super::change::{ask_for_copies, until_settled};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
-use crate::invariants::{EverySubscriberIsToldEverything, Invariant, of_a_cluster};
+use crate::invariants::{EverySubscriberReceivesEveryRecord, Invariant, of_a_cluster};
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
@@ -26,8 +26,8 @@ pub(super) const SCENARIO: Scenario = Scenario {
 };
 
 fn invariants() -> Vec<Box<dyn Invariant>> {
-    let told: Box<dyn Invariant> = Box::new(EverySubscriberIsToldEverything);
-    [told].into_iter().chain(of_a_cluster()).collect()
+    let delivery: Box<dyn Invariant> = Box::new(EverySubscriberReceivesEveryRecord);
+    [delivery].into_iter().chain(of_a_cluster()).collect()
 }
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {

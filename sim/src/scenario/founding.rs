@@ -58,8 +58,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         if let [deaf, others @ ..] = inside.as_slice() {
             run.cluster
                 .partition_oneway(&sites(others), &[ClusterSite::Node(*deaf)]);
-            let unheard = run.chance.between(Duration::ZERO, Duration::from_secs(1));
-            run.pass(unheard)?;
+            let cut_time = run.chance.between(Duration::ZERO, Duration::from_secs(1));
+            run.pass(cut_time)?;
         }
         for node in inside {
             if run.chance.below(2) == 0 {

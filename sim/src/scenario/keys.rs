@@ -53,8 +53,8 @@ pub(super) fn make(
     ))
 }
 
-/// A key that is to be made, with a name that none has: what an attempt made whose answer was lost
-/// keeps its own. Another order as it is.
+/// Gives a key that is to be made an unused name: if an earlier attempt made a key and its answer
+/// was lost, that key keeps its name. Any other request is left as it is.
 fn named(run: &SimRun, body: &Value) -> Vec<u8> {
     let mut body = body.clone();
     if let Some(fields) = body

@@ -27,7 +27,7 @@ const LIMIT: u32 = 30;
 /// How many requests are sent in a second, to all nodes together.
 const SENT: u32 = 3 * LIMIT;
 const FLOOD: Duration = Duration::from_secs(8);
-/// After so long all nodes know who is cut off.
+/// After so long all nodes know which node is cut off.
 const KNOWN_WITHIN: Duration = Duration::from_secs(6);
 /// A question that a node answers by itself.
 const QUESTION: &str = "/v1/audit?limit=1";

@@ -91,7 +91,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
 
 fn violated(detail: String) -> RunFailure {
     RunFailure::Violated {
-        invariant: "hints_reach_whoever_is_there",
+        invariant: "hints_reach_every_live_owner",
         detail,
     }
 }

@@ -31,7 +31,7 @@ const STEP: Duration = Duration::from_millis(10);
 const ACKNOWLEDGED_MIN: usize = 720;
 /// How long it may take until there is a leader again.
 const LED_MAX: Duration = Duration::from_secs(10);
-/// How often nodes are asked who leads.
+/// How often nodes are asked for the leader.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 pub(super) const SCENARIO: Scenario = Scenario {
@@ -77,7 +77,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         format!("without a quorum the committed entries went from {decided:?} to {now:?}")
     })?;
     writes_went_on(run, acknowledged)?;
-    all_are_heard(run)?;
+    all_see_each_other_alive(run)?;
     let change = HttpRequest::post(
         "/v1/admin/settings",
         br#"{"replication_factor":3}"#.to_vec(),
@@ -114,14 +114,14 @@ fn writes_went_on(run: &SimRun, before: usize) -> Result<(), RunFailure> {
     let fewer = acknowledged
         .iter()
         .filter_map(|write| write.acknowledgement())
-        .find(|told| told.copies < 2);
+        .find(|ack| ack.copies < 2);
     held(fewer.is_none(), || {
         format!("a write was taken with fewer than two copies: {fewer:?}")
     })
 }
 
 /// Checks that every node hears every other one by gossip.
-fn all_are_heard(run: &mut SimRun) -> Result<(), RunFailure> {
+fn all_see_each_other_alive(run: &mut SimRun) -> Result<(), RunFailure> {
     let nodes = run.staying();
     let answers = run.ask_operators(&nodes, &HttpRequest::get("/v1/admin/nodes"))?;
     for (node, answer) in nodes.iter().zip(answers) {

@@ -8,8 +8,8 @@
 use super::change::{epochs, set, until_epoch, until_settled};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
 use crate::invariants::{
-    Invariant, NobodyDropsWhatOwnersLack, NobodyLeavesWithWhatOwnersLack,
-    NobodyTakesWhatIsNotItsOwn, of_a_cluster,
+    Invariant, NoNodeDropsWhatOwnersLack, NoNodeLeavesWithWhatOwnersLack,
+    NoNodeTakesWhatIsNotItsOwn, of_a_cluster,
 };
 use crate::run::{RunFailure, SimRun};
 use serde_json::json;
@@ -31,9 +31,9 @@ pub(super) const SCENARIO: Scenario = Scenario {
 /// The invariants of every cluster, and those for a changing placement table.
 pub(super) fn invariants() -> Vec<Box<dyn Invariant>> {
     let added: [Box<dyn Invariant>; 3] = [
-        Box::new(NobodyTakesWhatIsNotItsOwn::default()),
-        Box::new(NobodyDropsWhatOwnersLack::default()),
-        Box::new(NobodyLeavesWithWhatOwnersLack::default()),
+        Box::new(NoNodeTakesWhatIsNotItsOwn::default()),
+        Box::new(NoNodeDropsWhatOwnersLack::default()),
+        Box::new(NoNodeLeavesWithWhatOwnersLack::default()),
     ];
     added.into_iter().chain(of_a_cluster()).collect()
 }

@@ -9,7 +9,7 @@ use super::late_hints::keeper;
 use super::{Scenario, three_nodes};
 use crate::client::HttpRequest;
 use crate::cluster::ClusterSite;
-use crate::invariants::{Invariant, NobodyRulesOnThePast, of_a_cluster};
+use crate::invariants::{Invariant, NoNodeRulesOnThePast, of_a_cluster};
 use crate::run::{RunFailure, SimRun};
 use serde_json::json;
 use std::time::Duration;
@@ -38,7 +38,7 @@ pub(super) const SCENARIO: Scenario = Scenario {
 };
 
 fn invariants() -> Vec<Box<dyn Invariant>> {
-    let rulings: [Box<dyn Invariant>; 1] = [Box::new(NobodyRulesOnThePast::default())];
+    let rulings: [Box<dyn Invariant>; 1] = [Box::new(NoNodeRulesOnThePast::default())];
     rulings.into_iter().chain(of_a_cluster()).collect()
 }
 
@@ -56,7 +56,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         if run.chance.below(2) == 0 {
             leader_dies(run, &body)?
         } else {
-            nobody_hears(run, &body)?
+            ask_a_cut_off_node(run, &body)?
         }
         // The request is repeated until the ruling is committed for certain.
         let nodes = run.cluster.running();
@@ -94,7 +94,7 @@ fn leader_dies(run: &mut SimRun, body: &[u8]) -> Result<(), RunFailure> {
 
 /// Sends the request to the node that does not own the global home, and cuts it off. So the others
 /// can agree on a stable time meanwhile.
-fn nobody_hears(run: &mut SimRun, body: &[u8]) -> Result<(), RunFailure> {
+fn ask_a_cut_off_node(run: &mut SimRun, body: &[u8]) -> Result<(), RunFailure> {
     let asked = keeper(run);
     let others: Vec<_> = (0..run.cluster.nodes())
         .filter(|node| *node != asked)

@@ -103,13 +103,15 @@ pub(super) fn until_all_logs_are_raised(
         "each node knows all logs to be raised",
         ACTIVE_MAX,
         |run| {
-            let told = log_versions(run, nodes)?;
-            let raised = told.len() == nodes.len() * nodes.len()
-                && told.iter().all(|told| *told == Some(u64::from(version)));
+            let versions = log_versions(run, nodes)?;
+            let raised = versions.len() == nodes.len() * nodes.len()
+                && versions
+                    .iter()
+                    .all(|reported| *reported == Some(u64::from(version)));
             Ok(if raised {
                 Ok(())
             } else {
-                Err(format!("{told:?}"))
+                Err(format!("{versions:?}"))
             })
         },
     )?;
@@ -124,7 +126,7 @@ pub(super) fn until_all_logs_are_raised(
 /// The version of every node's log, as each of these nodes reports it, one after the other.
 fn log_versions(run: &mut SimRun, nodes: &[usize]) -> Result<Vec<Option<u64>>, RunFailure> {
     let answers = run.ask_operators(nodes, &HttpRequest::get("/v1/admin/nodes"))?;
-    let told = answers
+    let versions = answers
         .into_iter()
         .filter_map(Result::ok)
         .filter_map(|answer| {
@@ -136,7 +138,7 @@ fn log_versions(run: &mut SimRun, nodes: &[usize]) -> Result<Vec<Option<u64>>, R
                     .collect::<Vec<_>>(),
             )
         });
-    Ok(told.flatten().collect())
+    Ok(versions.flatten().collect())
 }
 
 /// Waits until these nodes report `version` as the active one.
@@ -184,14 +186,14 @@ pub(super) fn notes_everywhere(run: &mut SimRun, nodes: &[usize]) -> Result<(), 
     for node in nodes {
         for (id, printed) in &notes {
             let answer = run.ask(*node, HttpRequest::get(format!("/v1/records/{id}")))?;
-            let told = answer
+            let returned = answer
                 .as_ref()
                 .map(|answer| answer.json())
                 .unwrap_or_default();
             let wanted: Value = serde_json::from_slice(printed).unwrap_or_default();
             let same = ["subject", "text", "kind", "signatures"]
                 .iter()
-                .all(|field| told.get(field) == wanted.get(field));
+                .all(|field| returned.get(field) == wanted.get(field));
             held(same, || {
                 format!("node {node} answers {answer:?} for note {id}")
             })?;

@@ -27,7 +27,7 @@ pub struct DiskTiming {
     pub call: Duration,
     /// A sync of a file or a directory, at least.
     pub sync_min: Duration,
-    /// A sync, at most; what lies between is equally likely.
+    /// A sync, at most; all times in between are equally likely.
     pub sync_max: Duration,
 }
 
@@ -58,7 +58,7 @@ struct HostDiskState {
     lies: bool,
     /// Bytes have changed by themselves.
     is_rotten: bool,
-    /// How often what is durable may have changed: of each folder by itself, and of all of them.
+    /// How often the durable data may have changed: of each folder by itself, and of all of them.
     changes: (BTreeMap<OsString, u64>, u64),
     journal: DiskJournal,
 }
@@ -117,7 +117,8 @@ impl HostDisk {
         self.state().lies = true;
     }
 
-    /// Changes a byte that is on the medium, and tells nobody. Returns whether there is one.
+    /// Changes a byte that is on the medium, without any error or notice. Returns whether there is
+    /// one.
     pub fn rot(&self, path: &Path, offset: usize) -> bool {
         let mut state = self.state();
         let is_changed = state.memory.flip(path, offset, 1);
@@ -126,7 +127,7 @@ impl HostDisk {
         is_changed
     }
 
-    /// Whether bytes have changed by themselves: then some of what its log held may be damaged.
+    /// Whether bytes have changed by themselves: then some frames of its log may be damaged.
     pub fn is_rotten(&self) -> bool {
         self.state().is_rotten
     }
@@ -222,7 +223,7 @@ impl HostDisk {
         self.state().memory.fork_folder(folder)
     }
 
-    /// Greater whenever what is durable in a folder has changed, or may have.
+    /// Greater whenever the durable data in a folder has changed, or may have.
     pub fn changes(&self, folder: &Path) -> u64 {
         let state = self.state();
         state
@@ -280,7 +281,7 @@ impl HostDiskState {
         *self.changes.0.entry(folder.into()).or_default() += 1;
     }
 
-    /// What is to be waited for of what is owed.
+    /// The part of the owed time that is due now, in whole steps of [`GRAIN`].
     fn due(&self) -> Duration {
         GRAIN * u32::try_from(self.owed.as_nanos() / GRAIN.as_nanos()).unwrap_or(u32::MAX)
     }

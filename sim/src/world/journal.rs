@@ -106,7 +106,7 @@ impl DiskJournal {
         }
     }
 
-    /// What lies before this is no record of the node's own any more.
+    /// Notes that the node no longer holds the home's earlier records as an owner.
     fn dropped(&mut self, home: Home, epoch: u64, at: Duration) {
         let of_home = |id: &RecordId| self.taken.get(id).is_some_and(|(at, _)| *at == home);
         let owned = self.present.iter_mut().filter(|(id, _)| of_home(id));
@@ -135,7 +135,7 @@ impl DiskJournal {
         self.unsynced.remove(path);
     }
 
-    /// Notes that what was not synced is not to be relied on any more.
+    /// Notes that unsynced data is not to be relied on any more.
     pub(super) fn crashed(&mut self) {
         self.unsynced.clear();
     }

@@ -20,7 +20,7 @@ use turmoil::net::{TcpListener, TcpStream, UdpSocket};
 pub struct NetworkCuts(Arc<Mutex<BTreeSet<(IpAddr, IpAddr)>>>);
 
 impl NetworkCuts {
-    /// Notes whether what `from` sends to `to` is lost.
+    /// Notes whether packets from `from` to `to` are lost.
     pub fn set(&self, from: IpAddr, to: IpAddr, cut: bool) {
         let mut cuts = self.cuts();
         if cut {
@@ -30,7 +30,7 @@ impl NetworkCuts {
         }
     }
 
-    /// Whether what `from` sends to `to` is lost.
+    /// Whether packets from `from` to `to` are lost.
     pub fn is_cut(&self, from: IpAddr, to: IpAddr) -> bool {
         self.cuts().contains(&(from, to))
     }

@@ -56,7 +56,7 @@ struct WireEnd {
 }
 
 impl RaftWires {
-    /// Who is at the other end, if the message gets there.
+    /// The node at the other end, if the message gets there.
     fn reach(&self, end: &WireEnd, to: NodeId) -> Option<ControlPlane> {
         let running = lock(&self.running);
         let sides = lock(&self.sides);
@@ -119,7 +119,7 @@ pub(crate) struct RaftGroup {
     started: Instant,
 }
 
-/// Who was seen to lead in each term, in this order.
+/// The nodes that were seen to lead in each term, in this order.
 #[derive(Default)]
 pub(crate) struct SeenLeaders(pub(crate) BTreeMap<u64, Vec<NodeId>>);
 

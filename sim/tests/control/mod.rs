@@ -223,7 +223,7 @@ fn a_node_that_missed_much_takes_a_snapshot() {
         let state = group.state(follower);
         group.kill(follower, DiskCrash::DropUnsynced).await;
         group.start(follower).await;
-        assert_eq!(group.state(follower), state, "what it took, it keeps");
+        assert_eq!(group.state(follower), state, "the follower keeps its state");
     });
 }
 

@@ -42,16 +42,16 @@ struct StableQuestion {
 
 /// See the module.
 #[derive(Debug, Default)]
-pub struct NobodyRulesOnThePast {
+pub struct NoNodeRulesOnThePast {
     next: Duration,
     asked: usize,
     under_way: Option<StableQuestion>,
     promises: Vec<StablePromise>,
 }
 
-impl Invariant for NobodyRulesOnThePast {
+impl Invariant for NoNodeRulesOnThePast {
     fn name(&self) -> &'static str {
-        "nobody_rules_on_the_past"
+        "no_node_rules_on_the_past"
     }
 
     fn watch(&mut self, cluster: &SimCluster, _: &[WrittenRecord]) -> InvariantVerdict {
@@ -142,7 +142,7 @@ impl Invariant for NobodyRulesOnThePast {
     }
 }
 
-impl NobodyRulesOnThePast {
+impl NoNodeRulesOnThePast {
     fn ask(&mut self, cluster: &SimCluster) {
         let up: Vec<_> = (0..cluster.nodes())
             .filter(|node| cluster.process(*node) == ProcessState::Up)

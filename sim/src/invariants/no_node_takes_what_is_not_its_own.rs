@@ -32,7 +32,7 @@ const SLACK: Duration = Duration::from_millis(500);
 
 /// See the module.
 #[derive(Debug, Default)]
-pub struct NobodyTakesWhatIsNotItsOwn {
+pub struct NoNodeTakesWhatIsNotItsOwn {
     next: Duration,
     grown: GrownControlLogs,
     tables: BTreeMap<u64, PlacementTable>,
@@ -40,9 +40,9 @@ pub struct NobodyTakesWhatIsNotItsOwn {
     known: BTreeMap<usize, Vec<(Duration, u64)>>,
 }
 
-impl Invariant for NobodyTakesWhatIsNotItsOwn {
+impl Invariant for NoNodeTakesWhatIsNotItsOwn {
     fn name(&self) -> &'static str {
-        "nobody_takes_what_is_not_its_own"
+        "no_node_takes_what_is_not_its_own"
     }
 
     fn watch(&mut self, cluster: &SimCluster, _: &[WrittenRecord]) -> InvariantVerdict {
@@ -67,7 +67,7 @@ impl Invariant for NobodyTakesWhatIsNotItsOwn {
     }
 }
 
-impl NobodyTakesWhatIsNotItsOwn {
+impl NoNodeTakesWhatIsNotItsOwn {
     fn look(&mut self, cluster: &SimCluster) -> InvariantVerdict {
         for (node, view) in self.grown.look(cluster)? {
             for table in view.states.iter().filter_map(ControlState::table) {
@@ -138,7 +138,7 @@ fn a_node_takes_records_only_of_homes_that_it_owns_now_or_later() {
         .unwrap()
     };
     let known = vec![(Duration::from_secs(1), 1), (Duration::from_secs(9), 2)];
-    let mut invariant = NobodyTakesWhatIsNotItsOwn {
+    let mut invariant = NoNodeTakesWhatIsNotItsOwn {
         grown: GrownControlLogs::default(),
         next: Duration::ZERO,
         tables: [(1, table(1, 1)), (2, table(2, 2))].into(),

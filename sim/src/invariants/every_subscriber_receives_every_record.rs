@@ -14,23 +14,23 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long it may take at rest until every subscriber has received the last record.
-const TOLD_MAX: Duration = Duration::from_secs(30);
+const DELIVERY_MAX: Duration = Duration::from_secs(30);
 /// How many missing records a failure names.
 const NAMED_MAX: usize = 3;
 
 /// See the module.
 #[derive(Debug, Default)]
-pub struct EverySubscriberIsToldEverything;
+pub struct EverySubscriberReceivesEveryRecord;
 
-impl Invariant for EverySubscriberIsToldEverything {
+impl Invariant for EverySubscriberReceivesEveryRecord {
     fn name(&self) -> &'static str {
-        "every_subscriber_is_told_everything"
+        "every_subscriber_receives_every_record"
     }
 
     fn check(&mut self, run: &mut SimRun) -> Result<InvariantVerdict, RunFailure> {
         let written = run.cluster.history().acknowledged(0);
         let written: BTreeSet<RecordId> = written.iter().map(|write| write.record.id()).collect();
-        run.pass_while(TOLD_MAX, |run| lacking(run, &written).is_some())?;
+        run.pass_while(DELIVERY_MAX, |run| lacking(run, &written).is_some())?;
         if run.cluster.subscriptions().is_empty() {
             return Ok(Err("there is no subscriber".to_owned()));
         }
@@ -45,10 +45,10 @@ fn lacking(run: &SimRun, written: &BTreeSet<RecordId>) -> Option<String> {
         .iter()
         .enumerate()
         .find_map(|(number, subscription)| {
-            let told = subscription.received();
+            let received = subscription.received();
             let missing: Vec<_> = written
                 .iter()
-                .filter(|id| !told.records.contains_key(id))
+                .filter(|id| !received.records.contains_key(id))
                 .collect();
             let named: Vec<_> = missing
                 .iter()
@@ -58,7 +58,7 @@ fn lacking(run: &SimRun, written: &BTreeSet<RecordId>) -> Option<String> {
             (!missing.is_empty()).then(|| {
                 let missing = missing.len();
                 let all = written.len();
-                let moves = told.moves;
+                let moves = received.moves;
                 format!(
                     "subscriber {number} lacks {missing} of {all} after {moves} moves: {}",
                     named.join(", ")

@@ -24,16 +24,16 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// See the module.
 #[derive(Debug, Default)]
-pub struct NobodyLeavesWithWhatOwnersLack {
+pub struct NoNodeLeavesWithWhatOwnersLack {
     next: Duration,
     grown: GrownControlLogs,
     draining: BTreeSet<NodeId>,
     looked_at: BTreeSet<NodeId>,
 }
 
-impl Invariant for NobodyLeavesWithWhatOwnersLack {
+impl Invariant for NoNodeLeavesWithWhatOwnersLack {
     fn name(&self) -> &'static str {
-        "nobody_leaves_with_what_owners_lack"
+        "no_node_leaves_with_what_owners_lack"
     }
 
     fn watch(&mut self, cluster: &SimCluster, _: &[WrittenRecord]) -> InvariantVerdict {
@@ -69,7 +69,7 @@ impl Invariant for NobodyLeavesWithWhatOwnersLack {
     }
 }
 
-impl NobodyLeavesWithWhatOwnersLack {
+impl NoNodeLeavesWithWhatOwnersLack {
     /// The nodes that were draining, are removed in this state, and were not checked yet.
     fn gone(&self, state: &ControlState) -> Vec<NodeId> {
         state

@@ -24,15 +24,15 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 /// See the module.
 #[derive(Debug, Default)]
-pub struct NobodyDropsWhatOwnersLack {
+pub struct NoNodeDropsWhatOwnersLack {
     next: Duration,
     grown: GrownControlLogs,
     tables: BTreeMap<u64, PlacementTable>,
 }
 
-impl Invariant for NobodyDropsWhatOwnersLack {
+impl Invariant for NoNodeDropsWhatOwnersLack {
     fn name(&self) -> &'static str {
-        "nobody_drops_what_owners_lack"
+        "no_node_drops_what_owners_lack"
     }
 
     fn watch(&mut self, cluster: &SimCluster, _: &[WrittenRecord]) -> InvariantVerdict {
@@ -54,7 +54,7 @@ impl Invariant for NobodyDropsWhatOwnersLack {
     }
 }
 
-impl NobodyDropsWhatOwnersLack {
+impl NoNodeDropsWhatOwnersLack {
     fn look(&mut self, cluster: &SimCluster) -> InvariantVerdict {
         for (_, view) in self.grown.look(cluster)? {
             for table in view.states.iter().filter_map(ControlState::table) {
