@@ -44,7 +44,7 @@ const WORSE_MAX: f64 = 1.25;
 /// A busy machine may spoil a whole attempt.
 const ATTEMPTS: usize = 3;
 const ROUNDS: usize = 20;
-/// The first run finds caches that hold other things, and what that costs differs more between
+/// The first run finds caches that hold other things, and that cost differs more between
 /// machines than the work does.
 const IN_A_ROW: usize = 10;
 const RIVALS: u8 = 100;

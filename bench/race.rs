@@ -458,7 +458,7 @@ fn start(folder: &Path) -> NodeServer {
     node
 }
 
-/// Two ports that nobody has.
+/// Two free ports.
 fn free_ports() -> [u16; 2] {
     let bound = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     bound.map(|listener| listener.local_addr().unwrap().port())

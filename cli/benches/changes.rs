@@ -441,7 +441,7 @@ fn whole(cluster: &ProcessCluster, nodes: usize) -> Result<(), String> {
 }
 
 /// Imports by way of the first node, and waits until nothing lacks a copy and there is nothing to
-/// compact: what was kept for others meanwhile is garbage by then.
+/// compact: records kept for other nodes meanwhile are garbage by then.
 fn fill(cluster: &ProcessCluster, held: &[SignedClaim]) {
     let url = &cluster.urls()[0];
     held.chunks(PART).for_each(|part| {

@@ -251,10 +251,10 @@ fn compare(me: &mut HeldRecords, peer: &mut HeldRecords) -> Cost {
         &repair(cutoff),
         |_| false,
         &mut |output, input| {
-            let (asked, told) = messages(output, input);
-            let messages = asked.into_iter().zip(told).map(|(question, told)| {
+            let (asked, replies) = messages(output, input);
+            let messages = asked.into_iter().zip(replies).map(|(question, reply)| {
                 length(&SyncRequest { cutoff, question }.into_wire())
-                    + length(&told.into_wire(cutoff))
+                    + length(&reply.into_wire(cutoff))
                     + 2 * FRAME
             });
             cost.metadata += messages.sum::<usize>();
@@ -302,7 +302,7 @@ fn messages(output: &Output, input: &Input) -> (Vec<SyncQuestion>, Vec<SyncReply
         stable: Some(Stamp::end_of_ms(START_MS + MONTH_MS - 3_000)),
         global_stable: Some(Stamp::end_of_ms(START_MS + MONTH_MS - 3_000)),
     };
-    let one = |asked, told| (vec![asked], vec![told]);
+    let one = |asked, reply| (vec![asked], vec![reply]);
     match (output, input) {
         (Output::AskRoots(mine), Input::PeerRoots(theirs, _)) => one(
             SyncQuestion::Sums {

@@ -166,7 +166,7 @@ impl Look {
             ),
         }
         // Of a copy: after a kill a node compares its index with the log for a long time, which
-        // what follows should not pay for.
+        // later measurements should not pay for.
         let copy = data.with_extension("copy");
         copy_folder(data, &copy);
         let killed = self.killed(&copy);
@@ -205,7 +205,7 @@ impl Look {
         start(data, self.engine).1
     }
 
-    /// What a write and a question of one client cost who waits for each answer.
+    /// The cost of a write and of a question for one client that waits for each answer.
     fn alone(&self, node: &NodeServer) -> (Duration, Duration) {
         let from = ALONE_FROM + self.size;
         let writes = claims::made(from..from + ALONE);

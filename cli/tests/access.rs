@@ -29,7 +29,7 @@ const KEYS: &str = "/v1/admin/keys";
 /// Stands in all that the key may not see, and in no question.
 pub(crate) const SECRET: &str = "SECRETWORD";
 /// A revocation counts within a second; a machine that runs other tests takes its time.
-const PATIENCE: Duration = Duration::from_secs(3);
+const REVOCATION_TIMEOUT: Duration = Duration::from_secs(3);
 
 fn post(client: &NodeClient, path: &str, body: &[u8]) -> NodeReply {
     let kind = match path {
@@ -330,16 +330,19 @@ fn nothing_outside_of_a_keys_prefixes_is_ever_seen() {
         };
         let text = String::from_utf8_lossy(&reply.body);
         prop_assert!(!text.contains(SECRET), "{path} {query:?}: {text}");
-        // What was asked stands in the audit as it was asked.
+        // The audit repeats each query as it was asked.
         let text = match path.as_str() {
             "/v1/audit" => shown_ids(&reply).into(),
             _ => text,
         };
         let asked: BTreeSet<_> = query.iter().map(|(_, value)| value.as_str()).collect();
-        let told = hidden
+        let leaked = hidden
             .iter()
             .find(|id| text.contains(*id) && !asked.contains(id.as_str()) && !path.contains(*id));
-        prop_assert!(told.is_none(), "{path} {query:?} tells of {told:?}: {text}");
+        prop_assert!(
+            leaked.is_none(),
+            "{path} {query:?} tells of {leaked:?}: {text}"
+        );
         // The same question by somebody who may see all: else the test could not fail.
         let whole = everything[node].get(&path, &borrowed).unwrap();
         let whole = String::from_utf8_lossy(&whole.body);
@@ -469,11 +472,11 @@ fn a_revoked_key_ends_within_a_second_on_every_node_and_so_does_its_feed() {
         .unwrap();
     let clock = SystemClock::start();
     while statuses() != [401; NODES] {
-        assert!(clock.monotonic() < PATIENCE, "{:?}", statuses());
+        assert!(clock.monotonic() < REVOCATION_TIMEOUT, "{:?}", statuses());
     }
     while feed.read_line(&mut line).unwrap() > 0 {}
     assert!(
-        clock.monotonic() < PATIENCE,
+        clock.monotonic() < REVOCATION_TIMEOUT,
         "the feed went on for {:?}",
         clock.monotonic()
     );
@@ -541,7 +544,7 @@ fn a_script_fills_the_files_that_are_there_and_leaves_an_open_cluster_open() {
 #[test]
 fn the_first_key_closes_tiers_only_if_no_node_has_a_claim() {
     for has_claim in [false, true] {
-        let cluster = ProcessCluster::start_with(NODES, &crate::support::cluster::PATIENCE);
+        let cluster = ProcessCluster::start_with(NODES, &crate::support::cluster::LONG_DEADLINES);
         if has_claim {
             let body = envelope_json(claim(&key(1), "open://a", "is", "one", 1).envelope());
             assert!(post(&cluster.clients[0], "/v1/assert", &body).is_success());

@@ -163,24 +163,30 @@ fn a_write_that_names_a_hidden_record_is_answered_like_one_that_names_none() {
             signer: *signer.get(&SIGNERS),
             variant,
         };
-        let twins = |client: &NodeClient, record: SentRecord| {
+        let send_pair = |client: &NodeClient, record: SentRecord| {
             [*target, RecordId(target.0.map(|byte| !byte))].map(|target| {
                 number.set(number.get() + 1);
                 let body = record.naming(&target.to_string(), number.get());
                 comparable(&client.post(path, &parameters, media, &body).unwrap())
             })
         };
-        let [named, unnamed] = twins(node.get(&own), record);
-        let told = named.1.to_string();
-        prop_assert!(named.0 < 300 || named.0 == 403, "{path} {record:?}: {told}");
-        prop_assert_eq!(&named, &unnamed, "{} {:?}", path, record);
-        prop_assert!(!told.contains(SECRET), "{path} {record:?}: {told}");
+        let [named, unnamed] = send_pair(node.get(&own), record);
+        let reply_text = named.1.to_string();
         prop_assert!(
-            !ids.iter().any(|id| told.contains(id)),
-            "{path} {record:?}: {told}"
+            named.0 < 300 || named.0 == 403,
+            "{path} {record:?}: {reply_text}"
+        );
+        prop_assert_eq!(&named, &unnamed, "{} {:?}", path, record);
+        prop_assert!(
+            !reply_text.contains(SECRET),
+            "{path} {record:?}: {reply_text}"
+        );
+        prop_assert!(
+            !ids.iter().any(|id| reply_text.contains(id)),
+            "{path} {record:?}: {reply_text}"
         );
         // Somebody who may see all is told the difference: else the test could not fail.
-        let [named, unnamed] = twins(
+        let [named, unnamed] = send_pair(
             node.get(&root),
             SentRecord {
                 signer: 5,

@@ -116,7 +116,7 @@ fn several_values_of_a_source_stand_side_by_side() {
 }
 
 #[test]
-fn an_author_who_changes_her_mind_is_heard() {
+fn an_author_can_replace_and_retract_her_claim() {
     let person = Person::new();
     person.run(&["keygen"]);
     person.run(&[
@@ -145,9 +145,9 @@ fn an_author_who_changes_her_mind_is_heard() {
         "it counts again"
     );
     for (said, before) in [("2027-03-01", "2027-01-15"), ("2027-04-01", "2027-03-01")] {
-        let told = person.run(&["assert", "plan://x", "deadline", said]);
+        let output = person.run(&["assert", "plan://x", "deadline", said]);
         let last = format!("it replaces your “{before}”");
-        assert!(told.contains(&last), "only what she said last: {told}");
+        assert!(output.contains(&last), "only what she said last: {output}");
     }
 }
 

@@ -68,7 +68,7 @@ fn each_question_is_noted_and_its_answer_can_be_checked_again() {
     });
     server.kill();
     let server = NodeServer::start(folder.path(), &[]);
-    // What comes later does not change what was told.
+    // A later claim does not change the audited answers.
     store(&server, &claim(&key(1), "test://a", "is", "new", 2));
     let noted = audit(&server, &["--check"]);
     let questions: Vec<_> = noted

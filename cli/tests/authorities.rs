@@ -128,8 +128,7 @@ fn all_nodes_know_who_is_a_curator_and_since_when_also_after_a_restart() {
     (0..NODES).for_each(|node| cluster.run(node));
     until("all are back", || cluster.whole());
     assert_eq!(until_all_know(&cluster), known);
-    // Nobody writes any more, and all that there is comes to be final all the same, the last ruling
-    // too.
+    // With no further writes, all records still become final, the last ruling too.
     for node in 0..NODES {
         stable_at(&cluster, node, times[2]);
     }

@@ -120,10 +120,10 @@ fn acknowledged_records_are_restored_to_any_point_in_time_after_every_disk_is_lo
     until("every owner has all", || cluster.rested());
     // To send a record again tells under which stamp it is kept.
     let kept_at = |number| {
-        let told = write(number);
+        let receipt = write(number);
         (
-            told["received_at"].as_str().unwrap().parse().unwrap(),
-            told["id"].as_str().unwrap().to_owned(),
+            receipt["received_at"].as_str().unwrap().parse().unwrap(),
+            receipt["id"].as_str().unwrap().to_owned(),
         )
     };
     let stamps: BTreeMap<Stamp, String> = (0..=CLAIMS).map(kept_at).collect();
@@ -176,7 +176,7 @@ fn acknowledged_records_are_restored_to_any_point_in_time_after_every_disk_is_lo
     );
     let server = NodeServer::start(folder("all").as_ref(), &[]);
     let again = [*until, last].map(|then| said_as_of(&server.url, then));
-    assert_eq!(again, said, "what was known then is the same");
+    assert_eq!(again, said, "the answers as of then are the same");
     server.terminate();
     assert_eq!(
         strangers(folder("all").as_ref()),
@@ -214,8 +214,11 @@ fn acknowledged_records_are_restored_to_any_point_in_time_after_every_disk_is_lo
         &["restore", "--from", &address, "--data-dir", &folder("new")],
     ] {
         let (output, said) = stemedb(arguments, false);
-        let told = String::from_utf8_lossy(&output.stdout).into_owned() + &said;
-        assert!(told.contains(name) && told.contains("damaged"), "{told}");
+        let printed = String::from_utf8_lossy(&output.stdout).into_owned() + &said;
+        assert!(
+            printed.contains(name) && printed.contains("damaged"),
+            "{printed}"
+        );
     }
 }
 

@@ -34,7 +34,7 @@ fn records(server: &NodeServer) -> u64 {
 }
 
 #[test]
-fn everything_that_is_sent_is_there_and_is_heard() {
+fn everything_that_is_sent_is_stored_and_reaches_the_feed() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), &[]);
     let plot = folder.path().join("latency.svg");

@@ -1,7 +1,7 @@
 //! Real processes whose cluster changes while clients write and read and do not try again: one node
 //! grows to three and then to five, and a dead one is replaced.
 
-use crate::support::cluster::{PATIENCE, ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, key};
 use api::json::envelope_json;
 use cli::client::NodeClient;
@@ -23,7 +23,7 @@ const AMONG_OTHERS: [&str; 3] = [
 fn prepare(nodes: usize) -> ProcessCluster {
     let mut cluster = ProcessCluster::prepare(nodes);
     for node in 0..nodes {
-        PATIENCE
+        LONG_DEADLINES
             .iter()
             .for_each(|(name, time)| cluster.set(node, name, *time));
     }
@@ -193,7 +193,7 @@ fn a_node_that_ran_without_a_key_goes_on_with_one_and_keeps_all_that_it_had() {
         cluster
             .refused(0, &["node", "join", "0123456789abcdef"])
             .contains("0123456789abcdef"),
-        "nobody is there"
+        "no such node is there"
     );
     cluster.stop();
 }
@@ -244,7 +244,7 @@ fn one_node_with_data_grows_to_three_then_to_five_and_no_request_fails() {
         assert_eq!(store(client, &named(client.url())).unwrap()["copies"], 2);
         assert!(
             cluster.done(node, &["curator", "list"]).contains(&curator),
-            "who was a curator before stays one"
+            "an earlier curator stays one"
         );
     }
     cluster.stop();
@@ -252,7 +252,7 @@ fn one_node_with_data_grows_to_three_then_to_five_and_no_request_fails() {
 
 #[test]
 fn a_dead_node_is_replaced_by_a_fresh_one_at_its_address_and_stays_out_when_it_returns() {
-    let mut cluster = ProcessCluster::start_with(3, &PATIENCE);
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let mut records: Vec<_> = (0..50)
         .map(|number| named(&format!("before {number}")))
         .collect();

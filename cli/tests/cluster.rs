@@ -276,13 +276,16 @@ fn hints_are_kept_for_a_node_that_is_down_and_are_gone_when_it_has_them() {
 #[test]
 fn the_command_line_lists_the_nodes_as_the_admin_listener_has_them() {
     let cluster = ProcessCluster::start(3);
-    let told = cluster.admins[1]
+    let listing = cluster.admins[1]
         .get("/v1/admin/nodes", &[])
         .unwrap()
         .taken()
         .unwrap();
-    let nodes = told["nodes"].as_array().unwrap();
-    assert!(nodes.iter().all(|node| node["state"] == "alive"), "{told}");
+    let nodes = listing["nodes"].as_array().unwrap();
+    assert!(
+        nodes.iter().all(|node| node["state"] == "alive"),
+        "{listing}"
+    );
     let homes: u64 = nodes
         .iter()
         .map(|node| node["homes"].as_u64().unwrap())
@@ -336,7 +339,7 @@ fn a_third_copy_is_made_of_everything_when_an_operator_asks_for_it() {
     let receipt = store(&cluster.clients[2], "/v1/assert", &named("later"));
     assert_eq!(receipt["status"], "created", "{receipt}");
     let later = named("later").id().to_string();
-    until("what is written later is on every disk", || {
+    until("later writes are on every disk", || {
         if (0..3).all(|node| cluster.own_records(node).contains(&later)) {
             Ok(())
         } else {
@@ -384,15 +387,15 @@ fn a_byte_that_changed_on_the_disk_of_an_owner_is_noticed_and_the_record_fetched
     cluster.run(0);
     until("it is ready again", || cluster.ready(0));
     until("the damaged record is healed", || {
-        let told = ["healed_records_total", "damaged_records"]
+        let counts = ["healed_records_total", "damaged_records"]
             .map(|name| cluster.metric(0, &format!("stemedb_{name}")));
-        if told == [1.0, 0.0] {
+        if counts == [1.0, 0.0] {
             Ok(())
         } else {
-            Err(format!("{told:?}: {}", cluster.said(0)))
+            Err(format!("{counts:?}: {}", cluster.said(0)))
         }
     });
-    // Alone it has nobody to ask.
+    // Alone, the node has no peer to ask.
     [1, 2].into_iter().for_each(|node| cluster.terminate(node));
     let reply = cluster.clients[0]
         .get(&format!("/v1/records/{}", records[number].id()), &[])
@@ -450,7 +453,7 @@ fn missing_records_arrive_only_after_paused_repair_resumes() {
     let lost = cluster.own_records(2);
     assert!(!lost.is_empty());
 
-    // Its disk is that of a backup now, and nobody keeps a hint for it.
+    // Its disk is that of a backup now, and no node keeps a hint for it.
     cluster.terminate(2);
     copy(&backup, &data);
     for node in [0, 1] {
@@ -459,13 +462,13 @@ fn missing_records_arrive_only_after_paused_repair_resumes() {
     }
     cluster.run(2);
     until("each two know that they differ", || {
-        let told = [0, 1, 2].map(|node| {
+        let reports = [0, 1, 2].map(|node| {
             cluster.admins[node]
                 .get("/v1/admin/repair", &[])
-                .and_then(|told| told.taken())
+                .and_then(|reply| reply.taken())
         });
-        let told = told.map(|told| told.unwrap_or_default()["peers"].take());
-        let differ = told
+        let peer_lists = reports.map(|report| report.unwrap_or_default()["peers"].take());
+        let differ = peer_lists
             .iter()
             .flat_map(|peers| peers.as_array())
             .flatten()
@@ -473,7 +476,7 @@ fn missing_records_arrive_only_after_paused_repair_resumes() {
         if differ.count() == 4 {
             Ok(())
         } else {
-            Err(format!("{told:?}"))
+            Err(format!("{peer_lists:?}"))
         }
     });
     assert!(
@@ -514,21 +517,21 @@ fn examined(cluster: &ProcessCluster, min: u32) -> (Value, bool) {
 #[test]
 fn a_doctor_tells_a_node_that_is_down_from_a_cluster_that_is_well() {
     let mut cluster = ProcessCluster::start(3);
-    let verdict = |told: &Value, check: &str| {
-        let checks = told["subjects"][0]["checks"].as_array().unwrap();
+    let verdict = |report: &Value, check: &str| {
+        let checks = report["subjects"][0]["checks"].as_array().unwrap();
         checks.iter().find(|found| found["name"] == check).unwrap()["verdict"]
             .as_str()
             .unwrap()
             .to_owned()
     };
     until("all is well", || match examined(&cluster, 1) {
-        (told, true) if told["subjects"][0]["score"] == 100 => Ok(()),
-        (told, _) => Err(told.to_string()),
+        (report, true) if report["subjects"][0]["score"] == 100 => Ok(()),
+        (report, _) => Err(report.to_string()),
     });
     cluster.kill(2);
     until("a node is missed", || match examined(&cluster, 1) {
-        (told, false) if verdict(&told, "nodes") == "poor" && told["score"] == 0 => Ok(()),
-        (told, _) => Err(told.to_string()),
+        (report, false) if verdict(&report, "nodes") == "poor" && report["score"] == 0 => Ok(()),
+        (report, _) => Err(report.to_string()),
     });
     cluster.stop();
 }
@@ -562,7 +565,7 @@ fn a_node_without_room_passes_writes_on_to_those_that_have_some() {
         assert_eq!(
             value,
             &format!("claim-{number}"),
-            "what was written there is read there: {answer}"
+            "a claim written there is read there: {answer}"
         );
     }
     cluster.terminate(1);

@@ -55,13 +55,13 @@ impl RunningDemo {
 
     /// Waits for a line of which `is` holds.
     fn wait_for(&mut self, what: &str, is: impl Fn(&Value) -> bool) -> Value {
-        let mut told = None;
+        let mut found = None;
         until(what, || {
             assert_eq!(self.child.try_wait().unwrap(), None, "the demo ended");
-            told = self.printed().into_iter().find(&is);
-            told.is_some().then_some(()).ok_or("not yet")
+            found = self.printed().into_iter().find(&is);
+            found.is_some().then_some(()).ok_or("not yet")
         });
-        told.unwrap()
+        found.unwrap()
     }
 }
 
@@ -210,7 +210,7 @@ fn writers_go_on_while_a_node_is_killed_and_comes_back_and_nothing_acknowledged_
         until("claims are written", || so(records(&admin) >= 10));
         let killed = clock.monotonic();
         nodes.kill(0)?;
-        until("nobody listens", || so(!is_ready(&client)));
+        until("the node no longer listens", || so(!is_ready(&client)));
         nodes.start_one(0)?;
         until("the node is back", || so(is_ready(&client)));
         let before = records(&admin);
@@ -266,24 +266,24 @@ fn a_claim_that_is_gone_is_found_out_and_a_node_that_is_silent_is_not_taken_for_
 }
 
 #[test]
-fn a_node_that_ends_by_itself_is_told_with_the_end_of_its_log() {
+fn a_node_that_ends_by_itself_is_reported_with_the_end_of_its_log() {
     let folder = tempfile::tempdir().unwrap();
     let (mut nodes, ..) = alone(folder.path());
     nodes.check_running().unwrap();
     nodes.kill(0).unwrap();
     fs::write(folder.path().join("node-1/node.key"), "not a key").unwrap();
     nodes.start_one(0).unwrap();
-    let mut told = None;
+    let mut failure = None;
     until("the node ends", || {
-        told = nodes.check_running().err();
-        so(told.is_some())
+        failure = nodes.check_running().err();
+        so(failure.is_some())
     });
-    let Some(CommandFailure::Failed(told)) = told else {
+    let Some(CommandFailure::Failed(message)) = failure else {
         panic!("it failed otherwise")
     };
     assert!(
-        told.starts_with("node 1 ended by itself") && told.contains("node key"),
-        "{told}"
+        message.starts_with("node 1 ended by itself") && message.contains("node key"),
+        "{message}"
     );
 }
 

@@ -241,15 +241,15 @@ fn backups_are_rewritten_without_an_erased_record_also_those_of_a_node_that_was_
     assert_eq!(restored(&cluster, &old, records), [200, 410, 404]);
 
     // Without the flag they are left alone, and it is told until when.
-    let told = erase(&cluster.admins[asked], &after.id().to_string());
-    let until_ms = told["in_backups_until_ms"].as_u64().unwrap();
+    let report = erase(&cluster.admins[asked], &after.id().to_string());
+    let until_ms = report["in_backups_until_ms"].as_u64().unwrap();
     let taken_ms = snapshots(&backups).into_iter().map(|(_, name)| name);
     let taken_ms = taken_ms.map(|name| name.trim_end_matches(".json").parse::<u64>().unwrap());
     const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
     let expires_ms = taken_ms.max().unwrap() + 7 * DAY_MS;
     assert!(
         (expires_ms..expires_ms + DAY_MS / 12).contains(&until_ms),
-        "{told}"
+        "{report}"
     );
     cluster.stop();
 }

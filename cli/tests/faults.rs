@@ -194,7 +194,7 @@ fn a_failed_sync_acknowledges_nothing_and_stops_the_node() {
     let why = played.node.stop();
     assert!(why.is_some_and(|why| why.contains("stop the node")));
 
-    // The power fails, the disk is exchanged for a sound one: what was acknowledged is there.
+    // The power fails, the disk is exchanged for a sound one: acknowledged writes survive.
     played.disk.heal();
     played.disk.crash(DiskCrash::DropUnsynced);
     let node = Daemon::start_in(

@@ -60,9 +60,7 @@ fn a_black_hole_loses_nothing() {
         cluster.fabric().heal();
         until("all meet again", || cluster.whole());
         cluster.fabric().set_around(1, FabricLink::Hole);
-        until("who says nothing is missed", || {
-            sees(&cluster, 0, NODES - 1)
-        });
+        until("the silent node is missed", || sees(&cluster, 0, NODES - 1));
         stay(TROUBLE);
         refuses_to_write(&cluster, 1);
         cluster.fabric().heal();
@@ -105,8 +103,7 @@ fn on_hosts() -> Option<ProcessCluster> {
                 std::env::var_os("CI").is_none(),
                 "no network namespaces can be made here: {error}"
             );
-            // To standard error itself: what is printed in the usual way, test runners keep to
-            // themselves.
+            // To standard error itself: test runners capture the output of the print macros.
             let mut aloud = std::io::stderr().lock();
             writeln!(
                 aloud,
@@ -145,7 +142,7 @@ fn live_through(cluster: &ProcessCluster, trouble: impl FnOnce()) -> DemoHistory
         history.attempts,
         history.failed_attempts.len()
     );
-    assert!(meanwhile > 50, "whoever reaches two nodes goes on");
+    assert!(meanwhile > 50, "a client that reaches two nodes goes on");
     assert_eq!(
         history.copies_min,
         Some(2),
@@ -168,7 +165,7 @@ fn sees(cluster: &ProcessCluster, node: usize, up: usize) -> Result<(), String> 
     }
 }
 
-/// Who reaches nobody acknowledges nothing: it could not keep two copies.
+/// A node that reaches no peer acknowledges nothing: it could not keep two copies.
 fn refuses_to_write(cluster: &ProcessCluster, alone: usize) {
     let record = claim(&key(9), "test://alone", "says", "nothing", 1);
     let line = api::json::envelope_json(record.envelope());

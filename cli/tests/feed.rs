@@ -202,8 +202,8 @@ fn a_filter_that_skips_thousands_of_records_does_not_end_the_feed() {
         ("follow", "false"),
     ];
     let mut filtered = FeedFollower::at(&node, &terms);
-    let told: Vec<_> = std::iter::from_fn(|| filtered.next()).flatten().collect();
-    assert_eq!(told, [wanted[0].id().to_string()]);
+    let events: Vec<_> = std::iter::from_fn(|| filtered.next()).flatten().collect();
+    assert_eq!(events, [wanted[0].id().to_string()]);
 }
 
 #[test]
@@ -245,7 +245,7 @@ fn the_feed_is_served_as_ndjson_and_as_events() {
 }
 
 #[test]
-fn a_slow_subscriber_is_told_and_misses_nothing() {
+fn a_slow_subscriber_is_notified_and_misses_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), &[]);
     let node = NodeClient::new(&server.url).unwrap();

@@ -21,7 +21,7 @@ const LIMITS: &[(&str, &str)] = &[
 const CUTS: usize = 12;
 /// After how many milliseconds a client hangs up that has sent all: the node is then at one step or
 /// another.
-const PATIENCES_MS: [u64; 12] = [0, 0, 1, 1, 2, 3, 4, 6, 9, 13, 20, 40];
+const HANG_UP_DELAYS_MS: [u64; 12] = [0, 0, 1, 1, 2, 3, 4, 6, 9, 13, 20, 40];
 /// How many claims are in one upload.
 const LINES: usize = 9;
 
@@ -86,7 +86,7 @@ fn a_client_that_hangs_up_leaves_nothing_behind() {
     let open_files = cluster.metric(0, "process_open_fds");
     let wait = StopRequest::default();
     let mut claims = Vec::new();
-    for round in 0..CUTS + PATIENCES_MS.len() {
+    for round in 0..CUTS + HANG_UP_DELAYS_MS.len() {
         for SentRequest {
             bytes,
             claims: sent,
@@ -99,7 +99,7 @@ fn a_client_that_hangs_up_leaves_nothing_behind() {
                     .unwrap();
             } else {
                 stream.write_all(&bytes).unwrap();
-                wait.wait(Duration::from_millis(PATIENCES_MS[round - CUTS]));
+                wait.wait(Duration::from_millis(HANG_UP_DELAYS_MS[round - CUTS]));
                 if round % 2 == 0 {
                     stream.set_nonblocking(true).unwrap();
                     stream.read_exact(&mut [0; 100]).ok(); // a part of the answer, if there is one
@@ -108,7 +108,7 @@ fn a_client_that_hangs_up_leaves_nothing_behind() {
             claims.extend(sent);
         }
     }
-    until("what they had open is closed", || {
+    until("their connections are closed", || {
         let now = cluster.metric(0, "process_open_fds");
         if now <= open_files + 8.0 {
             Ok(())

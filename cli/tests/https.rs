@@ -24,7 +24,7 @@ impl CertificateFiles {
         files
     }
 
-    /// Puts another certificate there; nobody who trusted the last one trusts this one.
+    /// Puts another certificate there; no client that trusted the last one trusts this one.
     fn renew(&self) {
         let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         std::fs::write(&self.chain, pem("CERTIFICATE", made.cert.der())).unwrap();

@@ -146,7 +146,7 @@ fn called(cluster: &ProcessCluster, node: usize) -> CalledNode {
     }
 }
 
-/// Gives a node a copy of a key file, which nobody else may read.
+/// Gives a node a copy of a key file, which no other user may read.
 fn give(cluster: &ProcessCluster, node: usize, file: &Path) {
     let own = cluster.setting(node, KEY_FILE);
     fs::copy(file, own).unwrap();
@@ -272,7 +272,7 @@ fn strangers_and_neighbours_get_nothing_of_a_cluster_that_goes_on() {
     assert_eq!(
         stranger.greet(),
         Ok(called.node),
-        "whoever holds the key may ask who this is"
+        "any holder of the key may ask who this is"
     );
     for why in stranger.refused() {
         assert!(
@@ -359,7 +359,7 @@ fn a_node_that_was_away_while_the_key_changed_is_kept_out_until_it_has_a_key_tha
             Err(why)
         }
     });
-    until("nobody hears it", || {
+    until("no node hears it", || {
         let up = cluster.glance(0)?["nodes_up"].clone();
         if up == 2 { Ok(()) } else { Err(up.to_string()) }
     });

@@ -10,7 +10,7 @@ use std::fs;
 
 const NODES: usize = 3;
 const PLACE: &str = "geo://country/BO";
-/// What is said at one time stands side by side.
+/// Claims with the same date stand side by side.
 const SAID: &str = "2026-01-01";
 
 /// A cluster, and the files of those who sign.
@@ -158,8 +158,8 @@ fn a_retracted_or_withdrawn_claim_wins_nowhere_and_earlier_answers_stay() {
         .unwrap()
         .to_owned();
     let moment = "2026-01-01T00:00:00Z";
-    let told = |world: &JudgedCluster, nodes: &[usize]| {
-        let mut told = BTreeSet::new();
+    let results_at = |world: &JudgedCluster, nodes: &[usize]| {
+        let mut results = BTreeSet::new();
         for (lens, node) in
             Lens::all().flat_map(|lens| nodes.iter().map(move |node| (lens.as_str(), *node)))
         {
@@ -170,16 +170,16 @@ fn a_retracted_or_withdrawn_claim_wins_nowhere_and_earlier_answers_stay() {
                     ("lens", lens),
                     ("valid_at", moment),
                 ];
-                told.insert((
+                results.insert((
                     as_of.clone(),
                     lens,
                     world.answer(node, &then).unwrap()["result"].to_string(),
                 ));
             }
         }
-        told
+        results
     };
-    let first = told(&world, &[0, 1, 2]);
+    let first = results_at(&world, &[0, 1, 2]);
     assert_eq!(first.len(), 2 * Lens::all().count(), "{first:#?}");
     assert!(
         first
@@ -188,10 +188,10 @@ fn a_retracted_or_withdrawn_claim_wins_nowhere_and_earlier_answers_stay() {
         "{first:#?}"
     );
     world.cluster.kill(1);
-    assert_eq!(told(&world, &[0, 2]), first, "while a node is dead");
+    assert_eq!(results_at(&world, &[0, 2]), first, "while a node is dead");
     world.cluster.run(1);
     until("all are back", || world.cluster.whole());
-    assert_eq!(told(&world, &[0, 1, 2]), first);
+    assert_eq!(results_at(&world, &[0, 1, 2]), first);
 
     let edition = world.signs(1, &author, &["epoch", "the second edition"]);
     let first = world.signs(1, &author, &["assert", PLACE, "currency", "peso"]);
@@ -347,7 +347,7 @@ fn a_curator_says_which_names_are_one_and_what_is_known_to_be_true() {
     assert_eq!(
         votes("one"),
         votes("all"),
-        "who votes under two names has one voice"
+        "an agent that votes under two names has one voice"
     );
     let third = "geo://country/BOL";
     for (from, to) in [(other, third), (third, PLACE)] {

@@ -60,12 +60,12 @@ fn store(client: &NodeClient, records: &[Record]) -> Vec<String> {
     let lines = lines.collect::<Vec<_>>().join(&b'\n');
     let reply = client.post("/v1/records", &[], "application/x-ndjson", &lines);
     let said = String::from_utf8(reply.unwrap().body).unwrap();
-    let told = |line: &str| {
+    let outcome_of = |line: &str| {
         let line: Value = serde_json::from_str(line).unwrap();
-        let told = line.get("code").unwrap_or(&line["status"]);
-        told.as_str().unwrap().to_owned()
+        let outcome = line.get("code").unwrap_or(&line["status"]);
+        outcome.as_str().unwrap().to_owned()
     };
-    said.lines().map(told).collect()
+    said.lines().map(outcome_of).collect()
 }
 
 /// How much the team has stored, as each node lists it; all say the same.
@@ -79,12 +79,12 @@ fn stored_everywhere(cluster: &ProcessCluster, expected: Option<u64>) -> u64 {
             let stored = keys.filter_map(|key| key["stored_bytes"].as_u64());
             stored.max().unwrap()
         };
-        let told: Vec<_> = (0..NODES).map(list).collect();
-        stored = told[0];
+        let sizes: Vec<_> = (0..NODES).map(list).collect();
+        stored = sizes[0];
         let is_expected = expected.is_none_or(|expected| expected == stored);
-        match told == [stored; NODES] && stored > 4096 && is_expected {
+        match sizes == [stored; NODES] && stored > 4096 && is_expected {
             true => Ok(()),
-            false => Err(format!("{told:?}")),
+            false => Err(format!("{sizes:?}")),
         }
     });
     stored
@@ -105,8 +105,8 @@ fn a_key_stores_no_more_than_it_may_through_all_nodes_and_restarts() {
     let stored = stored_everywhere(&cluster, None);
     let is_over = || {
         for client in &clients {
-            let told = store(client, &[said(1), said(99)]);
-            assert_eq!(told, ["exists", "storage_exceeded"]);
+            let outcomes = store(client, &[said(1), said(99)]);
+            assert_eq!(outcomes, ["exists", "storage_exceeded"]);
             let subject = [("subject", "test://1".to_owned())];
             assert!(client.get("/v1/query", &subject).unwrap().is_success());
         }
@@ -145,11 +145,15 @@ fn a_runaway_agent_leaves_the_others_of_its_key_their_records() {
                 claim(&key(agent), &subject, "is", "x", at)
             };
             let runaway = (0..50).map(|at| by(1, number * 100 + at));
-            let told = store(client, &runaway.chain([by(2, number)]).collect::<Vec<_>>());
-            let (quiet, runaway) = told.split_last().unwrap();
-            assert_eq!(quiet, "created", "{told:?}");
-            let others = runaway.iter().filter(|told| *told != "quota_exceeded");
-            taken += others.inspect(|told| assert_eq!(*told, "created")).count();
+            let outcomes = store(client, &runaway.chain([by(2, number)]).collect::<Vec<_>>());
+            let (quiet, runaway) = outcomes.split_last().unwrap();
+            assert_eq!(quiet, "created", "{outcomes:?}");
+            let others = runaway
+                .iter()
+                .filter(|outcome| *outcome != "quota_exceeded");
+            taken += others
+                .inspect(|outcome| assert_eq!(*outcome, "created"))
+                .count();
         }
         pause.wait(Duration::from_millis(250));
     }

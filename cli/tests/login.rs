@@ -151,7 +151,7 @@ fn a_login_has_its_grants_on_every_node_until_the_logout() {
             Err("not yet")
         }
     });
-    // Operators make no keys, and nobody writes without the right.
+    // Operators make no keys, and a person without the right cannot write.
     assert!(!ann.does(0, &["key", "list"]) && !ann.does(0, &["assert", "x", "y", "z"]));
 
     let nothing = ann.login("8").unwrap_err();

@@ -137,7 +137,7 @@ fn retractions_by_strangers_change_no_answer_however_many_they_are() {
 }
 
 #[test]
-fn every_author_of_a_large_question_is_heard_whichever_node_is_asked() {
+fn every_author_of_a_large_question_counts_whichever_node_is_asked() {
     const AUTHORS: u16 = 450;
     let cluster = ProcessCluster::start(3);
     let opinion = |author: u16| {

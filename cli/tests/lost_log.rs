@@ -100,7 +100,7 @@ fn a_node_alone_says_that_it_lost_a_part_of_its_log_and_names_the_way_back() {
     for _ in 0..2 {
         cluster.run(0);
         until("it listens", || cluster.glance(0).map(drop));
-        until("what is gone is counted", || {
+        until("the lost records are counted", || {
             let damaged = cluster.metric(0, "stemedb_damaged_records");
             if damaged >= 300.0 {
                 Ok(())

@@ -100,10 +100,10 @@ fn a_claim_set_aside_by_a_curator_waits_for_a_person_on_every_node() {
         cluster.0.command(1, &[what.as_slice(), more].concat())
     };
     let refused = review("add", &cluster.key("bob"), &[]);
-    let told = String::from_utf8(refused.stderr).unwrap();
+    let error_text = String::from_utf8(refused.stderr).unwrap();
     assert!(
-        !refused.status.success() && told.contains("is no curator"),
-        "{told}"
+        !refused.status.success() && error_text.contains("is no curator"),
+        "{error_text}"
     );
 
     cluster.appoint("cat");
@@ -145,7 +145,7 @@ fn a_watching_curator_sets_aside_copies_and_leaves_released_claims_alone() {
     cluster.say("ann", SUBJECT, "open", &[]);
     cluster.say("bob", SUBJECT, "closed", &[]);
     let bold = cluster.say("eve", SUBJECT, "gone", &["--confidence", "1"]);
-    // Sure, but on a question on which nobody else speaks.
+    // Sure, but on a question on which no other author speaks.
     cluster.say("eve", "bridge://south", "gone", &["--confidence", "1"]);
 
     let watch = ["quarantine", "watch", "--once", "--key", &key];
@@ -157,8 +157,11 @@ fn a_watching_curator_sets_aside_copies_and_leaves_released_claims_alone() {
         "{dry}"
     );
     assert_eq!(cluster.listed(), []);
-    let told = cluster.0.done(0, &watch);
-    assert!(told.contains("6 claims looked at, 2 set aside"), "{told}");
+    let output = cluster.0.done(0, &watch);
+    assert!(
+        output.contains("6 claims looked at, 2 set aside"),
+        "{output}"
+    );
     let mut aside: Vec<_> = cluster.listed().into_iter().map(|(id, _)| id).collect();
     aside.sort();
     let mut expected = [copy.clone(), bold];

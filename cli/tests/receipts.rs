@@ -1,12 +1,12 @@
 //! The receipts that a cluster signs for writers, and the names under which others see agents.
 
-use crate::support::cluster::{PATIENCE, ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use serde_json::Value;
 use std::fs;
 
 #[test]
 fn nodes_sign_for_a_claim_on_their_disks_also_while_one_is_down() {
-    let mut cluster = ProcessCluster::start_with(3, &PATIENCE);
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let keys = cluster.folder().join("keys").to_str().unwrap().to_owned();
     let receipt = cluster.folder().join("receipt.json");
     let path = receipt.to_str().unwrap().to_owned();
@@ -79,7 +79,7 @@ fn nodes_sign_for_a_claim_on_their_disks_also_while_one_is_down() {
 
 #[test]
 fn others_see_what_an_agent_calls_itself() {
-    let cluster = ProcessCluster::start_with(3, &PATIENCE);
+    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let folder = |name: &str| cluster.folder().join(name).to_str().unwrap().to_owned();
     let ann = folder("ann");
     let bob = folder("bob");
@@ -104,7 +104,7 @@ fn others_see_what_an_agent_calls_itself() {
 
 #[test]
 fn a_node_that_does_not_own_a_question_tells_effects_and_goes_by_verdicts() {
-    let cluster = ProcessCluster::start_with(3, &PATIENCE);
+    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     until("all nodes are in sync", || cluster.rested());
     let keys = cluster.folder().join("keys").to_str().unwrap().to_owned();
     cluster.done(0, &["keygen", "--key-dir", &keys]);

@@ -42,7 +42,7 @@ fn hold_ports(cluster: &ProcessCluster, node: usize) -> Vec<TcpListener> {
         .collect()
 }
 
-/// Writes a file that nobody else may read, as a key must be.
+/// Writes a file that no other user may read, as a key must be.
 fn write_key(file: &Path, content: &str) {
     fs::write(file, content).unwrap();
     fs::set_permissions(file, fs::Permissions::from_mode(0o600)).unwrap();

@@ -1,6 +1,6 @@
 //! Searches over a whole cluster: each owner has a text index of its own.
 
-use crate::support::cluster::{PATIENCE, ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, key};
 use api::json::envelope_json;
 use cli::client::NodeClient;
@@ -58,7 +58,7 @@ fn counted(client: &NodeClient, by: &str) -> Result<u64, String> {
 
 #[test]
 fn every_node_finds_what_the_whole_cluster_has_also_without_one_of_them() {
-    let mut cluster = ProcessCluster::start_with(3, &PATIENCE);
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let mut all = Vec::new();
     for number in 0..SUBJECTS {
         let subject = format!("test://{number:02}");
@@ -122,7 +122,7 @@ fn every_node_finds_what_the_whole_cluster_has_also_without_one_of_them() {
 
 #[test]
 fn a_question_is_found_while_one_of_its_claims_stands() {
-    let cluster = ProcessCluster::start_with(1, &PATIENCE);
+    let cluster = ProcessCluster::start_with(1, &LONG_DEADLINES);
     let write = |record: &model::Record| {
         let body = envelope_json(record.envelope());
         let stored = cluster.clients[0].post("/v1/assert", &[], "application/json", &body);
@@ -160,7 +160,7 @@ fn a_question_is_found_while_one_of_its_claims_stands() {
 
 #[test]
 fn only_claims_that_count_in_the_answer_are_found() {
-    let cluster = ProcessCluster::start_with(3, &PATIENCE);
+    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let write = |author: u8, subject: &str, value: &str, at: u64| {
         let body = envelope_json(claim(&key(author), subject, "is", value, at).envelope());
         let stored = cluster.clients[0].post("/v1/assert", &[], "application/json", &body);

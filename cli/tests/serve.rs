@@ -392,9 +392,9 @@ fn a_vote_says_whether_its_target_is_known() {
     assert_eq!(seen(&early), "unknown");
     assert_eq!(send("/v1/assert", &target).0, 201);
     assert_eq!(seen(&early), "known");
-    let astray = vote(&key(2), "vote://another home", target.id());
-    assert_eq!(send("/v1/vote", &astray).0, 201);
-    assert_eq!(seen(&astray), "misrouted");
+    let misrouted = vote(&key(2), "vote://another home", target.id());
+    assert_eq!(send("/v1/vote", &misrouted).0, 201);
+    assert_eq!(seen(&misrouted), "misrouted");
     assert!(server.terminate().success());
 }
 
@@ -459,14 +459,14 @@ fn status_and_node_list_show_a_node_as_a_cluster_of_one() {
         run(&["node", "list"])
     );
     for arguments in [&["status", "--json"][..], &["node", "list", "--json"]] {
-        let told: serde_json::Value = serde_json::from_str(&run(arguments)).unwrap();
-        assert_eq!(told["nodes"][0]["is_self"], true, "{told}");
+        let listing: serde_json::Value = serde_json::from_str(&run(arguments)).unwrap();
+        assert_eq!(listing["nodes"][0]["is_self"], true, "{listing}");
     }
     assert!(server.terminate().success());
 }
 
 #[test]
-fn an_agent_about_to_act_is_told_the_rules_on_its_subject_and_above_it() {
+fn an_agent_about_to_act_is_shown_the_rules_on_its_subject_and_above_it() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), SMALL);
     let rules = [

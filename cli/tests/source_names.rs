@@ -1,6 +1,6 @@
 //! The titles of sources beside answers, while a node of the cluster is away.
 
-use crate::support::cluster::{PATIENCE, ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, key};
 use api::json::envelope_json;
 use model::record::{Brief, Content, Source, SourceClass};
@@ -15,7 +15,7 @@ fn sign(body: impl Into<RecordBody>) -> Record {
     acceptance::sign(body.into(), &[key(1)]).unwrap()
 }
 
-/// A source, a claim that rests on it, and claims whose sources nobody has.
+/// A source, a claim that rests on it, and claims whose sources no node has.
 fn records() -> Vec<Record> {
     let plain = claim(&key(1), "test://a", "is", "so", 1);
     let plain = plain.body().assertion().unwrap();
@@ -38,7 +38,7 @@ fn records() -> Vec<Record> {
 
 #[test]
 fn a_source_that_never_came_holds_up_no_answer() {
-    let mut cluster = ProcessCluster::start_with(3, &PATIENCE);
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let client = &cluster.clients[0];
     for record in records() {
         let body = envelope_json(record.envelope());

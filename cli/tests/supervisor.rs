@@ -10,7 +10,7 @@ use std::time::Duration;
 /// Longer than anything takes that comes to an end.
 const SOON: Duration = Duration::from_secs(30);
 
-/// Waits until the node says this; what it says before is returned.
+/// Waits until the node says this; its earlier messages are returned.
 fn receive(socket: &UnixDatagram, wanted: &str) -> Vec<String> {
     let mut before = Vec::new();
     let mut packet = [0; 4096];

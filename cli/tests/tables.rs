@@ -71,7 +71,7 @@ fn a_table_is_shown_before_it_is_imported_and_its_meaning_is_kept() {
     );
 
     let kept = import.folder.path().join("map.toml");
-    let told = [
+    let flags = [
         "--subject",
         "drug://{Name}",
         "--source",
@@ -81,7 +81,7 @@ fn a_table_is_shown_before_it_is_imported_and_its_meaning_is_kept() {
         "--save-mapping",
         kept.to_str().unwrap(),
     ];
-    let done = import.import(&file, &told);
+    let done = import.import(&file, &flags);
     assert!(
         done.starts_with("7 created, 0 existing, 0 refused"),
         "{done}"
@@ -98,7 +98,7 @@ fn a_table_is_shown_before_it_is_imported_and_its_meaning_is_kept() {
     assert!(done.contains("1 replaced"), "{done}");
     assert_eq!(import.answer("drug://Semaglutide", "max_dose"), 7.2);
 
-    // A mapping keeps no decimal mark that nobody chose.
+    // A mapping keeps a decimal mark only if the user chose one.
     let english = import.file(
         "english.csv",
         b"Name,Class,Max dose (mg)\nA,x,1.250\nB,x,2.5\n",
@@ -223,8 +223,8 @@ fn a_mistake_in_a_table_is_reported_with_its_line_or_column() {
         br#"{"subject":"s","predicate":"p","object":{}}"#,
     );
     let output = import.run(&["import", claims.to_str().unwrap(), "--subject", "x"]);
-    let told = String::from_utf8(output.stderr).unwrap();
-    assert!(told.contains("has claims already"), "{told}");
+    let error_text = String::from_utf8(output.stderr).unwrap();
+    assert!(error_text.contains("has claims already"), "{error_text}");
     let dated = import.run(&["import", claims.to_str().unwrap(), "--date", "2020-01-01"]);
     assert_eq!(dated.status.code(), Some(2), "{dated:?}");
 }
@@ -400,8 +400,11 @@ fn the_files_of_an_archive_are_one_import() {
             "Handbook",
         ]);
         assert!(done.stdout.starts_with(counts.as_bytes()), "{done:?}");
-        let told = String::from_utf8(done.stderr).unwrap();
-        assert!(told.contains("uses.zip/b.csv, line 3"), "{told}");
+        let error_text = String::from_utf8(done.stderr).unwrap();
+        assert!(
+            error_text.contains("uses.zip/b.csv, line 3"),
+            "{error_text}"
+        );
     }
     let rows = import.run(&["query", "d://x", "use", "--csv"]).stdout;
     assert!(String::from_utf8(rows).unwrap().contains(",beside,"));
@@ -444,10 +447,10 @@ fn editions_before_1970_keep_their_order_and_a_misspelt_source_is_named() {
         "--yes",
     ]);
     assert!(done.status.success(), "{done:?}");
-    let told = String::from_utf8(done.stderr).unwrap();
+    let error_text = String::from_utf8(done.stderr).unwrap();
     assert!(
-        told.contains("did you mean \"Handbook\"?") && told.contains("community"),
-        "{told}"
+        error_text.contains("did you mean \"Handbook\"?") && error_text.contains("community"),
+        "{error_text}"
     );
     assert_eq!(import.answer("t://x", "size"), 2);
     let records = String::from_utf8(import.run(&["export"]).stdout).unwrap();
@@ -596,8 +599,11 @@ fn a_table_that_makes_no_claims_is_shown_with_the_reason() {
         let shown = import.import(&file, &[]);
         assert!(shown.contains(why) && !shown.contains("--yes"), "{shown}");
         let refused = import.run(&["import", file.to_str().unwrap(), "--yes"]);
-        let told = String::from_utf8(refused.stderr).unwrap();
-        assert!(told.contains(why) && !refused.status.success(), "{told}");
+        let error_text = String::from_utf8(refused.stderr).unwrap();
+        assert!(
+            error_text.contains(why) && !refused.status.success(),
+            "{error_text}"
+        );
     }
 }
 
@@ -638,6 +644,9 @@ fn tables_and_reports_name_more_sources_than_a_node_does() {
         assert_eq!(shown.matches("book").count(), 120, "{shown}");
     }
     let part = import.run(&["query", "t://a", "size", "--claims", "10", "--csv"]);
-    let told = String::from_utf8(part.stderr).unwrap();
-    assert!(told.contains("--claims-from 10 goes on"), "{told}");
+    let error_text = String::from_utf8(part.stderr).unwrap();
+    assert!(
+        error_text.contains("--claims-from 10 goes on"),
+        "{error_text}"
+    );
 }

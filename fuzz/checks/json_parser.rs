@@ -14,7 +14,7 @@ pub(crate) fn check(bytes: &[u8]) {
         if let Ok(envelope) = parse_envelope(bytes, expected) {
             assert!(
                 serde_json::from_slice::<serde_json::Value>(bytes).is_ok(),
-                "what was taken is no JSON"
+                "the accepted input is no JSON"
             );
             check_taken(&envelope, expected);
         }
@@ -34,7 +34,7 @@ fn check_taken(envelope: &Envelope, expected: Option<RecordKind>) {
     let printed = envelope_json(envelope);
     for expected in [None, Some(kind)] {
         let Ok(again) = parse_envelope(&printed, expected) else {
-            panic!("what was printed is refused")
+            panic!("the printed JSON is refused")
         };
         assert_eq!(*envelope, again);
         assert_eq!(printed, envelope_json(&again));

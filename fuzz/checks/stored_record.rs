@@ -67,7 +67,7 @@ fn check_taken(stored: &StoredRecord) {
     };
     assert_eq!(kind, stored.kind());
     let Some(again) = self::stored(kind, &archive) else {
-        panic!("what was written is not taken")
+        panic!("the written record is refused")
     };
     assert_eq!(
         (again.to_envelope(), again.computed_id()),

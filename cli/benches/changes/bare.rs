@@ -176,7 +176,7 @@ impl NetworkRounds {
 fn start(ground: &DemoGround, network: &Arc<dyn Network>) -> Vec<Daemon> {
     let start = |place| {
         let variables = ground.variables(place);
-        let told = |name: &str| {
+        let variable = |name: &str| {
             variables
                 .iter()
                 .find(|(known, _)| *known == name)
@@ -185,18 +185,18 @@ fn start(ground: &DemoGround, network: &Arc<dyn Network>) -> Vec<Daemon> {
                 .as_str()
         };
         let settings = Settings {
-            data_dir: told("STEMEDB_DATA_DIR").into(),
-            bind_addr: told("STEMEDB_BIND_ADDR").parse().unwrap(),
-            admin_addr: told("STEMEDB_ADMIN_ADDR").parse().unwrap(),
-            rpc_addr: told("STEMEDB_RPC_ADDR").parse().unwrap(),
-            gossip_addr: told("STEMEDB_GOSSIP_ADDR").parse().unwrap(),
+            data_dir: variable("STEMEDB_DATA_DIR").into(),
+            bind_addr: variable("STEMEDB_BIND_ADDR").parse().unwrap(),
+            admin_addr: variable("STEMEDB_ADMIN_ADDR").parse().unwrap(),
+            rpc_addr: variable("STEMEDB_RPC_ADDR").parse().unwrap(),
+            gossip_addr: variable("STEMEDB_GOSSIP_ADDR").parse().unwrap(),
             seeds: SeedAddresses::at(
-                told("STEMEDB_SEEDS")
+                variable("STEMEDB_SEEDS")
                     .split(',')
                     .map(|seed| seed.parse().unwrap()),
             ),
             bootstrap_expect: Some(NODES as u64),
-            cluster_key_file: Some(told("STEMEDB_CLUSTER_KEY_FILE").into()),
+            cluster_key_file: Some(variable("STEMEDB_CLUSTER_KEY_FILE").into()),
             ..Settings::default()
         };
         Daemon::start_in(

@@ -203,8 +203,8 @@ pub fn source(number: u64, bytes: usize) -> SignedClaim {
     signed(&key, source.into())
 }
 
-/// A vote on the claim `target`, made on `question`, by each of these agents, of whom nobody else
-/// has heard.
+/// A vote on the claim `target`, made on `question`, by each of these agents, which are the authors
+/// of no claim.
 pub fn votes(question: &LoadQuestion, target: RecordId, agents: Range<u64>) -> Vec<SignedClaim> {
     let agents: Vec<_> = agents.collect();
     in_parallel(&agents, |agent| {

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 /// How many connections the requests are dealt out to.
 const CONNECTIONS: u32 = 40;
-/// Beyond this much of an answer, what went wrong is not told.
+/// An error quotes at most this many bytes of the answer.
 const REASON_BYTES_MAX: usize = 400;
 
 /// What a request was.
@@ -162,10 +162,12 @@ fn once(
     // A write that the node itself had to try again, by a newer table, may find that it is there.
     let is_done = status == 200 || (kind == RequestKind::Write && status == 201);
     if !is_done {
-        let told = answer
+        let reason = answer
             .get(..answer.len().min(REASON_BYTES_MAX))
             .unwrap_or_default();
-        return Err(io::Error::other(String::from_utf8_lossy(told).into_owned()));
+        return Err(io::Error::other(
+            String::from_utf8_lossy(reason).into_owned(),
+        ));
     }
     *connection = Some(open);
     Ok(())

@@ -85,7 +85,7 @@ impl KeptConnection {
         Self::try_to(url).unwrap()
     }
 
-    /// [`KeptConnection::to`], or why nobody takes the connection.
+    /// [`KeptConnection::to`], or the error if connecting fails.
     pub fn try_to(url: &str) -> io::Result<Self> {
         let stream = TcpStream::connect(host(url))?;
         stream.set_nodelay(true)?;

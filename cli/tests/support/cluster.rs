@@ -110,7 +110,7 @@ impl ProcessCluster {
             places,
             folder,
         };
-        assert!(cluster.found(), "nobody else is on these hosts");
+        assert!(cluster.found(), "no other process is on these hosts");
         Ok(cluster)
     }
 
@@ -380,7 +380,7 @@ impl ProcessCluster {
         Ok(())
     }
 
-    /// Whether nothing lacks a copy and nobody keeps a hint, for certain.
+    /// Whether nothing lacks a copy and no node keeps a hint, for certain.
     pub fn rested(&self) -> Result<(), String> {
         self.whole()?;
         let glance = self.glance(0)?;
@@ -422,7 +422,7 @@ impl Drop for ProcessCluster {
 }
 
 /// Settings for tests that are not about deadlines: the disk of a busy machine may stall.
-pub const PATIENCE: [(&str, &str); 2] = [
+pub const LONG_DEADLINES: [(&str, &str); 2] = [
     ("STEMEDB_WRITE_DEADLINE_MS", "30s"),
     ("STEMEDB_READ_DEADLINE_MS", "30s"),
 ];

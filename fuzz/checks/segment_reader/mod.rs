@@ -74,7 +74,7 @@ pub(crate) fn check(bytes: &[u8]) {
     let read = log
         .reader()
         .read(at, length)
-        .unwrap_or_else(|error| panic!("what was appended is lost: {error}"));
+        .unwrap_or_else(|error| panic!("the appended frame is lost: {error}"));
     assert_eq!(read.frame(), record);
     check_kept(&served, &self::served(&log, &disk));
 }

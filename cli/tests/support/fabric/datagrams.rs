@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep_until};
 
 /// The longest datagram.
 const DATAGRAM_BYTES_MAX: usize = 1 << 16;
-/// How many datagrams are on a slow way; what comes beyond is lost.
+/// How many datagrams are on a slow way; any further ones are lost.
 const ON_THEIR_WAY_MAX: usize = 256;
 
 /// Where datagrams really go, and from where.
@@ -31,7 +31,8 @@ pub async fn carry_all(
         let mut pipe = DelayPipe::new();
         let mut datagram = vec![0; DATAGRAM_BYTES_MAX];
         loop {
-            // An error tells of an earlier datagram that nobody took, which is like a lost one.
+            // An error tells of an earlier datagram that no socket received, which is like a lost
+            // one.
             let Ok((length, _)) = ear.recv_from(&mut datagram).await else {
                 continue;
             };

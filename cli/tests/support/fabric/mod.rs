@@ -45,7 +45,7 @@ pub fn address(host: usize) -> IpAddr {
 #[derive(Debug)]
 pub struct NetworkFabric {
     hosts: Vec<Arc<NetworkNamespace>>,
-    /// By who speaks and who is spoken to.
+    /// By sending host and receiving host.
     ways: BTreeMap<(usize, usize), watch::Sender<FabricLink>>,
     /// Carries what is said.
     carriers: Runtime,
@@ -106,7 +106,8 @@ impl NetworkFabric {
         });
     }
 
-    /// Does something on a host: what is started there, and what is opened there, is on that host.
+    /// Does something on a host: the processes that it starts and the sockets that it opens are on
+    /// that host.
     pub fn on<T: Send + 'static>(
         &self,
         host: usize,

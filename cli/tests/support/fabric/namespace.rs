@@ -23,11 +23,11 @@ impl NetworkNamespace {
     /// A new one, whose loopback takes all of 127.0.0.0/8.
     pub fn new() -> io::Result<Self> {
         let (jobs, to_do) = sync_channel::<Job>(JOBS_MAX);
-        let (told, hear) = sync_channel(1);
+        let (sender, receiver) = sync_channel(1);
         let live = move || {
             let entered = enter();
             let is_there = entered.is_ok();
-            told.send(entered).ok();
+            sender.send(entered).ok();
             to_do
                 .into_iter()
                 .take_while(|_| is_there)
@@ -36,17 +36,17 @@ impl NetworkNamespace {
         std::thread::Builder::new()
             .name("namespace".to_owned())
             .spawn(live)?;
-        hear.recv().map_err(io::Error::other)??;
+        receiver.recv().map_err(io::Error::other)??;
         Ok(Self { jobs })
     }
 
     /// Does something in it and waits for that.
     pub fn run<T: Send + 'static>(&self, act: impl FnOnce() -> T + Send + 'static) -> T {
-        let (told, hear) = sync_channel(1);
+        let (sender, receiver) = sync_channel(1);
         self.jobs
-            .send(Box::new(move || drop(told.send(act()))))
+            .send(Box::new(move || drop(sender.send(act()))))
             .unwrap();
-        hear.recv().expect("it did not panic")
+        receiver.recv().expect("it did not panic")
     }
 }
 
@@ -54,7 +54,7 @@ impl NetworkNamespace {
 fn enter() -> io::Result<()> {
     #[expect(
         deprecated,
-        reason = "what replaces it is unsafe for the sake of a flag that is not used here"
+        reason = "its replacement is unsafe for the sake of a flag that is not used here"
     )]
     rustix::thread::unshare(UnshareFlags::NEWNET)?;
     raise_loopback()

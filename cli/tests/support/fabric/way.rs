@@ -11,7 +11,7 @@ pub enum FabricLink {
     Pass,
     /// Streams are reset, the new ones too; datagrams are lost.
     Cut,
-    /// Nobody hears anything, of either side's fault: what is sent on streams is held, until the
+    /// Neither side gets data or an error: bytes sent on streams are held, until the
     /// way is free again or the stream is given up; new streams come about and stay silent;
     /// datagrams are lost.
     Hole,
@@ -26,11 +26,11 @@ pub enum FabricLink {
 
 /// Waits as long as nothing gets through.
 pub async fn pass(way: &mut watch::Receiver<FabricLink>) {
-    // Over some ways nobody decides, and at the end nobody over any.
+    // The channel may be closed: some links have no sender, and at the end none has.
     way.wait_for(|way| *way != FabricLink::Hole).await.ok();
 }
 
-/// Waits until the way is cut, for ever if nobody decides over it.
+/// Waits until the way is cut, for ever if its channel has no sender.
 pub async fn cut(way: &mut watch::Receiver<FabricLink>) {
     if way.wait_for(|way| *way == FabricLink::Cut).await.is_err() {
         std::future::pending().await
