@@ -24,7 +24,7 @@ from nodes import HOST, ROOT, Cluster, Processes, fail, find_stemedb, get, say, 
 
 # What is sent, the route that it goes to, and how much a second: more than two cores do.
 KINDS = {"write": ("write=1", "/v1/assert", 6_000), "query": ("authority=1", "/v1/query", 12_000)}
-LOAD_S = 15  # for how long it is sent; what is late comes after that
+LOAD_S = 15  # for how long it is sent; late requests come after that
 LOOKS_S = 8  # for how long perf looks
 TOOLS = ("perf", "inferno-collapse-perf", "inferno-flamegraph")
 

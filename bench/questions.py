@@ -10,7 +10,7 @@ in one run:
     bench/questions.py OLD NEW    two programs; OLD signs the claims, so that both take them
 
 Takes 30 s a program. With `--large` it adds a million claims of one author and 100,000 authors, and
-what others wait who ask small questions meanwhile; 8 min.
+the latency of other clients' small questions meanwhile; 8 min.
 """
 
 import argparse

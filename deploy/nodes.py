@@ -23,7 +23,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 HOST = "127.0.0.1"
-# Below those that Linux hands out, so that nobody takes the port of a node that is down.
+# Below those that Linux hands out, so that no socket takes the port of a node that is down.
 PORTS = range(20_000, 32_000)
 PATIENCE_S = 90  # the longest that anything may take unless it is told otherwise
 ANSWER_S_MAX = 20  # a client that waits for longer gives up
@@ -460,7 +460,7 @@ def build(program, *features):
 
 
 def free_ports(count, candidates=iter(random.sample(PORTS, len(PORTS)))):
-    """Ports that nobody has, for TCP and UDP, and that were not returned before."""
+    """Ports that are free for TCP and UDP, and that were not returned before."""
     ports = []
     while len(ports) < count:
         port = next(candidates)

@@ -5,7 +5,7 @@
 #   deploy/reproducible.sh
 #
 # Wants docker, and takes twice as long as a release build. Only the times of files may differ.
-# Whoever builds the same commit with the same image of Rust, whose digest this prints, gets a
+# Any build of the same commit with the same image of Rust, whose digest this prints, gives a
 # /stemedb of the same sum. Exits 1 if the two differ.
 set -euo pipefail
 cd "$(dirname "$0")/.."

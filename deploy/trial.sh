@@ -4,7 +4,7 @@
 say() { printf '== %s\n' "$*"; }
 fail() { echo "$0: $*" >&2; exit 1; }
 
-# Tries a command every second until it holds; what it prints is left out.
+# Tries a command every second until it holds; its output is left out.
 until_holds() {
     local what=$1
     shift

@@ -9,12 +9,12 @@ balancer, which must not take much longer. Then a client writes and reads throug
 half and half, with an upload of some hundred claims now and then. It never retries, and no request
 may fail while
 
-- every node is restarted in order (SIGTERM), the next one when the last is ready and nobody
-  keeps hints;
+- every node is restarted in order (SIGTERM), the next one when the last is ready and no node keeps
+  hints;
 - one node has a full disk;
 - the port at which other nodes call one of them is cut off.
 
-At last one node is killed (SIGKILL), and what fails is reported.
+At last one node is killed (SIGKILL), and failed requests are reported.
 
 Exits 1 if a request failed before that, or a balancer does not do what its file says
 (administration out of reach, limits, HTTP/2, streams, the speed of uploads); 2 if nothing could be
@@ -95,7 +95,7 @@ def main():
     arguments.add_argument("--tls", action="store_true", help="have the nodes speak HTTPS")
     arguments.add_argument("--json", action="store_true", help="print the report as JSON")
     options = arguments.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that what was started is ended
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that child processes are ended
     programs = find_programs()
     with (
         tempfile.TemporaryDirectory(prefix="stemedb-balancers-") as work,
@@ -361,7 +361,7 @@ class Port:
 
     def __exit__(self, *_):
         self.over.set()
-        self.listener.shutdown(socket.SHUT_RDWR)  # or whoever waits in accept() keeps the port
+        self.listener.shutdown(socket.SHUT_RDWR)  # or a thread in accept() keeps the port
         self.listener.close()
 
     def open(self):
@@ -418,8 +418,8 @@ class Door:
             return answer.status, answer.headers, answer.read()
 
     def event_after(self, envelope):
-        """How many seconds after its acknowledgement a claim is heard of in the feed; who waits for
-        more to come hears late."""
+        """How many seconds after its acknowledgement a claim is heard of in the feed; a balancer
+        that buffers the feed delays it."""
         subject = json.loads(envelope)["subject"].encode()
         with contextlib.closing(self.connect()) as connection:
             connection.request("GET", "/v1/feed", headers=ACCESS | {"accept": "text/event-stream"})

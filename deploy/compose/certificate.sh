@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes a certificate that nobody vouches for where nginx has none, so that it starts at once. The
+# Makes a self-signed certificate where nginx has none, so that it starts at once. The
 # image of nginx runs this before nginx.
 set -eu
 cd /etc/nginx/tls

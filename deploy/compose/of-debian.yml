@@ -1,5 +1,5 @@
-# nginx and Prometheus of Debian in place of their images, for run.sh, which pulls none. What those
-# do when they start stands here.
+# nginx and Prometheus of Debian in place of their images, for run.sh, which pulls none. This file
+# repeats the start-up steps of those images.
 services:
   nginx:
     image: $STEMEDB_DEBIAN

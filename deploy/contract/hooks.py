@@ -1,12 +1,12 @@
 """What schemathesis cannot know of itself: how to sign, what NDJSON is, and what the node
 already holds.
 
-Only cases that are meant to be valid are touched; what schemathesis breaks on purpose goes out as
-it made it. Of the valid ones some stay unsigned, so that refusals are seen too. The choices are
+Only cases that are meant to be valid are touched; cases that schemathesis breaks on purpose go out
+unchanged. Of the valid ones some stay unsigned, so that refusals are seen too. The choices are
 drawn from a fixed seed.
 
-`CONTRACT_URL` and `CONTRACT_ADMIN_URL` name the two listeners of the node; what was answered how
-often is written to `CONTRACT_TALLY` at the end, one `METHOD PATH STATUS COUNT` a line.
+`CONTRACT_URL` and `CONTRACT_ADMIN_URL` name the two listeners of the node; the counts of answers
+are written to `CONTRACT_TALLY` at the end, one `METHOD PATH STATUS COUNT` a line.
 """
 
 import atexit
@@ -145,7 +145,7 @@ def send_lines(case):
 
 
 def ask_what_is_there(case):
-    """Names a question of the imported file instead of one that nobody asked."""
+    """Names a question of the imported file instead of one without claims."""
     query = dict(case.query or {})
     query.pop("prefix", None)
     if draws.random() < 0.8:
@@ -183,7 +183,7 @@ def after_call(context, case, response):
 
 @schemathesis.check
 def signature_conformance(ctx, response, case):
-    """What was signed as the documents say may be refused for what it says, never for
+    """A record signed as the documents say may be refused for what it says, never for
     its signature."""
     if case.id in signed_here and response.status_code == 422:
         assert response.json()["code"] != "bad_signature", response.json()
@@ -191,7 +191,7 @@ def signature_conformance(ctx, response, case):
 
 @schemathesis.serializer("application/x-ndjson")
 def ndjson(ctx, value):
-    """Text goes out as it is; what is no text, as the one line of JSON that it is."""
+    """Text goes out as it is; any other body, as the one line of JSON that it is."""
     if isinstance(value, bytes):
         return value
     text = value if isinstance(value, str) else json.dumps(value)

@@ -6,7 +6,7 @@
 # Exits 1 on a 5xx, an undocumented status, media type or header, a body of another shape, a panic,
 # or a success that was never seen.
 #
-# Wants cargo and python3 with pip; what it installs and builds stays in target/. A node that is
+# Wants cargo and python3 with pip; its packages and builds stay in target/. A node that is
 # built already can be named with STEMEDB, another place for the Python packages with CONTRACT_VENV.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -77,7 +77,7 @@ def main():
     )
     arguments.add_argument("--json", action="store_true", help="print the report as JSON")
     options = arguments.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that what was started is ended
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that child processes are ended
     program = find_stemedb()
     try:
         with (

@@ -66,7 +66,7 @@ static_resources:
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
                       suppress_envoy_headers: true
-                # What Envoy itself has to say has the form of every other problem. Clients of a
+                # Envoy's own errors have the form of every other problem. Clients of a
                 # node know one status for "later", 503 with Retry-After, so that is what they get.
                 local_reply_config:
                   mappers:
@@ -100,15 +100,15 @@ static_resources:
                   virtual_hosts:
                     - name: stemedb
                       domains: ["*"]
-                      # What one node did not do, another one does. Writes too: a record sent twice
+                      # A failed request is retried on another node. Writes too: a record sent twice
                       # is one record. A node that is at its limit answers 503 as well; three tries
                       # in all keep that from multiplying.
                       retry_policy:
                         retry_on: connect-failure,refused-stream,reset,gateway-error
                         num_retries: 2
                         # A node answers a write within write.deadline_ms (5s), with 503 if need be,
-                        # and a read waits for other nodes no longer than read.deadline_ms (2s). Who
-                        # is silent for longer hangs.
+                        # and a read waits for other nodes no longer than read.deadline_ms (2s). A
+                        # node that is silent for longer hangs.
                         per_try_timeout: 6s
                         retry_host_predicate: &another_node
                           - name: envoy.retry_host_predicates.previous_hosts
@@ -192,7 +192,8 @@ static_resources:
           timeout: 1s
           unhealthy_threshold: 2
           healthy_threshold: 1
-      # Who fails between two of those questions rests at once, but never more than one of three.
+      # A node that fails between two health checks is ejected at once, but never more than one of
+      # three.
       outlier_detection:
         consecutive_gateway_failure: 3
         enforcing_consecutive_gateway_failure: 100

@@ -8,7 +8,7 @@ from nodes import HOST, PATIENCE_S, free_ports
 
 
 class LosesAnswers(socketserver.ThreadingTCPServer):
-    """The node does what it is asked and answers; who asked sees the connection break."""
+    """The node does what it is asked and answers; the client sees the connection break."""
 
     allow_reuse_address = daemon_threads = True
 
@@ -27,7 +27,7 @@ class LosesAnswers(socketserver.ThreadingTCPServer):
 
 
 class Request(socketserver.BaseRequestHandler):
-    """One connection: as long as the node is silent, what the client sends is passed on."""
+    """One connection: as long as the node is silent, the client's bytes are passed on."""
 
     def handle(self) -> None:
         with socket.create_connection((HOST, self.server.to), PATIENCE_S) as node:

@@ -105,7 +105,7 @@ def overwrite(path: Path, changes: dict[int, bytes]) -> None:
 
 
 class Disk:
-    """A disk in a file, mounted on a folder. Its power can fail: what the file system had not
+    """A disk in a file, mounted on a folder. Its power can fail: data that the file system had not
     written by then is gone."""
 
     def __init__(self, folder: Path, size: str):
@@ -119,7 +119,7 @@ class Disk:
         run("mount", "-o", "loop", self.image, self.folder)
 
     def detach(self) -> None:
-        """Takes the disk away, at once for whoever looks and in truth once nobody has a file of
+        """Takes the disk away, at once for new look-ups and in truth once no process has a file of
         it open."""
         subprocess.run(["umount", "--lazy", self.folder], capture_output=True)
 
@@ -130,7 +130,7 @@ class Disk:
         return copy
 
     def go_back(self, copy: Path) -> None:
-        """Has the disk be as it was in `copy`. Nobody may have a file of it open."""
+        """Has the disk be as it was in `copy`. No process may have a file of it open."""
         run("umount", self.folder)
         copy.replace(self.image)
         self.mount()

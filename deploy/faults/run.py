@@ -4,8 +4,8 @@
 Looks whether anything that was acknowledged is missing.
 
 Each run has nodes of its own on this machine (runs.py). At its end every acknowledged claim has to
-be found by public reads on as many nodes as it should be, nodes have to have the same sums, what
-they say of missing copies has to be true, and none may have refused to start without naming what
+be found by public reads on as many nodes as it should be, nodes have to have the same sums, their
+reports of missing copies have to be true, and none may have refused to start without naming what
 helps (trial.py).
 
 Prints a table, and exits 1 if a run did not hold, 2 if nothing could be tried. A run takes about a
@@ -53,7 +53,7 @@ def main() -> None:
     if options.list:
         return print("\n".join(f"{name:18}{run.what}" for name, run in RUNS.items()))
     enter_namespace()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that what was started is ended
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that child processes are ended
     program = find_stemedb()
     with tempfile.TemporaryDirectory(prefix="stemedb-faults-") as work:
         report = try_all(options.only or list(RUNS), program, Path(work), options.rounds)
@@ -97,7 +97,7 @@ def lacks(run: Run) -> str | None:
 
 
 def attempt(run: Run, program: Path, work: Path, envelopes: list[bytes], rounds: int) -> dict:
-    """Breaks one cluster. What does not hold is its `fault`."""
+    """Breaks one cluster. A failed check is its `fault`."""
     begun, fault = time.monotonic(), None
     with Processes(work) as processes, Trial(program, processes, envelopes, rounds) as trial:
         try:

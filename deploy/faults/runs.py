@@ -1,7 +1,7 @@
 """Every run: how a cluster is broken, and what is looked for besides what `Trial.settle` looks for.
 
-A run breaks things `rounds` times. Its name is that of its function, what it does the first
-paragraph of its documentation.
+A run breaks things `rounds` times. Its name is that of its function, its description the first
+paragraph of its docstring.
 """
 
 import contextlib
@@ -22,8 +22,8 @@ from trial import KNOWN, SILENT, SMALL_SEGMENTS, Anywhere, Nodes, Trial, Unheld
 
 SEGMENTS = 300  # long claims, which fill a few segments on every node
 FIU = Path("/usr/lib/fiu")
-# A hundredth of what a disk is asked for fails, and some writes end early. What calls return then
-# is an errno: EIO, ENOSPC.
+# A hundredth of what a disk is asked for fails, and some writes end early. A failed call returns an
+# errno: EIO, ENOSPC.
 FAILING_CALLS = {
     "rw/pwrite": 28,
     "rw/pread": 5,
@@ -152,8 +152,8 @@ def scattered_loss(trial: Trial) -> None:
 
 
 def unread(nodes: Nodes) -> list[int]:
-    """The nodes that have not read their whole log since they started: nobody can know what is
-    damaged there."""
+    """The nodes that have not read their whole log since they started: damage there is still
+    unknown."""
     return [
         node + 1
         for node in range(len(nodes.ports))
@@ -578,8 +578,8 @@ def anonymous_bytes(pid: int) -> int:
 
 
 def median(done: list[tuple]) -> float:
-    """How many seconds half of all requests took at most: what else a machine does hardly
-    changes it."""
+    """How many seconds half of all requests took at most: other load on the machine hardly changes
+    it."""
     return statistics.median(ended - begun for begun, ended, _, _ in done)
 
 

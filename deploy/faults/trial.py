@@ -1,7 +1,7 @@
 """A cluster that is broken while clients write to it, and what has to hold once nothing breaks it
 any more.
 
-Clients never repeat a request. What they were told is kept: at the end each acknowledged claim is
+Clients never repeat a request. The replies are kept: at the end each acknowledged claim is
 looked for by public reads, at the nodes that should keep it and by a question to any node. Damage
 may cost requests; it may cost no claim, and no answer may leave out what was acknowledged.
 """

@@ -7,7 +7,7 @@ Builds a `stemedb` that counts which way its code goes, has nodes take claims an
 and keeps what they counted. Takes as long as a release build, and a minute.
 
 The names of functions depend on the compiler, and on the versions and features of all that they are
-built on. So no profile is kept in the repository: what does not fit any more makes nodes slower,
+built on. So no profile is kept in the repository: an outdated one makes nodes slower,
 never wrong.
 
 Needs `rustup component add llvm-tools`. A program that counts and is built already can be named

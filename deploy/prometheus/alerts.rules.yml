@@ -1,6 +1,6 @@
 # What should wake someone (`page`) or be looked at in the morning (`ticket`), and nothing else.
 #
-# One cause, one alert: what follows from a worse alert waits until that one is over, by
+# One cause, one alert: an alert that follows from a worse one waits until that one is over, by
 # `unless ... ALERTS{...}`. Without `alertstate` that holds from the moment the worse one is
 # suspected. So the order of the rules matters, and all are in one group, which Prometheus evaluates
 # in order.
@@ -122,7 +122,7 @@ groups:
           impact: Every new record has one copy less for that long.
           runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
 
-      # Where a disk is slow, what was written a moment ago waits for its copy, always. That is no
+      # Where a disk is slow, the newest records wait for their copies, always. That is no
       # reason to wake anyone.
       - alert: StemeDBUnderReplicated
         expr: |
@@ -138,7 +138,7 @@ groups:
           runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
 
       # Two nodes that compare find within seconds that they have the same, or records travel. If
-      # neither is so, nobody knows what is missing, and the alerts above are blind.
+      # neither is so, neither node knows what is missing, and the alerts above are blind.
       - alert: StemeDBRepairStalled
         expr: |
           max(stemedb_repair_same_age_seconds unless stemedb_repair_left_seconds) > 600
@@ -153,7 +153,7 @@ groups:
           summary: >-
             Two nodes last had the same records {{ $value | humanizeDuration }} ago, and none travel
           impact: >-
-            What one of them lacks does not come to it, so some records may have one copy less.
+            Neither gets the records that it lacks, so some records may have one copy less.
           runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
 
       # -- clients; a few slow or failed requests at night are no reason to wake anyone
@@ -241,7 +241,7 @@ groups:
           severity: page
         annotations:
           summary: >-
-            {{ $value }} records on {{ $labels.instance }} are damaged, and nobody sends them whole
+            {{ $value }} records on {{ $labels.instance }} are damaged, and no peer sends them whole
           impact: They may be lost on all nodes. A backup has them.
           runbook: '{{ $externalLabels.runbooks }}/restore-from-backup.md'
 
@@ -281,5 +281,5 @@ groups:
           severity: ticket
         annotations:
           summary: A node has had no backup for 15 minutes, or none ever
-          impact: What was acknowledged since the last one is lost if all nodes are.
+          impact: Writes acknowledged since the last one are lost if all nodes are.
           runbook: '{{ $externalLabels.runbooks }}/disaster-recovery.md'

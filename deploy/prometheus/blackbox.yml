@@ -1,4 +1,4 @@
-# For Prometheus' blackbox exporter: until when a certificate is good, whoever vouches for it.
+# For Prometheus' blackbox exporter: until when a certificate is good, regardless of its issuer.
 modules:
   certificate:
     prober: tcp

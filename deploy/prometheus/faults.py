@@ -214,7 +214,7 @@ def a_disk_that_fills_up(world):
             thread.join()
 
 
-# What made the disk that full looks for a while as if it went on.
+# After the sudden growth, the disk seems for a while to keep filling up.
 @fault("StemeDBDiskUsed", "a file of somebody else takes most of a disk", "StemeDBDiskFillsUp")
 def a_disk_in_use(world):
     with ballast(world) as fill:
@@ -385,7 +385,7 @@ def main():
         return
     if unknown := set(options.alerts) - set(names()):
         fail(f"there is no alert {', '.join(sorted(unknown))}")
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that what was started is ended
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that child processes are ended
     check_machine()
     try:
         report = try_all(options)
@@ -402,8 +402,8 @@ def main():
 
 
 def try_all(options):
-    """Starts everything, and returns the report. The disks are in memory: what else this machine
-    writes would slow others."""
+    """Starts everything, and returns the report. The disks are in memory: other writes on this
+    machine would slow real ones."""
     with (
         tempfile.TemporaryDirectory(prefix="stemedb-alerts-", dir="/dev/shm") as work,
         contextlib.ExitStack() as stack,

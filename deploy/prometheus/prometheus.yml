@@ -13,8 +13,8 @@ rule_files:
   - recording.rules.yml
   - alerts.rules.yml
 
-# Alerts reach nobody without an Alertmanager. Severity `page` wakes someone, `ticket` waits for the
-# morning.
+# Alerts are not delivered without an Alertmanager. Severity `page` wakes someone, `ticket` waits
+# for the morning.
 # alerting:
 #   alertmanagers:
 #     - static_configs:

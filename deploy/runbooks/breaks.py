@@ -291,7 +291,7 @@ def disaster_recovery(trial):
 class Mute(socketserver.TCPServer):
     """A server that closes every connection at once."""
 
-    allow_reuse_address = True  # or nobody could have the port for a minute after it
+    allow_reuse_address = True  # or no process could bind the port for a minute after it
 
 
 def damage(log, subject):

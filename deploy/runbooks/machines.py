@@ -2,8 +2,8 @@
 a shell.
 
 All of them are this machine. A command is run in a mount namespace in which `/etc/stemedb` and
-`/var/lib/stemedb` are those of its machine; `/srv` is a disk that all share. What else a test
-machine lacks is stood in for, in `stand-ins`: `systemctl` and `journalctl` know one unit,
+`/var/lib/stemedb` are those of its machine; `/srv` is a disk that all share. Scripts in `stand-ins`
+replace the tools that a test machine lacks: `systemctl` and `journalctl` know one unit,
 stemedb.service; `ssh db-2 COMMAND` runs it on the second machine; `chronyc` sets its clock. The
 user `stemedb` is root by another name.
 """
@@ -60,14 +60,15 @@ def prepare(work):
 
 
 class Site(Cluster):
-    """A cluster with a machine for each node. What a node is told is in
+    """A cluster with a machine for each node. A node's settings are in
     /etc/stemedb/stemedb.env there."""
 
     def __init__(self, program, processes, size, more=None):
         super().__init__(program, processes, size, "db", more)
         if size > 1:
             self.more |= {"STEMEDB_BOOTSTRAP_EXPECT": str(size)}
-        # process groups of the blocks that were run: what they left behind is ended with the site
+        # process groups of the blocks that were run: their leftover processes are ended with the
+        # site
         self.shells = []
         self.disks, self.turns = [], itertools.count()
         for node in range(size):
@@ -162,7 +163,7 @@ class Site(Cluster):
             ACCESS["authorization"] = f"Bearer {(self.folder(node) / KEY).read_text().strip()}"
 
     def set(self, node, **settings):
-        """Adds to the file of a node's settings; what is said last counts."""
+        """Adds to the file of a node's settings; the last line for a setting counts."""
         with open(self.folder(node) / "etc/stemedb.env", "a") as lines:
             lines.writelines(f"{name}={value}\n" for name, value in settings.items())
 
@@ -196,7 +197,7 @@ class Site(Cluster):
         machine = self.folder(node)
         variables = environment({"MACHINES": str(self.processes.work)})
         command = [str(word) for word in self.inside(node, "bash", "-c", SHELL.format(commands))]
-        # No pipe: what goes on in the background would keep it open.
+        # No pipe: a background process would keep it open.
         with open(machine / "shown", "w+") as shown:
             said = {"stdin": subprocess.DEVNULL, "stdout": shown, "stderr": shown}
             shell = subprocess.Popen(
@@ -225,7 +226,7 @@ class Site(Cluster):
     def is_running(self, node):
         process = self.processes.running.get(self.unit(node))
         if process and process.poll() is not None:
-            # It ended by itself, which is nobody's fault here.
+            # It ended by itself, which is no error here.
             del self.processes.running[self.unit(node)]
             return False
         return process is not None

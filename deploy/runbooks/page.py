@@ -8,7 +8,7 @@ it shows.
     ```text                       right after them: lines that they show in the end;
                                   `…` stands for anything
 
-Nothing else is a block of code, so that nothing is on a page that nobody executes.
+Nothing else is a block of code, so that every command on a page is executed.
 """
 
 import re

@@ -57,7 +57,7 @@ def main():
     if unknown := set(options.pages) - set(page.names()):
         fail(f"no such page: {', '.join(sorted(unknown))}")
     enter_namespace()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that what was started is ended
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that child processes are ended
     program = find_stemedb()
     with tempfile.TemporaryDirectory(prefix="stemedb-runbooks-") as work:
         report = follow(dict.fromkeys(options.pages or page.names()), program, Path(work))
@@ -104,7 +104,7 @@ def follow(names, program, work):
 
 
 def attempt(name, program, work, envelopes):
-    """Follows one page. What went wrong is its `fault`."""
+    """Follows one page. A failure is its `fault`."""
     begun, fault = time.monotonic(), None
     with Processes(work) as processes, Trial(name, program, processes, envelopes) as trial:
         try:

@@ -11,7 +11,7 @@
  * @module
  */
 
-/** What is signed begins so, and ends with the 32 bytes of the record's id. */
+/** The signed message begins so, and ends with the 32 bytes of the record's id. */
 const SIGNED_FIRST = new TextEncoder().encode("stemedb-v1-sign:");
 /** What stands before the 32 bytes of a secret key in PKCS #8 (RFC 8410), which WebCrypto reads. */
 const PKCS8_FIRST = bytesOf("302e020100300506032b657004220420");
@@ -211,7 +211,7 @@ export class Memory {
   }
 
   /**
-   * What holds, who says so, why it won, and what it overruled. Nothing if nobody claims anything.
+   * What holds, who says so, why it won, and what it overruled. Nothing if there is no claim.
    * An answer that lists only its strongest claims has the `claims_from` that goes on.
    *
    * @param {string} subject
@@ -706,7 +706,7 @@ export async function signatureHolds(key, message, signature) {
     integer(signature.subarray(32)),
   ];
   if (!a || !r || s >= ORDER) return false;
-  // What holds without the cofactor holds with it, and WebCrypto is ten times as fast.
+  // A signature valid without the cofactor is valid with it, and WebCrypto is ten times as fast.
   const known = await crypto.subtle.importKey("raw", key, "Ed25519", false, ["verify"]);
   if (await crypto.subtle.verify("Ed25519", known, signature, message)) return true;
   const hash = await crypto.subtle.digest(

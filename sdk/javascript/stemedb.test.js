@@ -78,7 +78,7 @@ test("every refusal of the test vectors has the code and the field of a node", a
   }
 });
 
-test("what a body may leave out is signed as a node reads it", async () => {
+test("optional fields of a body are signed as a node reads them", async () => {
   const body = { kind: "predicate", predicate: "is", cardinality: "one", unit: "", timestamp: 1 };
   const envelope = await sign(body, await AgentKey.create());
   assert.deepEqual([envelope.v, envelope.unit], [1, undefined]);
@@ -107,7 +107,7 @@ test("hashes of every length up to four chunks are those of the reference", () =
   }
 });
 
-test("what is no JSON is refused before it is signed", () => {
+test("a value that is no JSON is refused before it is signed", () => {
   for (const value of [NaN, Infinity, "\ud800", 1n, () => 1, [undefined]]) {
     assert.throws(() => canonical(value), TypeError);
   }
@@ -127,7 +127,7 @@ test("claims that are made at once are not dated in the future", async (context)
 });
 
 test("two agents say, ask and take back", { skip: !process.env.STEMEDB_URL }, async () => {
-  // Nobody listens there any more, so the next node is asked.
+  // No server listens there any more, so the next node is asked.
   const gone = createServer().listen(0, "127.0.0.1");
   await once(gone, "listening");
   const nobody = `http://127.0.0.1:${gone.address().port}`;

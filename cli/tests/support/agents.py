@@ -14,7 +14,7 @@ APOLLO = {"subject": "project://apollo", "property": "deadline"}
 
 
 async def call(agent: Client, tool: str, **given: object) -> str:
-    """What a tool answers; what is wrong goes on as an exception."""
+    """The answer of a tool; an error is raised as an exception."""
     result = await agent.call_tool(tool, given)
     text = "\n".join(block.text for block in result.content)
     if result.is_error:
@@ -49,7 +49,7 @@ async def talk(ann: Client, bob: Client) -> None:
     assert "project://apollo" in await call(ann, "contested")
     await finds(ann, "deadline", "words")
 
-    # What is said again replaces only what the same agent said.
+    # A new claim replaces only the same agent's earlier claim.
     await call(ann, "remember", **APOLLO, value="2027-02-01", confidence=0.9)
     answer = await call(ann, "ask", **APOLLO)
     assert 'holds: "2027-02-01" (ann' in answer, answer

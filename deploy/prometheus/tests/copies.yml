@@ -165,7 +165,7 @@ tests:
               impact: The loss of one more disk may lose them.
               runbook: docs/runbooks/high-replication-lag.md
 
-  - name: 'a slow disk: what was written in the last seconds waits for its copy, always'
+  - name: 'a slow disk: the writes of the last seconds wait for their copies, always'
     interval: 15s
     external_labels: { runbooks: docs/runbooks }
     input_series:
@@ -226,7 +226,7 @@ tests:
             exp_annotations:
               summary: Two nodes last had the same records 25m 3s ago, and none travel
               impact: >-
-                What one of them lacks does not come to it, so some records may have one copy less.
+                Neither gets the records that it lacks, so some records may have one copy less.
               runbook: docs/runbooks/high-replication-lag.md
 
   - name: much is missing, and it travels

@@ -58,7 +58,7 @@ tests:
         eval_time: 30h
         exp_alerts: []
 
-  - name: nobody has a whole copy
+  - name: no node has a whole copy
     interval: 5m
     external_labels: { runbooks: docs/runbooks }
     input_series:
@@ -75,7 +75,7 @@ tests:
         exp_alerts:
           - exp_labels: { instance: node-1, severity: page }
             exp_annotations:
-              summary: 3 records on node-1 are damaged, and nobody sends them whole
+              summary: 3 records on node-1 are damaged, and no peer sends them whole
               impact: They may be lost on all nodes. A backup has them.
               runbook: docs/runbooks/restore-from-backup.md
       - alertname: StemeDBDamageFound

@@ -49,7 +49,7 @@ tests:
           - exp_labels: { severity: ticket }
             exp_annotations:
               summary: A node has had no backup for 15 minutes, or none ever
-              impact: What was acknowledged since the last one is lost if all nodes are.
+              impact: Writes acknowledged since the last one are lost if all nodes are.
               runbook: docs/runbooks/disaster-recovery.md
 
   - name: a backup every few seconds
@@ -82,7 +82,7 @@ tests:
           - exp_labels: { severity: ticket }
             exp_annotations:
               summary: A node has had no backup for 15 minutes, or none ever
-              impact: What was acknowledged since the last one is lost if all nodes are.
+              impact: Writes acknowledged since the last one are lost if all nodes are.
               runbook: docs/runbooks/disaster-recovery.md
 
   - name: there never was a backup
@@ -101,5 +101,5 @@ tests:
           - exp_labels: { severity: ticket }
             exp_annotations:
               summary: A node has had no backup for 15 minutes, or none ever
-              impact: What was acknowledged since the last one is lost if all nodes are.
+              impact: Writes acknowledged since the last one are lost if all nodes are.
               runbook: docs/runbooks/disaster-recovery.md

@@ -32,7 +32,7 @@ def test_a_store_keeps_items(ann: Memory, bob: Memory) -> None:
     assert store.list_namespaces(prefix=("users",)) == [ada, bert]
     assert store.list_namespaces(max_depth=1, suffix=("bert",)) == [("users",)]
 
-    # Another agent that writes last counts, and what was there before stays known.
+    # Another agent that writes last counts, and the earlier value stays known.
     StemeStore(bob).put(ada, "food", {"likes": "sushi"})
     item = store.get(ada, "food")
     assert item

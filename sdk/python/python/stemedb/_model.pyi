@@ -1,6 +1,6 @@
 # The part that is shared with the nodes: signing and the one acceptance rule.
 #
-# Records are envelopes as JSON. What is refused is a `ValueError` with three arguments: the code of
+# Records are envelopes as JSON. A refusal is a `ValueError` with three arguments: the code of
 # the rule, the field, and what is expected there.
 
 # The id of the agent with this secret key, 64 hex digits.

@@ -52,7 +52,7 @@ class Claim:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What holds on a question, and what it overruled. It is false if nobody claims anything."""
+    """What holds on a question, and what it overruled. It is false if there is no claim."""
 
     subject: str
     predicate: str

@@ -22,8 +22,8 @@ Item = TypeVar("Item")
 class Memory:
     """What an agent knows and says, on the nodes of one cluster.
 
-    What it says again replaces what it said before. What others say stays, and contradictions are
-    resolved when somebody asks. Threads may share it: what they say at once is sent together.
+    Its new claim replaces its earlier one. The claims of others stay, and contradictions are
+    resolved when somebody asks. Threads may share it: their concurrent claims are sent together.
     """
 
     def __init__(
@@ -135,7 +135,7 @@ class Memory:
     ) -> int:
         """Take back what this agent said of a subject, or of a property or value of it.
 
-        What others say stays.
+        The claims of others stay.
 
         Return how many claims were taken back.
         """

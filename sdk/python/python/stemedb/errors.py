@@ -15,7 +15,7 @@ class StemeError(Exception):
 
 
 class RefusedError(StemeError):
-    """What was sent breaks a rule and will never be taken as it is. `problem` names the field."""
+    """The request breaks a rule and will never be taken as it is. `problem` names the field."""
 
 
 class UnavailableError(StemeError):

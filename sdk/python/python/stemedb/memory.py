@@ -39,7 +39,7 @@ _TOLD_MAX = 50_000
 class AsyncMemory:
     """What an agent knows and says, on the nodes of one cluster.
 
-    What it says again replaces what it said before. What others say stays, and contradictions are
+    Its new claim replaces its earlier one. The claims of others stay, and contradictions are
     resolved when somebody asks. Claims that are made at once are sent together.
     """
 
@@ -206,7 +206,7 @@ class AsyncMemory:
     ) -> int:
         """Take back what this agent said of a subject, or of a property or value of it.
 
-        What others say stays.
+        The claims of others stay.
 
         Return how many claims were taken back.
         """
@@ -397,7 +397,7 @@ def verify_record(record: Mapping[str, Any]) -> str:
 def verify_receipt(receipt: Receipt) -> list[str]:
     """Check a signed receipt without a node. Return the keys of the nodes that signed it.
 
-    Whoever reads them knows whether these are nodes of the cluster.
+    The caller must check that these are nodes of the cluster.
     """
     if not receipt.signed_by:
         raise RefusedError("no node signed this receipt")

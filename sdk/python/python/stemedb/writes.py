@@ -50,7 +50,7 @@ class WriteQueue:
             except asyncio.CancelledError:
                 _fail([*batch, *self._waiting], UnavailableError("the event loop has ended"))
                 raise
-            except Exception as error:  # noqa: BLE001, whoever waits is told
+            except Exception as error:  # noqa: BLE001, the waiting callers get the error
                 _fail(batch, error)
                 continue
             for (_, done), result in zip(batch, results, strict=True):
