@@ -123,7 +123,7 @@ impl From<FeedError> for RequestFault {
 impl From<ChangeError> for RequestFault {
     fn from(error: ChangeError) -> Self {
         match error {
-            ChangeError::Unheard(node) => Self::Conflict(format!(
+            ChangeError::UnknownNode(node) => Self::Conflict(format!(
                 "node {node} waits for nothing here: start it with `seeds` in this cluster, the \
                  cluster's key and an empty data folder"
             )),

@@ -118,7 +118,7 @@ impl NamedKey {
             format!("# its claims rest on a source since: {}\n", since.ms())
         });
         format!(
-            "{HEADING}: whoever has it can sign as this agent.\n# agent_id: {}\n# name: \
+            "{HEADING}: its holder can sign as this agent.\n# agent_id: {}\n# name: \
              {}\n{source}{}\n",
             self.agent_id(),
             serde_json::Value::from(self.name.as_str()),

@@ -177,7 +177,7 @@ def measure(programs, processes, rate, bulk, tls):
                 way.open,
             )
             cluster.rest()
-            say("nobody reaches node 3 at its port for other nodes")
+            say("no node reaches node 3 at its port for other nodes")
             way.cut.set()
             time.sleep(TROUBLE_S)
             way.cut.clear()

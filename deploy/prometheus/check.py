@@ -101,7 +101,7 @@ def main():
     findings += check_table(alerts)
     for where, query in [(name_of(rule), rule["expr"]) for rule in rules] + queries:
         findings += [
-            f"{where}: nobody exports {metric}" for metric in sorted(metrics_in(query) - exported)
+            f"{where}: no node exports {metric}" for metric in sorted(metrics_in(query) - exported)
         ]
 
     if arguments.nodes:

@@ -42,7 +42,7 @@ impl StorageMeter {
     }
 
     /// Bytes stored through this node and not yet reported to the others.
-    pub fn untold(&self) -> StoredBytes {
+    pub fn unreported(&self) -> StoredBytes {
         self.state().unreported.clone()
     }
 
@@ -69,12 +69,12 @@ fn reported_bytes_count_once() {
     let meter = StorageMeter::default();
     let key = KeyId([1; 8]);
     meter.add(key, 10);
-    let report = meter.untold();
+    let report = meter.unreported();
     meter.add(key, 5);
     assert_eq!(meter.stored(key), 15);
     meter.hear([(key, 110)].into(), &report);
     assert_eq!(
-        (meter.stored(key), meter.untold()),
+        (meter.stored(key), meter.unreported()),
         (115, [(key, 5)].into())
     );
     meter.hear([(key, 120)].into(), &StoredBytes::new());

@@ -81,7 +81,7 @@ pub struct NodeShare {
 pub enum ChangeError {
     /// The node that is to join has not been heard of. Start it with `seeds` in this cluster and
     /// the cluster's key.
-    Unheard(NodeName),
+    UnknownNode(NodeName),
     /// The cluster as it is does not allow it; the text says why and what to do.
     Refused(String),
     /// It cannot be made now. It may still be made; asking again is harmless.

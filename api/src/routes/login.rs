@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 /// The longest body with a token, in bytes.
 const TOKEN_BYTES_MAX: usize = 32 * 1024;
 const NO_ISSUER: RequestFault =
-    RequestFault::NotFound("login is disabled: `login.issuer` is not set on this node");
+    RequestFault::NotFound("login is not set up here: `login.issuer` is not set on this node");
 
 /// Where people get a token.
 #[derive(Serialize, ToSchema)]

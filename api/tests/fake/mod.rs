@@ -432,7 +432,7 @@ impl Database for FakeDatabase {
         plan_only: bool,
     ) -> DatabaseFuture<'_, Result<ChangeReceipt, ChangeError>> {
         let answer = match change {
-            MembershipChange::Join(node) => Err(ChangeError::Unheard(node)),
+            MembershipChange::Join(node) => Err(ChangeError::UnknownNode(node)),
             MembershipChange::Activate(version) => Ok(ChangeReceipt {
                 is_made: !plan_only,
                 homes_to_move: 0,

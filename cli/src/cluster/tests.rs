@@ -189,7 +189,7 @@ fn a_cluster_without_a_leader_and_a_node_that_is_not_ready() {
             "no_leader",
             "needs_attention",
             None,
-            "nobody is known to lead the control plane",
+            "the control plane has no known leader",
         ),
     ];
     nodes[0]["replication_lag_seconds"] = 184.2.into();

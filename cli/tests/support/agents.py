@@ -55,7 +55,7 @@ async def talk(ann: Client, bob: Client) -> None:
     assert 'holds: "2027-02-01" (ann' in answer, answer
     assert "2027-01-15" in await call(bob, "history", **APOLLO)
     for tool in ("ask", "history"):
-        assert "Nobody" in await call(bob, tool, **APOLLO, as_of="2020-01-07")
+        assert "claims on that" in await call(bob, tool, **APOLLO, as_of="2020-01-07")
 
     await call(ann, "forget", **APOLLO, reason="it was a guess")
     answer = await call(ann, "ask", **APOLLO)
@@ -66,7 +66,7 @@ async def talk(ann: Client, bob: Client) -> None:
     for tool, given, refusal in [
         ("ask", {}, "subject is missing"),
         ("remember", {**APOLLO, "value": "x", "confidence": 7}, "confidence"),
-        ("ask", {"subject": "--help"}, "Nobody claims anything"),
+        ("ask", {"subject": "--help"}, "There are no claims"),
     ]:
         try:
             said = await call(ann, tool, **given)

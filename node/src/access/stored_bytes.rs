@@ -41,7 +41,7 @@ impl ClientAccess {
         let name = format!("{ENTRIES}{}", self.node.id);
         let pending = {
             let mut pending = lock(&self.state.pending_update);
-            let new = self.state.meter.storage.untold();
+            let new = self.state.meter.storage.unreported();
             if pending.is_none() && !new.is_empty() {
                 let before = self.node.control_state().entry(&name).map(<[u8]>::to_vec);
                 let mut sums = decode(before.as_deref().unwrap_or_default());

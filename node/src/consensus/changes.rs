@@ -174,7 +174,7 @@ impl ConsensusMember {
         };
         tokio::time::timeout(KNOWN_BY_GREETING_DEADLINE, found_later)
             .await
-            .unwrap_or(Err(ChangeError::Unheard(name)))
+            .unwrap_or(Err(ChangeError::UnknownNode(name)))
     }
 
     /// How many homes still have to move.

@@ -386,7 +386,7 @@ pub(super) fn not_decided(error: ChangeError) -> EraseError {
         ChangeError::Read(ReadError::NotReady { what }) => not_ready(what),
         ChangeError::Read(error) => not_ready(error.to_string()),
         ChangeError::Refused(why) => not_ready(format!("erasure: {why}")),
-        ChangeError::Unheard(node) => not_ready(format!("erasure: {node} is not heard")),
+        ChangeError::UnknownNode(node) => not_ready(format!("erasure: {node} is not heard")),
     }
 }
 

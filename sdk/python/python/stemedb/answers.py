@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 _SHORT_ID = 8
-_NOBODY = "Nobody claims anything on that."
+_NOBODY = "There are no claims on that."
 
 
 @dataclass(frozen=True, slots=True)

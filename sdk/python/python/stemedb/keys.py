@@ -16,7 +16,7 @@ from stemedb import _model
 from stemedb.values import nfc
 
 DEFAULT_KEY = "default.key"
-_HEADING = "# A StemeDB secret key: whoever has it can sign as this agent."
+_HEADING = "# A StemeDB secret key: its holder can sign as this agent."
 _NAME = "# name: "
 _READABLE_MAX = 48
 _SEED = re.compile("[0-9a-f]{64}")
