@@ -118,18 +118,27 @@ mod tests {
         String::from_utf8(bytes.get(..length).unwrap().to_vec()).unwrap()
     }
 
-    /// Posts `body` some time after the head, and then asks again on the same connection.
+    /// Serves one connection, whose client posts `body` some time after the head.
     async fn check(path: &str, headers: &str, delay: Duration, body: &str) -> Afterwards {
         let router = Router::new()
             .route("/read", post(async |_: Bytes| StatusCode::FORBIDDEN))
             .fallback(async || StatusCode::FORBIDDEN)
             .layer(from_fn(discard_unread));
-        let (server, mut client) = tokio::io::duplex(1024 * 1024);
+        let (server, client) = tokio::io::duplex(1024 * 1024);
         let connection = hyper::server::conn::http1::Builder::new()
             .serve_connection(TokioIo::new(server), TowerToHyperService::new(router));
-        tokio::spawn(connection);
-
         let head = format!("POST {path} HTTP/1.1\r\n{headers}\r\n\r\n");
+        let (_, found) = tokio::join!(connection, ask_twice(client, &head, delay, body));
+        found
+    }
+
+    /// Sends a request that is refused, and then another one on the same connection.
+    async fn ask_twice(
+        mut client: DuplexStream,
+        head: &str,
+        delay: Duration,
+        body: &str,
+    ) -> Afterwards {
         client.write_all(head.as_bytes()).await.unwrap();
         sleep(delay).await;
         client.write_all(body.as_bytes()).await.ok(); // it may be closed
