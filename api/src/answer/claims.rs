@@ -99,6 +99,7 @@ impl<'a> NumberedClaims<'a> {
             | Rule::TrustAwareAuthority
             | Rule::Skeptic
             | Rule::Layered
+            | Rule::Evidence
             | Rule::Constraints => Some(Decimal::of_millionths(ranked.weight)),
         }
     }

@@ -4,7 +4,7 @@
 //! decisions of the cluster's operators (curators, granted tiers). The caller gathers these and
 //! passes them as plain values; nothing here looks anything up.
 
-use super::{AgentAdmission, Millionths};
+use super::{AgentAdmission, LensSettings, Millionths};
 use crate::id::{AgentId, RecordId};
 use crate::record::SourceClass;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,6 +69,8 @@ pub struct AuthorStanding {
     pub tiers_open: bool,
     /// Whose word counts at all.
     pub admission: AgentAdmission,
+    /// The rules in force, and the default lens.
+    pub lenses: LensSettings,
 }
 
 impl Default for AuthorStanding {
@@ -78,6 +80,7 @@ impl Default for AuthorStanding {
             tiers: BTreeMap::new(),
             tiers_open: true,
             admission: AgentAdmission::default(),
+            lenses: LensSettings::FOUNDED,
         }
     }
 }

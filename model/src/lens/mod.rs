@@ -31,6 +31,7 @@ mod order;
 mod recency;
 mod resolution;
 mod rule;
+mod settings;
 mod skeptic;
 mod statements;
 mod terms;
@@ -53,6 +54,7 @@ pub use resolution::{
     LensOutcome, RankedClaim, Resolution, RuleValue, TierAnswer, TierAnswers, WinningClaim,
 };
 pub use rule::{Lens, Rule};
+pub use settings::{LensSettings, LensVersion};
 pub use terms::{HalfLife, LensTerms};
 pub use trust::{AgentFindings, StoredOutcome, TRUST_AT_START, trust};
 
@@ -132,7 +134,7 @@ fn outcome(
         Rule::Confidence => {
             LensOutcome::Decision(confidence::decide(&candidates, decay, cardinality))
         }
-        Rule::Consensus => LensOutcome::Decision(consensus::decide(
+        Rule::Consensus | Rule::Evidence => LensOutcome::Decision(consensus::decide(
             &candidates,
             SupportRule::Authors,
             context,

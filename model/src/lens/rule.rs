@@ -84,9 +84,25 @@ rules! {
     Layered = "layered";
     /// Every value that a claim states, strongest tier first: rules that hold side by side.
     Constraints = "constraints";
+    /// The strongest tier decides; inside it the authors of a value add up, by their reliability.
+    Evidence = "evidence";
 }
 
 impl Rule {
+    /// Whether its answer is one winning claim. Only such a rule can be a default.
+    pub fn picks_winner(self) -> bool {
+        match self {
+            Self::Recency
+            | Self::Confidence
+            | Self::Consensus
+            | Self::VoteAwareConsensus
+            | Self::Authority
+            | Self::TrustAwareAuthority
+            | Self::Evidence => true,
+            Self::None | Self::Skeptic | Self::Layered | Self::Constraints => false,
+        }
+    }
+
     /// The inverse of [`Rule::as_str`].
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|rule| rule.as_str() == word)

@@ -1,0 +1,58 @@
+//! What a cluster has decided about lenses: the rules in force, and the default lens.
+//!
+//! Both are histories that a query reads at its `as_of`, so no later change alters an answer.
+
+use super::{Lens, Rule};
+
+/// A version of the rules of all lenses, and of the fields of their answers.
+///
+/// A node keeps the rules of earlier releases. It goes by them while such a release is in the
+/// cluster, and for every time before the upgrade.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LensVersion {
+    /// Values are compared exactly, and a tie goes to the newer claim, then to the smaller id.
+    V4,
+    /// Spellings of a value agree, the number of authors breaks a tie before the id does, and
+    /// answers group their claims by value.
+    V5,
+}
+
+impl LensVersion {
+    /// The version of this release.
+    pub const NEWEST: Self = Self::V5;
+
+    /// The number that answers show as `lens_version`.
+    pub fn number(self) -> u32 {
+        match self {
+            Self::V4 => 4,
+            Self::V5 => 5,
+        }
+    }
+}
+
+/// The lens settings of a cluster at one time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LensSettings {
+    /// The rules in force.
+    pub version: LensVersion,
+    /// The lens of a query that names none, unless the predicate's definition does. It picks a
+    /// winner: [`Rule::picks_winner`].
+    pub default_lens: Lens,
+}
+
+impl LensSettings {
+    /// Of a cluster that this release founds.
+    pub const FOUNDED: Self = Self::new(LensVersion::NEWEST, Rule::Evidence);
+    /// Of a cluster that an earlier release founded, until all its nodes are upgraded.
+    pub const INHERITED: Self = Self::new(LensVersion::V4, Rule::Authority);
+
+    const fn new(version: LensVersion, rule: Rule) -> Self {
+        Self {
+            version,
+            default_lens: Lens {
+                rule,
+                epoch_aware: false,
+            },
+        }
+    }
+}
