@@ -11,6 +11,7 @@ pub mod clock;
 pub mod hex;
 pub mod home;
 pub mod id;
+pub mod learning;
 pub mod lens;
 pub mod near;
 mod question;

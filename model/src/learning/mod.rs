@@ -1,0 +1,18 @@
+//! Which authors to believe, learned from how their claims agree and from gold standards.
+//!
+//! A [`ReliabilityLearner`] reads questions and makes a [`ReliabilityModel`]; [`weigh`] applies the
+//! model to one question. Both work in whole numbers, so the same questions give the same bytes on
+//! every machine. `docs/learning.md` has the method.
+
+mod learner;
+mod question;
+mod reliability;
+mod weighing;
+
+pub use learner::{LearningOutcome, ReliabilityLearner};
+pub use question::{ObservedQuestion, VoiceTestimony};
+pub use reliability::{AuthorRecord, ReliabilityModel};
+pub use weighing::{WeighedValues, stands, weigh};
+
+/// The name of the method, which is stored with what it learned.
+pub const METHOD: &str = "agreement-1";
