@@ -8,6 +8,7 @@
 pub mod acceptance;
 pub mod canonical;
 pub mod clock;
+pub mod comparison;
 pub mod hex;
 pub mod home;
 pub mod id;

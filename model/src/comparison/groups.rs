@@ -1,0 +1,254 @@
+//! The values of one question, sorted into groups that agree.
+
+use super::{Tolerance, ValueComparison, write_key};
+use crate::lens::ClaimValue;
+use std::cmp::Reverse;
+
+/// How near numbers are called near where nobody gave a tolerance: 1 %.
+const NEAR: Tolerance = Tolerance::Relative(10_000);
+
+/// Whole numbers below this may be years or counts, which are not near for being close.
+const YEAR_MAX: f64 = 10_000.0;
+
+/// How values differ, the slightest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum ConflictKind {
+    /// They are spellings of one text or instant.
+    Spelling,
+    /// They are numbers within the tolerance or, without one, within 1 %.
+    NearNumbers,
+    /// They say different things.
+    Substance,
+}
+
+impl ConflictKind {
+    /// All of them, in order.
+    pub const ALL: &[Self] = &[Self::Spelling, Self::NearNumbers, Self::Substance];
+
+    /// The word that stands for it in JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Spelling => "spelling",
+            Self::NearNumbers => "near_numbers",
+            Self::Substance => "substance",
+        }
+    }
+
+    /// The inverse of `as_str`.
+    pub fn from_word(word: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|kind| kind.as_str() == word)
+    }
+}
+
+/// Which values agree.
+///
+/// Groups and variants are numbered from 0 without gaps, whatever the order of the values: variants
+/// in the order of [`ClaimValue`], groups in the order of their first variants.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ValueGroups {
+    /// For each value, its group: the values that agree.
+    pub group_of: Vec<usize>,
+    /// For each value, its variant: the values that are equal.
+    pub variant_of: Vec<usize>,
+    /// How many groups there are.
+    pub groups: usize,
+    /// How the values differ; nothing if all are equal.
+    pub kind: Option<ConflictKind>,
+}
+
+impl ValueGroups {
+    /// Groups `values`, which name a value as often as it is stated.
+    ///
+    /// With a tolerance, numbers gather round centres: first the most stated number, then the one
+    /// with the most statements within its tolerance, then the least. A centre takes the free
+    /// numbers within its own tolerance, so no chain of near numbers joins far ones.
+    ///
+    /// Cost: O(n log n) comparisons, and one pass over each distinct text. No allocation for a
+    /// value, unless it is a text that is not in NFC.
+    pub fn of(values: &[ClaimValue<'_>], comparison: ValueComparison) -> Self {
+        if values
+            .iter()
+            .skip(1)
+            .all(|value| Some(value) == values.first())
+        {
+            return Self {
+                group_of: vec![0; values.len()],
+                variant_of: vec![0; values.len()],
+                groups: values.len().min(1),
+                kind: None,
+            };
+        }
+        let (mut variants, variant_of) = variants_of(values);
+        let all_texts = variants.iter().all(|variant| variant.text().is_some());
+        let mut one_spelling = false;
+        if all_texts || !comparison.exact {
+            join_spellings(&mut variants);
+            one_spelling = variants.iter().all(|variant| variant.leader == 0);
+        }
+        if comparison.exact {
+            for (index, variant) in variants.iter_mut().enumerate() {
+                variant.leader = index;
+            }
+        }
+        if let Some(tolerance) = comparison.tolerance {
+            join_near_numbers(&mut variants, tolerance);
+        }
+        let (group_of_variant, groups) = number_groups(&variants);
+        let kind = if one_spelling {
+            ConflictKind::Spelling
+        } else if comparison
+            .tolerance
+            .map_or_else(|| look_near(&variants), |_| groups == 1)
+        {
+            ConflictKind::NearNumbers
+        } else {
+            ConflictKind::Substance
+        };
+        let group = |variant: &usize| group_of_variant.get(*variant).copied().unwrap_or(0);
+        Self {
+            group_of: variant_of.iter().map(group).collect(),
+            variant_of,
+            groups,
+            kind: Some(kind),
+        }
+    }
+}
+
+/// One of the distinct values.
+struct ValueVariant<'a> {
+    value: ClaimValue<'a>,
+    /// How often it is stated.
+    stated: usize,
+    /// The variant that stands for its group.
+    leader: usize,
+}
+
+impl ValueVariant<'_> {
+    fn text(&self) -> Option<&str> {
+        let ClaimValue::Text(text) = self.value else {
+            return None;
+        };
+        Some(text)
+    }
+
+    fn number(&self) -> Option<f64> {
+        let ClaimValue::Number(number) = self.value else {
+            return None;
+        };
+        Some(number)
+    }
+}
+
+/// The distinct values, ascending and each in a group of its own, and the variant of each value.
+fn variants_of<'a>(values: &[ClaimValue<'a>]) -> (Vec<ValueVariant<'a>>, Vec<usize>) {
+    let mut variant_of = vec![0; values.len()];
+    let mut sorted: Vec<_> = values.iter().zip(&mut variant_of).collect();
+    sorted.sort_unstable_by_key(|(value, _)| *value);
+    let mut variants = Vec::new();
+    for equal in sorted.chunk_by_mut(|one, other| one.0 == other.0) {
+        let leader = variants.len();
+        variants.extend(equal.first().map(|(value, _)| ValueVariant {
+            value: **value,
+            stated: equal.len(),
+            leader,
+        }));
+        for (_, variant) in equal {
+            **variant = leader;
+        }
+    }
+    (variants, variant_of)
+}
+
+/// Gives the texts of one key the first of them as their leader.
+fn join_spellings(variants: &mut [ValueVariant<'_>]) {
+    let mut keys = String::new();
+    let mut texts = Vec::new();
+    for variant in variants
+        .iter_mut()
+        .filter(|variant| variant.text().is_some())
+    {
+        let start = keys.len();
+        write_key(variant.value, &mut keys);
+        texts.push((start..keys.len(), &mut variant.leader));
+    }
+    let key = |range: &std::ops::Range<usize>| keys.as_bytes().get(range.clone());
+    texts.sort_unstable_by_key(|(range, leader)| (key(range), **leader));
+    for agreeing in texts.chunk_by_mut(|one, other| key(&one.0) == key(&other.0)) {
+        if let Some(((_, first), others)) = agreeing.split_first_mut() {
+            for (_, leader) in others {
+                **leader = **first;
+            }
+        }
+    }
+}
+
+/// Gives each number its centre as its leader.
+fn join_near_numbers(variants: &mut [ValueVariant<'_>], tolerance: Tolerance) {
+    let mut numbers: Vec<_> = variants
+        .iter_mut()
+        .filter_map(|variant| Some((variant.number()?, variant)))
+        .collect();
+    numbers.sort_unstable_by(|one, other| one.0.total_cmp(&other.0));
+    let mut stated_before = vec![0];
+    stated_before.extend(numbers.iter().scan(0, |sum, (_, variant)| {
+        *sum += variant.stated;
+        Some(*sum)
+    }));
+    let before = |place: usize| stated_before.get(place).copied().unwrap_or(0);
+    let mut centres = Vec::with_capacity(numbers.len());
+    for (place, (centre, variant)) in numbers.iter().enumerate() {
+        let near = |number: f64| tolerance.covers(*centre, number);
+        let start = numbers.partition_point(|(number, _)| number < centre && !near(*number));
+        let end = numbers.partition_point(|(number, _)| number <= centre || near(*number));
+        let rank = Reverse((variant.stated, before(end) - before(start)));
+        centres.push((rank, place, start, end, variant.leader));
+    }
+    centres.sort_unstable();
+    let mut centre_of = vec![None; numbers.len()];
+    for (_, place, start, end, leader) in centres {
+        if centre_of.get(place) != Some(&None) {
+            continue;
+        }
+        // What lies beyond a taken number is nearer to the centre that took it, so each number is
+        // visited once.
+        let below = centre_of.get_mut(start..place).unwrap_or_default();
+        take_free(below.iter_mut().rev(), leader);
+        let above = centre_of.get_mut(place..end).unwrap_or_default();
+        take_free(above.iter_mut(), leader);
+    }
+    for ((_, variant), centre) in numbers.iter_mut().zip(centre_of) {
+        variant.leader = centre.unwrap_or(variant.leader);
+    }
+}
+
+/// Gives numbers to `leader`, up to the first that has a centre.
+fn take_free<'a>(centres: impl Iterator<Item = &'a mut Option<usize>>, leader: usize) {
+    for centre in centres.take_while(|centre| centre.is_none()) {
+        *centre = Some(leader);
+    }
+}
+
+/// The group of each variant, and the number of groups.
+fn number_groups(variants: &[ValueVariant<'_>]) -> (Vec<usize>, usize) {
+    let mut group_of_leader = vec![None; variants.len()];
+    let mut groups = 0;
+    let mut group_of = Vec::with_capacity(variants.len());
+    for variant in variants {
+        if let Some(group) = group_of_leader.get_mut(variant.leader) {
+            let number = *group.get_or_insert(groups);
+            groups = groups.max(number + 1);
+            group_of.push(number);
+        }
+    }
+    (group_of, groups)
+}
+
+/// Whether all variants are numbers that look like measurements of one quantity.
+fn look_near(variants: &[ValueVariant<'_>]) -> bool {
+    let numbers = || variants.iter().filter_map(ValueVariant::number);
+    let least = numbers().fold(f64::INFINITY, f64::min);
+    let greatest = numbers().fold(f64::NEG_INFINITY, f64::max);
+    numbers().count() == variants.len()
+        && NEAR.covers(least, greatest)
+        && !numbers().all(|number| number.fract() == 0.0 && number.abs() < YEAR_MAX)
+}
