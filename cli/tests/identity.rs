@@ -82,6 +82,7 @@ impl ForeignCaller {
             clients: here,
             zone: String::new(),
             release: String::new(),
+            lens_version: model::lens::LensVersion::NEWEST.number(),
             key: own.0,
         };
         let entered = runtime.enter();

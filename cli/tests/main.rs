@@ -29,6 +29,7 @@ mod https;
 mod identity;
 mod judgements;
 mod kills;
+mod lens_settings;
 mod limits;
 mod login;
 mod long_questions;

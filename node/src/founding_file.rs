@@ -58,15 +58,17 @@ pub(crate) fn keep(
     write(disk, data_dir, FILE, &kept.encode(), true)
 }
 
-/// Reads the first rulings of a cluster that this node founds.
+/// Reads the first rulings of a cluster that this node founds; `None` unless it was restored.
 pub(crate) fn load_rulings(
     disk: &dyn Disk,
     data_dir: &Path,
-) -> Result<Vec<TimedRuling>, KeptError> {
+) -> Result<Option<Vec<TimedRuling>>, KeptError> {
     let Some(bytes) = read(disk, data_dir, RULINGS)? else {
-        return Ok(Vec::new());
+        return Ok(None);
     };
-    TimedRuling::decode_all(&bytes).or(Err(KeptError::Malformed(data_dir.join(RULINGS))))
+    TimedRuling::decode_all(&bytes)
+        .map(Some)
+        .or(Err(KeptError::Malformed(data_dir.join(RULINGS))))
 }
 
 /// Writes these rulings durably.

@@ -1,6 +1,7 @@
 //! A node's view of its cluster: the members, the health of each, and the number of missing copies.
 
 use super::PendingMoves;
+use model::lens::{Lens, LensSettings};
 use serde::Serialize;
 use std::num::NonZeroU8;
 use std::ops::RangeInclusive;
@@ -111,15 +112,22 @@ pub struct ClusterSettings {
     pub tiers_open: bool,
     /// Whether everybody's records count; else only those of admitted agents.
     pub agents_open: bool,
+    /// The lens of a query that names none, unless the predicate's definition does.
+    #[schema(value_type = String, examples("evidence"))]
+    pub default_lens: &'static str,
+    /// The version of the rules of the lenses: the newest that every member has.
+    pub lens_version: u32,
 }
 
 impl Default for ClusterSettings {
-    /// Two copies, and tiers as they are claimed.
+    /// Two copies, tiers as they are claimed, and the lenses of a new cluster.
     fn default() -> Self {
         Self {
             replication_factor: 2,
             tiers_open: true,
             agents_open: true,
+            default_lens: LensSettings::FOUNDED.default_lens.as_str(),
+            lens_version: LensSettings::FOUNDED.version.number(),
         }
     }
 }
@@ -133,6 +141,8 @@ pub struct NewSettings {
     pub tiers_open: Option<bool>,
     /// See [`ClusterSettings::agents_open`].
     pub agents_open: Option<bool>,
+    /// See [`ClusterSettings::default_lens`]. It picks a winner.
+    pub default_lens: Option<Lens>,
 }
 
 /// How a node is, as far as the one that was asked can tell.

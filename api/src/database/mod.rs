@@ -50,6 +50,7 @@ pub use write::{
 };
 
 use crate::access::{ClientKey, IssuedKey, KeyId, KeyRing, NewKey, QuotaMeter, TokenIssuer};
+use model::lens::Lens;
 use model::record::{Source, Subject};
 use model::{AgentId, Envelope, Home, RecordId, Stamp, StorageProof};
 use std::future::Future;
@@ -168,6 +169,10 @@ pub trait Database: Send + Sync + 'static {
         &self,
         copies: NonZeroU8,
     ) -> DatabaseFuture<'_, Result<(), ReadError>>;
+
+    /// Makes a lens that picks a winner the default of the cluster. It counts for the queries of
+    /// this node when this returns, and for those of others soon after.
+    fn set_default_lens(&self, lens: Lens) -> DatabaseFuture<'_, Result<(), ChangeError>>;
 
     /// Changes who is in the cluster or what moves in it, or says what that would come to. It is
     /// decided when this returns; the data follows by itself.

@@ -138,7 +138,8 @@ pub(crate) async fn cluster(app: App) -> Result<Json<ClusterShape>, RequestFault
 ///
 /// It is decided when this answers. The placement table follows within moments, and the data by
 /// itself; reads and writes go on meanwhile. Before another change of copies, wait until nothing is
-/// under-replicated.
+/// under-replicated. A default lens counts from now on: answers as of an earlier time stay as they
+/// are. It is refused while a member runs a release without version 5 of the lenses.
 #[utoipa::path(
     post, path = "/v1/admin/settings", tag = "admin", request_body = SettingsChange,
     responses(
@@ -156,18 +157,24 @@ pub(crate) async fn settings(
         replication_factor,
         tiers_open,
         agents_open,
+        default_lens,
     } = body::order(&app, &headers, body, parse_settings).await?;
     let cluster = database.cluster().await?;
     let mut settings = cluster.settings;
+    if replication_factor.is_some() && cluster.members.len() == 1 {
+        let expected = "nothing: this node is alone, and keeps one copy of each record";
+        return Err(RequestFault::Body(InputRefusal::new(
+            RefusalCode::OutOfRange,
+            "replication_factor",
+            expected,
+        )));
+    }
+    // First, so that nothing else has changed if it is refused.
+    if let Some(lens) = default_lens {
+        database.set_default_lens(lens).await?;
+        settings = database.cluster().await?.settings;
+    }
     if let Some(copies) = replication_factor {
-        if cluster.members.len() == 1 {
-            let expected = "nothing: this node is alone, and keeps one copy of each record";
-            return Err(RequestFault::Body(InputRefusal::new(
-                RefusalCode::OutOfRange,
-                "replication_factor",
-                expected,
-            )));
-        }
         database.set_replication_factor(copies).await?;
         settings.replication_factor = copies.get();
     }

@@ -11,6 +11,7 @@ use api::access::{
 use api::database::*;
 use model::acceptance::accept;
 use model::canonical::canonical_bytes;
+use model::lens::Lens;
 use model::record::{OpaqueKind as _, PredicateDefinition, Source, Subject};
 use model::search::FoundClaim;
 use model::{AgentId, Envelope, Home, RecordBody, RecordId, Signature, Stamp, StorageProof};
@@ -423,6 +424,11 @@ impl Database for FakeDatabase {
         copies: NonZeroU8,
     ) -> DatabaseFuture<'_, Result<(), ReadError>> {
         self.cluster.lock().unwrap().settings.replication_factor = copies.get();
+        Box::pin(async { Ok(()) })
+    }
+
+    fn set_default_lens(&self, lens: Lens) -> DatabaseFuture<'_, Result<(), ChangeError>> {
+        self.cluster.lock().unwrap().settings.default_lens = lens.as_str();
         Box::pin(async { Ok(()) })
     }
 

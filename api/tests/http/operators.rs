@@ -186,7 +186,22 @@ async fn an_operator_appoints_authorities_and_sees_since_when() {
         .json();
     assert_eq!(
         settings,
-        serde_json::json!({"replication_factor": 2, "tiers_open": false, "agents_open": true})
+        serde_json::json!({
+            "replication_factor": 2, "tiers_open": false, "agents_open": true,
+            "default_lens": "evidence", "lens_version": 5,
+        })
+    );
+    let choose = async |lens: &str| {
+        post(
+            "/v1/admin/settings",
+            format!(r#"{{"default_lens":"{lens}"}}"#),
+        )
+        .await
+    };
+    assert_eq!(choose("recency").await.json()["default_lens"], "recency");
+    assert_eq!(
+        choose("layered").await.problem(),
+        "422 unknown_value default_lens"
     );
     let asked = Request::get("/v1/admin/authorities")
         .body(Body::empty())

@@ -29,6 +29,10 @@ pub struct SetSettings {
     /// Whether everybody's records count, or only those of agents that `agent admit` admitted
     #[arg(long, value_name = "TRUE-OR-FALSE")]
     pub agents_open: Option<bool>,
+    /// The lens of queries that name none, from now on: one that picks a winner, such as `evidence`
+    /// or `authority`. Answers as of an earlier time stay as they are
+    #[arg(long, value_name = "LENS")]
+    pub default_lens: Option<String>,
 }
 
 impl SettingsCommand {
@@ -53,11 +57,13 @@ impl SettingsCommand {
                 replication_factor,
                 tiers_open,
                 agents_open,
+                default_lens,
             }) => {
                 let settings = [
                     ("replication_factor", json!(replication_factor)),
                     ("tiers_open", json!(tiers_open)),
                     ("agents_open", json!(agents_open)),
+                    ("default_lens", json!(default_lens)),
                 ];
                 let given = settings.into_iter().filter(|(_, value)| !value.is_null());
                 let body = given

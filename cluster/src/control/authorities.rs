@@ -10,8 +10,8 @@
 //! decides from when a ruling counts, by the order of the log. So the result is the same on every
 //! node, whatever the clocks said.
 
-use super::forms;
 use super::state::CommandRefusal;
+use super::{forms, lenses};
 use crate::wire::{self, WireError};
 use model::lens::AuthorStanding;
 use model::record::SourceClass;
@@ -165,8 +165,12 @@ impl AuthorityLog {
 
 /// The standing that results from rulings.
 pub(super) fn standing(rulings: &[TimedRuling]) -> AuthorStanding {
-    let mut standing = AuthorStanding::default();
-    for TimedRuling { ruling, .. } in rulings {
+    let mut standing = AuthorStanding {
+        lenses: lenses::settings(rulings),
+        ..AuthorStanding::default()
+    };
+    let rulings = rulings.iter().map(|ruled| &ruled.ruling);
+    for ruling in rulings.filter(|ruling| !ruling.is_on_lenses()) {
         match *ruling {
             AuthorityRuling::Appoint(agent) => drop(standing.curators.insert(agent)),
             AuthorityRuling::Dismiss(agent) => drop(standing.curators.remove(&agent)),

@@ -25,7 +25,8 @@ pub enum ControlCommand {
         settings: ClusterSettings,
         /// The first table, of epoch 1.
         table: PlacementTable,
-        /// The rulings of the cluster that this one was restored from.
+        /// The rulings of the cluster that this one was restored from, or else
+        /// [`TimedRuling::founded_lenses`] if every founder has those lenses.
         rulings: Vec<TimedRuling>,
     },
     /// A member reports its addresses, zone and versions when it starts. This never adds a member.

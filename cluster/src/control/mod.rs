@@ -14,7 +14,8 @@
 //! module does not read their values, so that a new kind of decision needs no new command.
 //!
 //! Operators also decide which agents are curators and which tiers agents may use. Each ruling is
-//! kept with the time from which it counts ([`ControlState::standing`]).
+//! kept with the time from which it counts ([`ControlState::standing`]). The version of the lenses
+//! and the default lens are kept among these rulings.
 //!
 //! Invariants:
 //!
@@ -32,6 +33,7 @@ mod command;
 mod entries;
 mod forms;
 mod high_water;
+mod lenses;
 mod state;
 pub mod steps;
 mod version;

@@ -215,8 +215,8 @@ impl ControlState {
         self.founded.as_ref().map(|founded| founded.active)
     }
 
-    /// The curators and tiers that count as of a time. They never change again if that time is at
-    /// or before [`ControlState::marked`].
+    /// The curators, tiers and lens settings that count as of a time. They never change again if
+    /// that time is at or before [`ControlState::marked`].
     ///
     /// Cost: one pass over all rulings up to then.
     pub fn standing(&self, as_of: Stamp) -> AuthorStanding {

@@ -6,6 +6,7 @@
 use crate::consensus::ConsensusMember;
 use crate::consensus::founder::ClusterBelonging;
 use crate::consensus::high_water::OlderDiskCopy;
+use crate::consensus::lenses::common_version;
 use crate::consensus::log_folder::FOLDER;
 use crate::consensus::not_running;
 use crate::control::{ControlPlane, OpenedControlLog, RaftMetrics, RaftSettings};
@@ -20,7 +21,8 @@ use ::cluster::control::{
 };
 use ::cluster::founding::FoundingList;
 use ::cluster::{NodeId, NodeKey};
-use futures_util::future::join;
+use futures_util::future::join3;
+use model::lens::LensSettings;
 use proto::{CallRefusal, NodeGreeting, RaftKind, RaftReply, RaftRequest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -45,8 +47,8 @@ type ControlPlaneEnd = Arc<dyn Error + Send + Sync>;
 #[error("a sync of the control log now takes {0:?}")]
 struct OtherSyncPace(Duration);
 
-/// The founders of a cluster, and the rulings of the cluster that it was restored from.
-type Founding<'a> = (&'a FoundingList, &'a [TimedRuling]);
+/// The founders of a cluster, and the rulings of the cluster that it was restored from, if any.
+type Founding<'a> = (&'a FoundingList, Option<&'a [TimedRuling]>);
 
 impl ConsensusMember {
     /// Takes part in the control plane of a cluster until the node stops. A full disk interrupts
@@ -64,7 +66,7 @@ impl ConsensusMember {
         };
         let founding = belonging
             .founders()
-            .map(|founders| (founders, rulings.as_slice()));
+            .map(|founders| (founders, rulings.as_deref()));
         loop {
             let end = match self.begin_to_take_part(world, &settings).await {
                 Ok(control) => {
@@ -132,14 +134,17 @@ impl ConsensusMember {
                 "control plane could not be initialized"
             );
         }
+        let duties = join3(
+            self.follow(control),
+            self.do_duties(control, founding),
+            Box::pin(self.follow_releases()),
+        );
         tokio::select! {
             biased;
             failure = control.failed() => failure as ControlPlaneEnd,
             older = self.until_older(control) => end(older),
             sync = control.paced_wrongly() => end(OtherSyncPace(sync)),
-            ((), ()) = join(self.follow(control), self.do_duties(control, founding)) => {
-                control.failed().await as ControlPlaneEnd
-            }
+            ((), (), ()) = duties => control.failed().await as ControlPlaneEnd,
         }
     }
 
@@ -270,7 +275,14 @@ impl ConsensusMember {
             })
             .ok()?;
         if let ControlCommand::Found { rulings, .. } = &mut found {
-            rulings.extend(inherited);
+            let version = common_version(list.nodes().map(greeting));
+            match inherited {
+                Some(inherited) => rulings.extend(inherited),
+                None if version == Some(LensSettings::FOUNDED.version) => {
+                    rulings.push(TimedRuling::founded_lenses());
+                }
+                None => {}
+            }
         }
         Some(found)
     }

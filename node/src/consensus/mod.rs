@@ -10,6 +10,7 @@ pub(crate) mod entries;
 pub(crate) mod founder;
 mod high_water;
 mod leader_contact;
+mod lenses;
 pub(crate) mod log_folder;
 pub(crate) mod progress;
 mod proposals;

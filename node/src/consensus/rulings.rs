@@ -25,7 +25,8 @@ impl ConsensusMember {
         let mut tiers = BTreeMap::new();
         let mut history = Vec::new();
         let mut agents = BTreeMap::new();
-        for ruled in state.rulings(Stamp::MAX) {
+        let rulings = state.rulings(Stamp::MAX).iter();
+        for ruled in rulings.filter(|ruled| !ruled.ruling.is_on_lenses()) {
             let ruling = operator_ruling(ruled.ruling);
             let ruled = DatedRuling::new(Some(ruled.at), ruling);
             match ruling {
@@ -62,6 +63,34 @@ impl ConsensusMember {
     /// [`ChangeError`]. Without a leader, the ruling may still be decided later; asking again is
     /// harmless.
     pub(crate) async fn rule(&self, ruling: OperatorRuling) -> Result<DatedRuling, ChangeError> {
+        let asked = self.stamp_request().await?;
+        if let OperatorRuling::Block(_, Some(since)) = ruling
+            && since > asked
+        {
+            let why = "an agent is blocked since a time that has passed: leave it out for now";
+            return Err(ChangeError::Refused(why.to_owned()));
+        }
+        let decided = asked_for(ruling, asked);
+        if decided.is_on_lenses() {
+            let why = "this id is no agent's: the cluster keeps a lens setting under it";
+            return Err(ChangeError::Refused(why.to_owned()));
+        }
+        if decided.is_on_admission() {
+            self.activate_entries().await?;
+        }
+        self.decide_ruling(decided, asked).await?;
+        let state = self.node.control_state();
+        let since = state
+            .rulings(Stamp::MAX)
+            .iter()
+            .rev()
+            .find(|ruled| ruled.ruling == decided)
+            .map(|ruled| ruled.at);
+        Ok(DatedRuling::new(since, ruling))
+    }
+
+    /// The time of a request for a ruling.
+    pub(super) async fn stamp_request(&self) -> Result<Stamp, ChangeError> {
         let not_ready = |what: String| ChangeError::Read(ReadError::NotReady { what });
         self.node.must_coordinate().map_err(not_ready)?;
         let asked = self
@@ -70,21 +99,16 @@ impl ConsensusMember {
             .stamps(1)
             .await
             .map_err(|error| not_ready(error.to_string()))?;
-        let asked = asked.first().copied().unwrap_or(Stamp::ZERO);
-        if let OperatorRuling::Block(_, Some(since)) = ruling
-            && since > asked
-        {
-            let why = "an agent is blocked since a time that has passed: leave it out for now";
-            return Err(ChangeError::Refused(why.to_owned()));
-        }
-        let decided = asked_for(ruling, asked);
-        if decided.is_on_admission() {
-            self.activate_entries().await?;
-        }
-        let command = ControlCommand::Rule {
-            ruling: decided,
-            asked,
-        };
+        Ok(asked.first().copied().unwrap_or(Stamp::ZERO))
+    }
+
+    /// Has a ruling decided, and waits until it counts for the queries of this node.
+    pub(super) async fn decide_ruling(
+        &self,
+        ruling: control::AuthorityRuling,
+        asked: Stamp,
+    ) -> Result<(), ChangeError> {
+        let command = ControlCommand::Rule { ruling, asked };
         match self
             .carry_out_in_time(&command)
             .await
@@ -102,14 +126,7 @@ impl ConsensusMember {
             }
         };
         tokio::time::timeout(COUNTS_DEADLINE, counts).await.ok(); // it is decided anyway
-        let state = self.node.control_state();
-        let since = state
-            .rulings(Stamp::MAX)
-            .iter()
-            .rev()
-            .find(|ruled| ruled.ruling == decided)
-            .map(|ruled| ruled.at);
-        Ok(DatedRuling::new(since, ruling))
+        Ok(())
     }
 
     /// The time mark that is due if this node leads: the time that it has closed. So marks advance

@@ -1,10 +1,14 @@
-//! The curators and trust tiers that count for a query, by the rulings that this node knows.
+//! The curators, tiers and lens settings of a query, by the rulings that this node knows.
 
 use crate::lock;
 use crate::membership::LocalNode;
 use model::Stamp;
-use model::lens::AuthorStanding;
+use model::lens::{AuthorStanding, LensVersion};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+/// How often a node that waits for the newest lenses looks whether they count.
+const LOOK_EVERY: Duration = Duration::from_millis(5);
 
 /// The last standing that was computed, with the number of rulings behind it. Most queries want the
 /// same one.
@@ -27,6 +31,17 @@ impl LocalNode {
                 *last = Some((count, Arc::clone(&standing)));
                 standing
             }
+        }
+    }
+
+    /// Returns once the queries of this node go by the lenses of this release.
+    pub(crate) async fn until_newest_lenses(&self) {
+        let is_newest = || self.standing(Stamp::MAX).lenses.version == LensVersion::NEWEST;
+        if is_newest() {
+            return;
+        }
+        while !is_newest() || !self.reach_rulings().await {
+            tokio::time::sleep(LOOK_EVERY).await;
         }
     }
 

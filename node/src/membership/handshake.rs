@@ -8,6 +8,7 @@ use crate::lock;
 use crate::membership::LocalNode;
 use ::cluster::founding::{FoundingList, FoundingState};
 use ::cluster::{ClusterId, NodeId};
+use model::lens::LensVersion;
 use proto::{CallBack, GreetedMembership, NodeGreeting};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -78,6 +79,7 @@ impl LocalNode {
             zone: self.info.zone.clone(),
             release: env!("CARGO_PKG_VERSION").to_owned(),
             key: self.key.0,
+            lens_version: LensVersion::NEWEST.number(),
         }
     }
 

@@ -26,7 +26,7 @@ use api::database::{
     ReportedFinding, SearchPage, SearchPlan, ServedRequest, Speaks, StoredEnvelope, SubmitError,
     SubmitTerms, Versions, WriteReceipt,
 };
-use model::lens::Rule;
+use model::lens::{Lens, Rule};
 use model::record::{Source, Subject};
 use model::{AgentId, Envelope, Home, RecordId, Stamp, StorageProof};
 use std::collections::BTreeMap;
@@ -304,6 +304,10 @@ impl Database for SharedDatabase {
         copies: NonZeroU8,
     ) -> DatabaseFuture<'_, Result<(), ReadError>> {
         Box::pin(self.0.services.consensus.set_replication_factor(copies))
+    }
+
+    fn set_default_lens(&self, lens: Lens) -> DatabaseFuture<'_, Result<(), ChangeError>> {
+        Box::pin(self.0.services.consensus.set_default_lens(lens))
     }
 
     fn change(

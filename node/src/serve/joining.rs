@@ -43,6 +43,8 @@ use tokio::task::JoinSet;
 const GREETINGS_MAX: usize = 64;
 /// How long a node without a cluster key waits at its start for its control state.
 const KNOWN_DEADLINE: Duration = Duration::from_secs(10);
+/// How long it then waits for the lenses of this release, at its first start after an upgrade.
+const UPGRADE_DEADLINE: Duration = Duration::from_secs(3);
 
 /// What a node with a cluster key reads before it opens anything: that key, and the record of its
 /// founding.
@@ -361,6 +363,10 @@ pub(super) async fn alone(
         }
     };
     tokio::time::timeout(KNOWN_DEADLINE, is_known).await.ok(); // until then it is not ready
+    if node.table().is_some() {
+        let upgraded = node.until_newest_lenses();
+        tokio::time::timeout(UPGRADE_DEADLINE, upgraded).await.ok(); // else they follow later
+    }
     Ok(ClusterHandle {
         services,
         tasks,

@@ -142,7 +142,7 @@ pub struct LogCopy {
 }
 
 /// Makes a node from copies of logs on the disk of `world`, as [`restore`] does from backups that
-/// it has fetched. Its cluster has no rulings.
+/// it has fetched. Its cluster begins like a new one, without their rulings.
 ///
 /// # Errors
 ///

@@ -134,7 +134,8 @@ fn what_would_be_lost(
     if !is_alone || others + decided.removed().count() > 0 {
         return Some("the cluster of this node has, or had, other members".to_owned());
     }
-    let rulings = decided.rulings(Stamp::MAX).len();
+    let rulings = decided.rulings(Stamp::MAX).iter();
+    let rulings = rulings.filter(|ruled| !ruled.ruling.is_on_lenses()).count();
     if rulings > 0 {
         return Some(format!(
             "{rulings} rulings on curators and tiers were made in it"

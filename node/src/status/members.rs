@@ -20,6 +20,7 @@ impl StatusReporter {
             .into_iter()
             .flatten()
             .map(|(node, member)| self.member(*node, member));
+        let standing = self.node.standing(Stamp::MAX);
         api::database::Cluster {
             cluster_id: state.cluster().map(|cluster| cluster.to_string()),
             epoch: self.node.epoch().0,
@@ -30,8 +31,10 @@ impl StatusReporter {
                 replication_factor: state
                     .settings()
                     .map_or(1, |settings| settings.replication_factor.get()),
-                tiers_open: self.node.standing(Stamp::MAX).tiers_open,
-                agents_open: !self.node.standing(Stamp::MAX).admission.is_closed,
+                tiers_open: standing.tiers_open,
+                agents_open: !standing.admission.is_closed,
+                default_lens: standing.lenses.default_lens.as_str(),
+                lens_version: standing.lenses.version.number(),
             },
             moves: self.consensus.moves(),
             candidates: self.consensus.waiting_nodes(),

@@ -51,6 +51,8 @@ pub struct NodeGreeting {
     pub release: String,
     /// Its public key, of which its id is the beginning. Nothing of it is checked but its length.
     pub key: [u8; 32],
+    /// The newest version of the lenses that it has; 0 from releases whose newest is 4.
+    pub lens_version: u32,
 }
 
 /// Asks a node for its identity, and gives that of the caller.
@@ -177,6 +179,7 @@ impl NodeGreeting {
             zone: clipped(self.zone, NAME_BYTES_MAX),
             release: clipped(self.release, NAME_BYTES_MAX),
             key: self.key.to_vec(),
+            lens_version: self.lens_version,
         }
     }
 
@@ -200,6 +203,7 @@ impl NodeGreeting {
             zone: wire.zone,
             release: wire.release,
             key: fixed(&wire.key, "greeting.key")?,
+            lens_version: wire.lens_version,
         })
     }
 }
@@ -313,6 +317,7 @@ mod tests {
                     zone,
                     release,
                     key,
+                    lens_version: protocols.1,
                 },
             )
     }
@@ -359,6 +364,7 @@ mod tests {
             zone: String::new(),
             release: String::new(),
             key: [1; 32],
+            lens_version: 5,
         }
     }
 

@@ -586,6 +586,9 @@ pub struct Greeting {
     /// Its public key, 32 bytes, which its id is the beginning of.
     #[prost(bytes = "vec", tag = "13")]
     pub key: ::prost::alloc::vec::Vec<u8>,
+    /// The newest version of the lenses that it has; 0 from releases whose newest is 4.
+    #[prost(uint32, tag = "14")]
+    pub lens_version: u32,
 }
 /// How far a node is with belonging to a cluster.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -3,12 +3,15 @@
 use crate::database::{NewSettings, REPLICATION_FACTORS};
 use crate::json::path::JsonPath;
 use crate::json::reader::JsonReader;
+use model::lens::Lens;
 use model::{InputRefusal, RefusalCode};
 use std::num::NonZeroU8;
 
-const FIELDS: &str = "`replication_factor`, `tiers_open` or `agents_open`";
+const FIELDS: &str = "`replication_factor`, `tiers_open`, `agents_open` or `default_lens`";
+const DEFAULT_LENSES: &str = "a lens that picks a winner, such as `evidence` or `authority`";
 
-/// Reads an object with at least one of `replication_factor`, `tiers_open` and `agents_open`.
+/// Reads an object with at least one of `replication_factor`, `tiers_open`, `agents_open` and
+/// `default_lens`.
 ///
 /// # Errors
 ///
@@ -25,6 +28,7 @@ pub fn parse_settings(bytes: &[u8]) -> Result<NewSettings, InputRefusal> {
                 .is_some(),
             "tiers_open" => new.tiers_open.replace(reader.boolean(path)?).is_some(),
             "agents_open" => new.agents_open.replace(reader.boolean(path)?).is_some(),
+            "default_lens" => new.default_lens.replace(lens(reader, path)?).is_some(),
             _ => return Err(path.refuse(RefusalCode::UnknownField, FIELDS)),
         };
         if before {
@@ -48,6 +52,11 @@ fn copies(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<NonZeroU8, 
         .ok()
         .filter(|copies| REPLICATION_FACTORS.contains(copies));
     number.ok_or_else(|| path.refuse(RefusalCode::OutOfRange, "a whole number from 2 to 7"))
+}
+
+fn lens(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Lens, InputRefusal> {
+    let lens = Lens::from_word(&reader.string(path)?).filter(|lens| lens.rule.picks_winner());
+    lens.ok_or_else(|| path.refuse(RefusalCode::UnknownValue, DEFAULT_LENSES))
 }
 
 #[test]
@@ -77,6 +86,8 @@ fn settings_name_the_values_to_change_and_copies_are_from_two_to_seven() {
             RefusalCode::DuplicateKey,
         ),
         (r#"{"tiers_open":"no"}"#, RefusalCode::WrongType),
+        (r#"{"default_lens":"skeptic"}"#, RefusalCode::UnknownValue),
+        (r#"{"default_lens":"best"}"#, RefusalCode::UnknownValue),
         (r#"{"zone":"a"}"#, RefusalCode::UnknownField),
         ("[]", RefusalCode::WrongType),
     ] {

@@ -431,6 +431,10 @@ pub(crate) struct SettingsChange {
     /// Whether everybody's records count, or only those of admitted agents.
     #[schema(nullable = false)]
     agents_open: Option<bool>,
+    /// The lens of a query that names none, unless the predicate's definition does: one that picks
+    /// a winner.
+    #[schema(nullable = false, examples("evidence"))]
+    default_lens: Option<String>,
 }
 
 /// A ruling on whose word counts for more.

@@ -218,6 +218,7 @@ pub(super) fn greeting(node: NodeId, address: SocketAddr) -> NodeGreeting {
         clients: address,
         zone: "a".to_owned(),
         release: "0".to_owned(),
+        lens_version: 5,
         key: key(node).0,
     }
 }
