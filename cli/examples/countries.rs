@@ -80,11 +80,11 @@ fn ask(url: &str, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), C
 
     say(
         console,
-        "\nWhat is the capital of Bolivia, by authority, and why?\n",
+        "\nWhat is the capital of Bolivia, by the evidence, and why?\n",
     )?;
     let query = QueryCommand {
         terms: ReadTerms::on("geo://country/BO", "capital"),
-        lens: "authority".to_owned(),
+        lens: None,
         pages: PageOptions::default(),
     };
     query.run(&client, keys, false, console)?;

@@ -77,6 +77,16 @@ pub fn number(literal: &str) -> String {
     }
 }
 
+/// A share or a weight of an answer in millionths.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "weights are far below a billion"
+)]
+pub fn millionths(weight: f64) -> u64 {
+    (weight.clamp(0.0, 1e9) * 1e6).round() as u64
+}
+
 /// Millionths as a percentage with one decimal.
 pub fn percent(millionths: u64) -> String {
     let tenths = (millionths + 500) / 1000;

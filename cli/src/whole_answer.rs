@@ -19,13 +19,14 @@ const IN_PARTS: [&str; 6] = [
 /// What each part has alike, and holds such lists.
 const AROUND_LISTS: [&str; 4] = ["conflict", "cross_tier", "tiers", "values"];
 /// The parameters that choose questions, or a part of their lists.
-const CHOOSING: [&str; 8] = [
+const CHOOSING: [&str; 9] = [
     "subject",
     "predicate",
     "prefix",
     "cursor",
     "limit",
     "verdict",
+    "kind",
     "as_of",
     "claims_from",
 ];

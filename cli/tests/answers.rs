@@ -577,3 +577,67 @@ fn an_answer_with_many_claims_is_shown_in_parts() {
     let (rest, more) = part(&["--claims", "8", "--claims-from", "8"]);
     assert_eq!((rest.as_slice(), more), (&all[8..], Value::Null));
 }
+
+/// Four sources on two capitals, and two on two numbers.
+fn atlases() -> Person {
+    let person = Person::new();
+    let claims = [
+        r#"t://bo|capital|"Sucre"|atlas"#,
+        r#"t://bo|capital|"Sucre"|almanac"#,
+        r#"t://bo|capital|"SUCRE"|gazette"#,
+        r#"t://bo|capital|"La Paz"|blog"#,
+        r#"t://cm|capital|"Yaoundé"|atlas"#,
+        r#"t://cm|capital|"Yaounde"|blog"#,
+        "t://fr|people|66987244|atlas",
+        "t://fr|people|66977107|blog",
+    ];
+    person.import(&claims, &[]);
+    person
+}
+
+#[test]
+fn tables_rows_and_reports_tell_supporting_claims_from_opposing_ones() {
+    let person = atlases();
+    let table = person.run(&["query", "t://bo", "capital"]);
+    assert!(table.contains("by evidence"), "{table}");
+    assert!(table.contains("3 supporting, 1 opposing"), "{table}");
+    assert!(table.contains("a share of 75.0 %"), "{table}");
+    let row = table.lines().find(|row| row.contains('▸')).unwrap();
+    for source in ["atlas", "almanac", "gazette"] {
+        assert!(row.contains(source), "{table}");
+    }
+    let short = row.split_whitespace().last().unwrap();
+    let by_claim = person.run(&["query", "t://bo", "capital", "--by-claim"]);
+    assert_eq!(by_claim.matches("\n = ").count(), 2, "{by_claim}");
+    let begin = short.strip_suffix('…').unwrap();
+    assert!(by_claim.contains(begin) && !by_claim.contains('…'));
+
+    let rows = person.run(&["query", "t://bo", "capital", "--csv"]);
+    assert_eq!(rows.matches(",supporting,").count(), 3, "{rows}");
+    assert_eq!(rows.matches(",opposing,La Paz,").count(), 1, "{rows}");
+    let report = person.run(&["report", "t://bo"]);
+    assert_eq!(report.matches("| supporting |").count(), 3, "{report}");
+    assert_eq!(report.matches("| opposing |").count(), 1, "{report}");
+
+    let exact = person.run(&["query", "t://cm", "capital", "--exact"]);
+    assert!(exact.contains("This is a tie"), "{exact}");
+    let near = person.run(&["query", "t://fr", "people", "--tolerance", "0.5%"]);
+    assert!(near.contains("2 supporting, 0 opposing"), "{near}");
+}
+
+#[test]
+fn conflicts_of_substance_come_first_and_other_kinds_are_found() {
+    let person = atlases();
+    let subjects = |more: &[&str]| {
+        let found = person.json(&[&["contested"], more].concat());
+        let answers = found["answers"].as_array().unwrap().iter();
+        let subjects = answers.map(|answer| answer["subject"].as_str().unwrap().to_owned());
+        subjects.collect::<Vec<_>>()
+    };
+    assert_eq!(subjects(&[]), ["t://bo", "t://fr"]);
+    assert_eq!(subjects(&["--exact"]), ["t://bo", "t://fr", "t://cm"]);
+    assert_eq!(subjects(&["--tolerance", "0.5%"]), ["t://bo"]);
+    assert_eq!(subjects(&["--kind", "spelling"]), ["t://cm"]);
+    assert_eq!(subjects(&["--kind", "near_numbers"]), ["t://fr"]);
+    assert!(person.run(&["contested"]).contains("near numbers"));
+}

@@ -103,7 +103,7 @@ def conflict(voices):
 
 
 def answers(program, processes):
-    """The same as a node with these claims answers."""
+    """The same as a node with these claims answers, where only identical values agree."""
     client, admin = free_ports(2)
     settings = {
         "STEMEDB_DATA_DIR": str(processes.work / "node"),
@@ -120,7 +120,8 @@ def answers(program, processes):
     run(program, "import", CLAIMS, "--sources", SOURCES, "--key-dir", keys, "--url", url)
     answered, cursor = {}, ""
     while cursor is not None:
-        status, said = get(client, "/v1/skeptic?limit=500" + (cursor and f"&cursor={cursor}"), 60)
+        asked = "/v1/skeptic?compare=exact&limit=500" + (cursor and f"&cursor={cursor}")
+        status, said = get(client, asked, 60)
         assert status == 200, said
         page = json.loads(said)
         for answer in page["result"]["answers"]:

@@ -167,6 +167,23 @@ export async function verify(envelope, kind) {
   return hexOf(id);
 }
 
+/**
+ * Gives each runner-up its stance where a node of an earlier release names none: there, equal
+ * values agree.
+ *
+ * @param {any} answer
+ */
+function withStances(answer) {
+  if (!answer?.winner || !answer.runners_up) return answer;
+  const held = [answer.winner, ...answer.beside ?? []].map((claim) => claim.object);
+  for (const claim of answer.runners_up) {
+    const { type, value } = claim.object;
+    const agrees = held.some((object) => object.type === type && object.value === value);
+    claim.stance ??= agrees ? "supporting" : "opposing";
+  }
+  return answer;
+}
+
 /** What an agent knows and says, on the nodes of one cluster. */
 export class Memory {
   #nodes;
@@ -212,6 +229,8 @@ export class Memory {
 
   /**
    * What holds, who says so, why it won, and what it overruled. Nothing if there is no claim.
+   * Each of its `runners_up` has a `stance`: `supporting` or `opposing`. Its `confidence` is a
+   * probability only if `confidence_kind` says so.
    * An answer that lists only its strongest claims has the `claims_from` that goes on.
    *
    * @param {string} subject
@@ -227,7 +246,8 @@ export class Memory {
     for (const [name, value] of Object.entries(terms)) query.set(name, String(value));
     const { result, meta } = await this.#request(`/v1/query?${query}`);
     const claims_from = meta.more_claims?.[0]?.claims_from;
-    return claims_from ? { ...result.answers[0], claims_from } : result.answers[0];
+    const answer = withStances(result.answers[0]);
+    return claims_from ? { ...answer, claims_from } : answer;
   }
 
   /**
@@ -240,7 +260,9 @@ export class Memory {
   async search(words, terms = {}) {
     const query = new URLSearchParams({ q: words });
     for (const [name, value] of Object.entries(terms)) query.set(name, String(value));
-    return (await this.#request(`/v1/search?${query}`)).result.hits;
+    const { hits } = (await this.#request(`/v1/search?${query}`)).result;
+    for (const hit of hits) withStances(hit.answer);
+    return hits;
   }
 
   /**

@@ -126,6 +126,17 @@ test("claims that are made at once are not dated in the future", async (context)
   assert.deepEqual(sent, [0, 0, 0, 1]);
 });
 
+test("a runner-up has a stance, also from a node that names none", async (context) => {
+  const claim = (value, more) => ({ object: { type: "Text", value }, ...more });
+  const runners_up = [claim("Sucre"), claim("La Paz"), claim("sucre", { stance: "supporting" })];
+  const answers = [{ winner: claim("Sucre"), runners_up }];
+  const reply = () => Promise.resolve(Response.json({ result: { answers }, meta: {} }));
+  context.mock.method(globalThis, "fetch", reply);
+  const memory = new Memory(["http://127.0.0.1:18180"], await AgentKey.create());
+  const stances = (await memory.ask("a://b", "is")).runners_up.map((one) => one.stance);
+  assert.deepEqual(stances, ["supporting", "opposing", "supporting"]);
+});
+
 test("two agents say, ask and take back", { skip: !process.env.STEMEDB_URL }, async () => {
   // No server listens there any more, so the next node is asked.
   const gone = createServer().listen(0, "127.0.0.1");
@@ -144,7 +155,7 @@ test("two agents say, ask and take back", { skip: !process.env.STEMEDB_URL }, as
   let answer = await his.ask(...question);
   assert.equal(answer.winner.id, guess);
   assert.deepEqual(answer.winner.authors, [ann.id]);
-  assert.equal(answer.runners_up.length, 1);
+  assert.deepEqual(answer.runners_up.map((claim) => claim.stance), ["opposing"]);
   const stored = await fetch(`${process.env.STEMEDB_URL}/v1/records/${guess}`);
   assert.equal(await verify(await stored.text()), guess);
   await hers.retract(guess, question[0], "it was a guess");

@@ -27,12 +27,17 @@ impl CommandHints {
             commands: vec![
                 command(
                     "query geo://country/BO capital",
-                    "the capital of Bolivia, by authority, and why",
+                    "the capital of Bolivia, by the evidence, and why",
                 ),
                 command(
                     "query geo://country/BO capital --lens recency",
                     "the same, by the newest claim",
                 ),
+                command(
+                    "query geo://country/CM capital",
+                    "two spellings of one capital, which agree",
+                ),
+                command("contested", "where the sources disagree in substance"),
                 command(
                     "skeptic geo://country/FR population",
                     "how contested the population of France is",

@@ -201,10 +201,10 @@ impl<'a, 'c> DemoStage<'a, 'c> {
 
     /// Asks what the sources disagree on; the answer for programs.
     fn ask(&mut self) -> Result<Value, CommandFailure> {
-        self.say("They disagree. What is the capital of Bolivia, by authority, and why?")?;
+        self.say("They disagree. What is the capital of Bolivia, by the evidence, and why?")?;
         let query = QueryCommand {
             terms: ReadTerms::on("geo://country/BO", "capital"),
-            lens: "authority".to_owned(),
+            lens: None,
             pages: PageOptions::default(),
         };
         let client = self.first_client()?;

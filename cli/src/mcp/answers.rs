@@ -1,7 +1,9 @@
 //! Answers as agents read them: few lines, with values as JSON, so that a text is told apart from a
 //! number. A value is cut only where the answer would be too long.
 
+use crate::read::AnswerCertainty;
 use crate::text::{grouped, short};
+use serde::Deserialize as _;
 use serde_json::Value;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,6 +12,8 @@ use std::collections::BTreeMap;
 const BYTES_MAX: usize = 12 << 10;
 /// Values are cut no further once they are shorter than this.
 const VALUE_BYTES_MIN: usize = 200;
+/// The most claims that are named as supporting: they must not push out those that oppose.
+const SUPPORTERS_MAX: usize = 10;
 /// Ends a line or a value that is not whole.
 const CUT: &str = "[…]";
 
@@ -27,7 +31,8 @@ pub(super) fn bounded(mut text: String) -> String {
     text
 }
 
-/// What holds: of one question with who says so and what it overruled, of several in a line each.
+/// What holds: of one question with who supports it and what it overruled, of several in a line
+/// each.
 pub(super) fn held(printed: &str, names: &BTreeMap<String, String>) -> String {
     let reply = AgentReply::read(printed, names);
     let text = match reply.answers() {
@@ -108,6 +113,19 @@ fn text<'v>(value: &'v Value, name: &str) -> &'v str {
     value.get(name).and_then(Value::as_str).unwrap_or_default()
 }
 
+/// The runners-up that support what holds, and those that oppose it. A node of an earlier release
+/// does not say which do: there, equal values agree.
+fn stances(answer: &Value) -> (Vec<&Value>, Vec<&Value>) {
+    let held = answer.get("winner").into_iter();
+    let held = held.chain(list(answer, "beside"));
+    let held: Vec<_> = held.map(|claim| claim.get("object")).collect();
+    let others = list(answer, "runners_up").iter();
+    others.partition(|claim| match text(claim, "stance") {
+        "" => held.contains(&claim.get("object")),
+        stance => stance == "supporting",
+    })
+}
+
 impl<'a> AgentReply<'a> {
     fn read(printed: &str, names: &'a BTreeMap<String, String>) -> Self {
         let reply = serde_json::from_str(printed).unwrap_or_default();
@@ -121,12 +139,7 @@ impl<'a> AgentReply<'a> {
     }
 
     fn one(&self, answer: &Value, value_bytes_max: usize) -> Vec<String> {
-        let claims = |what: &str, claims: &[Value]| {
-            let lines = claims
-                .iter()
-                .map(|claim| format!("{what}: {}", self.claim(claim, value_bytes_max)));
-            lines.collect::<Vec<_>>()
-        };
+        let line = |what: &str, claim| format!("{what}: {}", self.claim(claim, value_bytes_max));
         let mut lines = vec![format!(
             "{} {}",
             text(answer, "subject"),
@@ -134,12 +147,22 @@ impl<'a> AgentReply<'a> {
         )];
         let winner = answer.get("winner").filter(|winner| winner.is_object());
         match winner {
-            Some(winner) => lines.extend(claims("holds", std::slice::from_ref(winner))),
+            Some(winner) => lines.push(line("holds", winner)),
             None => lines.push("nothing holds".to_owned()),
         }
-        lines.extend(claims("holds as well", list(answer, "beside")));
-        lines.extend(claims("overruled", list(answer, "runners_up")));
+        let beside = list(answer, "beside").iter();
+        lines.extend(beside.map(|claim| line("holds as well", claim)));
+        // Before the lists that may be long, and so are cut.
         lines.push(format!("why: {}", text(answer, "explanation")));
+        lines.extend(self.certainty(answer));
+        let (supporting, opposing) = stances(answer);
+        let named = supporting.iter().take(SUPPORTERS_MAX);
+        lines.extend(named.map(|claim| line("supports", claim)));
+        if supporting.len() > SUPPORTERS_MAX {
+            let more = grouped((supporting.len() - SUPPORTERS_MAX) as u64);
+            lines.push(format!("{more} more support it: see the history"));
+        }
+        lines.extend(opposing.iter().map(|claim| line("overruled", claim)));
         let excluded = list(answer, "excluded").len();
         if excluded > 0 {
             let excluded = grouped(excluded as u64);
@@ -161,13 +184,38 @@ impl<'a> AgentReply<'a> {
             .iter()
             .map(|claim| self.claim(claim, BYTES_MAX));
         let held: Vec<_> = std::iter::once(held).chain(held_as_well).collect();
-        match list(answer, "runners_up").len() {
-            0 => format!("{what}: {}", held.join("; ")),
-            others => format!(
-                "{what}: {}; {} overruled",
-                held.join("; "),
-                grouped(others as u64)
-            ),
+        let (supporting, opposing) = stances(answer);
+        let count = |claims: Vec<_>, what| {
+            (!claims.is_empty()).then(|| format!("{} {what}", grouped(claims.len() as u64)))
+        };
+        let is_tie = answer.get("tie") == Some(&Value::Bool(true));
+        let remarks = [
+            count(supporting, "more supporting"),
+            count(opposing, "overruled"),
+            is_tie.then(|| "a tie".to_owned()),
+            answer
+                .get("decision")
+                .map(|_| "decided by a curator".to_owned()),
+        ];
+        let parts: Vec<_> = held
+            .into_iter()
+            .chain(remarks.into_iter().flatten())
+            .collect();
+        format!("{what}: {}", parts.join("; "))
+    }
+
+    fn certainty(&self, answer: &Value) -> Vec<String> {
+        let certainty = AnswerCertainty::deserialize(answer).unwrap_or_default();
+        certainty.sentences(|agent| self.name(agent))
+    }
+
+    /// An agent by its name here, else by what it calls itself, with its key.
+    fn name(&self, agent: &str) -> String {
+        let agents = self.reply.pointer("/meta/agents");
+        match (self.names.get(agent), agents.map(|all| text(all, agent))) {
+            (Some(known), _) => known.clone(),
+            (None, Some(name)) if !name.is_empty() => format!("{name} {}", short(agent)),
+            (None, _) => short(agent),
         }
     }
 
@@ -181,19 +229,7 @@ impl<'a> AgentReply<'a> {
             value.push_str(&format!("{CUT} of {whole} bytes"));
         }
         let authors = list(claim, "authors").iter().filter_map(Value::as_str);
-        let stranger = |agent| match self
-            .reply
-            .pointer("/meta/agents")
-            .map(|all| text(all, agent))
-        {
-            Some(name) if !name.is_empty() => format!("{name} {}", short(agent)),
-            _ => short(agent),
-        };
-        let authors = authors.map(|agent| {
-            let known = self.names.get(agent).cloned();
-            known.unwrap_or_else(|| stranger(agent))
-        });
-        let authors: Vec<_> = authors.collect();
+        let authors: Vec<_> = authors.map(|agent| self.name(agent)).collect();
         let ms = claim
             .get("timestamp")
             .and_then(Value::as_i64)
@@ -264,8 +300,8 @@ mod tests {
         let expected = format!(
             r#"a://b is
 holds: "{long}" (ann, 1970-01-01T00:00:01Z, confidence 0.5)
-overruled: "7\n" (ann, 1970-01-01T00:00:02Z, confidence 0.5)
 why: It is.
+overruled: "7\n" (ann, 1970-01-01T00:00:02Z, confidence 0.5)
 1 more were replaced or do not count: see the history
 There is more: ask again with the cursor x"#
         );
@@ -283,13 +319,39 @@ There is more: ask again with the cursor x"#
     }
 
     #[test]
+    fn those_who_agree_are_not_overruled() {
+        let mut variant = claim(&json!("sucre"), 3_000);
+        variant["stance"] = json!("supporting");
+        let one = json!({
+            "subject": "a://b",
+            "predicate": "is",
+            "winner": claim(&json!("Sucre"), 1_000),
+            "runners_up": [claim(&json!("Sucre"), 2_000), variant],
+            "explanation": "It is.",
+            "confidence": 1,
+            "confidence_kind": "share",
+        });
+        let reply = |answers: &[&Value]| json!({"result": {"answers": answers}}).to_string();
+        expect_test::expect![[r#"
+            a://b is
+            holds: "Sucre" (ann, 1970-01-01T00:00:01Z, confidence 0.5)
+            why: It is.
+            Confidence: a share of 100.0 %.
+            supports: "Sucre" (ann, 1970-01-01T00:00:02Z, confidence 0.5)
+            supports: "sucre" (ann, 1970-01-01T00:00:03Z, confidence 0.5)"#]]
+        .assert_eq(&held(&reply(&[&one]), &names()));
+        let both = held(&reply(&[&one, &one]), &names());
+        assert!(both.ends_with("0.5); 2 more supporting"), "{both}");
+    }
+
+    #[test]
     fn a_long_value_is_cut_and_its_author_and_rivals_stay() {
         let one = json!({"winner": claim(&json!("x".repeat(20_000)), 1_000),
             "runners_up": [claim(&json!("short"), 2_000)], "explanation": "It is."});
         let held = held(&json!({"result": {"answers": [one]}}).to_string(), &names());
         assert!(held.len() <= BYTES_MAX);
         assert!(held.contains("x[…] of 20,002 bytes (ann, "), "{held}");
-        assert!(held.contains("overruled: \"short\"") && held.ends_with("why: It is."));
+        assert!(held.contains("overruled: \"short\"") && held.contains("why: It is."));
     }
 
     #[test]

@@ -66,8 +66,8 @@ pub(super) const TOOLS: [AgentTool; 7] = [
     },
     AgentTool {
         name: "ask",
-        about: "What is held true of a subject, who says so, why it counts, and what it \
-                overruled. Without a property: all that is known.",
+        about: "What is held true of a subject, who supports it, why it counts, how sure that is, \
+                and what it overruled. Without a property: all that is known.",
         fields: &[
             SUBJECT,
             ("property", "Which property, like deadline", false),
@@ -100,7 +100,8 @@ pub(super) const TOOLS: [AgentTool; 7] = [
     },
     AgentTool {
         name: "contested",
-        about: "What agents and sources disagree on, the most contested first.",
+        about: "What agents and sources disagree on and no curator has decided, conflicts of \
+                substance first.",
         fields: &[
             (
                 "prefix",

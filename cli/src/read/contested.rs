@@ -1,11 +1,12 @@
-//! `contested`: the questions on which sources disagree, the most contested first.
+//! `contested`: the questions on which sources disagree and no curator has decided: conflicts of
+//! substance first, and of each kind the most contested.
 
 use super::shape::{
-    AnswerReply, ConflictReply, ObjectReply, OutcomeReply, PositionReply, QueryReply, SourceReply,
+    AnswerReply, ConflictReply, ObjectReply, OutcomeReply, QueryReply, SourceReply,
 };
 use super::show::ShowOptions;
 use super::source_titles::{SourceTitles, sources_in};
-use super::understood;
+use super::{ComparisonTerms, understood};
 use crate::client::NodeClient;
 use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
@@ -15,6 +16,8 @@ use crate::whole_answer::whole;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use comfy_table::{Cell, CellAlignment};
+use model::comparison::{ConflictKind, ValueComparison, ValueGroups};
+use model::lens::ClaimValue;
 use node::text_input::composed;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -26,6 +29,8 @@ use std::path::Path;
 const PAGE: &str = "1000";
 /// The most values of a question that are shown.
 const VALUES_MAX: usize = 4;
+/// What a stronger kind of conflict adds to the rank: more than any weight, in billionths.
+const KIND_RANK: u64 = 2_000_000_000;
 
 /// Lists the questions on which sources disagree.
 #[derive(Clone, Debug, clap::Args)]
@@ -36,6 +41,13 @@ pub struct ContestedCommand {
     /// Only with this predicate
     #[arg(long)]
     pub predicate: Option<String>,
+    /// Only conflicts of this kind: spelling, near_numbers or substance. The first two are listed
+    /// also where the values count as one
+    #[arg(long, value_parser = parse_kind)]
+    pub kind: Option<ConflictKind>,
+    /// Which values agree.
+    #[command(flatten)]
+    pub comparison: ComparisonTerms,
     /// Only where a key of this machine claims something
     #[arg(long)]
     pub mine: bool,
@@ -54,8 +66,8 @@ pub struct ContestedCursor {
     last: QuestionRank,
 }
 
-/// The place of a question: by its weight in billionths, the greatest first; then by subject and
-/// predicate.
+/// The place of a question: by its kind and its weight in billionths, the greatest first; then by
+/// subject and predicate.
 type QuestionRank = (Reverse<u64>, String, String);
 
 /// The most contested questions behind a cursor.
@@ -72,6 +84,7 @@ struct ContestedPage {
 
 /// A question on which sources disagree.
 struct ContestedQuestion {
+    kind: ConflictKind,
     score: f64,
     /// How far numbers lie apart, next to the largest; 1 for texts.
     spread: f64,
@@ -82,14 +95,24 @@ struct ContestedQuestion {
 }
 
 impl ContestedQuestion {
+    /// Nothing if all say the same, or if a decision stands.
     #[expect(clippy::cast_possible_truncation, reason = "a weight is 0 to 1")]
     fn of((answer, json): (AnswerReply, Value)) -> Option<Self> {
         let conflict = conflict(&answer)?;
+        if is_challenged(&answer) == Some(false) {
+            return None;
+        }
+        let kind = kind(conflict)?;
         let score = conflict.score.unwrap_or(0.0);
         let spread = spread(conflict);
         // A question is more contested the further its values lie apart.
-        let weight = Reverse((score * spread * 1e9) as u64);
+        let weaker_kinds = ConflictKind::ALL
+            .iter()
+            .filter(|other| **other < kind)
+            .count();
+        let weight = Reverse(weaker_kinds as u64 * KIND_RANK + (score * spread * 1e9) as u64);
         Some(Self {
+            kind,
             score,
             spread,
             rank: (weight, answer.subject.clone(), answer.predicate.clone()),
@@ -124,13 +147,42 @@ impl ContestedCursor {
     }
 }
 
+fn parse_kind(word: &str) -> Result<ConflictKind, String> {
+    let kind = ConflictKind::from_word(word);
+    kind.ok_or_else(|| "expected spelling, near_numbers or substance".to_owned())
+}
+
+/// The kind that the node names. One of an earlier release names none: the values tell it.
+fn kind(conflict: &ConflictReply) -> Option<ConflictKind> {
+    let named = conflict.kind.as_deref().and_then(ConflictKind::from_word);
+    named.or_else(|| {
+        let values = conflict.values.iter().map(|value| match &value.object {
+            ObjectReply::Text(text) => ClaimValue::Text(text),
+            ObjectReply::Number(number) => ClaimValue::Number(number.as_f64().unwrap_or_default()),
+            ObjectReply::Boolean(truth) => ClaimValue::Boolean(*truth),
+            ObjectReply::Reference(subject) => ClaimValue::Reference(subject),
+        });
+        ValueGroups::of(&values.collect::<Vec<_>>(), ValueComparison::default()).kind
+    })
+}
+
+/// Whether a claim disagrees that came after the decision; nothing if there is no decision.
+fn is_challenged(answer: &AnswerReply) -> Option<bool> {
+    let OutcomeReply::Conflict { decision, .. } = &answer.outcome else {
+        return None;
+    };
+    decision.as_ref().map(|ruling| ruling.challenged)
+}
+
 /// How far the values lie apart, if all are numbers.
 fn spread(conflict: &ConflictReply) -> f64 {
-    let number = |value: &PositionReply| match &value.object {
+    let number = |object: &ObjectReply| match object {
         ObjectReply::Number(number) => number.as_f64(),
         ObjectReply::Text(_) | ObjectReply::Boolean(_) | ObjectReply::Reference(_) => None,
     };
-    let numbers: Option<Vec<_>> = conflict.values.iter().map(number).collect();
+    let objects = conflict.values.iter();
+    let objects = objects.flat_map(|value| std::iter::once(&value.object).chain(&value.variants));
+    let numbers: Option<Vec<_>> = objects.map(number).collect();
     let numbers = numbers.unwrap_or_default();
     let ends = |ends: (f64, f64), number: &f64| (ends.0.min(*number), ends.1.max(*number));
     let (least, most) = numbers
@@ -177,11 +229,18 @@ impl ContestedCommand {
         sources.extend(SourceTitles::default().of(client, missing)?);
         let mut show = ShowOptions::new(console, names);
         (show.sources, show.agents) = (sources, agents);
-        let mut table =
-            show.console
-                .table(&["Conflict", "Apart", "Subject", "Predicate", "Values"]);
+        show.is_by_value = true;
+        let mut table = show.console.table(&[
+            "Conflict",
+            "Apart",
+            "Kind",
+            "Subject",
+            "Predicate",
+            "Values",
+        ]);
         for question in &top {
             let ContestedQuestion {
+                kind,
                 score,
                 spread,
                 answer,
@@ -189,9 +248,11 @@ impl ContestedCommand {
             } = question;
             let values =
                 conflict(answer).map_or_else(String::new, |conflict| values(conflict, &show));
+            let since = is_challenged(answer).map_or("", |_| "\nagainst a decision");
             table.add_row([
                 Cell::new(format!("{score:.2}")).set_alignment(CellAlignment::Right),
                 Cell::new(format!("{:.1} %", spread * 100.0)).set_alignment(CellAlignment::Right),
+                Cell::new(kind.as_str().replace('_', " ") + since),
                 Cell::new(harmless(&answer.subject)),
                 Cell::new(harmless(&answer.predicate)),
                 Cell::new(values),
@@ -201,7 +262,11 @@ impl ContestedCommand {
         let more = cursor.map_or_else(String::new, |next| {
             format!("; for more, ask the same with --cursor {next}")
         });
-        let hint = format!("{} questions are contested in all{more}", grouped(count));
+        let what = match self.kind {
+            Some(_) => "have a conflict of this kind",
+            None => "are contested in all",
+        };
+        let hint = format!("{} questions {what}{more}", grouped(count));
         let hint = show.console.paint(TextTone::Dim, &hint);
         Ok(show.console.line(hint)?)
     }
@@ -213,10 +278,13 @@ impl ContestedCommand {
         client: &NodeClient,
         names: &BTreeMap<String, String>,
     ) -> Result<ContestedPage, CommandFailure> {
-        let mut terms = vec![
-            ("verdict", "contested".to_owned()),
-            ("limit", PAGE.to_owned()),
-        ];
+        let mut terms = vec![("limit", PAGE.to_owned())];
+        // Values that differ in less than substance may count as one, and are not contested.
+        if self.kind.is_none_or(|kind| kind == ConflictKind::Substance) {
+            terms.push(("verdict", "contested".to_owned()));
+        }
+        terms.extend(self.kind.map(|kind| ("kind", kind.as_str().to_owned())));
+        terms.extend(self.comparison.parameters());
         let prefix = self.prefix.as_deref().map(composed);
         terms.extend(prefix.map(|prefix| ("prefix", prefix)));
         let predicate = self.predicate.clone();
@@ -227,12 +295,17 @@ impl ContestedCommand {
         let mut has_more = false;
         loop {
             let reply = client.get_with_names("/v1/skeptic", &terms)?;
+            if reply.refuses("kind") && terms.iter().any(|(name, _)| *name == "kind") {
+                terms.retain(|(name, _)| *name != "kind"); // a node of an earlier release
+                continue;
+            }
             let page = whole(client, ("/v1/skeptic", &terms), reply)?;
             let answers = page.pointer("/result/answers").and_then(Value::as_array);
             let answers = answers.cloned().unwrap_or_default();
             let QueryReply { result, meta } = understood(page)?;
             let questions = result.answers.into_iter().zip(answers);
             let questions = questions.filter_map(ContestedQuestion::of);
+            let questions = questions.filter(|one| self.kind.is_none_or(|kind| kind == one.kind));
             for question in questions.filter(|question| !self.mine || question.has_any(names)) {
                 kept.count += 1;
                 if after.is_none_or(|after| question.rank > after.last) {
@@ -256,7 +329,7 @@ impl ContestedCommand {
 }
 
 fn conflict(answer: &AnswerReply) -> Option<&ConflictReply> {
-    if let OutcomeReply::Conflict { conflict } = &answer.outcome {
+    if let OutcomeReply::Conflict { conflict, .. } = &answer.outcome {
         Some(conflict)
     } else {
         None
@@ -268,12 +341,10 @@ fn values(conflict: &ConflictReply, show: &ShowOptions<'_, '_>) -> String {
     let mut positions: Vec<_> = conflict.values.iter().collect();
     positions.sort_by_key(|position| Reverse(position.claims.len()));
     let shown = positions.iter().take(VALUES_MAX).map(|position| {
-        let who: Vec<_> = position
-            .claims
-            .iter()
-            .map(|claim| show.who(claim))
-            .collect();
-        format!("{} ({})", show.value(&position.object), who.join(", "))
+        let claims: Vec<_> = position.claims.iter().collect();
+        let value = show.with_variants(&position.object, &position.variants);
+        let who = show.sources_of(&claims, claims.len());
+        format!("{} ({who})", value.replace('\n', ", "))
     });
     let mut lines: Vec<_> = shown.collect();
     let more = positions.len().saturating_sub(VALUES_MAX);

@@ -2,7 +2,7 @@
 
 use super::shape::{AnswerReply, ClaimReply, OutcomeReply, SourceReply};
 use super::show::{ShowOptions, alignment};
-use super::understood;
+use super::{ComparisonTerms, understood};
 use crate::client::NodeClient;
 use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
@@ -79,8 +79,11 @@ pub struct SearchCommand {
     #[command(flatten)]
     pub claims: ClaimTerms,
     /// How to resolve claims that contradict each other, as in `query`
-    #[arg(long, default_value = "authority")]
-    pub lens: String,
+    #[arg(long)]
+    pub lens: Option<String>,
+    /// Which values agree.
+    #[command(flatten)]
+    pub comparison: ComparisonTerms,
     /// Answers as of this moment: a time, or the `as_of` of another answer
     #[arg(long, value_name = "TIME")]
     pub as_of: Option<String>,
@@ -134,8 +137,9 @@ impl SearchCommand {
     ) -> Result<(), CommandFailure> {
         let mut parameters = self.claims.parameters(&self.words);
         complete_ids(client, &mut parameters)?;
-        parameters.push(("lens", self.lens.clone()));
+        parameters.extend(self.comparison.parameters());
         let others = [
+            ("lens", &self.lens),
             ("as_of", &self.as_of),
             ("limit", &self.limit),
             ("cursor", &self.cursor),
@@ -206,17 +210,13 @@ fn show_hits(hits: &[HitReply], show: &mut ShowOptions<'_, '_>) -> std::io::Resu
 /// The claims of an answer, the one that counts most first.
 fn claims(outcome: &OutcomeReply) -> Vec<&ClaimReply> {
     match outcome {
-        OutcomeReply::Decision {
-            winner,
-            beside,
-            runners_up,
-            ..
-        } => winner.iter().chain(beside).chain(runners_up).collect(),
+        OutcomeReply::Decision(decided) => decided.placed().map(|(claim, _)| claim).collect(),
         OutcomeReply::Layers { winner, tiers, .. } => winner
-            .iter()
+            .as_deref()
+            .into_iter()
             .chain(tiers.iter().map(|tier| &tier.winner))
             .collect(),
-        OutcomeReply::Conflict { conflict } => {
+        OutcomeReply::Conflict { conflict, .. } => {
             let values = conflict.values.iter();
             values.flat_map(|value| &value.claims).collect()
         }

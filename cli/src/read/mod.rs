@@ -4,6 +4,7 @@
 //! question than the user asked; the node reports any mistake in them.
 
 mod contested;
+mod decided;
 mod found;
 mod pages;
 mod report;
@@ -13,8 +14,10 @@ mod rules;
 mod shape;
 mod show;
 mod source_titles;
+mod value_table;
 
 pub use contested::ContestedCommand;
+pub(crate) use decided::AnswerCertainty;
 pub use found::{ClaimTerms, ListCommand, ListedNames, SearchCommand};
 pub use pages::PageOptions;
 pub use report::ReportCommand;
@@ -36,6 +39,25 @@ use url::form_urlencoded;
 const ADDRESS_BYTES_MAX: usize = 4096;
 /// What a node answers whose release takes questions only in addresses.
 const METHOD_NOT_ALLOWED: u16 = 405;
+
+/// When two values count as the same.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct ComparisonTerms {
+    /// Texts agree only if they are identical, not if they differ in case, accents or punctuation
+    #[arg(long)]
+    pub exact: bool,
+    /// Numbers agree if they lie so near, like 0.5% or 2 [default: as the predicate is defined]
+    #[arg(long, value_name = "DISTANCE")]
+    pub tolerance: Option<String>,
+}
+
+impl ComparisonTerms {
+    fn parameters(&self) -> impl Iterator<Item = (&'static str, String)> + use<> {
+        let exact = self.exact.then(|| ("compare", "exact".to_owned()));
+        let tolerance = self.tolerance.clone().map(|near| ("tolerance", near));
+        exact.into_iter().chain(tolerance)
+    }
+}
 
 /// Which questions, and under which terms they are resolved.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -98,6 +120,9 @@ pub struct ReadTerms {
     /// How fast old claims lose weight: `class`, or a duration like 90d
     #[arg(long, value_name = "DURATION")]
     pub half_life: Option<String>,
+    /// Which values agree.
+    #[command(flatten)]
+    pub comparison: ComparisonTerms,
     /// How many owners must be heard: one or all
     #[arg(long)]
     pub consistency: Option<String>,
@@ -156,6 +181,7 @@ impl ReadTerms {
         let named = named
             .into_iter()
             .filter_map(|(name, value)| Some((name, value.clone()?)));
+        let named = named.chain(self.comparison.parameters());
         named.chain(followed(self.aliases)).collect()
     }
 }
@@ -172,9 +198,13 @@ pub struct QueryCommand {
     #[command(flatten)]
     pub terms: ReadTerms,
     /// The lens, as the node reads it.
-    #[arg(long, default_value = "authority")]
-    #[arg(help = format!("How to resolve claims that contradict each other: {}", Lens::CHOICES))]
-    pub lens: String,
+    #[arg(long)]
+    #[arg(help = format!(
+        "How to resolve claims that contradict each other: {} [default: that of the predicate, \
+         or of the cluster]",
+        Lens::CHOICES
+    ))]
+    pub lens: Option<String>,
     /// How much of the answer, and how.
     #[command(flatten)]
     pub pages: PageOptions,
@@ -194,7 +224,7 @@ impl QueryCommand {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let mut parameters = self.terms.parameters();
-        parameters.push(("lens", self.lens.clone()));
+        parameters.extend(self.lens.clone().map(|lens| ("lens", lens)));
         self.pages
             .ask(client, "/v1/query", parameters, keys, json, console)
     }

@@ -5,7 +5,7 @@ use super::rows::ClaimRows;
 use super::shape::QueryReply;
 use super::show::{ReadableAnswer as _, ShowOptions};
 use super::source_titles::SourceTitles;
-use super::{ask, reply, understood};
+use super::{reply, understood};
 use crate::client::NodeClient;
 use crate::console::CommandConsole;
 use crate::failure::CommandFailure;
@@ -22,6 +22,9 @@ pub struct PageOptions {
     /// All pages, and all claims of each answer; with --json, each on a line
     #[arg(long)]
     pub all: bool,
+    /// A row for each claim rather than for each value, with whole ids in a pipe or a wide terminal
+    #[arg(long)]
+    pub by_claim: bool,
     /// Prints CSV, a row a claim, for spreadsheets and notebooks
     #[arg(long, conflicts_with = "json")]
     pub csv: bool,
@@ -58,9 +61,11 @@ impl PageOptions {
             (None, false, false) => None,
             form => Some(form),
         };
-        if !self.all && rows.is_none() {
-            return ask::<QueryReply>(client, path, &parameters, keys, json, console);
+        if !self.all && rows.is_none() && json {
+            return Ok(console.json(&reply(client, path, &parameters)?.taken()?)?);
         }
+        let lists_claims = |(name, value): &(&str, String)| *name == "lens" && value == "none";
+        let is_by_value = !self.by_claim && !parameters.iter().any(lists_claims);
         let names = KeyFolder::new(keys, true).names();
         let mut printer = match (rows, json) {
             (Some((Some(path), ..)), _) => {
@@ -79,7 +84,10 @@ impl PageOptions {
             }
             (None, true) => PagePrinter::Json(console),
             (None, false) => PagePrinter::Tables {
-                show: ShowOptions::new(console, names),
+                show: ShowOptions {
+                    is_by_value,
+                    ..ShowOptions::new(console, names)
+                },
                 is_anything_shown: false,
             },
         };
@@ -97,7 +105,7 @@ impl PageOptions {
             }
             let next = answer.pointer("/meta/cursor").and_then(Value::as_str);
             let next = next.filter(|_| self.all).map(str::to_owned);
-            printer.print(answer, next.is_none())?;
+            printer.print(answer, next.is_none(), self.all)?;
             let Some(next) = next else {
                 return printer.finish();
             };
@@ -115,7 +123,7 @@ impl PagePrinter<'_, '_> {
         }
     }
 
-    fn print(&mut self, answer: Value, is_last: bool) -> Result<(), CommandFailure> {
+    fn print(&mut self, answer: Value, is_last: bool, is_all: bool) -> Result<(), CommandFailure> {
         match self {
             Self::Rows(rows) => rows.write(&understood(answer)?)?,
             Self::Json(console) => console.line(&answer)?,
@@ -124,7 +132,7 @@ impl PagePrinter<'_, '_> {
                 is_anything_shown,
             } => {
                 let mut page: QueryReply = understood(answer)?;
-                page.meta.cursor = None;
+                page.meta.cursor.take_if(|_| is_all);
                 let is_empty = page.result.answers.is_empty() && page.meta.damaged.is_empty();
                 if is_empty && (*is_anything_shown || !is_last) {
                     return Ok(());

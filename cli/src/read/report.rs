@@ -1,15 +1,16 @@
 //! `report`: writes the claims on a subject, with their sources, as a page for others.
 
+use super::decided::DecidedReply;
 use super::shape::{AnswerReply, ClaimReply, ConflictReply, OutcomeReply, QueryReply};
 use super::show::ShowOptions;
 use super::source_titles::SourceTitles;
-use super::understood;
+use super::{ComparisonTerms, understood};
 use crate::client::NodeClient;
 use crate::console::CommandConsole;
 use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
 use crate::output_file::OutputFile;
-use crate::text::{date, percent};
+use crate::text::{date, millionths, percent};
 use crate::whole_answer::whole;
 use model::Timestamp;
 use node::text_input::composed;
@@ -37,6 +38,12 @@ pub struct ReportCommand {
     /// As it was known then
     #[arg(long, value_name = "TIME")]
     pub as_of: Option<String>,
+    /// Which lens says what holds, as in `query`
+    #[arg(long)]
+    pub lens: Option<String>,
+    /// Which values agree.
+    #[command(flatten)]
+    pub comparison: ComparisonTerms,
 }
 
 /// A row of a report.
@@ -45,6 +52,8 @@ struct ReportRow {
     share: String,
     who: String,
     when: String,
+    /// Whether it supports what holds, or opposes it.
+    stance: &'static str,
     /// The address of the source, if it has one.
     address: Option<String>,
 }
@@ -53,6 +62,8 @@ struct ReportRow {
 struct ReportSection {
     predicate: String,
     verdict: String,
+    /// What holds, why, and how sure that is.
+    finding: String,
     rows: Vec<ReportRow>,
 }
 
@@ -73,6 +84,8 @@ impl ReportCommand {
         let others = [("predicate", &self.predicate), ("as_of", &self.as_of)];
         let given = others.into_iter();
         parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
+        parameters.extend(self.comparison.parameters());
+        let mut decisions = None::<BTreeMap<String, DecidedReply>>;
         let mut sections = Vec::new();
         let mut as_of = String::new();
         let names = KeyFolder::new(keys, true).names();
@@ -88,11 +101,20 @@ impl ReportCommand {
                 };
             }
             let page: QueryReply = understood(page)?;
+            if decisions.is_none() {
+                decisions = Some(self.decisions(client, &parameters, &page.meta.as_of)?);
+            }
             let mut show = ShowOptions::new(console, names.clone());
+            show.is_by_value = true;
             show.sources.clone_from(&page.meta.sources);
             show.agents.clone_from(&page.meta.agents);
             let answers = page.result.answers.iter();
-            sections.extend(answers.filter_map(|answer| section(answer, &show)));
+            sections.extend(answers.filter_map(|answer| {
+                let decided = decisions
+                    .as_ref()
+                    .and_then(|all| all.get(&answer.predicate));
+                section(answer, decided, &show)
+            }));
             let Some(next) = page.meta.cursor else { break };
             parameters.retain(|(name, _)| *name != "cursor");
             parameters.push(("cursor", next));
@@ -120,40 +142,75 @@ impl ReportCommand {
         written
             .map_err(|error| CommandFailure::of(format!("cannot write {}", path.display()), &error))
     }
+
+    /// What holds of each predicate, as of the time of the conflicts.
+    fn decisions(
+        &self,
+        client: &NodeClient,
+        parameters: &[(&'static str, String)],
+        as_of: &str,
+    ) -> Result<BTreeMap<String, DecidedReply>, CommandFailure> {
+        let mut parameters = parameters.to_vec();
+        parameters.retain(|(name, _)| *name != "as_of");
+        parameters.push(("as_of", as_of.to_owned()));
+        parameters.extend(self.lens.clone().map(|lens| ("lens", lens)));
+        let mut decisions = BTreeMap::new();
+        loop {
+            let reply = client.get_in_turn("/v1/query", &parameters)?;
+            let page: QueryReply = understood(whole(client, ("/v1/query", &parameters), reply)?)?;
+            for answer in page.result.answers {
+                if let OutcomeReply::Decision(decided) = answer.outcome {
+                    decisions.insert(answer.predicate, *decided);
+                }
+            }
+            let Some(next) = page.meta.cursor else {
+                return Ok(decisions);
+            };
+            parameters.retain(|(name, _)| *name != "cursor");
+            parameters.push(("cursor", next));
+        }
+    }
 }
 
-fn section(answer: &AnswerReply, show: &ShowOptions<'_, '_>) -> Option<ReportSection> {
-    let OutcomeReply::Conflict { conflict } = &answer.outcome else {
+fn section(
+    answer: &AnswerReply,
+    decided: Option<&DecidedReply>,
+    show: &ShowOptions<'_, '_>,
+) -> Option<ReportSection> {
+    let OutcomeReply::Conflict { conflict, .. } = &answer.outcome else {
         return None;
     };
+    let placed = decided.into_iter().flat_map(DecidedReply::placed);
+    let stances: BTreeMap<_, _> = placed
+        .map(|(claim, place)| (&claim.id, place.stance()))
+        .collect();
+    let stances = &stances;
+    let finding = decided.map(|decided| {
+        let why = show.explanation(&decided.explanation);
+        [vec![why], show.remarks(decided)].concat().join(" ")
+    });
     let ConflictReply {
         verdict, values, ..
     } = conflict;
     let rows = values.iter().flat_map(|position| {
-        let share = position.share.map(|share| share * 1e6);
-        let share = share.map_or_else(String::new, |share| percent(millionths(share)));
+        let share = position
+            .share
+            .map_or_else(String::new, |share| percent(millionths(share)));
         position.claims.iter().map(move |claim| ReportRow {
-            value: show.value(&position.object),
+            value: show.value(&claim.object),
             share: share.clone(),
             who: show.who(claim),
             when: Timestamp::from_ms(claim.timestamp).map_or_else(String::new, date),
+            stance: stances.get(&claim.id).copied().unwrap_or_default(),
             address: address(claim, &show.sources),
         })
     });
     Some(ReportSection {
         predicate: answer.predicate.clone(),
         verdict: verdict.clone(),
+        finding: finding.unwrap_or_default(),
         rows: rows.collect(),
     })
-}
-
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "a share is from 0 to 1"
-)]
-fn millionths(share: f64) -> u64 {
-    share.round() as u64
 }
 
 fn address(
@@ -171,8 +228,10 @@ fn markdown(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
     for section in sections {
         let predicate = cell(&section.predicate);
         let verdict = &section.verdict;
+        let finding = cell(&section.finding);
         text += &format!(
-            "\n## {predicate}: {verdict}\n\n| value | share | who | when |\n|---|---|---|---|\n"
+            "\n## {predicate}: {verdict}\n\n{finding}\n\n\
+             | value | share | who | when | stance |\n|---|---|---|---|---|\n"
         );
         for row in &section.rows {
             let who = match &row.address {
@@ -180,10 +239,11 @@ fn markdown(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
                 None => cell(&row.who),
             };
             text += &format!(
-                "| {} | {} | {who} | {} |\n",
+                "| {} | {} | {who} | {} | {} |\n",
                 cell(&row.value),
                 row.share,
-                row.when
+                row.when,
+                row.stance
             );
         }
     }
@@ -199,9 +259,11 @@ fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
     for section in sections {
         let predicate = escaped(&section.predicate);
         let verdict = escaped(&section.verdict);
+        let finding = escaped(&section.finding);
         text += &format!(
             "<h2>{predicate}: <span class=\"{verdict}\">{verdict}</span></h2>\n\
-             <table><tr><th>value<th>share<th>who<th>when</tr>\n"
+             <p>{finding}</p>\n\
+             <table><tr><th>value<th>share<th>who<th>when<th>stance</tr>\n"
         );
         for row in &section.rows {
             let who = match &row.address {
@@ -213,8 +275,10 @@ fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
             let value = escaped(&row.value);
             let share = &row.share;
             let when = &row.when;
-            text +=
-                &format!("<tr><td>{value}<td class=\"share\">{share}<td>{who}<td>{when}</tr>\n");
+            let stance = row.stance;
+            text += &format!(
+                "<tr><td>{value}<td class=\"share\">{share}<td>{who}<td>{when}<td>{stance}</tr>\n"
+            );
         }
         text += "</table>\n";
     }
@@ -239,11 +303,13 @@ fn markup_in_claims_is_escaped() {
     let sections = [ReportSection {
         predicate: "is".to_owned(),
         verdict: "contested".to_owned(),
+        finding: "“<b>” won.".to_owned(),
         rows: vec![ReportRow {
             value: "<script>|".to_owned(),
             share: "50 %".to_owned(),
             who: "a & b".to_owned(),
             when: "2026-12-22".to_owned(),
+            stance: "opposing",
             address: Some("https://x.org/?a=\"b".to_owned()),
         }],
     }];

@@ -11,7 +11,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 /// The columns, and whether each is one of numbers.
-const COLUMNS: [(&str, bool); 17] = [
+const COLUMNS: [(&str, bool); 28] = [
     ("subject", false),
     ("predicate", false),
     ("value", false),
@@ -29,6 +29,17 @@ const COLUMNS: [(&str, bool); 17] = [
     ("number", true),
     ("source", false),
     ("source_url", false),
+    ("stance", false),
+    ("counts_as", false),
+    ("conflict_kind", false),
+    ("answer_confidence", true),
+    ("confidence_kind", false),
+    ("tie", false),
+    ("decision", false),
+    ("lower_quartile", true),
+    ("upper_quartile", true),
+    ("author_right", true),
+    ("author_of", true),
 ];
 /// So many rows are a part of a Parquet file, and are in memory until it is whole.
 const PART_ROWS: usize = 100_000;

@@ -2,22 +2,30 @@
 //!
 //! Texts are as they were signed. Columns may be added at the end.
 
+use super::decided::{AnswerCertainty, ClaimPlace, DecidedReply};
 use super::row_writer::{RowCell, RowWriter};
 use super::shape::{
     AnswerMeta, AnswerReply, ClaimReply, ConflictReply, ObjectReply, OutcomeReply, QueryReply,
     SourceReply,
 };
+use super::show::tier_place;
 use model::Timestamp;
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 /// What became of a claim by a lens.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Default)]
 struct ClaimStanding<'a> {
     word: &'a str,
     /// That of its value among all.
     share: Option<f64>,
     why: &'a str,
+    stance: &'a str,
+    /// The value that it is a variant of, or its own.
+    counts_as: Option<&'a ObjectReply>,
+    conflict_kind: Option<&'a str>,
+    /// That of the whole answer.
+    certainty: Option<&'a AnswerCertainty>,
 }
 
 /// Writes the claims of some pages.
@@ -61,37 +69,28 @@ impl<'a> ClaimRows<'a> {
     fn answer(&mut self, answer: &AnswerReply) -> io::Result<()> {
         let as_is = |word| ClaimStanding {
             word,
-            share: None,
-            why: "",
+            ..ClaimStanding::default()
         };
         match &answer.outcome {
-            OutcomeReply::Decision {
-                winner,
-                beside,
-                explanation,
-                runners_up,
-            } => {
-                let won = ClaimStanding {
-                    why: explanation,
-                    ..as_is("winner")
-                };
-                self.claims(answer, winner.as_slice(), won)?;
-                self.claims(answer, beside, as_is("beside"))?;
-                self.claims(answer, runners_up, as_is("runner_up"))?;
-            }
+            OutcomeReply::Decision(decided) => self.decided(answer, decided)?,
             OutcomeReply::Candidates { candidates } => {
                 self.claims(answer, candidates, as_is("candidate"))?;
             }
-            OutcomeReply::Conflict { conflict } => self.conflict(answer, conflict)?,
+            OutcomeReply::Conflict { conflict, .. } => self.conflict(answer, conflict)?,
             OutcomeReply::Constraints { constraints } => {
                 for constraint in constraints {
                     self.claims(answer, &constraint.claims, as_is("constraint"))?;
                 }
             }
-            OutcomeReply::Layers { tiers, .. } => {
+            OutcomeReply::Layers {
+                winner,
+                tiers,
+                cross_tier,
+            } => {
                 for tier in tiers {
                     let won = ClaimStanding {
                         why: &tier.explanation,
+                        stance: tier_place(&tier.winner, winner.as_deref(), cross_tier).stance(),
                         ..as_is("tier_winner")
                     };
                     self.claims(answer, std::slice::from_ref(&tier.winner), won)?;
@@ -109,12 +108,36 @@ impl<'a> ClaimRows<'a> {
         Ok(())
     }
 
+    fn decided(&mut self, answer: &AnswerReply, decided: &DecidedReply) -> io::Result<()> {
+        for (claim, place) in decided.placed() {
+            let (word, why) = match place {
+                ClaimPlace::Winner => ("winner", decided.explanation.as_str()),
+                ClaimPlace::Beside => ("beside", ""),
+                ClaimPlace::Supporting | ClaimPlace::Opposing => ("runner_up", ""),
+            };
+            let (value, share) = decided.value_of(claim);
+            let standing = ClaimStanding {
+                word,
+                share,
+                why,
+                stance: place.stance(),
+                counts_as: Some(value),
+                conflict_kind: decided.conflict_kind.as_deref(),
+                certainty: Some(&decided.certainty),
+            };
+            self.claims(answer, std::slice::from_ref(claim), standing)?;
+        }
+        Ok(())
+    }
+
     fn conflict(&mut self, answer: &AnswerReply, conflict: &ConflictReply) -> io::Result<()> {
         for position in &conflict.values {
             let standing = ClaimStanding {
                 word: "claimed",
                 share: position.share,
-                why: "",
+                counts_as: Some(&position.object),
+                conflict_kind: conflict.kind.as_deref(),
+                ..ClaimStanding::default()
             };
             self.claims(answer, &position.claims, standing)?;
         }
@@ -128,12 +151,15 @@ impl<'a> ClaimRows<'a> {
         standing: ClaimStanding<'_>,
     ) -> io::Result<()> {
         for claim in claims {
-            let (kind, value, number) = match &claim.object {
-                ObjectReply::Text(text) => ("Text", text.clone(), None),
-                ObjectReply::Number(number) => ("Number", number.to_string(), number.as_f64()),
-                ObjectReply::Boolean(boolean) => ("Boolean", boolean.to_string(), None),
-                ObjectReply::Reference(subject) => ("Reference", subject.clone(), None),
-            };
+            let (kind, value, number) = typed(&claim.object);
+            let certainty = standing.certainty;
+            let confidence_kind = certainty.and_then(|sure| sure.confidence_kind.as_deref());
+            let tie = confidence_kind
+                .and(certainty)
+                .map(|sure| sure.tie.to_string());
+            let ruling = certainty.and_then(|sure| sure.decision.as_ref());
+            let spread = certainty.and_then(|sure| sure.spread.as_ref());
+            let record = claim.reliability.as_ref();
             let names = claim.authors.iter();
             let own_name = |agent| self.agents.get(agent).unwrap_or(agent);
             let names: Vec<_> = names
@@ -162,9 +188,38 @@ impl<'a> ClaimRows<'a> {
                 RowCell::Number(number),
                 text(title.map_or("", |source| &source.title)),
                 text(title.map_or("", |source| &source.url)),
+                text(standing.stance),
+                RowCell::Text(
+                    standing
+                        .counts_as
+                        .map_or_else(String::new, |of| typed(of).1),
+                ),
+                text(standing.conflict_kind.unwrap_or_default()),
+                RowCell::Number(certainty.and_then(|sure| sure.confidence)),
+                text(confidence_kind.unwrap_or_default()),
+                RowCell::Text(tie.unwrap_or_default()),
+                text(
+                    ruling
+                        .and_then(|ruling| ruling.reason.as_deref())
+                        .unwrap_or_default(),
+                ),
+                RowCell::Number(spread.and_then(|spread| spread.lower_quartile.as_f64())),
+                RowCell::Number(spread.and_then(|spread| spread.upper_quartile.as_f64())),
+                RowCell::Number(record.map(|record| record.right.into())),
+                RowCell::Number(record.map(|record| record.of.into())),
             ])?;
         }
         Ok(())
+    }
+}
+
+/// The type of a value, its text, and its number if it is one.
+fn typed(object: &ObjectReply) -> (&'static str, String, Option<f64>) {
+    match object {
+        ObjectReply::Text(text) => ("Text", text.clone(), None),
+        ObjectReply::Number(number) => ("Number", number.to_string(), number.as_f64()),
+        ObjectReply::Boolean(boolean) => ("Boolean", boolean.to_string(), None),
+        ObjectReply::Reference(subject) => ("Reference", subject.clone(), None),
     }
 }
 

@@ -1,5 +1,7 @@
 //! Answers of a node, as far as tables show them. Fields that are not shown are not read.
 
+use super::decided::{DecidedReply, RulingReply};
+use crate::text::grouped;
 use serde::Deserialize;
 use serde_json::Number;
 use std::collections::BTreeMap;
@@ -84,6 +86,8 @@ pub(super) struct UnansweredReply {
 pub(super) struct AnswerReply {
     pub(super) subject: String,
     pub(super) predicate: String,
+    /// The lens that answered, which may be the predicate's own.
+    pub(super) lens: Option<String>,
     #[serde(flatten)]
     pub(super) outcome: OutcomeReply,
     pub(super) excluded: Vec<ExcludedReply>,
@@ -94,12 +98,13 @@ pub(super) struct AnswerReply {
 #[serde(untagged)]
 pub(super) enum OutcomeReply {
     Layers {
-        winner: Option<ClaimReply>,
+        winner: Option<Box<ClaimReply>>,
         tiers: Vec<TierReply>,
         cross_tier: ConflictReply,
     },
     Conflict {
         conflict: ConflictReply,
+        decision: Option<RulingReply>,
     },
     Candidates {
         candidates: Vec<ClaimReply>,
@@ -107,14 +112,7 @@ pub(super) enum OutcomeReply {
     Constraints {
         constraints: Vec<ConstraintReply>,
     },
-    Decision {
-        winner: Option<ClaimReply>,
-        /// What stands beside the winner; an earlier release does not say.
-        #[serde(default)]
-        beside: Vec<ClaimReply>,
-        explanation: String,
-        runners_up: Vec<ClaimReply>,
-    },
+    Decision(Box<DecidedReply>),
 }
 
 /// What binds an agent that is about to act.
@@ -160,12 +158,28 @@ pub(super) struct TierReply {
 pub(super) struct ConflictReply {
     pub(super) verdict: String,
     pub(super) score: Option<f64>,
+    pub(super) kind: Option<String>,
     pub(super) values: Vec<PositionReply>,
+}
+
+impl ConflictReply {
+    /// Whether two claims state the same, be it in other spellings.
+    pub(super) fn agree(&self, one: &ClaimReply, other: &ClaimReply) -> bool {
+        let has_both = |position: &PositionReply| {
+            let has = |object: &ObjectReply| {
+                position.object == *object || position.variants.contains(object)
+            };
+            has(&one.object) && has(&other.object)
+        };
+        one.object == other.object || self.values.iter().any(has_both)
+    }
 }
 
 #[derive(Deserialize)]
 pub(super) struct PositionReply {
     pub(super) object: ObjectReply,
+    #[serde(default)]
+    pub(super) variants: Vec<ObjectReply>,
     pub(super) share: Option<f64>,
     pub(super) claims: Vec<ClaimReply>,
 }
@@ -176,7 +190,7 @@ pub(super) struct ExcludedReply {
     pub(super) claim: ClaimReply,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, PartialEq, Eq)]
 #[serde(tag = "type", content = "value")]
 pub(super) enum ObjectReply {
     Text(String),
@@ -198,6 +212,23 @@ pub(super) struct ClaimReply {
     pub(super) authors: Vec<String>,
     pub(super) timestamp: u64,
     pub(super) source_hash: Option<String>,
+    pub(super) value_row: Option<usize>,
+    pub(super) stance: Option<String>,
+    pub(super) reliability: Option<ReliabilityReply>,
+}
+
+impl ClaimReply {
+    /// How often its author was right, like `90 of 100`, if that was learned.
+    pub(super) fn record(&self) -> Option<String> {
+        let ReliabilityReply { right, of } = self.reliability.as_ref()?;
+        (*of > 0).then(|| format!("{} of {}", grouped((*right).into()), grouped((*of).into())))
+    }
+}
+
+#[derive(Deserialize)]
+pub(super) struct ReliabilityReply {
+    pub(super) right: u32,
+    pub(super) of: u32,
 }
 
 #[derive(Deserialize)]

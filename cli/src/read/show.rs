@@ -1,15 +1,18 @@
 //! Answers as tables that a person reads at a glance.
 //!
-//! For a person ids are shortened, unless there is room, and long texts cut; a program that reads a
-//! pipe gets them whole.
+//! A table with a row for each value has short ids. Elsewhere they are shortened for a person,
+//! unless there is room, and a program that reads a pipe gets them whole, like long texts.
 
+use super::decided::{ClaimPlace, difference};
 use super::rules::RuleRow;
 use super::shape::{
     AbridgedReply, AnswerMeta, AnswerReply, ClaimReply, ConflictReply, ExcludedReply, ObjectReply,
     OutcomeReply, PositionReply, QueryReply, SourceReply, TierReply, UnansweredReply, VotesReply,
 };
 use crate::console::{CommandConsole, TextTone};
-use crate::text::{ago, bar, date, fraction, grouped, harmless, number, percent, short};
+use crate::text::{
+    ago, bar, date, fraction, grouped, harmless, millionths, number, percent, short,
+};
 use comfy_table::{Attribute, Cell, CellAlignment, Color, ColumnConstraint, Table};
 use model::Timestamp;
 use serde::de::DeserializeOwned;
@@ -21,25 +24,6 @@ const TEXT_CHARS_MAX: usize = 160;
 /// How wide the bar of the whole is.
 const BAR_CELLS: u64 = 16;
 
-/// How a claim came out.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ClaimPlace {
-    Winner,
-    /// Another value that the winner does not contradict.
-    Beside,
-    RunnerUp,
-}
-
-impl ClaimPlace {
-    fn mark(self) -> &'static str {
-        match self {
-            Self::Winner => "▸",
-            Self::Beside => "+",
-            Self::RunnerUp => "",
-        }
-    }
-}
-
 /// Prints answers.
 pub(super) struct ShowOptions<'a, 'c> {
     pub(super) console: &'a mut CommandConsole<'c>,
@@ -49,6 +33,8 @@ pub(super) struct ShowOptions<'a, 'c> {
     pub(super) sources: BTreeMap<String, SourceReply>,
     /// What authors call themselves.
     pub(super) agents: BTreeMap<String, String>,
+    /// A row for each value, with short ids, rather than one for each claim.
+    pub(super) is_by_value: bool,
 }
 
 /// What a node answers and a person reads.
@@ -70,7 +56,7 @@ impl ReadableAnswer for QueryReply {
             if position > 0 {
                 show.console.line("")?;
             }
-            show.heading(answer, &meta.lens)?;
+            show.heading(answer, answer.lens.as_ref().unwrap_or(&meta.lens))?;
             show.outcome(&answer.outcome)?;
             show.excluded(&answer.excluded)?;
         }
@@ -94,6 +80,7 @@ impl<'a, 'c> ShowOptions<'a, 'c> {
             names,
             sources: BTreeMap::new(),
             agents: BTreeMap::new(),
+            is_by_value: false,
         }
     }
 }
@@ -162,25 +149,18 @@ impl ShowOptions<'_, '_> {
 
     fn outcome(&mut self, outcome: &OutcomeReply) -> io::Result<()> {
         match outcome {
-            OutcomeReply::Decision {
-                winner,
-                beside,
-                explanation,
-                runners_up,
-            } => {
-                let placed = |claims, place| {
-                    <&[ClaimReply]>::into_iter(claims).map(move |claim| (claim, place))
-                };
-                let claims = placed(winner.as_slice(), ClaimPlace::Winner)
-                    .chain(placed(beside, ClaimPlace::Beside))
-                    .chain(placed(runners_up, ClaimPlace::RunnerUp));
-                self.claims(claims)?;
-                self.sentence(explanation)
-            }
+            OutcomeReply::Decision(decided) => self.decided(decided),
             OutcomeReply::Candidates { candidates } => {
-                self.claims(candidates.iter().map(|claim| (claim, ClaimPlace::RunnerUp)))
+                self.claims(candidates.iter().map(|claim| (claim, None)))
             }
-            OutcomeReply::Conflict { conflict } => self.conflict(conflict),
+            OutcomeReply::Conflict { conflict, decision } => {
+                self.conflict(conflict)?;
+                let Some(ruling) = decision else {
+                    return Ok(());
+                };
+                self.console
+                    .line(ruling.sentence(|agent| self.agent(agent)))
+            }
             OutcomeReply::Constraints { constraints } => {
                 self.rules(&constraints.iter().map(RuleRow::of).collect::<Vec<_>>())
             }
@@ -188,19 +168,19 @@ impl ShowOptions<'_, '_> {
                 winner,
                 tiers,
                 cross_tier,
-            } => self.layers(winner.as_ref(), tiers, cross_tier),
+            } => self.layers(winner.as_deref(), tiers, cross_tier),
         }
     }
 
-    /// A row a claim; the one that won is marked, and those that stand beside it. Trust and votes
-    /// are shown where they tell some claims from others.
-    fn claims<'a>(
+    /// A row a claim; the one that won is marked, and those that stand beside it or support it.
+    /// Trust and votes are shown where they tell some claims from others.
+    pub(super) fn claims<'a>(
         &mut self,
-        claims: impl Iterator<Item = (&'a ClaimReply, ClaimPlace)>,
+        claims: impl Iterator<Item = (&'a ClaimReply, Option<ClaimPlace>)>,
     ) -> io::Result<()> {
         let claims: Vec<_> = claims.collect();
         let header = [
-            "", "Value", "Weight", "Trust", "Votes", "Who", "Tier", "When", "Claim",
+            "", "Value", "Weight", "Trust", "Votes", "Who", "Right in", "Tier", "When", "Claim",
         ];
         let mut table = self.console.table(&header);
         for (claim, place) in &claims {
@@ -210,19 +190,20 @@ impl ShowOptions<'_, '_> {
             };
             let votes = |votes: &VotesReply| format!("{:+} of {}", votes.weight, votes.voters);
             let cells = [
-                Cell::new(place.mark()),
+                Cell::new(place.map_or("", ClaimPlace::mark)),
                 Cell::new(self.value(&claim.object)).set_alignment(alignment(&claim.object)),
                 Cell::new(weight).set_alignment(CellAlignment::Right),
                 Cell::new(fraction(millionths(claim.trust))).set_alignment(CellAlignment::Right),
                 Cell::new(claim.votes.as_ref().map_or_else(String::new, votes))
                     .set_alignment(CellAlignment::Right),
                 Cell::new(self.who(claim)),
+                Cell::new(claim.record().unwrap_or_default()),
                 Cell::new(tier(claim)),
                 Cell::new(self.when(claim)),
                 Cell::new(self.id(&claim.id)),
             ];
             let strong = |cell: Cell| cell.add_attribute(Attribute::Bold).fg(Color::Green);
-            let stands = *place != ClaimPlace::RunnerUp;
+            let stands = place.is_some_and(|place| place != ClaimPlace::Opposing);
             table.add_row(cells.map(|cell| if stands { strong(cell) } else { cell }));
         }
         let trust = claims.first().map(|(claim, _)| claim.trust);
@@ -236,6 +217,8 @@ impl ShowOptions<'_, '_> {
             "Votes",
             claims.iter().any(|(claim, _)| claim.votes.is_some()),
         );
+        let has_records = claims.iter().any(|(claim, _)| claim.record().is_some());
+        show_column(&mut table, "Right in", has_records);
         self.console.line(table.trim_fmt())
     }
 
@@ -264,7 +247,8 @@ impl ShowOptions<'_, '_> {
         };
         let share = position.share.map(millionths);
         vec![
-            Cell::new(self.value(&position.object)).set_alignment(alignment(&position.object)),
+            Cell::new(self.with_variants(&position.object, &position.variants))
+                .set_alignment(alignment(&position.object)),
             Cell::new(share.map_or_else(|| "-".to_owned(), percent))
                 .set_alignment(CellAlignment::Right),
             Cell::new(share.map_or_else(String::new, |share| bar(share, BAR_CELLS)))
@@ -292,7 +276,13 @@ impl ShowOptions<'_, '_> {
             "(0: all say the same; 1: each says something else)",
         );
         self.console
-            .line(format_args!("{verdict}, {score} {scale}"))
+            .line(format_args!("{verdict}, {score} {scale}"))?;
+        match &conflict.kind {
+            Some(kind) => self
+                .console
+                .line(format_args!("Kind: {}.", difference(kind))),
+            None => Ok(()),
+        }
     }
 
     fn layers(
@@ -305,9 +295,10 @@ impl ShowOptions<'_, '_> {
             self.console
                 .table(&["", "Tier", "Value", "Who", "When", "Inside the tier"]);
         for tier in tiers {
-            let won = winner.is_some_and(|winner| winner.id == tier.winner.id);
+            let place = tier_place(&tier.winner, winner, cross_tier);
+            let won = place == ClaimPlace::Winner;
             let cells = [
-                Cell::new(if won { "▸" } else { "" }),
+                Cell::new(place.mark()),
                 Cell::new(&tier.tier),
                 Cell::new(self.values(&tier.winner, &tier.beside))
                     .set_alignment(alignment(&tier.winner.object)),
@@ -356,7 +347,7 @@ impl ShowOptions<'_, '_> {
     }
 
     /// A sentence of the node, with ids as this reader gets them.
-    fn explanation(&self, text: &str) -> String {
+    pub(super) fn explanation(&self, text: &str) -> String {
         let word = |word: &str| {
             let id = word.trim_end_matches([',', '.']);
             let is_id = id.len() == 64 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -403,17 +394,17 @@ impl ShowOptions<'_, '_> {
         {
             return format!("{} ({})", harmless(&source.title), short(author));
         }
-        let name = |agent: &String| match (self.names.get(agent), self.agents.get(agent)) {
+        let names: Vec<_> = claim.authors.iter().map(|id| self.agent(id)).collect();
+        names.join(", ")
+    }
+
+    /// An agent by its name here, else by what it calls itself, with its key.
+    pub(super) fn agent(&self, agent: &str) -> String {
+        match (self.names.get(agent), self.agents.get(agent)) {
             (Some(name), _) => harmless(name),
             (None, Some(name)) => format!("{} ({})", harmless(name), short(agent)),
             (None, None) => self.id(agent),
-        };
-        claim
-            .authors
-            .iter()
-            .map(name)
-            .collect::<Vec<_>>()
-            .join(", ")
+        }
     }
 
     pub(super) fn when(&self, claim: &ClaimReply) -> String {
@@ -423,7 +414,23 @@ impl ShowOptions<'_, '_> {
     }
 
     pub(super) fn id(&self, id: &str) -> String {
-        self.console.id(id)
+        match self.is_by_value {
+            true => short(id),
+            false => self.console.id(id),
+        }
+    }
+}
+
+/// How a claim that holds in its tier stands to the winner of all tiers.
+pub(super) fn tier_place(
+    claim: &ClaimReply,
+    winner: Option<&ClaimReply>,
+    cross_tier: &ConflictReply,
+) -> ClaimPlace {
+    match winner {
+        Some(winner) if winner.id == claim.id => ClaimPlace::Winner,
+        Some(winner) if cross_tier.agree(winner, claim) => ClaimPlace::Supporting,
+        Some(_) | None => ClaimPlace::Opposing,
     }
 }
 
@@ -461,13 +468,4 @@ pub(super) fn alignment(object: &ObjectReply) -> CellAlignment {
             CellAlignment::Left
         }
     }
-}
-
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "weights are far below a billion"
-)]
-fn millionths(weight: f64) -> u64 {
-    (weight.clamp(0.0, 1e9) * 1e6).round() as u64
 }

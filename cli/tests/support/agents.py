@@ -57,6 +57,12 @@ async def talk(ann: Client, bob: Client) -> None:
     for tool in ("ask", "history"):
         assert "claims on that" in await call(bob, tool, **APOLLO, as_of="2020-01-07")
 
+    office = {"subject": "office://cameroon", "property": "city"}
+    await call(ann, "remember", **office, value="Yaoundé", confidence=0.9)
+    await call(bob, "remember", **office, value="Yaounde")
+    answer = await call(bob, "ask", **office)
+    assert 'supports: "Yaounde" (bob' in answer and "overruled" not in answer, answer
+
     await call(ann, "forget", **APOLLO, reason="it was a guess")
     answer = await call(ann, "ask", **APOLLO)
     assert 'holds: "2027-03-01"' in answer, answer

@@ -29,6 +29,7 @@ from stemedb import (
     verify_receipt,
     verify_record,
 )
+from stemedb.answers import Reader
 from stemedb.values import from_object, to_object, to_time, to_vector
 
 numbers = itertools.count()
@@ -49,7 +50,8 @@ def test_the_last_word_of_each_counts_and_contradictions_are_shown(
     answer = ann.ask(subject, "deadline")
     assert (answer.value, answer.winner and answer.winner.who) == ("2027-03-01", "bob")
     assert [claim.value for claim in answer.overruled] == ["2027-01-15"]
-    assert "confidence" in answer.why or "weigh" in answer.why
+    assert "2027-03-01" in answer.why
+    assert (answer.confidence_kind, answer.conflict_kind) == ("share", "substance")
     assert "overruled: 2027-01-15 (ann, " in str(answer)
     assert bob.ask(subject, "deadline", as_of=tuesday).value == "2027-01-15"
 
@@ -64,6 +66,30 @@ def test_the_last_word_of_each_counts_and_contradictions_are_shown(
     assert ann.ask(subject, "deadline").value == "2027-01-15"
     assert bob.forget(subject) == 0
     assert not ann.ask(subject, "unheard of")
+
+
+def test_those_who_agree_are_not_overruled(ann: Memory, bob: Memory, subject: str) -> None:
+    ann.say(subject, "capital", "Yaoundé", confidence=0.9)
+    bob.say(subject, "capital", "Yaounde")
+    answer = ann.ask(subject, "capital")
+    assert (answer.value, answer.beside, answer.overruled) == ("Yaoundé", (), ())
+    assert [claim.who for claim in answer.supporting] == ["bob"]
+    assert [(one.variants, len(one.claims)) for one in answer.positions] == [(("Yaounde",), 2)]
+    assert "supports: Yaounde (bob, " in str(answer)
+    assert not ann.contested(subject)
+    assert [one.kind for one in ann.contested(subject, kind="spelling")] == ["spelling"]
+    assert len(ann.ask(subject, "capital", compare="exact").overruled) == 1
+
+
+def test_equal_values_of_an_earlier_release_support_the_winner() -> None:
+    winner, *others = (
+        {"id": str(at), "object": to_object(value), "authors": [], "timestamp": 0, "confidence": 1}
+        for at, value in enumerate([1, True, 1])
+    )
+    told = {"subject": "a", "predicate": "b", "explanation": "", "beside": []}
+    answer = Reader({}).answer(told | {"winner": winner, "runners_up": others})
+    assert [claim.id for claim in answer.supporting] == ["2"]
+    assert [claim.id for claim in answer.overruled] == ["1"]
 
 
 def test_values_are_those_of_python(ann: Memory, subject: str) -> None:

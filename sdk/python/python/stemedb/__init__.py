@@ -7,7 +7,7 @@ memory.say("project://apollo", "deadline", "2027-01-15")
 print(memory.ask("project://apollo", "deadline"))
 """
 
-from stemedb.answers import Answer, Answers, Claim, Conflict, Position, Receipt
+from stemedb.answers import Answer, Answers, Claim, Conflict, Decision, Position, Receipt, Spread
 from stemedb.blocking import Memory
 from stemedb.errors import RefusedError, StemeError, UnavailableError
 from stemedb.keys import AgentKey
@@ -21,10 +21,12 @@ __all__ = [
     "AsyncMemory",
     "Claim",
     "Conflict",
+    "Decision",
     "Memory",
     "Position",
     "Receipt",
     "RefusedError",
+    "Spread",
     "StemeError",
     "Subject",
     "UnavailableError",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections import defaultdict
 from dataclasses import asdict, dataclass, field, fields
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
@@ -43,6 +44,8 @@ class Claim:
     """In a history `counts`, or what became of it: `outdated`, `retracted` and others."""
     why_not: str = ""
     """The same as a sentence."""
+    record: tuple[int, int] | None = None
+    """If the cluster has learned it: its author was right so often, of so many questions."""
 
     def __str__(self) -> str:
         """Return the value, who says so and when."""
@@ -51,8 +54,37 @@ class Claim:
 
 
 @dataclass(frozen=True, slots=True)
+class Decision:
+    """What curators decided on a question."""
+
+    reason: str
+    curators: tuple[str, ...]
+    """Their names."""
+    is_gold: bool
+    """Whether it is a gold standard."""
+    challenged: bool
+    """Whether a claim disagrees that came later."""
+
+    def __str__(self) -> str:
+        """Return who decided, and why."""
+        why = f": {self.reason}" if self.reason else ""
+        since = "; a later claim disagrees" if self.challenged else ""
+        return f"decided by {' and '.join(self.curators)}{why}{since}"
+
+
+@dataclass(frozen=True, slots=True)
+class Spread:
+    """How numbers lie around their median."""
+
+    min: float
+    lower_quartile: float
+    upper_quartile: float
+    max: float
+
+
+@dataclass(frozen=True, slots=True)
 class Answer:
-    """What holds on a question, and what it overruled. It is false if there is no claim."""
+    """What holds on a question, who supports it and who opposes it. False if there is no claim."""
 
     subject: str
     predicate: str
@@ -61,6 +93,21 @@ class Answer:
     beside: tuple[Claim, ...] = ()
     """Other values that hold as well."""
     overruled: tuple[Claim, ...] = ()
+    """The claims that oppose what holds."""
+    supporting: tuple[Claim, ...] = ()
+    """The other claims of a value that holds, also in other spellings."""
+    positions: tuple[Position, ...] = ()
+    """Each value with its claims, the best first. Empty from a node of an earlier release."""
+    confidence: float | None = None
+    confidence_kind: str = ""
+    """`share`, `stated`, `decided`, or `probability` where gold has calibrated it."""
+    tie: bool = False
+    """Whether another value has as much support."""
+    conflict_kind: str = ""
+    """`spelling`, `near_numbers` or `substance`, if the values differ."""
+    decision: Decision | None = None
+    spread: Spread | None = None
+    """That of a median."""
 
     @property
     def value(self) -> Value | None:
@@ -70,13 +117,16 @@ class Answer:
     @property
     def values(self) -> list[Value]:
         """All values that hold side by side."""
-        return [claim.value for claim in self.claims if claim not in self.overruled]
+        return [claim.value for claim in self._held]
 
     @property
     def claims(self) -> tuple[Claim, ...]:
-        """The claims that hold, and those that were overruled."""
-        winner = (self.winner,) if self.winner else ()
-        return (*winner, *self.beside, *self.overruled)
+        """The claims that hold, those that support them, and those that were overruled."""
+        return (*self._held, *self.supporting, *self.overruled)
+
+    @property
+    def _held(self) -> tuple[Claim, ...]:
+        return (self.winner, *self.beside) if self.winner else self.beside
 
     def __bool__(self) -> bool:
         """Whether anything holds."""
@@ -85,19 +135,32 @@ class Answer:
     def __str__(self) -> str:
         """Return the answer for people."""
         lines = [f"{self.subject} {self.predicate}"]
-        lines += [f"  holds: {claim}" for claim in self.claims if claim not in self.overruled]
+        lines += [f"  holds: {claim}" for claim in self._held]
+        lines += [f"  supports: {claim}" for claim in self.supporting]
         lines += [f"  overruled: {claim}" for claim in self.overruled]
-        return "\n".join([*lines, f"  {self.why}"])
+        return "\n".join([*lines, *(f"  {line}" for line in (self.why, *self._remarks()))])
+
+    def _remarks(self) -> Iterator[str]:
+        if self.decision:
+            yield str(self.decision)
+        if self.tie:
+            yield "a tie: another value has as much support"
+        if self.spread:
+            yield f"the middle half: {self.spread.lower_quartile} to {self.spread.upper_quartile}"
+        if self.confidence is not None and self.confidence_kind in {"share", "probability"}:
+            yield f"confidence: a {self.confidence_kind} of {self.confidence:.0%}"
 
 
 @dataclass(frozen=True, slots=True)
 class Position:
-    """A value on which not all agree, and who holds it."""
+    """A value, and who holds it."""
 
     value: Value
     share: float
     """The part of all authors that hold it, by their weight."""
     claims: tuple[Claim, ...]
+    variants: tuple[Value, ...] = ()
+    """Other spellings and near numbers that count as this value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +172,9 @@ class Conflict:
     score: float
     """From 0, all state the same, to 1."""
     positions: tuple[Position, ...]
+    kind: str = ""
+    """`spelling`, `near_numbers` or `substance`. Empty from a node of an earlier release."""
+    decision: Decision | None = None
 
     def __str__(self) -> str:
         """Return the values with their shares."""
@@ -186,6 +252,7 @@ class Reader:
         why_not = excluded or {"reason": "counts", "explanation": ""}
         agents = tuple(claim["authors"])
         source = self._sources.get(claim.get("source_hash", ""), {})
+        record = claim.get("reliability")
         return Claim(
             id=claim["id"],
             subject=about["subject"],
@@ -200,6 +267,7 @@ class Reader:
             similarity=claim.get("similarity"),
             state=why_not["reason"],
             why_not=why_not["explanation"],
+            record=(record["right"], record["of"]) if record else None,
         )
 
     def answer(self, answer: Mapping[str, Any]) -> Answer:
@@ -208,14 +276,30 @@ class Reader:
             raise ValueError(
                 "this lens decides nothing: `history` and `contested` show what is said"
             )
-        winner = answer["winner"]
+        winner, beside, others = answer["winner"], answer["beside"], answer["runners_up"]
+        held = [winner, *beside] if winner else beside
+        read = {claim["id"]: self.claim(answer, claim) for claim in [*held, *others]}
+        rows = defaultdict[int | None, list[Claim]](list)
+        for claim in [*held, *others]:
+            rows[claim.get("value_row")].append(read[claim["id"]])
+        spread = answer.get("spread")
         return Answer(
             subject=answer["subject"],
             predicate=answer["predicate"],
             why=answer["explanation"],
-            winner=self.claim(answer, winner) if winner else None,
-            beside=tuple(self.claim(answer, claim) for claim in answer["beside"]),
-            overruled=tuple(self.claim(answer, claim) for claim in answer["runners_up"]),
+            winner=read[winner["id"]] if winner else None,
+            beside=tuple(read[claim["id"]] for claim in beside),
+            overruled=tuple(read[claim["id"]] for claim in others if not _supports(claim, held)),
+            supporting=tuple(read[claim["id"]] for claim in others if _supports(claim, held)),
+            positions=tuple(
+                _position(value, rows[row]) for row, value in enumerate(answer.get("values", ()))
+            ),
+            confidence=answer.get("confidence"),
+            confidence_kind=answer.get("confidence_kind") or "",
+            tie=bool(answer.get("tie")),
+            conflict_kind=answer.get("conflict_kind", ""),
+            decision=self._decision(answer),
+            spread=Spread(*(spread[one.name] for one in fields(Spread))) if spread else None,
         )
 
     def history(self, answer: Mapping[str, Any]) -> list[Claim]:
@@ -226,16 +310,28 @@ class Reader:
 
     def conflict(self, answer: Mapping[str, Any]) -> Conflict:
         """Read on what agents disagree."""
-        positions = (
-            Position(
-                value=from_object(one["object"]),
-                share=one["share"] or 0.0,
-                claims=tuple(self.claim(answer, claim) for claim in one["claims"]),
-            )
-            for one in answer["conflict"]["values"]
+        conflict = answer["conflict"]
+        return Conflict(
+            subject=answer["subject"],
+            predicate=answer["predicate"],
+            score=conflict["score"] or 0.0,
+            positions=tuple(
+                _position(one, [self.claim(answer, claim) for claim in one["claims"]])
+                for one in conflict["values"]
+            ),
+            kind=conflict.get("kind", ""),
+            decision=self._decision(answer),
         )
-        score = answer["conflict"]["score"] or 0.0
-        return Conflict(answer["subject"], answer["predicate"], score, tuple(positions))
+
+    def _decision(self, answer: Mapping[str, Any]) -> Decision | None:
+        if not (decision := answer.get("decision")):
+            return None
+        return Decision(
+            reason=decision.get("reason") or "",
+            curators=tuple(map(self._name, decision["curators"])),
+            is_gold=decision["kind"] == "gold_standard",
+            challenged=decision["challenged"],
+        )
 
     def _name(self, agent: str) -> str:
         """Return the name of an agent, with the key of a stranger, who may take any name."""
@@ -244,3 +340,19 @@ class Reader:
         short = f"{agent[:_SHORT_ID]}…"
         own = self._agents.get(agent)
         return f"{own} ({short})" if own else short
+
+
+def _supports(claim: Mapping[str, Any], held: list[Any]) -> bool:
+    """Whether a claim agrees with one that holds. To a node that does not say, equal values do."""
+    if stance := claim.get("stance"):
+        return bool(stance == "supporting")
+    return any(one["object"] == claim["object"] for one in held)
+
+
+def _position(value: Mapping[str, Any], claims: list[Claim]) -> Position:
+    return Position(
+        value=from_object(value["object"]),
+        share=value.get("share") or 0.0,
+        claims=tuple(claims),
+        variants=tuple(map(from_object, value.get("variants", ()))),
+    )

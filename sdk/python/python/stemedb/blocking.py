@@ -92,9 +92,10 @@ class Memory:
     def ask(
         self, subject: str, predicate: str, *, as_of: Time | None = None, **terms: Any
     ) -> Answer:
-        """Ask what holds: who says so, why it counts, and what it overruled.
+        """Ask what holds: who supports it, why it counts, and what it overruled.
 
-        `as_of` asks about an earlier time. `terms` are others of `GET /v1/query`, such as `lens`.
+        `as_of` asks about an earlier time. `terms` are others of `GET /v1/query`, such as `lens`,
+        `compare="exact"` and `tolerance="0.5%"`.
         """
         return finish(self.behind.ask(subject, predicate, as_of=as_of, **terms))
 
@@ -121,9 +122,12 @@ class Memory:
         """Return all that was ever said, the latest first, and why it counts no more."""
         return finish(self.behind.history(subject, predicate, **terms))
 
-    def contested(self, prefix: str = "", *, limit: int = 20) -> Answers[Conflict]:
-        """Return the questions on which agents disagree, the most contested first."""
-        return finish(self.behind.contested(prefix, limit=limit))
+    def contested(self, prefix: str = "", *, limit: int = 20, **terms: Any) -> Answers[Conflict]:
+        """Return the open questions on which agents disagree, conflicts of substance first.
+
+        `terms` are others of `GET /v1/skeptic`, such as `kind="spelling"` and `tolerance`.
+        """
+        return finish(self.behind.contested(prefix, limit=limit, **terms))
 
     def forget(
         self,

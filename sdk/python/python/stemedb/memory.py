@@ -31,6 +31,7 @@ _PAGE = 1000
 _SEARCH_PAGE = 100
 _WORDS_BYTES_MAX = 1024
 _TAKEN_BACK = ("retracted", "quarantined")
+_KIND_RANKS = {"substance": 0, "near_numbers": 1, "spelling": 2}
 _FEED_TRIES_MAX = 8
 _TOLD_MAX = 50_000
 """A feed remembers so many claims: after a fail-over the next node tells the last ones again."""
@@ -128,9 +129,10 @@ class AsyncMemory:
         as_of: Time | None = None,
         **terms: Any,
     ) -> Answer:
-        """Ask what holds: who says so, why it counts, and what it overruled.
+        """Ask what holds: who supports it, why it counts, and what it overruled.
 
-        `as_of` asks about an earlier time. `terms` are others of `GET /v1/query`, such as `lens`.
+        `as_of` asks about an earlier time. `terms` are others of `GET /v1/query`, such as `lens`,
+        `compare="exact"` and `tolerance="0.5%"`.
         """
         found = await self.about(subject, predicate=predicate, as_of=as_of, **terms)
         return found[0] if found else Answer(subject, predicate)
@@ -186,12 +188,22 @@ class AsyncMemory:
         pages = self._pages("/v1/query", **terms)
         return Answers([claim async for reader, one in pages for claim in reader.history(one)])
 
-    async def contested(self, prefix: str = "", *, limit: int = 20) -> Answers[Conflict]:
-        """Return the questions on which agents disagree, the most contested first."""
-        terms = {"verdict": "contested"} | ({"prefix": prefix} if prefix else {})
+    async def contested(
+        self, prefix: str = "", *, limit: int = 20, **terms: Any
+    ) -> Answers[Conflict]:
+        """Return the open questions on which agents disagree, conflicts of substance first.
+
+        `terms` are others of `GET /v1/skeptic`, such as `kind="spelling"` and `tolerance`.
+        """
+        terms |= {"prefix": prefix} if prefix else {}
+        # Values that differ in less than substance may count as one, and are not contested.
+        if terms.get("kind", "substance") == "substance":
+            terms["verdict"] = "contested"
         conflicts: list[Conflict] = []
         async for reader, answer in self._pages("/v1/skeptic", **terms):
-            conflicts.append(reader.conflict(answer))
+            conflict = reader.conflict(answer)
+            if not conflict.decision or conflict.decision.challenged:
+                conflicts.append(conflict)
             if len(conflicts) >= _PAGE + limit:
                 conflicts = _hottest(conflicts, limit)
         return Answers(_hottest(conflicts, limit))
@@ -370,7 +382,7 @@ class _LoopState:
 
 
 def _hottest(conflicts: list[Conflict], limit: int) -> list[Conflict]:
-    return sorted(conflicts, key=lambda one: one.score, reverse=True)[:limit]
+    return sorted(conflicts, key=lambda one: (_KIND_RANKS.get(one.kind, 0), -one.score))[:limit]
 
 
 def _stamp(received_at: str) -> tuple[int, ...]:

@@ -1,0 +1,93 @@
+//! What a lens decided, as a table with a row for each value.
+
+use super::decided::{ClaimPlace, DecidedReply, ValueLine};
+use super::shape::{ClaimReply, ObjectReply};
+use super::show::{ShowOptions, alignment, show_column, tier};
+use crate::text::{fraction, grouped, millionths, percent};
+use comfy_table::{Attribute, Cell, CellAlignment, Color};
+use std::io;
+
+/// The most sources that a row names.
+const NAMED_MAX: usize = 5;
+/// The most variants of a value that a row shows.
+const VARIANTS_MAX: usize = 4;
+
+impl ShowOptions<'_, '_> {
+    /// The table, why the winner won, and how sure that is.
+    pub(super) fn decided(&mut self, decided: &DecidedReply) -> io::Result<()> {
+        match self.is_by_value {
+            true => self.value_table(&decided.lines())?,
+            false => self.claims(decided.placed().map(|(claim, place)| (claim, Some(place))))?,
+        }
+        self.sentence(&decided.explanation)?;
+        let remarks = self.remarks(decided);
+        remarks.iter().try_for_each(|line| self.console.line(line))
+    }
+
+    /// What is said of an answer besides why it won, a sentence each.
+    pub(super) fn remarks(&self, decided: &DecidedReply) -> Vec<String> {
+        let certainty = decided.certainty.sentences(|agent| self.agent(agent));
+        decided.tally().into_iter().chain(certainty).collect()
+    }
+
+    /// Tier, time and id are those of the strongest claim of a value.
+    fn value_table(&mut self, lines: &[ValueLine<'_>]) -> io::Result<()> {
+        let header = [
+            "", "Value", "Share", "Weight", "Who", "Tier", "When", "Claim",
+        ];
+        let mut table = self.console.table(&header);
+        for line in lines {
+            let best = line.claims.first().copied();
+            let figure = |figure: Option<f64>, print: fn(u64) -> String| {
+                let text = figure.map(millionths).map_or_else(String::new, print);
+                Cell::new(text).set_alignment(CellAlignment::Right)
+            };
+            let cells = [
+                Cell::new(line.place.mark()),
+                Cell::new(self.with_variants(line.object, line.variants))
+                    .set_alignment(alignment(line.object)),
+                figure(line.share, percent),
+                figure(line.weight, fraction),
+                Cell::new(self.sources_of(&line.claims, line.sources)),
+                Cell::new(best.map_or_else(String::new, tier)),
+                Cell::new(best.map_or_else(String::new, |claim| self.when(claim))),
+                Cell::new(best.map_or_else(String::new, |claim| self.id(&claim.id))),
+            ];
+            let strong = |cell: Cell| cell.add_attribute(Attribute::Bold).fg(Color::Green);
+            let holds = line.place != ClaimPlace::Opposing;
+            table.add_row(cells.map(|cell| if holds { strong(cell) } else { cell }));
+        }
+        let has_shares = lines.iter().any(|line| line.share.is_some());
+        let has_weights = lines.iter().any(|line| line.weight.is_some());
+        show_column(&mut table, "Share", has_shares);
+        show_column(&mut table, "Weight", has_weights && !has_shares);
+        self.console.line(table.trim_fmt())
+    }
+
+    /// A value, and below it the other spellings and near numbers that count as it.
+    pub(super) fn with_variants(&self, object: &ObjectReply, variants: &[ObjectReply]) -> String {
+        let shown = variants.iter().take(VARIANTS_MAX);
+        let shown = shown.map(|variant| format!("also {}", self.value(variant)));
+        let lines = std::iter::once(self.value(object))
+            .chain(shown)
+            .chain(more(variants.len().saturating_sub(VARIANTS_MAX)));
+        lines.collect::<Vec<_>>().join("\n")
+    }
+
+    /// The first who state a value, each with its record where that was learned, and how many more
+    /// of `sources` do.
+    pub(super) fn sources_of(&self, claims: &[&ClaimReply], sources: usize) -> String {
+        let name = |claim: &&ClaimReply| match claim.record() {
+            Some(record) => format!("{} (right in {record})", self.who(claim)),
+            None => self.who(claim),
+        };
+        let names: Vec<_> = claims.iter().take(NAMED_MAX).map(name).collect();
+        let unnamed = sources.max(claims.len()) - names.len();
+        let names = [names.join(", ")].into_iter().chain(more(unnamed));
+        names.collect::<Vec<_>>().join(" ").trim_start().to_owned()
+    }
+}
+
+fn more(count: usize) -> Option<String> {
+    (count > 0).then(|| format!("and {} more", grouped(count as u64)))
+}
