@@ -102,6 +102,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
             claims: claims.to_vec(),
             resolution,
             retraction_reasons: BTreeMap::new(),
+            winning_source: None,
             printed: PrintedAnswer::default(),
         })
     };
@@ -112,6 +113,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
             .collect(),
         next: None,
         as_of,
+        lenses: context.standing.lenses,
         placement_epoch: 1,
         copies_consulted: 2,
         freshness_ms: Some(7),

@@ -5,7 +5,8 @@ use super::console::CommandConsole;
 use super::failure::CommandFailure;
 use super::signing::{refused, sole_author};
 use super::write::{SigningOptions, send};
-use model::lens::Cardinality;
+use model::comparison::{Tolerance, ValueComparison};
+use model::lens::{Cardinality, Lens, PredicatePolicy};
 use model::record::{Brief, ObjectType, OpaqueKind as _, Predicate, PredicateDefinition};
 use model::{InputRefusal, RecordBody, RecordKind};
 use node::text_input::composed;
@@ -42,6 +43,18 @@ pub struct SetPredicate {
     /// The unit of its values, like mg
     #[arg(long)]
     pub unit: Option<String>,
+    /// The lens of queries that name none, like recency; `default` for that of the cluster
+    #[arg(long, value_parser = lens)]
+    pub lens: Option<String>,
+    /// Whether spellings of a value agree (natural, the default) or stay apart (exact)
+    #[arg(long, value_parser = ["natural", "exact"], conflicts_with = "tolerance")]
+    pub compare: Option<String>,
+    /// How far numbers may differ and still agree, like 2 or 0.5%; `none` for not at all
+    #[arg(long, value_parser = tolerance)]
+    pub tolerance: Option<String>,
+    /// Whether the answer is the weighted median of the numbers, or the best supported value
+    #[arg(long, value_parser = ["median", "none"])]
+    pub aggregate: Option<String>,
     /// The signing key and the time.
     #[command(flatten)]
     pub signing: SigningOptions,
@@ -108,12 +121,45 @@ impl SetPredicate {
                 description: Brief::new(or_known(&self.description, "description"))?,
                 object_type: ObjectType::ALL.into_iter().find(is_type),
                 unit: Brief::new(or_known(&self.unit, "unit"))?,
+                policy: self.policy(&known),
             })
         };
         let definition = definition().map_err(|refusal: InputRefusal| refused(&refusal))?;
         let body = RecordBody::Opaque(Box::new(definition.into_opaque()));
         send(client, RecordKind::Predicate, body, &key, json, console)
     }
+
+    /// The policy that was given, with the rest as it is `known`.
+    fn policy<'k>(&'k self, known: &dyn Fn(&str) -> Option<&'k str>) -> PredicatePolicy {
+        let word = |given: &'k Option<String>, field| given.as_deref().or_else(|| known(field));
+        // Of exact comparison and a tolerance, the one that is given replaces the other.
+        let exact = self
+            .tolerance
+            .as_deref()
+            .and_then(Tolerance::from_word)
+            .is_none()
+            && word(&self.compare, "compare") == Some("exact");
+        let tolerance = word(&self.tolerance, "tolerance").and_then(Tolerance::from_word);
+        PredicatePolicy {
+            lens: word(&self.lens, "lens").and_then(Lens::from_word),
+            comparison: ValueComparison {
+                exact,
+                tolerance: tolerance.filter(|_| !exact),
+            },
+            takes_median: word(&self.aggregate, "aggregate") == Some("median"),
+        }
+    }
+}
+
+fn lens(word: &str) -> Result<String, &'static str> {
+    let picks_winner = Lens::from_word(word).is_some_and(|lens| lens.rule.picks_winner());
+    let taken = (picks_winner || word == "default").then(|| word.to_owned());
+    taken.ok_or("expected a lens that picks a winner, like recency or consensus, or `default`")
+}
+
+fn tolerance(word: &str) -> Result<String, &'static str> {
+    let taken = (Tolerance::from_word(word).is_some() || word == "none").then(|| word.to_owned());
+    taken.ok_or("expected a positive number, a percentage like 0.5%, or `none`")
 }
 
 fn list(
@@ -130,7 +176,14 @@ fn list(
     if predicates.is_empty() {
         return Ok(console.line("No curator has defined a predicate yet.")?);
     }
-    let mut table = console.table(&["Predicate", "Values", "Type", "Unit", "Meaning"]);
+    let mut table = console.table(&[
+        "Predicate",
+        "Values",
+        "Type",
+        "Unit",
+        "Meaning",
+        "Resolved by",
+    ]);
     for predicate in predicates {
         let text = |name: &str| {
             predicate
@@ -139,7 +192,11 @@ fn list(
                 .unwrap_or_default()
         };
         let cells = ["predicate", "cardinality", "type", "unit", "description"];
-        table.add_row(cells.map(text));
+        let given = ["lens", "compare", "tolerance", "aggregate"].into_iter();
+        let given = given.filter(|name| !text(name).is_empty());
+        let policy: Vec<_> = given.map(|name| format!("{name} {}", text(name))).collect();
+        let policy = policy.join(", ");
+        table.add_row(cells.map(text).into_iter().chain([policy.as_str()]));
     }
     Ok(console.line(table.trim_fmt())?)
 }

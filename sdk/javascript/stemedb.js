@@ -420,6 +420,10 @@ const KINDS = {
     "description?": BRIEF,
     "type?": TYPE,
     "unit?": BRIEF,
+    "lens?": BRIEF,
+    "compare?": word("exact"),
+    "tolerance?": BRIEF,
+    "aggregate?": word("median"),
   },
 };
 /** @type {Record<string, Check>} */

@@ -1,13 +1,14 @@
 //! Claims as readers see them, with the numbers behind the decision.
 
-use super::explain;
 use super::shape::{
     Claim, ClaimObject, Conflict, Constraint, Decimal, Excluded, Position, Tier, Votes,
 };
+use super::{explain, values};
 use crate::database::{AnswerDetail, ClaimView, ClaimWindow, ResolvedQuestion};
-use model::lens::{self, ClaimAppraisal, Rule, VotePoll, clamped};
+use model::comparison::ConflictKind;
+use model::lens::{self, ClaimAppraisal, Rule, ValueSummary, VotePoll, WinnerSupport, clamped};
 use model::{AgentId, RecordId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The claims of one question, as a resolution numbers them.
 #[derive(Clone, Copy)]
@@ -15,7 +16,9 @@ pub(super) struct NumberedClaims<'a> {
     views: &'a [ClaimView],
     appraisals: &'a [ClaimAppraisal],
     retraction_reasons: &'a BTreeMap<RecordId, String>,
-    rule: Rule,
+    summary: Option<&'a ValueSummary>,
+    pub(super) winning_source: Option<&'a str>,
+    pub(super) rule: Rule,
     /// Of claims that did not win.
     detail: AnswerDetail,
     /// Of long lists.
@@ -23,12 +26,14 @@ pub(super) struct NumberedClaims<'a> {
 }
 
 impl<'a> NumberedClaims<'a> {
-    pub(super) fn of(answer: &'a ResolvedQuestion, rule: Rule, detail: AnswerDetail) -> Self {
+    pub(super) fn of(answer: &'a ResolvedQuestion, detail: AnswerDetail) -> Self {
         Self {
             views: &answer.claims,
             appraisals: &answer.resolution.appraisals,
             retraction_reasons: &answer.retraction_reasons,
-            rule,
+            summary: answer.resolution.summary.as_ref(),
+            winning_source: answer.winning_source.as_deref(),
+            rule: answer.resolution.lens.rule,
             detail,
             window: ClaimWindow::ALL,
         }
@@ -42,6 +47,27 @@ impl<'a> NumberedClaims<'a> {
     /// What the claim says, and what it counts for.
     pub(super) fn get(&self, number: usize) -> Option<(&'a ClaimView, &'a ClaimAppraisal)> {
         self.views.get(number).zip(self.appraisals.get(number))
+    }
+
+    pub(super) fn with_id(&self, id: &RecordId) -> Option<&'a ClaimView> {
+        self.views.iter().find(|view| view.id == *id)
+    }
+
+    pub(super) fn summary(&self) -> Option<&'a ValueSummary> {
+        self.summary
+    }
+
+    pub(super) fn support(&self) -> Option<&'a WinnerSupport> {
+        self.summary?.support.as_ref()
+    }
+
+    pub(super) fn conflict_kind(&self) -> Option<&'static str> {
+        self.summary?.kind.map(ConflictKind::as_str)
+    }
+
+    /// The most entries of a list.
+    pub(super) fn listed_max(&self) -> usize {
+        self.window.max
     }
 
     pub(super) fn listed(&self, numbers: &[usize]) -> Vec<Claim> {
@@ -80,8 +106,17 @@ impl<'a> NumberedClaims<'a> {
     }
 
     fn ranked(&self, ranked: &lens::RankedClaim) -> Option<Claim> {
+        let support = self.support();
+        let stance = |support| match values::stands(support, ranked.claim) {
+            true => "supporting",
+            false => "opposing",
+        };
+        let record = support.and_then(|support| *support.records.get(ranked.claim)?);
         Some(Claim {
             weight: self.weight(ranked),
+            value_row: support.and_then(|support| *support.row_of.get(ranked.claim)?),
+            stance: support.map(stance),
+            reliability: record.map(Into::into),
             ..self.claim(ranked.claim)?
         })
     }
@@ -120,6 +155,7 @@ impl<'a> NumberedClaims<'a> {
     pub(super) fn conflict(&self, conflict: &lens::LensConflict) -> Conflict {
         Conflict {
             verdict: conflict.verdict.as_str(),
+            kind: None,
             score: conflict.score.map(Decimal::of_millionths),
             explanation: explain::conflict(conflict),
             values: conflict
@@ -134,11 +170,22 @@ impl<'a> NumberedClaims<'a> {
         let (first, _) = self.get(*position.claims.first()?)?;
         Some(Position {
             object: object(&first.assertion.object),
+            variants: self.variants(&position.claims),
             share: position.share.map(Decimal::of_millionths),
             weight: Decimal::of_millionths(position.weight),
             authors: texts(self.window.of(&position.authors)),
             claims: self.listed(&position.claims),
         })
+    }
+
+    /// The spellings of these claims other than that of the first, each once.
+    fn variants(&self, claims: &[usize]) -> Vec<ClaimObject> {
+        let variant = |claim: usize| *self.summary?.variants.get(claim)?;
+        let mut seen = BTreeSet::new();
+        let distinct = claims.iter().filter(|claim| seen.insert(variant(**claim)));
+        let others = distinct.skip(1).take(self.window.max);
+        let views = others.filter_map(|claim| self.views.get(*claim));
+        views.map(|view| object(&view.assertion.object)).collect()
     }
 
     /// The first claim of a row.
@@ -201,6 +248,9 @@ impl<'a> NumberedClaims<'a> {
             trust: Some(Decimal::of_millionths(appraisal.trust)),
             votes: votes(appraisal.votes),
             weight: None,
+            value_row: None,
+            stance: None,
+            reliability: None,
             lifecycle: Some(assertion.lifecycle.as_str()),
             authors: assertion
                 .authors
@@ -233,7 +283,7 @@ fn votes(poll: VotePoll) -> Option<Votes> {
     })
 }
 
-fn object(object: &model::record::Object) -> ClaimObject {
+pub(super) fn object(object: &model::record::Object) -> ClaimObject {
     match object {
         model::record::Object::Text(text) => ClaimObject::Text(text.to_string()),
         model::record::Object::Number(number) => ClaimObject::Number(Decimal(number.get())),

@@ -73,7 +73,7 @@ fn rules(answer: &ResolvedQuestion) -> Vec<ComparedRule<'_>> {
     else {
         return Vec::new();
     };
-    let claims = NumberedClaims::of(answer, CONSTRAINTS_LENS.rule, AnswerDetail::Full);
+    let claims = NumberedClaims::of(answer, AnswerDetail::Full);
     let rule = |row| {
         let (first, appraisal) = claims.strongest(row)?;
         let subject = answer.question.subject.to_string();
@@ -92,7 +92,7 @@ fn rules(answer: &ResolvedQuestion) -> Vec<ComparedRule<'_>> {
 }
 
 fn unbinding(answer: &ResolvedQuestion) -> Vec<Unbinding> {
-    let claims = NumberedClaims::of(answer, CONSTRAINTS_LENS.rule, AnswerDetail::Full);
+    let claims = NumberedClaims::of(answer, AnswerDetail::Full);
     let subject = &answer.question.subject;
     let predicate = &answer.question.predicate;
     let excluded = answer

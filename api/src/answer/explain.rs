@@ -4,10 +4,11 @@
 
 use super::claims::NumberedClaims;
 use super::shape::Decimal;
+use super::values;
 use model::RecordId;
 use model::lens::{
-    ClaimValue, ConflictVerdict, DecidingReason, ExclusionReason, LensConflict, RankedClaim,
-    RuleValue, WinningClaim, clamped,
+    ClaimValue, ConflictVerdict, DecidingReason, ExclusionReason, LensConflict, RankedClaim, Rule,
+    RuleValue, WinnerSupport, WinningClaim, clamped,
 };
 use model::record::{Lifecycle, Object, SourceClass};
 use std::collections::BTreeMap;
@@ -20,8 +21,11 @@ pub(super) fn decision(decision: Option<&WinningClaim>, claims: NumberedClaims<'
     let Some(decision) = decision else {
         return "Nothing won, because there was no candidate.".into();
     };
+    if let Some(support) = claims.support().filter(|_| claims.rule == Rule::Evidence) {
+        return evidence(decision, support, claims);
+    }
     let winner = &decision.winner;
-    let second = decision.runners_up.first();
+    let second = opponent(decision, claims);
     let weight = |ranked: &RankedClaim| claims.weight(ranked).map_or(0.0, |weight| weight.0);
     let against = |what: &str, rival: Option<&RankedClaim>| match rival {
         Some(rival) => format!("{what} {} against {}", weight(winner), weight(rival)),
@@ -70,16 +74,110 @@ pub(super) fn decision(decision: Option<&WinningClaim>, claims: NumberedClaims<'
             ),
             second,
         ),
+        DecidingReason::Unanimous => "all candidates agree".into(),
+        DecidingReason::MostEvidence => "its sources weigh most".into(),
+        DecidingReason::WeightedMedian => "it is the weighted median".into(),
+        DecidingReason::Decided => "a curator decided so".into(),
+        DecidingReason::TieMoreAuthors => "all else is equal and more authors hold it".into(),
         DecidingReason::TieNewer => "all else is equal and it is newer".into(),
         DecidingReason::TieSmallerId => {
             "all else is equal, its time too, and its id is the smaller".into()
         }
     };
-    let beside = match decision.beside.len() {
+    format!(
+        "{} won because {why}.{}",
+        quoted(winner, claims),
+        beside(decision)
+    )
+}
+
+fn beside(decision: &WinningClaim) -> String {
+    match decision.beside.len() {
         0 => String::new(),
         count => format!(" {count} more stand beside it."),
+    }
+}
+
+/// Why a value won under `evidence`.
+fn evidence(
+    decision: &WinningClaim,
+    support: &WinnerSupport,
+    claims: NumberedClaims<'_>,
+) -> String {
+    let winner = &decision.winner;
+    let value = quoted(winner, claims);
+    let stating = support.rows.first().map_or(0, |row| row.voices);
+    let named = source(winner, support, claims);
+    let sources = match (stating, support.voices) {
+        (1, 1) => format!("the only source, {named}"),
+        (1, all) => format!("1 of {all} sources, {named}"),
+        (some, all) if some == all => format!("all {all} sources, among them {named}"),
+        (some, all) => format!("{some} of {all} sources, among them {named}"),
     };
-    format!("{} won because {why}.{beside}", quoted(winner, claims))
+    let rival = opponent(decision, claims);
+    let sentence = match (values::decision(claims), support.spread, rival) {
+        (Some(decided), ..) => format!("A curator decided on {value}: {}", decided.reason),
+        (None, Some(spread), _) => format!(
+            "{value} is the weighted median; half of the weight lies from {} to {}",
+            spread.lower_quartile, spread.upper_quartile
+        ),
+        (None, None, Some(rival)) if support.is_tie => {
+            let why = match decision.reason == DecidingReason::TieNewer {
+                true => "it is newer",
+                false => "its id is the smaller",
+            };
+            let rival = quoted(rival, claims);
+            format!("A tie: {value} and {rival} weigh the same. {value} is first only as {why}")
+        }
+        (None, None, Some(rival)) if decision.reason == DecidingReason::HigherTier => format!(
+            "{value} is stated by {sources}. It counts as {}, the best opposing claim as {}",
+            tier(winner, claims),
+            tier(rival, claims)
+        ),
+        (None, None, _) => format!("{value} is stated by {sources}"),
+    };
+    let end = if sentence.ends_with(['.', '!', '?']) {
+        ""
+    } else {
+        "."
+    };
+    format!("{sentence}{end}{}", beside(decision))
+}
+
+/// The source or the author of the winner, with its record if one was learned.
+fn source(winner: &RankedClaim, support: &WinnerSupport, claims: NumberedClaims<'_>) -> String {
+    let author = || {
+        let first = claims
+            .get(winner.claim)?
+            .0
+            .assertion
+            .authors
+            .as_slice()
+            .first()?;
+        Some(format!("agent {:.8}", first.to_string()))
+    };
+    let name = claims
+        .winning_source
+        .map(shortened)
+        .or_else(author)
+        .unwrap_or_default();
+    match support.records.get(winner.claim).copied().flatten() {
+        Some(record) if record.of > 0 => {
+            format!(
+                "{name}, which was right in {} of {}",
+                record.right, record.of
+            )
+        }
+        Some(_) | None => name,
+    }
+}
+
+/// The runner-up that the reason is about: the first that opposes the winner, where that is known.
+fn opponent<'d>(decision: &'d WinningClaim, claims: NumberedClaims<'_>) -> Option<&'d RankedClaim> {
+    let opposes = |other: &&RankedClaim| {
+        (claims.support()).is_none_or(|support| !values::stands(support, other.claim))
+    };
+    decision.runners_up.iter().find(opposes)
 }
 
 /// The best runner-up that says something else than the winner.
@@ -87,6 +185,9 @@ fn other_value<'d>(
     decision: &'d WinningClaim,
     claims: NumberedClaims<'_>,
 ) -> Option<&'d RankedClaim> {
+    if claims.support().is_some() {
+        return opponent(decision, claims);
+    }
     let value = |ranked: &RankedClaim| {
         claims
             .get(ranked.claim)
@@ -257,9 +358,13 @@ fn quoted(ranked: &RankedClaim, claims: NumberedClaims<'_>) -> String {
         Some(Object::Boolean(boolean)) => return boolean.to_string(),
         None => return "It".into(),
     };
+    format!("“{}”", shortened(&text))
+}
+
+fn shortened(text: &str) -> String {
     let short: String = text.chars().take(QUOTED_CHARS_MAX).collect();
     let dots = if short.len() < text.len() { "…" } else { "" };
-    format!("“{short}{dots}”")
+    format!("{short}{dots}")
 }
 
 /// A time as people write it; its milliseconds where the calendar ends.

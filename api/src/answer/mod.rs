@@ -6,16 +6,18 @@ mod claims;
 mod constraints;
 mod explain;
 pub(crate) mod shape;
+mod values;
 
 use crate::database::{self, AnswerDetail, AnswerPage, ClaimWindow, QueryPlan};
 use crate::query::{QueryCursor, QueryDigest};
 use claims::NumberedClaims;
 pub(crate) use constraints::render as render_constraints;
 use model::Question;
-use model::lens::{LENS_VERSION, Lens, LensConflict, LensOutcome, Rule, TierAnswer, WinningClaim};
+use model::lens::{Lens, LensConflict, LensOutcome, LensVersion, TierAnswer, WinningClaim};
 use serde_json::value::{RawValue, to_raw_value};
 use shape::{
-    Answer, Candidates, Contested, Decided, Decimal, Layered, Meta, QueryAnswer, QueryResult, Ruled,
+    Answer, Candidates, Conflict, Contested, Decided, Decimal, Excluded, Layered, Meta,
+    QueryAnswer, QueryResult, Ruled,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,9 +55,26 @@ pub(crate) fn render(
         meta: Meta {
             cursor,
             more_claims,
-            ..meta(plan.lens, page)
+            ..meta(lens_of(plan, &page), page)
         },
     }
+}
+
+/// The lens of a page: the one that was named, else that of its only answer, else the default.
+pub(crate) fn lens_of(plan: &QueryPlan, page: &AnswerPage) -> Lens {
+    let own = || match (page.answers.as_slice(), &page.relayed) {
+        ([alone], _) => Some(alone.resolution.lens),
+        (_, relayed) => named_in(relayed.as_ref()?.text.get()),
+    };
+    plan.lens.or_else(own).unwrap_or(page.lenses.default_lens)
+}
+
+/// The lens that a printed answer names. Only subject and predicate stand before it, and in those
+/// each quotation mark has a backslash.
+fn named_in(answer: &str) -> Option<Lens> {
+    let (head, _) = answer.split_once(",\"winner\":")?;
+    let (_, word) = head.split_once(",\"lens\":\"")?;
+    Lens::from_word(word.strip_suffix('"')?)
 }
 
 /// An answer as JSON, and the part of its lists that it shows: one claim of each at least.
@@ -64,30 +83,28 @@ fn fitted(
     plan: &QueryPlan,
     bytes_max: usize,
 ) -> (Arc<RawValue>, ClaimWindow) {
-    let rule = plan.lens.rule;
     let detail = plan.detail;
     let mut window = question.shown(plan.claims);
     let mut text = match plan.claims {
-        ClaimWindow::ALL => question.text(rule, detail),
+        ClaimWindow::ALL => question.text(detail),
         // Such a part is asked for once.
-        _ => print(&answer(question, rule, detail, window)),
+        _ => print(&answer(question, detail, window)),
     };
     while text.get().len() > bytes_max && window.max > 1 {
         let left = question.claims.len().saturating_sub(window.from);
         let parts = text.get().len().div_ceil(bytes_max);
         window.max = (window.max.min(left) / parts).max(1);
-        text = print(&answer(question, rule, detail, window));
+        text = print(&answer(question, detail, window));
     }
     (text, window)
 }
 
 impl database::ResolvedQuestion {
-    /// The answer as clients are told it, JSON. `rule` is the one that made it. Cost: next to
-    /// nothing after the first time.
-    pub fn text(&self, rule: Rule, detail: AnswerDetail) -> Arc<RawValue> {
+    /// The answer as clients are told it, JSON. Cost: next to nothing after the first time.
+    pub fn text(&self, detail: AnswerDetail) -> Arc<RawValue> {
         self.printed
             .with(detail)
-            .get_or_make(|| print(&answer(self, rule, detail, self.shown(ClaimWindow::ALL))))
+            .get_or_make(|| print(&answer(self, detail, self.shown(ClaimWindow::ALL))))
     }
 
     /// Which part of its lists an answer shows to somebody who asks for this one.
@@ -112,9 +129,18 @@ fn print(answer: &Answer) -> Arc<RawValue> {
 
 /// How a page came about.
 fn meta(lens: Lens, page: AnswerPage) -> Meta {
+    let is_summed_up = page
+        .answers
+        .iter()
+        .any(|one| one.resolution.summary.is_some());
+    let version = if is_summed_up {
+        LensVersion::NEWEST
+    } else {
+        page.lenses.version
+    };
     Meta {
         lens: lens.as_str(),
-        lens_version: LENS_VERSION,
+        lens_version: version.number(),
         as_of: page.as_of.to_string(),
         placement_epoch: page.placement_epoch,
         copies_consulted: page.copies_consulted,
@@ -190,11 +216,10 @@ fn more(answer: &database::ResolvedQuestion, window: ClaimWindow) -> Option<shap
 
 fn answer(
     answer: &database::ResolvedQuestion,
-    rule: Rule,
     detail: AnswerDetail,
     window: ClaimWindow,
 ) -> Answer {
-    let claims = NumberedClaims::of(answer, rule, detail).within(window);
+    let claims = NumberedClaims::of(answer, detail).within(window);
     let subject = answer.question.subject.to_string();
     let predicate = answer.question.predicate.to_string();
     let excluded = window
@@ -209,31 +234,20 @@ fn answer(
             candidates: claims.listed(all),
             excluded,
         }),
-        LensOutcome::Decision(decision) => Answer::Decision(Decided {
-            subject,
-            predicate,
-            winner: decision
-                .as_ref()
-                .and_then(|decision| claims.winner(decision)),
-            confidence: decision
-                .as_ref()
-                .map(|decision| Decimal::of_millionths(decision.confidence)),
-            reason: decision.as_ref().map(|decision| decision.reason.as_str()),
-            explanation: explain::decision(decision.as_ref(), claims),
-            beside: decision
-                .iter()
-                .flat_map(|decision| claims.beside(decision))
-                .collect(),
-            runners_up: decision
-                .iter()
-                .flat_map(|decision| claims.runners_up(decision))
-                .collect(),
+        LensOutcome::Decision(decision) => Answer::Decision(Box::new(decided(
+            answer,
+            decision.as_ref(),
+            claims,
             excluded,
-        }),
+        ))),
         LensOutcome::Conflict(conflict) => Answer::Conflict(Contested {
             subject,
             predicate,
-            conflict: claims.conflict(conflict),
+            conflict: Conflict {
+                kind: claims.conflict_kind(),
+                ..claims.conflict(conflict)
+            },
+            decision: values::decision(claims),
             excluded,
         }),
         LensOutcome::Layers(layers) => Answer::Layers(Layered {
@@ -262,5 +276,36 @@ fn answer(
                 excluded,
             })
         }
+    }
+}
+
+fn decided(
+    answer: &database::ResolvedQuestion,
+    decision: Option<&WinningClaim>,
+    claims: NumberedClaims<'_>,
+    excluded: Vec<Excluded>,
+) -> Decided {
+    let resolution = &answer.resolution;
+    let beside = decision.map_or_else(Vec::new, |decision| claims.beside(decision));
+    let runners_up = decision.map_or_else(Vec::new, |decision| claims.runners_up(decision));
+    let rows = beside
+        .iter()
+        .chain(&runners_up)
+        .filter_map(|claim| claim.value_row);
+    Decided {
+        subject: answer.question.subject.to_string(),
+        predicate: answer.question.predicate.to_string(),
+        lens: resolution
+            .summary
+            .as_ref()
+            .map(|_| resolution.lens.as_str()),
+        winner: decision.and_then(|decision| claims.winner(decision)),
+        confidence: decision.map(|decision| Decimal::of_millionths(decision.confidence)),
+        reason: decision.map(|decision| decision.reason.as_str()),
+        explanation: explain::decision(decision, claims),
+        support: values::support(decision, rows.max().unwrap_or(0), claims),
+        beside,
+        runners_up,
+        excluded,
     }
 }

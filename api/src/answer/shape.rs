@@ -1,5 +1,6 @@
 //! The shapes of answers, as they are printed and as the OpenAPI document describes them.
 
+use super::values::{AnswerSupport, ShownDecision, ShownReliability};
 use crate::routes::source_names::NamedSource;
 use axum::body::Bytes;
 use serde::{Serialize, Serializer};
@@ -116,8 +117,8 @@ impl QueryResult {
 /// How a node came by an answer.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Meta {
-    /// The lens.
-    #[schema(value_type = String, examples("authority"))]
+    /// The lens that was named. Without one: that of a single answer, else the cluster's default.
+    #[schema(value_type = String, examples("evidence"))]
     pub(crate) lens: &'static str,
     /// The version of the lens rules.
     pub(crate) lens_version: u32,
@@ -215,9 +216,9 @@ pub(crate) struct Unanswered {
 pub(crate) enum Answer {
     /// Of `none`.
     Candidates(Candidates),
-    /// Of `recency`, `confidence`, `consensus`, `vote_aware_consensus`, `authority`,
+    /// Of `evidence`, `recency`, `confidence`, `consensus`, `vote_aware_consensus`, `authority`,
     /// `trust_aware_authority`.
-    Decision(Decided),
+    Decision(Box<Decided>),
     /// Of `skeptic`.
     Conflict(Contested),
     /// Of `layered`.
@@ -246,6 +247,10 @@ pub(crate) struct Decided {
     pub(crate) subject: String,
     /// Which property.
     pub(crate) predicate: String,
+    /// The lens that resolved it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("evidence"))]
+    pub(crate) lens: Option<&'static str>,
     /// The winner; null if there was no candidate.
     pub(crate) winner: Option<Claim>,
     /// How sure the lens is of it, 0 to 1; null without a winner.
@@ -256,11 +261,14 @@ pub(crate) struct Decided {
     pub(crate) reason: Option<&'static str>,
     /// The same as a sentence for people.
     pub(crate) explanation: String,
+    /// Who supports it, and who opposes it.
+    #[serde(flatten)]
+    pub(crate) support: AnswerSupport,
     /// Other values that stand beside the winner's and do not contradict it, each by its best
     /// claim: those that the same authors state at the same moment, and where the predicate has
-    /// many values, every other one.
+    /// many values, every other one. Under `evidence`, only those with enough support.
     pub(crate) beside: Vec<Claim>,
-    /// The other candidates, best first.
+    /// The other candidates, best first: those that support the winner, and those that oppose it.
     pub(crate) runners_up: Vec<Claim>,
     /// The claims that were no candidates.
     pub(crate) excluded: Vec<Excluded>,
@@ -275,6 +283,10 @@ pub(crate) struct Contested {
     pub(crate) predicate: String,
     /// The conflict.
     pub(crate) conflict: Conflict,
+    /// The curators' decision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) decision: Option<ShownDecision>,
     /// The claims that were no candidates.
     pub(crate) excluded: Vec<Excluded>,
 }
@@ -402,6 +414,10 @@ pub(crate) struct Conflict {
     /// `silent`, `unanimous`, `agreed` or `contested`.
     #[schema(value_type = String, examples("contested"))]
     pub(crate) verdict: &'static str,
+    /// How the claims differ: `spelling`, `near_numbers` or `substance`; left out if they do not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("substance"))]
+    pub(crate) kind: Option<&'static str>,
     /// How far authors disagree, from 0 (all state the same) to 1 (each says something else, and
     /// all weigh the same); null without any weight.
     #[schema(value_type = Option<f64>)]
@@ -417,6 +433,10 @@ pub(crate) struct Conflict {
 pub(crate) struct Position {
     /// The value.
     pub(crate) object: ClaimObject,
+    /// Its other spellings, or the numbers within the tolerance.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub(crate) variants: Vec<ClaimObject>,
     /// The part of all authors that state it, by weight, 0 to 1; null without any weight.
     #[schema(value_type = Option<f64>)]
     pub(crate) share: Option<Decimal>,
@@ -512,11 +532,23 @@ pub(crate) struct Claim {
     pub(crate) votes: Option<Votes>,
     /// What the lens compared, where it placed it by a number that stands nowhere else. Of
     /// `consensus` how many authors hold its value; of `vote_aware_consensus` that and the votes on
-    /// the claims by which they do; of `confidence` the confidence after decay; of all others that
-    /// times trust.
+    /// the claims by which they do; of `confidence` the confidence after decay; of `evidence` that
+    /// times reliability; of all others that times trust.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     pub(crate) weight: Option<Decimal>,
+    /// The place of its value in `values`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) value_row: Option<usize>,
+    /// Whether it is `supporting` or `opposing` the winner.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("supporting"))]
+    pub(crate) stance: Option<&'static str>,
+    /// Under `evidence`, what was learned of its most reliable author.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) reliability: Option<ShownReliability>,
     /// Of a search by likeness, how like it is, 0 to 1: of vectors the cosine, of images the share
     /// of equal bits.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -576,6 +608,9 @@ impl Claim {
             confidence,
             effective_tier,
             weight,
+            value_row,
+            stance,
+            reliability,
             similarity,
             authors,
             timestamp,
@@ -592,6 +627,9 @@ impl Claim {
             trust: None,
             votes: None,
             weight,
+            value_row,
+            stance,
+            reliability,
             similarity,
             lifecycle: None,
             authors,

@@ -3,7 +3,7 @@
 use super::ResultDigest;
 use crate::access::SubjectScope;
 use model::lens::Millionths;
-use model::lens::{HalfLife, Lens, LensTerms, Resolution};
+use model::lens::{HalfLife, Lens, LensSettings, LensTerms, RequestedComparison, Resolution, Rule};
 use model::near::SimilarityQuery;
 use model::record::{Assertion, Lifecycle, Predicate, PredicateDefinition, SourceClass, Subject};
 use model::{AgentId, Envelope, Question, RecordId, Stamp, Timestamp};
@@ -88,8 +88,12 @@ pub struct QueryPlan {
     pub selection: QuestionSelection,
     /// Which claims.
     pub filter: ClaimFilter,
-    /// How they are resolved.
-    pub lens: Lens,
+    /// How they are resolved. Without a lens: by the default of each question as of its time.
+    pub lens: Option<Lens>,
+    /// Whether votes are read although no lens is named, since a default may count them.
+    pub reads_votes: bool,
+    /// How values are compared, where that is not left to the predicate.
+    pub comparison: RequestedComparison,
     /// Records accepted later are not seen. Without it: everything accepted so far;
     /// [`AnswerPage::as_of`] says until when.
     pub as_of: Option<Stamp>,
@@ -146,12 +150,27 @@ impl QueryPlan {
         }
     }
 
+    /// The same by the default lens, unless one is named.
+    pub fn by_default(question: Question, lens: Option<Lens>) -> Self {
+        Self {
+            lens,
+            ..Self::about(question, Rule::None.into())
+        }
+    }
+
+    /// The rule of the lens that is named.
+    pub fn rule(&self) -> Option<Rule> {
+        self.lens.map(|lens| lens.rule)
+    }
+
     /// The first question of all, of all claims, as of now.
     pub fn every(lens: Lens) -> Self {
         Self {
             selection: QuestionSelection::default(),
             filter: ClaimFilter::default(),
-            lens,
+            lens: Some(lens),
+            reads_votes: false,
+            comparison: RequestedComparison::default(),
             as_of: None,
             valid_at: ValidAt::default(),
             half_life: HalfLife::Off,
@@ -180,6 +199,7 @@ impl QueryPlan {
                 ValidAt::Moment(moment) => Some(moment),
             },
             half_life: self.half_life,
+            comparison: self.comparison,
             include_inactive: self
                 .filter
                 .lifecycle
@@ -203,6 +223,8 @@ pub struct AnswerPage {
     pub next: Option<Question>,
     /// Up to when accepted records were seen.
     pub as_of: Stamp,
+    /// The rules in force at that time, and the default lens.
+    pub lenses: LensSettings,
     /// The epoch of the placement table; 0 in a cluster of one.
     pub placement_epoch: u64,
     /// How many copies were consulted.
@@ -274,6 +296,8 @@ pub struct ResolvedQuestion {
     pub resolution: Resolution,
     /// What the retractions say that took claims back or set them aside, by their ids.
     pub retraction_reasons: BTreeMap<RecordId, String>,
+    /// The title of the source that the winner rests on.
+    pub winning_source: Option<String>,
     /// The same as clients are told it.
     pub printed: PrintedAnswer,
 }

@@ -22,6 +22,8 @@ pub struct SearchPage {
     pub found: Vec<FoundClaim>,
     /// Whether there are more.
     pub has_more: bool,
+    /// The default lens of the cluster at the time of the search, if a node was asked.
+    pub default_lens: Option<model::lens::Lens>,
 }
 
 /// By what claims are counted.

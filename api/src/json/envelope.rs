@@ -7,8 +7,9 @@
 use super::path::JsonPath;
 use super::reader::JsonReader;
 use model::canonical::number_literal;
+use model::comparison::{Tolerance, ValueComparison};
 use model::id::VisualHash;
-use model::lens::Cardinality;
+use model::lens::{Cardinality, Lens, PredicatePolicy};
 #[cfg(feature = "next")]
 use model::record::Note;
 use model::record::{
@@ -119,6 +120,10 @@ struct EnvelopeFields {
     description: Option<Brief>,
     object_type: Option<ObjectType>,
     unit: Option<Brief>,
+    lens: Option<Lens>,
+    is_exact: Option<()>,
+    tolerance: Option<Tolerance>,
+    takes_median: Option<()>,
     #[cfg(feature = "next")]
     text: Option<Text>,
     /// The refusal of the first key that no kind has. Raised last, so that a kind not taken here is
@@ -204,6 +209,7 @@ impl EnvelopeFields {
                 word(reader, path, ObjectType::from_word, TYPES)
             }),
             "unit" => once(&mut self.unit, path, || brief(reader, path)),
+            "lens" | "compare" | "tolerance" | "aggregate" => self.policy_field(reader, key),
             #[cfg(feature = "next")]
             "text" => once(&mut self.text, path, || Text::new(reader.string(path)?)),
             "weight" => once(&mut self.weight, path, || {
@@ -239,7 +245,7 @@ impl EnvelopeFields {
         use RecordKind::{
             Alias, Assertion, Epoch, GoldStandard, Outcome, Predicate, Retraction, Source, Vote,
         };
-        let fields: [(&str, bool, &[RecordKind]); 33] = [
+        let fields: [(&str, bool, &[RecordKind]); 37] = [
             ("target", self.target.is_some(), &[Vote, Retraction]),
             ("weight", self.weight.is_some(), &[Vote]),
             ("from", self.from.is_some(), &[Alias]),
@@ -285,6 +291,10 @@ impl EnvelopeFields {
             ("description", self.description.is_some(), &[Predicate]),
             ("type", self.object_type.is_some(), &[Predicate]),
             ("unit", self.unit.is_some(), &[Predicate]),
+            ("lens", self.lens.is_some(), &[Predicate]),
+            ("compare", self.is_exact.is_some(), &[Predicate]),
+            ("tolerance", self.tolerance.is_some(), &[Predicate]),
+            ("aggregate", self.takes_median.is_some(), &[Predicate]),
         ];
         #[cfg(feature = "next")]
         let fields = fields
@@ -429,7 +439,58 @@ impl EnvelopeFields {
             description: self.description.map_or_else(|| Brief::new(""), Ok)?,
             object_type: self.object_type,
             unit: self.unit.map_or_else(|| Brief::new(""), Ok)?,
+            policy: PredicatePolicy {
+                lens: self.lens,
+                comparison: ValueComparison {
+                    exact: self.is_exact.is_some(),
+                    tolerance: self.tolerance,
+                },
+                takes_median: self.takes_median.is_some(),
+            },
         })
+    }
+
+    /// Reads a field of a definition that says how lenses resolve the predicate. Each has one
+    /// spelling, since it is signed.
+    fn policy_field(&mut self, reader: &mut JsonReader<'_>, key: &str) -> Result<(), InputRefusal> {
+        let path = JsonPath::Field(key);
+        match key {
+            "lens" => once(&mut self.lens, path, || {
+                let read = |text: &str| Lens::from_word(text).filter(|one| one.rule.picks_winner());
+                word(
+                    reader,
+                    path,
+                    read,
+                    "a lens that picks a winner, such as `recency`",
+                )
+            }),
+            "compare" => once(&mut self.is_exact, path, || {
+                word(
+                    reader,
+                    path,
+                    |text| (text == "exact").then_some(()),
+                    "`exact`",
+                )
+            }),
+            "tolerance" => once(&mut self.tolerance, path, || {
+                let read =
+                    |text: &str| Tolerance::from_word(text).filter(|one| one.to_string() == text);
+                word(
+                    reader,
+                    path,
+                    read,
+                    "a number or a percentage without needless zeros: `0.5%`",
+                )
+            }),
+            _ => once(&mut self.takes_median, path, || {
+                word(
+                    reader,
+                    path,
+                    |text| (text == "median").then_some(()),
+                    "`median`",
+                )
+            }),
+        }
     }
 }
 

@@ -75,7 +75,7 @@ pub(crate) fn constraints(query: Option<&str>) -> Result<ConstraintsRequest, Req
             "a subject with at most 31 others above it",
         ));
     }
-    let terms = plan(&parameters, CONSTRAINTS_LENS, NonZeroUsize::MIN)?;
+    let terms = plan(&parameters, Some(CONSTRAINTS_LENS), NonZeroUsize::MIN)?;
     let follow_aliases = follows_aliases(&parameters)?;
     let about = |subject: &Subject, binding: Binding| -> Result<QueryPlan, RequestFault> {
         let predicate = Some(Predicate::new(binding.as_str()).map_err(RequestFault::Parameter)?);
@@ -156,7 +156,7 @@ fn two_questions_a_subject_are_asked_under_the_terms_of_the_request() {
             "{} {} by {}",
             subject.unwrap(),
             predicate.unwrap(),
-            plan.lens.as_str()
+            plan.lens.unwrap().as_str()
         )
     };
     let by = "by epoch_aware:constraints";

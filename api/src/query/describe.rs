@@ -32,6 +32,9 @@ pub(crate) const MOMENT: &str =
     "milliseconds since the Unix epoch or an RFC 3339 time, percent-encoded";
 pub(crate) const RANGE_END: &str = "a number, an RFC 3339 time, or a day as in 2026-07-14";
 pub(crate) const VERDICTS: &str = "one of `contested`, `agreed`, `unanimous`, `silent`";
+pub(crate) const KINDS: &str = "one of `spelling`, `near_numbers`, `substance`";
+pub(crate) const COMPARE: &str = "`natural` or `exact`";
+pub(crate) const TOLERANCE: &str = "a positive number, or a percentage as in `0.5%`";
 pub(crate) const COUNTED: &str = "one of `subject`, `predicate`, `agent`, `source`";
 pub(crate) const HALF_LIFE: &str =
     "`off`, `class`, or a whole number with s, m, h, d, w or y: `90d`, `12h`";
@@ -62,19 +65,22 @@ parameters_of! {
     /// The parameters of `GET /v1/query`.
     Query: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
         "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "lens" "as_of" "valid_at"
-        "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor";
+        "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor"
+        "compare" "tolerance";
     /// The parameters of `GET /v1/skeptic`.
     SkepticQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash"
         "bits" "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "verdict" "as_of"
         "valid_at" "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit"
-        "cursor";
+        "cursor" "compare" "tolerance" "kind";
     /// The parameters of reads whose path names the lens.
     LensedQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
         "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "as_of" "valid_at"
-        "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor";
+        "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor"
+        "compare" "tolerance";
     /// The parameters of `GET /v1/search`.
     SearchQuery: "q" "id" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "lens"
-        "as_of" "valid_at" "half_life" "detail" "claims" "names" "limit" "cursor";
+        "as_of" "valid_at" "half_life" "detail" "claims" "names" "limit" "cursor" "compare"
+        "tolerance";
     /// The parameters of `GET /v1/terms`.
     CountQuery: "by" "q" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "after"
         "limit";
@@ -251,14 +257,34 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "verdict",
         takes: Takes::Words(VERDICTS),
-        what: "Only questions with this verdict. A page may be empty though `meta.cursor` says \
-               that there may be more.",
+        what: "Only questions with this verdict; a decided one is not `contested` until a new \
+               claim disagrees. A page may be empty though `meta.cursor` says that there may be \
+               more.",
     },
     Described {
         name: "lens",
         takes: Takes::Lens,
-        what: "How contradictions are resolved; `authority` if not given. After `epoch_aware:` \
-               claims of superseded epochs are dropped first.",
+        what: "How contradictions are resolved; if not given, by the lens of the predicate or the \
+               cluster's default. After `epoch_aware:` claims of superseded epochs are dropped \
+               first.",
+    },
+    Described {
+        name: "kind",
+        takes: Takes::Words(KINDS),
+        what: "Only questions whose claims differ in this way. A page may be empty, as with \
+               `verdict`.",
+    },
+    Described {
+        name: "compare",
+        takes: Takes::Words(COMPARE),
+        what: "With `exact`, the spellings of a value stay apart. If not given, as the predicate \
+               is defined, else `natural`.",
+    },
+    Described {
+        name: "tolerance",
+        takes: Takes::Text { bytes_max: 32 },
+        what: "How far numbers may differ and still agree: `2`, or `0.5%`. If not given, as the \
+               predicate is defined, else not at all.",
     },
     Described {
         name: "as_of",

@@ -32,8 +32,9 @@ use crate::database::{
 };
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
+use model::comparison::{ConflictKind, Tolerance};
 use model::id::VisualHash;
-use model::lens::{ConflictVerdict, HalfLife, Lens, Rule};
+use model::lens::{ConflictVerdict, HalfLife, Lens, RequestedComparison, Rule, is_exact};
 use model::near::SimilarityQuery;
 use model::record::{Confidence, Lifecycle, Predicate, SourceClass, Subject, Vector};
 use model::{AgentId, RecordId, RefusalCode};
@@ -43,11 +44,6 @@ use std::num::NonZeroUsize;
 const SIMILARITY_DEFAULT: u64 = 900_000;
 /// The most bits in which hashes of similar images differ unless the request says otherwise.
 const BITS_DEFAULT: u32 = 8;
-/// The lens of `GET /v1/query` unless the request names one.
-pub(crate) const LENS_DEFAULT: Lens = Lens {
-    rule: Rule::Authority,
-    epoch_aware: false,
-};
 
 /// A plan, and what tells its cursors from others.
 #[derive(Debug)]
@@ -55,6 +51,8 @@ pub(crate) struct QueryRequest {
     pub(crate) plan: QueryPlan,
     /// Only questions on which the conflict has this verdict.
     pub(crate) verdict: Option<ConflictVerdict>,
+    /// Only those on which it is of this kind.
+    pub(crate) kind: Option<ConflictKind>,
     pub(crate) digest: QueryDigest,
     /// As they came.
     pub(crate) parameters: QueryParameters,
@@ -74,16 +72,15 @@ pub(crate) fn request(
     };
     let parameters = QueryParameters::parse(query, names)?;
     let lens = match lens {
-        Some(lens) => lens,
-        None => parameters
-            .get(
-                "lens",
-                RefusalCode::UnknownValue,
-                Lens::CHOICES,
-                Lens::from_word,
-            )?
-            .unwrap_or(LENS_DEFAULT),
+        Some(lens) => Some(lens),
+        None => named_lens(&parameters)?,
     };
+    let kind = parameters.get(
+        "kind",
+        RefusalCode::UnknownValue,
+        describe::KINDS,
+        ConflictKind::from_word,
+    )?;
     let verdict = parameters.get(
         "verdict",
         RefusalCode::UnknownValue,
@@ -99,7 +96,7 @@ pub(crate) fn request(
         "names",
         "cursor",
     ]);
-    let digest = QueryDigest::of(lens.as_str(), &same_query);
+    let digest = QueryDigest::of(cursor_lens(lens), &same_query);
     let cursor = match parameters.text("cursor") {
         Some(text) => Some(QueryCursor::parse(text, &digest).ok_or(RequestFault::Cursor)?),
         None => None,
@@ -115,21 +112,50 @@ pub(crate) fn request(
     Ok(QueryRequest {
         plan,
         verdict,
+        kind,
         digest,
         parameters,
     })
 }
 
+fn named_lens(parameters: &QueryParameters) -> Result<Option<Lens>, RequestFault> {
+    parameters.get(
+        "lens",
+        RefusalCode::UnknownValue,
+        Lens::CHOICES,
+        Lens::from_word,
+    )
+}
+
+/// The lens that a cursor is bound to. Without one it is the default of earlier releases, so that
+/// a cursor works at nodes of both.
+fn cursor_lens(lens: Option<Lens>) -> &'static str {
+    lens.map_or(Rule::Authority.as_str(), Lens::as_str)
+}
+
+fn comparison(parameters: &QueryParameters) -> Result<RequestedComparison, RequestFault> {
+    let code = RefusalCode::UnknownValue;
+    let exact = parameters.get("compare", code, describe::COMPARE, is_exact)?;
+    let tolerance = parameters.get("tolerance", code, describe::TOLERANCE, Tolerance::from_word)?;
+    if exact == Some(true) && tolerance.is_some() {
+        let expected = "either `compare=exact` or `tolerance`";
+        return Err(refuse(RefusalCode::UnknownField, "tolerance", expected));
+    }
+    Ok(RequestedComparison { exact, tolerance })
+}
+
 /// A plan about every question, under the terms that the request names.
 fn plan(
     parameters: &QueryParameters,
-    lens: Lens,
+    lens: Option<Lens>,
     limit: NonZeroUsize,
 ) -> Result<QueryPlan, RequestFault> {
     Ok(QueryPlan {
         selection: QuestionSelection::default(),
         filter: ClaimFilter::default(),
         lens,
+        reads_votes: false,
+        comparison: comparison(parameters)?,
         as_of: parameters.time("as_of", describe::AS_OF, time::as_of)?,
         valid_at: parameters
             .time("valid_at", describe::VALID_AT, valid_at)?
@@ -397,10 +423,7 @@ mod tests {
             (plan.selection, plan.filter),
             (QuestionSelection::default(), ClaimFilter::default())
         );
-        assert_eq!(
-            (plan.lens, plan.as_of, plan.limit.get()),
-            (LENS_DEFAULT, None, 100)
-        );
+        assert_eq!((plan.lens, plan.as_of, plan.limit.get()), (None, None, 100));
     }
 
     #[test]
@@ -419,7 +442,7 @@ mod tests {
         );
         assert!(plan.selection.follow_aliases && plan.selection.quarantined);
         assert_eq!(
-            (plan.lens, plan.as_of),
+            (plan.lens.unwrap(), plan.as_of),
             (
                 Lens {
                     rule: Rule::Skeptic,

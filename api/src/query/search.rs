@@ -1,14 +1,13 @@
 //! The parameters of searches.
 
 use super::{
-    CountQuery, LENS_DEFAULT, QueryCursor, QueryDigest, QueryParameters, SearchQuery, describe,
-    limit, plan, refuse, time,
+    CountQuery, QueryCursor, QueryDigest, QueryParameters, SearchQuery, describe, limit,
+    named_lens, plan, refuse, time,
 };
 use crate::database::{CountPlan, QueryPlan, SearchPlan};
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
 use dates::ReadDay;
-use model::lens::Lens;
 use model::record::{Predicate, Subject};
 use model::search::{ClaimSearch, CountedField, SubjectPart};
 use model::{AgentId, RecordId, RefusalCode, Stamp};
@@ -38,13 +37,7 @@ pub(crate) fn search(
     settings: &ApiSettings,
 ) -> Result<SearchRequest, RequestFault> {
     let parameters = QueryParameters::parse(query, SearchQuery::NAMES)?;
-    let lens = parameters.get(
-        "lens",
-        RefusalCode::UnknownValue,
-        Lens::CHOICES,
-        Lens::from_word,
-    )?;
-    let lens = lens.unwrap_or(LENS_DEFAULT);
+    let lens = named_lens(&parameters)?;
     let same_search = parameters.sorted_without(&["lens", "limit", "names", "cursor"]);
     let digest = QueryDigest::of("search", &same_search);
     let cursor = match parameters.text("cursor") {

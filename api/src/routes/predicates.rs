@@ -39,6 +39,22 @@ pub(crate) struct PredicateShape {
     #[serde(skip_serializing_if = "String::is_empty")]
     #[schema(required = false, examples("mg"))]
     unit: String,
+    /// The lens of queries that name none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("recency"))]
+    lens: Option<&'static str>,
+    /// `exact`, if the spellings of a value stay apart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("exact"))]
+    compare: Option<&'static str>,
+    /// How far numbers may differ and still agree.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("0.5%"))]
+    tolerance: Option<String>,
+    /// `median`, if `evidence` answers with the weighted median.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("median"))]
+    aggregate: Option<&'static str>,
     /// The record that says so.
     id: String,
     /// Who signed it.
@@ -68,6 +84,7 @@ pub(crate) async fn predicates(
 }
 
 fn shape(DefinedPredicate { id, definition }: DefinedPredicate) -> PredicateShape {
+    let policy = definition.policy;
     PredicateShape {
         predicate: definition.predicate.to_string(),
         cardinality: definition.cardinality.as_str(),
@@ -76,6 +93,10 @@ fn shape(DefinedPredicate { id, definition }: DefinedPredicate) -> PredicateShap
             .object_type
             .map(model::record::ObjectType::as_str),
         unit: definition.unit.to_string(),
+        lens: policy.lens.map(model::lens::Lens::as_str),
+        compare: policy.comparison.exact.then_some("exact"),
+        tolerance: policy.comparison.tolerance.map(|one| one.to_string()),
+        aggregate: policy.takes_median.then_some("median"),
         id: id.to_string(),
         authors: definition
             .authors

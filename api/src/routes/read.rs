@@ -19,7 +19,8 @@ use axum::extract::{Path, RawQuery};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use model::lens::{ConflictVerdict, LensOutcome, Rule};
+use model::comparison::ConflictKind;
+use model::lens::{ConflictVerdict, LensOutcome, Resolution, Rule};
 use model::record::Subject;
 use model::{RecordId, RefusalCode};
 use std::num::NonZeroUsize;
@@ -218,15 +219,16 @@ pub(crate) async fn resolve(
         let mut relayed = page.relayed.iter();
         relayed.any(|relayed| relayed.text.get().len() > bytes_max)
     };
-    let page = match request.verdict {
-        None => match ask(app, request.plan.clone()).await? {
+    let page = match (request.verdict, request.kind) {
+        (None, None) => match ask(app, request.plan.clone()).await? {
             // An answer that another node rendered cannot be cut here.
             page if is_long(&page) => ask(app, request.plan.clone().unrelayed()).await?,
             page => page,
         },
-        Some(verdict) => ask_for(app, &request.plan, verdict).await?,
+        wanted => ask_for(app, &request.plan, wanted).await?,
     };
     let mut facts = AnswerFacts::of(&page);
+    let lens = answer::lens_of(&request.plan, &page);
     let digest = match page.answers.as_slice() {
         [alone] => Some(alone.printed.with(request.plan.detail).digest.clone()),
         _ => None,
@@ -243,17 +245,14 @@ pub(crate) async fn resolve(
     let query::QueryRequest {
         plan, parameters, ..
     } = &request;
-    let lens_named = (route == QUERY).then(|| ("lens", plan.lens.as_str().to_owned()));
-    let filled_in: Vec<_> = lens_named
-        .into_iter()
-        .chain([("limit", plan.limit.to_string())])
-        .collect();
+    // The default lens is read at `as_of`, so the question is asked again without one.
+    let filled_in = [("limit", plan.limit.to_string())];
     let subject = plan.selection.subject.as_ref();
     let question = AuditedQuestion {
         route,
         parameters,
         filled_in: &filled_in,
-        lens: plan.lens,
+        lens,
         subject,
     };
     noted(
@@ -265,12 +264,13 @@ pub(crate) async fn resolve(
     )
 }
 
-/// One page of the questions on which a conflict has this verdict. Others are passed over, but no
-/// more than [`PASSED_OVER_MAX`] pages of them: then the page may be empty, and another one follow.
+/// One page of the questions on which a conflict has this verdict and kind. Others are passed
+/// over, but no more than [`PASSED_OVER_MAX`] pages of them: then the page may be empty, and
+/// another one follow.
 async fn ask_for(
     app: &App,
     plan: &QueryPlan,
-    verdict: ConflictVerdict,
+    (verdict, kind): (Option<ConflictVerdict>, Option<ConflictKind>),
 ) -> Result<AnswerPage, RequestFault> {
     let limit = plan.limit.get();
     let wide = QueryPlan {
@@ -278,8 +278,9 @@ async fn ask_for(
         ..plan.clone().unrelayed()
     };
     let is_meant = |answer: &Arc<ResolvedQuestion>| {
-        let outcome = &answer.resolution.outcome;
-        matches!(outcome, LensOutcome::Conflict(conflict) if conflict.verdict == verdict)
+        let summary = answer.resolution.summary.as_ref();
+        verdict.is_none_or(|verdict| has_verdict(&answer.resolution, verdict))
+            && (kind.is_none() || kind == summary.and_then(|summary| summary.kind))
     };
     let mut found: Option<AnswerPage> = None;
     for _ in 0..PASSED_OVER_MAX {
@@ -313,12 +314,22 @@ async fn ask_for(
     found.ok_or(RequestFault::Internal)
 }
 
+/// Whether a conflict has this verdict. A decision takes a question off the contested ones, until
+/// a claim challenges it.
+fn has_verdict(resolution: &Resolution, verdict: ConflictVerdict) -> bool {
+    let mut decisions = resolution.summary.iter().flat_map(|one| &one.decision);
+    let is_settled = decisions.any(|decision| !decision.is_challenged);
+    matches!(&resolution.outcome, LensOutcome::Conflict(conflict) if conflict.verdict == verdict)
+        && !(is_settled && verdict == ConflictVerdict::Contested)
+}
+
 /// Has the database answer, and counts it.
 pub(super) async fn ask(app: &App, plan: QueryPlan) -> Result<AnswerPage, RequestFault> {
-    let lens = plan.lens;
+    let named = plan.lens;
     let before = app.monotonic();
     let page = app.database()?.query(plan).await?;
     let seconds = app.monotonic().saturating_sub(before).as_secs_f64();
+    let lens = named.unwrap_or(page.lenses.default_lens);
     app.observe(HttpObservation::Query { lens, seconds });
     Ok(page)
 }

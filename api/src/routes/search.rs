@@ -14,6 +14,7 @@ use axum::Json;
 use axum::extract::RawQuery;
 use axum::response::Response;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use model::lens::{Lens, LensSettings};
 use model::search::{ClaimSearch, CountedField, FoundClaim, SubjectPart};
 use model::{Question, RecordId, Stamp};
 use serde::Serialize;
@@ -134,9 +135,15 @@ pub(crate) async fn search(
         plan.after = Some(last.clone());
         page = found_page(&app, &plan, (&terms, &digest), limit).await?;
     }
-    let FoundPage { hits, facts, last } = page;
+    let FoundPage {
+        hits,
+        facts,
+        last,
+        default_lens,
+    } = page;
     let cursor = last.map(|(as_of, after)| QueryCursor { as_of, after }.print(&digest));
-    let lens = terms.lens;
+    let lens = terms.lens.or(default_lens);
+    let lens = lens.unwrap_or(LensSettings::FOUNDED.default_lens);
     let question = AuditedQuestion {
         route: SEARCH,
         parameters: &parameters,
@@ -167,6 +174,7 @@ struct FoundPage {
     facts: Option<AnswerFacts>,
     /// The last question that was looked at, if others follow.
     last: Option<(Stamp, Question)>,
+    default_lens: Option<Lens>,
 }
 
 /// Answers what is found, as far as a claim still stands that fits.
@@ -239,6 +247,7 @@ async fn found_page(
         hits,
         facts,
         last: last.filter(|_| has_more),
+        default_lens: page.default_lens,
     })
 }
 

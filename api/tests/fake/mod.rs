@@ -244,7 +244,13 @@ impl Database for FakeDatabase {
         let mut found: Vec<_> = found.iter().filter(fits).cloned().collect();
         let has_more = found.len() > plan.limit.get();
         found.truncate(plan.limit.get());
-        Box::pin(async move { Ok(SearchPage { found, has_more }) })
+        Box::pin(async move {
+            Ok(SearchPage {
+                found,
+                has_more,
+                default_lens: None,
+            })
+        })
     }
 
     fn count_claims(

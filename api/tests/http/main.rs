@@ -189,6 +189,8 @@ fn page() -> api::database::AnswerPage {
     }];
     let appraisals = vec![appraisal; claims.len()];
     let resolution = Resolution {
+        lens: model::lens::Rule::Authority.into(),
+        summary: None,
         outcome: LensOutcome::Decision(Some(decision)),
         excluded,
         appraisals,
@@ -199,10 +201,12 @@ fn page() -> api::database::AnswerPage {
             claims,
             resolution,
             retraction_reasons: BTreeMap::new(),
+            winning_source: None,
             printed: PrintedAnswer::default(),
         })],
         next: Some(question),
         as_of: Stamp::new(1_785_000_000_000, 9).unwrap(),
+        lenses: model::lens::LensSettings::INHERITED,
         placement_epoch: 0,
         copies_consulted: 1,
         freshness_ms: Some(0),

@@ -96,8 +96,8 @@ async fn claims_on_a_source_are_queried_by_its_id_without_a_lens() {
     let plan = http.fake.plans.lock().unwrap().remove(0);
     assert_eq!(plan.filter.source, RecordId::from_hex(&id));
     assert_eq!(
-        (plan.limit.get(), plan.lens.rule),
-        (7, model::lens::Rule::None)
+        (plan.limit.get(), plan.rule()),
+        (7, Some(model::lens::Rule::None))
     );
     let foreign = http
         .get(&format!("/v1/sources/{id}/impact?subject=x"))

@@ -3,7 +3,7 @@
 //! The same for every lens, whether it asks for them or not. Nothing here compares claims.
 
 use super::trust::TRUST_AT_START;
-use super::{LensContext, Millionths, StoredClaim, VotePoll};
+use super::{LensContext, Millionths, StoredClaim, VotePoll, WHOLE};
 use crate::id::AgentId;
 use crate::record::SourceClass;
 
@@ -24,6 +24,18 @@ pub struct ClaimAppraisal {
 }
 
 impl ClaimAppraisal {
+    /// Of a gold standard, where it is shown as a claim.
+    pub(super) const OF_GOLD: Self = Self {
+        tier: SourceClass::Regulatory,
+        source_tier: None,
+        granted_tier: None,
+        trust: WHOLE,
+        votes: VotePoll {
+            weight: 0,
+            voters: 0,
+        },
+    };
+
     /// What `claim` counts for. Cost: O(authors), with one look into each table of the context.
     pub(super) fn of(claim: &StoredClaim<'_>, context: &LensContext) -> Self {
         let authors = || claim.authors.iter().map(AgentId::from);

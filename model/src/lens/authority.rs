@@ -1,14 +1,14 @@
 //! The strongest populated tier decides, however many speak below it.
 //!
 //! Inside the tier the claim of the highest confidence times trust wins, after decay, in millionths
-//! (halves up: a smaller difference is a tie); ties to the newer, then to the smaller id. A count
-//! of claims never matters.
+//! (halves up: a smaller difference is a tie); ties as in [`super::order`]. A count of claims
+//! matters only there.
 
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, tie};
 use super::resolution::{DecidingReason, WinningClaim};
-use super::statements::{WeighedClaim, WeighedClaims};
-use super::{Cardinality, Millionths, RankedClaim, WHOLE};
+use super::statements::{PartingRules, WeighedClaim, WeighedClaims};
+use super::{Millionths, RankedClaim, WHOLE};
 use std::cmp::Reverse;
 
 /// A candidate with what it weighs inside its tier.
@@ -27,11 +27,11 @@ impl ScoredCandidate<'_, '_, '_> {
 pub(super) fn decide(
     candidates: &[OrderedClaim<'_, '_>],
     decay: WeightDecay,
-    cardinality: Cardinality,
+    rules: PartingRules,
 ) -> Option<WinningClaim> {
     let scored = strongest_first(candidates, decay).into_iter();
     let weighed = scored.map(|scored| (scored.weight, scored.candidate));
-    let decided = WeighedClaims::new(weighed.collect(), cardinality)?;
+    let decided = WeighedClaims::new(weighed.collect(), rules)?;
     let winner = decided.winner;
     Some(decided.decision(decay, |next| reason(winner, *next)))
 }

@@ -115,6 +115,9 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
                 claim,
                 appraisal,
                 clamped: claim.clamped_timestamp(),
+                group: 0,
+                variant: 0,
+                voices: 0,
             })
     }
 

@@ -1,25 +1,25 @@
 //! The claim whose authors are surest wins, taken at their word or times the trust in them.
 //!
-//! After decay, in millionths (halves up: a smaller difference is a tie); ties to the newer, then
-//! to the smaller id. No tier and no count of claims ever matters.
+//! After decay, in millionths (halves up: a smaller difference is a tie); ties as in
+//! [`super::order`]. No tier ever matters.
 
+use super::Millionths;
 use super::authority::weight;
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, tie};
 use super::resolution::{DecidingReason, WinningClaim};
-use super::statements::WeighedClaims;
-use super::{Cardinality, Millionths};
+use super::statements::{PartingRules, WeighedClaims};
 use std::cmp::Reverse;
 
 /// The surest of the candidates, which stand newest first.
 pub(super) fn decide(
     candidates: &[OrderedClaim<'_, '_>],
     decay: WeightDecay,
-    cardinality: Cardinality,
+    rules: PartingRules,
 ) -> Option<WinningClaim> {
     heaviest(
         candidates,
-        (decay, cardinality),
+        (decay, rules),
         DecidingReason::HighestConfidence,
         |candidate| decay.confidence(candidate),
     )
@@ -29,11 +29,11 @@ pub(super) fn decide(
 pub(super) fn decide_by_trust(
     candidates: &[OrderedClaim<'_, '_>],
     decay: WeightDecay,
-    cardinality: Cardinality,
+    rules: PartingRules,
 ) -> Option<WinningClaim> {
     heaviest(
         candidates,
-        (decay, cardinality),
+        (decay, rules),
         DecidingReason::HighestWeight,
         |candidate| weight(candidate, decay),
     )
@@ -41,7 +41,7 @@ pub(super) fn decide_by_trust(
 
 fn heaviest(
     candidates: &[OrderedClaim<'_, '_>],
-    (decay, cardinality): (WeightDecay, Cardinality),
+    (decay, rules): (WeightDecay, PartingRules),
     heavier: DecidingReason,
     weigh: impl Fn(&OrderedClaim<'_, '_>) -> Millionths,
 ) -> Option<WinningClaim> {
@@ -50,7 +50,7 @@ fn heaviest(
         .map(|candidate| (weigh(candidate), candidate))
         .collect();
     scored.sort_by_key(|(weight, _)| Reverse(*weight));
-    let decided = WeighedClaims::new(scored, cardinality)?;
+    let decided = WeighedClaims::new(scored, rules)?;
     let (most, winner) = decided.winner;
     Some(decided.decision(decay, |(next, rival)| {
         if *next < most {

@@ -57,12 +57,9 @@ pub(super) fn between(
     mut stated: Vec<StatedValue<'_, '_>>,
     cardinality: Cardinality,
 ) -> LensConflict {
-    stated.sort_unstable_by(|a, b| {
-        let [first, second] = [a, b].map(|stated| &stated.candidate.claim.value);
-        first.cmp(second).then(a.rank.cmp(&b.rank))
-    });
+    stated.sort_unstable_by_key(|stated| (stated.candidate.group, stated.rank));
     let mut groups: Vec<_> = stated
-        .chunk_by(|a, b| a.candidate.claim.value == b.candidate.claim.value)
+        .chunk_by(|a, b| a.candidate.group == b.candidate.group)
         .collect();
     groups.sort_unstable_by_key(|group| group.first().map(|newest| newest.rank));
     let mut voiced = Vec::with_capacity(stated.len());

@@ -12,7 +12,7 @@ use super::conflict::part;
 use super::order::{OrderedClaim, tie};
 use super::resolution::{DecidingReason, WinningClaim};
 use super::voices::held;
-use super::{Cardinality, LensContext, Millionths, RankedClaim, WHOLE};
+use super::{Cardinality, LensContext, LensVersion, Millionths, RankedClaim, WHOLE};
 use std::cmp::Reverse;
 
 /// What counts as support.
@@ -43,15 +43,16 @@ struct ValueCamp<'m, 's, 'c, 'a> {
 pub(super) fn decide(
     candidates: &[OrderedClaim<'_, '_>],
     support: SupportRule,
+    version: LensVersion,
     context: &LensContext,
 ) -> Option<WinningClaim> {
     let mut members = members(candidates, context);
     members.sort_unstable_by(|a, b| {
-        let by_value = a.candidate.claim.value.cmp(&b.candidate.claim.value);
+        let by_value = a.candidate.group.cmp(&b.candidate.group);
         by_value.then_with(|| (a.voices.is_empty(), a.rank).cmp(&(b.voices.is_empty(), b.rank)))
     });
     let same_value = |a: &SupportedCandidate<'_, '_, '_>, b: &SupportedCandidate<'_, '_, '_>| {
-        a.candidate.claim.value == b.candidate.claim.value
+        a.candidate.group == b.candidate.group
     };
     let mut camps: Vec<_> = members
         .chunk_by(same_value)
@@ -97,12 +98,12 @@ pub(super) fn decide(
     Some(WinningClaim {
         winner: ranked(representative, first.support),
         confidence: part(first.support, total).unwrap_or(0), // votes may leave nothing
-        reason: reason(
-            first,
-            rivals.first().copied(),
-            runners_up.is_empty(),
-            support,
-        ),
+        reason: match rivals.first().copied() {
+            None if version > LensVersion::V4 && !runners_up.is_empty() => {
+                DecidingReason::Unanimous
+            }
+            next => reason(first, next, runners_up.is_empty(), support),
+        },
         beside,
         runners_up,
     })

@@ -4,14 +4,26 @@
 //! decisions of the cluster's operators (curators, granted tiers). The caller gathers these and
 //! passes them as plain values; nothing here looks anything up.
 
-use super::{AgentAdmission, LensSettings, Millionths};
+use super::{AgentAdmission, KnownGold, LensSettings, Millionths, PredicatePolicy};
 use crate::id::{AgentId, RecordId};
+use crate::learning::ReliabilityModel;
 use crate::record::SourceClass;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// What is known beside the claims on a question. Empty: nothing is.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct LensContext {
+    /// The predicate of the question.
+    pub predicate: String,
+    /// What its definition says about lenses.
+    pub policy: PredicatePolicy,
+    /// The claims that call themselves decisions. One counts as such if a curator signed it.
+    pub decisions: BTreeSet<RecordId>,
+    /// The curators' gold standards on the question. A resolution numbers them after the claims.
+    pub gold: Vec<KnownGold>,
+    /// The reliability of authors, as it was last learned for the subject.
+    pub reliability: Option<Arc<ReliabilityModel>>,
     /// Whether an author's newer statement replaces its older ones.
     pub cardinality: Cardinality,
     /// Whose word counts for more.

@@ -9,18 +9,19 @@ use super::conflict::{StatedValue, between};
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, newest_first};
 use super::resolution::{TierAnswer, TierAnswers};
-use super::{LensContext, authority, skeptic};
+use super::{LensContext, LensVersion, authority, skeptic};
 
 /// The layers of the candidates, which stand newest first.
 pub(super) fn layers(
     mut candidates: Vec<OrderedClaim<'_, '_>>,
     decay: WeightDecay,
+    version: LensVersion,
     context: &LensContext,
 ) -> TierAnswers {
     candidates.sort_by_key(OrderedClaim::tier);
     let tiers = candidates.chunk_by(|a, b| a.tier() == b.tier());
     let tiers: Vec<_> = tiers
-        .filter_map(|tier| layer(tier, decay, context))
+        .filter_map(|tier| layer(tier, decay, version, context))
         .collect();
     let mut winners: Vec<_> = tiers
         .iter()
@@ -58,11 +59,12 @@ pub(super) fn layers(
 fn layer(
     tier: &[OrderedClaim<'_, '_>],
     decay: WeightDecay,
+    version: LensVersion,
     context: &LensContext,
 ) -> Option<TierAnswer> {
     Some(TierAnswer {
         tier: tier.first()?.tier(),
-        decision: authority::decide(tier, decay, context.cardinality)?,
+        decision: authority::decide(tier, decay, (context.cardinality, version))?,
         conflict: skeptic::conflict(tier, decay, context),
     })
 }

@@ -6,11 +6,12 @@
 //!
 //! The way of a claim: [`StoredClaim::of`] views it in place, `appraisal` says what it counts for,
 //! `candidates` sifts it, with `statements`, which finds what its authors have said since. `voices`
-//! counts authors, and those who repeat one source as one. A file per rule ranks the claims.
+//! counts authors, and those who repeat one source as one. `grouped` puts values together that
+//! agree, a file per rule ranks the claims, and `summary` tells support from opposition.
 //! Records that judge claims enter a context as follows: outcomes through [`trust`](fn@trust),
 //! votes through [`VoteCount`]. Invariants: each claim seen at `as_of` is either a candidate or
 //! excluded with a reason; an excluded claim changes nothing but the list of exclusions; ties go to
-//! the newer claim, then to the smaller id.
+//! the newer claim, then to the value of more authors, then to the smaller id.
 
 mod admission;
 mod appraisal;
@@ -24,17 +25,24 @@ mod consensus;
 mod constraints;
 mod context;
 mod decay;
+mod decisions;
+mod evidence;
 mod fixed;
+mod grouped;
 mod layered;
+mod median;
 mod none;
 mod order;
+mod policy;
 mod recency;
 mod resolution;
 mod rule;
 mod settings;
 mod skeptic;
 mod statements;
+mod summary;
 mod terms;
+mod testimony;
 #[cfg(test)]
 mod tests;
 mod trust;
@@ -48,24 +56,28 @@ pub use context::{
     AuthorStanding, Cardinality, ClaimRetraction, KnownSource, LensContext, SourceIdentity,
     VotePoll,
 };
+pub use decisions::{DECISION_META_KEY, KnownGold};
 pub use fixed::{EXP2_ONE, LOG2_ONE, exp2_neg, log2};
+pub use median::NumberSpread;
+pub use policy::{PredicatePolicy, RequestedComparison, is_exact};
 pub use resolution::{
     ConflictVerdict, DecidingReason, ExcludedClaim, ExclusionReason, HeldValue, LensConflict,
     LensOutcome, RankedClaim, Resolution, RuleValue, TierAnswer, TierAnswers, WinningClaim,
 };
 pub use rule::{Lens, Rule};
 pub use settings::{LensSettings, LensVersion};
+pub use summary::{
+    ConfidenceKind, CuratorDecision, ValueRow, ValueSummary, ValueWeight, WinnerSupport,
+};
 pub use terms::{HalfLife, LensTerms};
 pub use trust::{AgentFindings, StoredOutcome, TRUST_AT_START, trust};
 
+use crate::learning::ObservedQuestion;
 use candidates::{QuestionClaims, SiftedClaims};
-use consensus::SupportRule;
-use decay::WeightDecay;
-use order::OrderedClaim;
+use grouped::GroupedCandidates;
 
-/// The version of the rules of all lenses; it is part of every answer and rises when an answer
-/// could change.
-pub const LENS_VERSION: u32 = 4;
+/// The number of the newest rules of all lenses; it rises when an answer could change.
+pub const LENS_VERSION: u32 = LensVersion::NEWEST.number();
 
 /// One part in a million.
 pub type Millionths = u64;
@@ -98,59 +110,83 @@ pub fn resolve_chosen(
     context: &LensContext,
     chosen: &dyn Fn(&StoredClaim<'_>) -> bool,
 ) -> Resolution {
-    let appraisals: Vec<_> = claims
-        .iter()
-        .map(|claim| ClaimAppraisal::of(claim, context))
-        .collect();
-    let question = QuestionClaims {
+    let mut appraisals = appraise(claims, context);
+    let SiftedClaims {
+        candidates,
+        excluded,
+    } = QuestionClaims {
         claims,
         appraisals: &appraisals,
         terms,
         context,
         epoch_aware: lens.epoch_aware,
+    }
+    .sift(chosen);
+    // Earlier releases refuse these requests, so no answer of theirs has to be matched.
+    let is_new = lens.rule == Rule::Evidence || terms.comparison != RequestedComparison::default();
+    let version = match is_new {
+        true => LensVersion::NEWEST,
+        false => context.standing.lenses.version,
     };
-    let SiftedClaims {
-        candidates,
-        excluded,
-    } = question.sift(chosen);
-    let outcome = outcome(lens.rule, candidates, WeightDecay::new(terms), context);
+    let grouped = GroupedCandidates::new((candidates, claims.len()), version, terms, context);
+    let (outcome, summary) = grouped.resolve(lens.rule);
+    if lens.rule == Rule::Evidence {
+        appraisals.extend(context.gold.iter().map(|_| ClaimAppraisal::OF_GOLD));
+    }
     Resolution {
+        lens,
         outcome,
         excluded,
         appraisals,
+        summary,
     }
 }
 
-fn outcome(
-    rule: Rule,
-    candidates: Vec<OrderedClaim<'_, '_>>,
-    decay: WeightDecay,
+/// Resolves the `chosen` claims for a query that names no lens: by the lens of the predicate, else
+/// by that of the cluster. A question with a curator's decision is resolved by `evidence`, under
+/// which the decision wins.
+pub fn resolve_by_default(
+    claims: &[StoredClaim<'_>],
+    terms: &LensTerms,
     context: &LensContext,
-) -> LensOutcome {
-    let cardinality = context.cardinality;
-    match rule {
-        Rule::None => LensOutcome::All(none::all(&candidates)),
-        Rule::Recency => LensOutcome::Decision(recency::decide(&candidates, decay, cardinality)),
-        Rule::Confidence => {
-            LensOutcome::Decision(confidence::decide(&candidates, decay, cardinality))
+    chosen: &dyn Fn(&StoredClaim<'_>) -> bool,
+) -> Resolution {
+    let settings = context.standing.lenses;
+    let lens = context.policy.lens.unwrap_or(settings.default_lens);
+    let asks_evidence = context.policy.takes_median && context.policy.lens.is_none();
+    let may_be_decided = settings.version >= LensVersion::V5 && !context.decisions.is_empty();
+    if lens.rule != Rule::Evidence && (asks_evidence || may_be_decided) {
+        let rule = Rule::Evidence;
+        let by_evidence = resolve_chosen(Lens { rule, ..lens }, claims, terms, context, chosen);
+        let decision = by_evidence.summary.iter().flat_map(|one| &one.decision);
+        if asks_evidence || decision.into_iter().any(|decision| !decision.is_gold) {
+            return by_evidence;
         }
-        Rule::Consensus | Rule::Evidence => LensOutcome::Decision(consensus::decide(
-            &candidates,
-            SupportRule::Authors,
-            context,
-        )),
-        Rule::VoteAwareConsensus => {
-            let support = SupportRule::AuthorsAndVotes;
-            LensOutcome::Decision(consensus::decide(&candidates, support, context))
-        }
-        Rule::Authority => {
-            LensOutcome::Decision(authority::decide(&candidates, decay, cardinality))
-        }
-        Rule::TrustAwareAuthority => {
-            LensOutcome::Decision(confidence::decide_by_trust(&candidates, decay, cardinality))
-        }
-        Rule::Skeptic => LensOutcome::Conflict(skeptic::conflict(&candidates, decay, context)),
-        Rule::Layered => LensOutcome::Layers(layered::layers(candidates, decay, context)),
-        Rule::Constraints => LensOutcome::Constraints(constraints::rows(&candidates, decay)),
     }
+    resolve_chosen(lens, claims, terms, context, chosen)
+}
+
+/// The claims on one question as learning sees them: those that count, value by value.
+pub fn observe<'a>(
+    subject: &'a str,
+    predicate: &'a str,
+    claims: &[StoredClaim<'a>],
+    terms: &LensTerms,
+    context: &'a LensContext,
+) -> ObservedQuestion<'a> {
+    let question = QuestionClaims {
+        claims,
+        appraisals: &appraise(claims, context),
+        terms,
+        context,
+        epoch_aware: false,
+    };
+    let candidates = (question.sift(&|_| true).candidates, claims.len());
+    GroupedCandidates::new(candidates, LensVersion::NEWEST, terms, context)
+        .observed(subject, predicate)
+}
+
+fn appraise(claims: &[StoredClaim<'_>], context: &LensContext) -> Vec<ClaimAppraisal> {
+    let appraised = |claim| ClaimAppraisal::of(claim, context);
+    claims.iter().map(appraised).collect()
 }

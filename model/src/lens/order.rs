@@ -1,8 +1,8 @@
 //! The order in which candidates stand, and what a tie means.
 //!
-//! Newer first, by the clamped timestamp, then the smaller id. Every lens is handed its candidates
-//! in this order and sorts them stably by what it compares, so ties end the same way everywhere and
-//! no lens has a rule of its own.
+//! Newer first, by the clamped timestamp, then the smaller id; a lens that ends in a lot gets the
+//! value of more voices before that. Every lens is handed its candidates in this order and sorts
+//! them stably by what it compares, so ties end the same way everywhere.
 
 use super::resolution::DecidingReason;
 use super::{ClaimAppraisal, Millionths, RankedClaim, StoredClaim};
@@ -21,6 +21,12 @@ pub(super) struct OrderedClaim<'c, 'a> {
     pub appraisal: &'c ClaimAppraisal,
     /// Its clamped timestamp.
     pub clamped: Timestamp,
+    /// The number of the values that agree with its own, once the candidates are grouped.
+    pub group: usize,
+    /// The number of its exact value, from then on.
+    pub variant: usize,
+    /// How many voices state its value, where that breaks a tie; else 0.
+    pub voices: usize,
 }
 
 impl OrderedClaim<'_, '_> {
@@ -53,9 +59,11 @@ pub(super) fn newest_first(a: &OrderedClaim<'_, '_>, b: &OrderedClaim<'_, '_>) -
 
 /// Why `first` stands before `second` when a lens finds nothing between them.
 pub(super) fn tie(first: &OrderedClaim<'_, '_>, second: &OrderedClaim<'_, '_>) -> DecidingReason {
-    if first.clamped == second.clamped {
-        DecidingReason::TieSmallerId
-    } else {
+    if first.clamped != second.clamped {
         DecidingReason::TieNewer
+    } else if first.voices > second.voices {
+        DecidingReason::TieMoreAuthors
+    } else {
+        DecidingReason::TieSmallerId
     }
 }

@@ -3,7 +3,7 @@
 //! Plain values that name claims by their position in the slice that the lens was given. They never
 //! copy a claim.
 
-use super::{ClaimAppraisal, Millionths};
+use super::{ClaimAppraisal, Lens, Millionths, ValueSummary};
 use crate::id::{AgentId, RecordId};
 use crate::record::{Lifecycle, SourceClass};
 
@@ -11,6 +11,8 @@ use crate::record::{Lifecycle, SourceClass};
 /// was given.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resolution {
+    /// The lens that made it.
+    pub lens: Lens,
     /// What it decided.
     pub outcome: LensOutcome,
     /// The claims that were no candidates, in the order of their ids.
@@ -18,6 +20,8 @@ pub struct Resolution {
     /// What each claim of the slice counts for, in its order, whether the lens asked for that or
     /// not.
     pub appraisals: Vec<ClaimAppraisal>,
+    /// The same value by value; none under the rules of version 4.
+    pub summary: Option<ValueSummary>,
 }
 
 /// What a lens decided.
@@ -95,8 +99,7 @@ pub struct WinningClaim {
     pub beside: Vec<RankedClaim>,
     /// The other candidates, best first.
     pub runners_up: Vec<RankedClaim>,
-    /// Which comparison decided between the winner and the first runner-up; of consensus, between
-    /// the winning value and the next.
+    /// Which comparison decided between the winner and the first runner-up that opposes it.
     pub reason: DecidingReason,
 }
 
@@ -107,8 +110,9 @@ pub struct RankedClaim {
     pub claim: usize,
     /// What the lens compared, in its own unit. Recency: the clamped timestamp in ms; confidence:
     /// millionths after decay; consensus: the number of authors that hold its value; vote-aware
-    /// consensus: that and the votes on the claims by which they hold it, in millionths; all
-    /// others: confidence times trust in millionths after decay.
+    /// consensus: that and the votes on the claims by which they hold it, in millionths;
+    /// evidence: confidence times reliability, 0 outside of the deciding tier; all others:
+    /// confidence times trust in millionths after decay.
     pub weight: Millionths,
 }
 
@@ -131,6 +135,16 @@ pub enum DecidingReason {
     HigherWeightInTier,
     /// Its confidence times trust is higher, whatever the tier.
     HighestWeight,
+    /// All candidates support it, or a value beside it.
+    Unanimous,
+    /// Inside the deciding tier the authors of its value weigh most.
+    MostEvidence,
+    /// It is the weighted median of the deciding tier.
+    WeightedMedian,
+    /// A curator decided on it.
+    Decided,
+    /// All equal, the time too, but more authors hold its value.
+    TieMoreAuthors,
     /// All equal but the time: it is newer.
     TieNewer,
     /// All equal: its id is smaller.
@@ -213,6 +227,11 @@ impl DecidingReason {
             Self::HigherTier => "higher_tier",
             Self::HigherWeightInTier => "higher_weight_in_tier",
             Self::HighestWeight => "highest_weight",
+            Self::Unanimous => "unanimous",
+            Self::MostEvidence => "most_evidence",
+            Self::WeightedMedian => "weighted_median",
+            Self::Decided => "decided",
+            Self::TieMoreAuthors => "tie_more_authors",
             Self::TieNewer => "tie_newer",
             Self::TieSmallerId => "tie_smaller_id",
         }

@@ -22,7 +22,7 @@ impl LensVersion {
     pub const NEWEST: Self = Self::V5;
 
     /// The number that answers show as `lens_version`.
-    pub fn number(self) -> u32 {
+    pub const fn number(self) -> u32 {
         match self {
             Self::V4 => 4,
             Self::V5 => 5,

@@ -14,7 +14,7 @@
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, newest_first};
 use super::resolution::{DecidingReason, WinningClaim};
-use super::{Cardinality, Millionths};
+use super::{Cardinality, LensVersion, Millionths};
 use crate::id::{ArchivedAgentId, RecordId};
 use crate::record::Lifecycle;
 
@@ -175,19 +175,24 @@ pub(super) fn is_active(claim: &OrderedClaim<'_, '_>) -> bool {
 /// A candidate with what the lens compares.
 pub(super) type WeighedClaim<'s, 'c, 'a> = (Millionths, &'s OrderedClaim<'c, 'a>);
 
+/// What parts the claims beside a winner from its rivals.
+pub(super) type PartingRules = (Cardinality, LensVersion);
+
 /// The winner of a lens, with the others best first.
 pub(super) struct WeighedClaims<'s, 'c, 'a> {
     pub winner: WeighedClaim<'s, 'c, 'a>,
     /// Of each other value that stands beside the winner's, the best claim.
     beside: Vec<WeighedClaim<'s, 'c, 'a>>,
     rivals: Vec<WeighedClaim<'s, 'c, 'a>>,
+    /// The place of the rival that the reason is about.
+    opponent: Option<usize>,
 }
 
 impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
     /// Parts these candidates, which stand best first; none if there is none.
     pub(super) fn new(
         best_first: Vec<WeighedClaim<'s, 'c, 'a>>,
-        cardinality: Cardinality,
+        (cardinality, version): PartingRules,
     ) -> Option<Self> {
         let mut others = best_first.into_iter();
         let winner = others.next()?;
@@ -196,25 +201,33 @@ impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
             .iter()
             .enumerate()
             .filter(|(_, (_, other))| is_beside(winner.1, other, cardinality))
-            .map(|(place, (_, other))| (other.claim.value, place))
+            .map(|(place, (_, other))| (other.group, place))
             .collect();
         friends.sort_unstable();
         friends.dedup_by_key(|(value, _)| *value); // the best claim of a value stays
-        let mut places: Vec<_> = friends.into_iter().map(|(_, place)| place).collect();
+        let mut places: Vec<_> = friends.iter().map(|(_, place)| *place).collect();
         places.sort_unstable();
         let (beside, rivals): (Vec<_>, Vec<_>) = others
             .into_iter()
             .enumerate()
             .partition(|(place, _)| places.binary_search(place).is_ok());
+        let opposes = |group: usize| {
+            let beside = friends.binary_search_by_key(&group, |(group, _)| *group);
+            version == LensVersion::V4 || (group != winner.1.group && beside.is_err())
+        };
+        let opponent = rivals
+            .iter()
+            .position(|(_, (_, rival))| opposes(rival.group));
         let bare = |placed: Vec<(usize, _)>| placed.into_iter().map(|(_, other)| other).collect();
         Some(Self {
             winner,
             beside: bare(beside),
             rivals: bare(rivals),
+            opponent,
         })
     }
 
-    /// The decision; `reason` says why the winner stands before its first rival.
+    /// The decision; `reason` says why the winner stands before its first opponent.
     pub(super) fn decision(
         self,
         decay: WeightDecay,
@@ -226,10 +239,11 @@ impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
             confidence: decay.confidence(self.winner.1),
             beside: self.beside.iter().map(ranked).collect(),
             runners_up: self.rivals.iter().map(ranked).collect(),
-            reason: self
-                .rivals
-                .first()
-                .map_or(DecidingReason::OnlyCandidate, reason),
+            reason: match self.opponent.and_then(|place| self.rivals.get(place)) {
+                Some(opponent) => reason(opponent),
+                None if self.rivals.is_empty() => DecidingReason::OnlyCandidate,
+                None => DecidingReason::Unanimous,
+            },
         }
     }
 }
@@ -244,6 +258,5 @@ fn is_beside(
         let shares = |author: &ArchivedAgentId| winner.claim.authors.contains(author);
         other.claim.timestamp == winner.claim.timestamp && other.claim.authors.iter().any(shares)
     };
-    (cardinality == Cardinality::Many || is_of_the_statement())
-        && other.claim.value != winner.claim.value
+    (cardinality == Cardinality::Many || is_of_the_statement()) && other.group != winner.group
 }

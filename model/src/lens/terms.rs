@@ -2,6 +2,7 @@
 //!
 //! Plain values. Nothing here parses the words of a request.
 
+use super::RequestedComparison;
 use crate::record::SourceClass;
 use crate::time::{Duration, Stamp, Timestamp};
 
@@ -19,6 +20,8 @@ pub struct LensTerms {
     pub half_life: HalfLife,
     /// Whether `deprecated` and `rejected` claims are candidates too.
     pub include_inactive: bool,
+    /// How values are compared, where that is not left to the predicate.
+    pub comparison: RequestedComparison,
 }
 
 impl LensTerms {
@@ -29,6 +32,7 @@ impl LensTerms {
             valid_at: None,
             half_life: HalfLife::Off,
             include_inactive: false,
+            comparison: RequestedComparison::default(),
         }
     }
 }

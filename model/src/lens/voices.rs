@@ -7,7 +7,7 @@
 
 use super::context::SourceIdentity;
 use super::order::OrderedClaim;
-use super::{Cardinality, ClaimValue, LensContext};
+use super::{Cardinality, LensContext};
 use crate::id::{AgentId, ArchivedAgentId};
 use std::ops::Range;
 
@@ -24,16 +24,49 @@ pub(super) struct HeldClaim<'s, 'c, 'a> {
     pub voice: usize,
 }
 
-impl<'a> HeldClaim<'_, '_, 'a> {
-    pub(super) fn value(&self) -> ClaimValue<'a> {
-        self.candidate.claim.value
+impl HeldClaim<'_, '_, '_> {
+    /// The number of its value.
+    pub(super) fn value(&self) -> usize {
+        self.candidate.group
+    }
+}
+
+/// How many voices speak: in all, and at each of some places, such as values.
+pub(super) struct VoiceCounts {
+    pub all: usize,
+    pub by_place: Vec<usize>,
+}
+
+impl VoiceCounts {
+    /// Counts each voice once at the place of each of its claims.
+    pub(super) fn of(
+        held: &[HeldClaim<'_, '_, '_>],
+        places: usize,
+        place_of: fn(&OrderedClaim<'_, '_>) -> usize,
+    ) -> Self {
+        let voiced = held.iter().map(|one| (one.voice, place_of(one.candidate)));
+        let mut voiced: Vec<_> = voiced.collect();
+        voiced.sort_unstable();
+        voiced.dedup();
+        let mut by_place = vec![0; places];
+        for (_, place) in &voiced {
+            if let Some(count) = by_place.get_mut(*place) {
+                *count += 1;
+            }
+        }
+        let all = voiced.chunk_by(|a, b| a.0 == b.0).count();
+        Self { all, by_place }
+    }
+
+    pub(super) fn at(&self, place: usize) -> usize {
+        self.by_place.get(place).copied().unwrap_or(0)
     }
 }
 
 /// What an author says who names one source for all of it.
-struct RepeatedSource<'a> {
+struct RepeatedSource {
     source: SourceIdentity,
-    values: Vec<ClaimValue<'a>>,
+    values: Vec<usize>,
     /// Where that stands in the list of what is held.
     held: Range<usize>,
 }
@@ -110,11 +143,10 @@ fn only_source(words: &[HeldClaim<'_, '_, '_>], context: &LensContext) -> Option
 }
 
 /// Gives those who say the same by the same source the voice of the first of them.
-fn share_voices(held: &mut [HeldClaim<'_, '_, '_>], mut repeated: Vec<RepeatedSource<'_>>) {
+fn share_voices(held: &mut [HeldClaim<'_, '_, '_>], mut repeated: Vec<RepeatedSource>) {
     repeated.sort_by(|a, b| (a.source, &a.values).cmp(&(b.source, &b.values)));
-    let same = |a: &RepeatedSource<'_>, b: &RepeatedSource<'_>| {
-        a.source == b.source && a.values == b.values
-    };
+    let same =
+        |a: &RepeatedSource, b: &RepeatedSource| a.source == b.source && a.values == b.values;
     for repeating in repeated.chunk_by(same) {
         let first = repeating
             .first()

@@ -1,5 +1,5 @@
-//! A curator's definition of a predicate: how many values it has, its meaning, its type and its
-//! unit.
+//! A curator's definition of a predicate: how many values it has, its meaning, its type, its
+//! unit, and how lenses resolve it.
 //!
 //! It is stored and sent as an [`OpaqueBody`], which every release keeps and forwards: so it needs
 //! no format of its own, and nodes of an earlier release may be in the cluster.
@@ -7,9 +7,10 @@
 use super::field::{Authors, Brief, Predicate};
 use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
 use crate::canonical::{CanonicalReader, JsonObject, hex_array, integer, string};
+use crate::comparison::{Tolerance, ValueComparison};
 use crate::home::Home;
 use crate::id::AgentId;
-use crate::lens::Cardinality;
+use crate::lens::{Cardinality, Lens, PredicatePolicy};
 use crate::time::Timestamp;
 
 /// The types that a value may have.
@@ -64,6 +65,8 @@ pub struct PredicateDefinition {
     pub object_type: Option<ObjectType>,
     /// The unit of its values; may be empty.
     pub unit: Brief,
+    /// How lenses resolve it.
+    pub policy: PredicatePolicy,
 }
 
 impl OpaqueKind for PredicateDefinition {
@@ -82,16 +85,26 @@ impl OpaqueKind for PredicateDefinition {
 
     fn from_canonical(canonical: &[u8]) -> Option<Self> {
         let mut reader = CanonicalReader::new(canonical);
+        let takes_median = reader.optional_string("aggregate")?.is_some();
         let authors = reader.strings("authors")?;
         let authors = authors.iter().map(|author| AgentId::from_hex(author));
         let authors = Authors::new(authors.collect::<Option<_>>()?).ok()?;
         let cardinality = Cardinality::from_word(&reader.string("cardinality")?)?;
+        let exact = reader.optional_string("compare")?.is_some();
         let description = reader.optional_string("description")?.unwrap_or_default();
         if reader.string("kind")? != Self::KIND {
             return None;
         }
+        let lens = match reader.optional_string("lens")? {
+            Some(word) => Some(Lens::from_word(&word).filter(|lens| lens.rule.picks_winner())?),
+            None => None,
+        };
         let predicate = Predicate::new(reader.string("predicate")?).ok()?;
         let timestamp = Timestamp::from_ms(reader.integer("timestamp")?)?;
+        let tolerance = match reader.optional_string("tolerance")? {
+            Some(word) => Some(Tolerance::from_word(&word)?),
+            None => None,
+        };
         let object_type = match reader.optional_string("type")? {
             Some(word) => Some(ObjectType::from_word(&word)?),
             None => None,
@@ -105,6 +118,11 @@ impl OpaqueKind for PredicateDefinition {
             description: Brief::new(description).ok()?,
             object_type,
             unit: Brief::new(unit).ok()?,
+            policy: PredicatePolicy {
+                lens,
+                comparison: ValueComparison { exact, tolerance },
+                takes_median,
+            },
         };
         // There is one spelling, so bytes that encode back differently are not ours.
         (definition.canonical() == canonical).then_some(definition)
@@ -122,14 +140,26 @@ impl PredicateDefinition {
     fn canonical(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(512);
         let mut body = JsonObject::open(&mut out);
+        if self.policy.takes_median {
+            string("median", body.key("aggregate"));
+        }
         hex_array(self.authors.as_slice(), body.key("authors"));
         string(self.cardinality.as_str(), body.key("cardinality"));
+        if self.policy.comparison.exact {
+            string("exact", body.key("compare"));
+        }
         if !self.description.as_str().is_empty() {
             string(self.description.as_str(), body.key("description"));
         }
         string(Self::KIND, body.key("kind"));
+        if let Some(lens) = self.policy.lens {
+            string(lens.as_str(), body.key("lens"));
+        }
         string(self.predicate.as_str(), body.key("predicate"));
         integer(self.timestamp.ms(), body.key("timestamp"));
+        if let Some(tolerance) = self.policy.comparison.tolerance {
+            string(&tolerance.to_string(), body.key("tolerance"));
+        }
         if let Some(object_type) = self.object_type {
             string(object_type.as_str(), body.key("type"));
         }
@@ -151,9 +181,18 @@ mod tests {
         let texts = || "[a\"\\\\\n\u{1}é ]{0,6}".prop_map(|text| Brief::new(text).unwrap());
         let kinds = proptest::sample::select(ObjectType::ALL.to_vec());
         let cardinality = prop_oneof![Just(Cardinality::One), Just(Cardinality::Many)];
-        let rest = (texts(), proptest::option::of(kinds), texts());
+        let policy =
+            any::<[bool; 4]>().prop_map(|[lens, exact, near, takes_median]| PredicatePolicy {
+                lens: Lens::from_word("epoch_aware:recency").filter(|_| lens),
+                comparison: ValueComparison {
+                    exact,
+                    tolerance: Tolerance::from_word("0.5%").filter(|_| near),
+                },
+                takes_median,
+            });
+        let rest = (texts(), proptest::option::of(kinds), texts(), policy);
         (1..4_u8, 0..9_u64, "[a-zé\"]{1,5}", cardinality, rest).prop_map(
-            |(author, ms, predicate, cardinality, (description, object_type, unit))| {
+            |(author, ms, predicate, cardinality, (description, object_type, unit, policy))| {
                 PredicateDefinition {
                     authors: Authors::new((0..author).map(|n| AgentId([n; 32])).collect()).unwrap(),
                     timestamp: Timestamp::from_ms(ms).unwrap(),
@@ -162,6 +201,7 @@ mod tests {
                     description,
                     object_type,
                     unit,
+                    policy,
                 }
             },
         )

@@ -76,6 +76,7 @@ pub(super) fn terms(json: &Json) -> LensTerms {
             _ => HalfLife::Every(Duration::from_ms(json["half_life"].as_u64().unwrap()).unwrap()),
         },
         include_inactive: json["include_inactive"].as_bool().unwrap(),
+        comparison: model::lens::RequestedComparison::default(),
     }
 }
 

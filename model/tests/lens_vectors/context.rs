@@ -29,6 +29,7 @@ pub(super) fn context(json: &Json, claims: &[StoredClaim<'_>], as_of: Stamp) -> 
         trust: trusted(&json["outcomes"], &standing, as_of),
         polls: polls(&json["votes"], claims),
         standing,
+        ..LensContext::default()
     }
 }
 

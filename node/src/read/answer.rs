@@ -3,13 +3,16 @@
 //! Only this module makes the `result` of a query. It resolves claims in place, in their archives,
 //! and decodes only the parts that an answer shows.
 
+use crate::read::gold;
 use crate::read::lens_context::{ClaimContext, ContextError};
 use crate::read::scan::ScannedQuestion;
 use api::database::{
     ClaimFilter, ClaimView, DamagedQuestion, PrintedAnswer, QueryPlan, QuestionSelection,
     ReadError, ResolvedQuestion,
 };
-use model::lens::{self, ExclusionReason, LensTerms, Resolution, StoredClaim};
+use model::lens::{
+    self, ExclusionReason, LensOutcome, LensTerms, Resolution, Rule, StoredClaim, VotePoll,
+};
 use model::near::SimilarityQuery;
 use model::record::Retraction;
 use model::search::{QuestionScope, SubjectPart};
@@ -74,7 +77,7 @@ pub(crate) fn resolve(
     if !claims.iter().any(chosen) {
         return Ok(ResolvedHere::Nothing);
     }
-    let context = match claim_context.of(&claims, found) {
+    let mut context = match claim_context.of(&claims, found) {
         Ok(context) => context,
         Err(ContextError::Damaged(position)) => return damaged(position),
         Err(ContextError::Read(error)) => return Err(error),
@@ -83,7 +86,19 @@ pub(crate) fn resolve(
         as_of,
         ..plan.terms(valid_at)
     };
-    let resolution = lens::resolve_chosen(plan.lens, &claims, &terms, &context, &chosen);
+    // A gold standard passes no filter on claims.
+    if plan.filter != ClaimFilter::default() || alike.is_some() {
+        context.gold.clear();
+    }
+    let mut resolution = match plan.lens {
+        Some(lens) => lens::resolve_chosen(lens, &claims, &terms, &context, &chosen),
+        None => lens::resolve_by_default(&claims, &terms, &context, &chosen),
+    };
+    // Votes that were read for another question of the page must not show in this one.
+    if plan.reads_votes && resolution.lens.rule != Rule::VoteAwareConsensus {
+        let appraisals = resolution.appraisals.iter_mut();
+        appraisals.for_each(|appraisal| appraisal.votes = VotePoll::default());
+    }
     let mut reasons = resolution.excluded.iter().map(|excluded| &excluded.reason);
     if plan.selection.quarantined
         && !reasons.any(|reason| matches!(reason, ExclusionReason::Quarantined(_)))
@@ -92,13 +107,24 @@ pub(crate) fn resolve(
     }
     let retraction_reasons = retraction_reasons(&resolution, found);
     let near = plan.selection.near.as_ref();
-    let claims = records().filter_map(|record| view(record, near)).collect();
+    let mut claims: Vec<_> = records().filter_map(|record| view(record, near)).collect();
+    let mut winning_source = None;
+    if let LensOutcome::Decision(Some(decision)) = &resolution.outcome {
+        let mut shown = [&decision.winner].into_iter().chain(&decision.beside);
+        if shown.any(|ranked| ranked.claim >= claims.len()) {
+            claims.extend(context.gold.iter().filter_map(gold::as_claim));
+        }
+        let winner = claims.get(decision.winner.claim);
+        let source = winner.and_then(|winner| winner.assertion.source_hash);
+        winning_source = source.and_then(|source| claim_context.title(&source));
+    }
     let question = found.question.clone();
     Ok(ResolvedHere::Answer(Arc::new(ResolvedQuestion {
         question,
         claims,
         resolution,
         retraction_reasons,
+        winning_source,
         printed: PrintedAnswer::default(),
     })))
 }

@@ -39,21 +39,42 @@ fn lists_all_of_an_agent(plan: &QueryPlan) -> bool {
     let selection = &plan.selection;
     let filter = &plan.filter;
     let is_one_question = selection.subject.is_some() && selection.predicate.is_some();
-    plan.lens.rule == Rule::None && filter.agent.is_some() && is_one_question
+    plan.rule() == Some(Rule::None) && filter.agent.is_some() && is_one_question
+}
+
+/// Whether the default lens of a question turned out to count votes, which were not read.
+pub(super) fn lacks_votes(plan: &QueryPlan, page: &AnswerPage) -> bool {
+    let mut rules = page
+        .answers
+        .iter()
+        .map(|answer| answer.resolution.lens.rule);
+    votes(plan) == VoteForm::None && rules.any(|rule| rule == Rule::VoteAwareConsensus)
 }
 
 impl QueryCoordinator {
     /// Answers one page of a query.
     pub(crate) async fn query(self: &Arc<Self>, plan: QueryPlan) -> Result<AnswerPage, ReadError> {
+        let page = self.one_page(&plan).await?;
+        if !lacks_votes(&plan, &page) {
+            return Ok(page);
+        }
+        let plan = QueryPlan {
+            reads_votes: true,
+            ..plan
+        };
+        Box::pin(self.one_page(&plan)).await
+    }
+
+    async fn one_page(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         self.replica.must_answer()?;
         let now = self.node.store.reader().now(self.node.clock.wall_ms());
-        if lists_all_of_an_agent(&plan) {
+        if lists_all_of_an_agent(plan) {
             match Box::pin(self.from_claims(plan.clone(), now, WantedClaims::All)).await {
                 Err(ReadError::TooManyClaims { .. } | ReadError::TooLarge { .. }) => {}
                 listed => return listed,
             }
         }
-        let page = match self.from_own_store(&plan, now).await? {
+        let page = match self.from_own_store(plan, now).await? {
             Some(page) => page,
             None => self.from_others(plan.clone(), now).await?,
         };
@@ -64,7 +85,7 @@ impl QueryCoordinator {
         }
         let _turn = self.large_questions.acquire().await;
         let wanted = WantedClaims::ThatCountAlone;
-        Box::pin(self.from_claims(plan, now, wanted)).await
+        Box::pin(self.from_claims(plan.clone(), now, wanted)).await
     }
 
     /// Answers one page with the help of others, if there are any.
@@ -175,6 +196,7 @@ impl QueryCoordinator {
         page.next = after;
         page.names = names;
         let standing = self.node.standing(page.as_of);
+        page.lenses = standing.lenses;
         let caches = Arc::clone(&self.caches);
         let resolved = self.node.store.read(move |reader| {
             let mut claim_context = ClaimContext::new((reader, &caches), standing, page.as_of);
@@ -271,6 +293,7 @@ impl QueryCoordinator {
             answers: Vec::new(),
             next: None,
             as_of,
+            lenses: self.node.standing(as_of).lenses,
             placement_epoch: self.node.epoch().0,
             copies_consulted: 0,
             freshness_ms: None,
@@ -340,7 +363,8 @@ fn valid_moments(plan: &QueryPlan, now: Stamp, as_of: Stamp) -> ValidMoments {
 
 /// In which form the votes are needed for an answer: of several owners each knows but a part.
 fn votes(plan: &QueryPlan) -> VoteForm {
-    match (plan.lens.rule == Rule::VoteAwareConsensus, plan.consistency) {
+    let counts_votes = plan.reads_votes || plan.rule() == Some(Rule::VoteAwareConsensus);
+    match (counts_votes, plan.consistency) {
         (false, _) => VoteForm::None,
         (true, Consistency::One) => VoteForm::Counted,
         (true, Consistency::All) => VoteForm::Whole,

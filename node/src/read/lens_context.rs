@@ -6,12 +6,13 @@
 
 use crate::read::curated::{said_by, withdrawals};
 use crate::read::error::to_client_error;
-use crate::read::predicates::cardinality;
+use crate::read::gold::gold_on;
+use crate::read::predicates::defined;
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
 use api::database::ReadError;
 use model::lens::{
-    AuthorStanding, Cardinality, ClaimRetraction, KnownSource, LensContext, Millionths,
-    SourceIdentity, StoredClaim, VoteCount, VotePoll,
+    AuthorStanding, Cardinality, ClaimRetraction, DECISION_META_KEY, KnownSource, LensContext,
+    Millionths, PredicatePolicy, SourceIdentity, StoredClaim, VoteCount, VotePoll,
 };
 use model::record::{Predicate, Retraction, SourceClass};
 use model::{AgentId, Home, RecordId, Stamp};
@@ -30,8 +31,10 @@ pub(crate) struct ClaimContext<'a> {
     as_of: Stamp,
     sources: BTreeMap<RecordId, Option<KnownSource>>,
     epochs: BTreeMap<RecordId, Option<RecordId>>,
-    /// By predicate, how many values an author may hold.
-    cardinalities: BTreeMap<Predicate, Cardinality>,
+    /// The titles of the sources that have one.
+    titles: BTreeMap<RecordId, String>,
+    /// By predicate, how many values an author may hold, and how lenses resolve it.
+    definitions: BTreeMap<Predicate, (Cardinality, PredicatePolicy)>,
     /// Of agents whose trust is not that of everybody at the start.
     trust: BTreeMap<AgentId, Option<Millionths>>,
 }
@@ -65,7 +68,8 @@ impl<'a> ClaimContext<'a> {
             as_of,
             sources: BTreeMap::new(),
             epochs: BTreeMap::new(),
-            cardinalities: BTreeMap::new(),
+            titles: BTreeMap::new(),
+            definitions: BTreeMap::new(),
             trust: BTreeMap::new(),
         }
     }
@@ -89,6 +93,10 @@ impl<'a> ClaimContext<'a> {
         let admission = &self.standing.admission;
         let counts =
             |record: &&StoredRecord| admission.bar(&record.agents(), record.stamp()).is_none();
+        let decisions = records
+            .clone()
+            .filter(|record| is_decision(record, &self.standing));
+        let decisions = decisions.map(StoredRecord::id).collect();
         let retractions = records.filter(counts).filter_map(retracted).collect();
         let named = |name: &dyn Fn(&StoredClaim<'_>) -> Option<RecordId>| {
             claims.iter().filter_map(name).collect::<BTreeSet<_>>()
@@ -112,8 +120,15 @@ impl<'a> ClaimContext<'a> {
         }
         let standing = AuthorStanding::clone(&self.standing);
         let polls = self.polls(found);
+        let question = &found.question;
+        let (cardinality, policy) = self.defined(&question.predicate)?;
         Ok(LensContext {
-            cardinality: self.cardinality(&found.question.predicate)?,
+            predicate: question.predicate.to_string(),
+            policy,
+            decisions,
+            gold: gold_on((self.reader, &self.standing), question, self.as_of)?,
+            reliability: None,
+            cardinality,
             standing,
             retractions,
             sources,
@@ -123,13 +138,21 @@ impl<'a> ClaimContext<'a> {
         })
     }
 
-    fn cardinality(&mut self, predicate: &Predicate) -> Result<Cardinality, ContextError> {
-        if let Some(known) = self.cardinalities.get(predicate) {
+    /// The title of a source that was looked up, if it has one.
+    pub(crate) fn title(&self, source: &RecordId) -> Option<String> {
+        self.titles.get(source).cloned()
+    }
+
+    fn defined(
+        &mut self,
+        predicate: &Predicate,
+    ) -> Result<(Cardinality, PredicatePolicy), ContextError> {
+        if let Some(known) = self.definitions.get(predicate) {
             return Ok(*known);
         }
-        let cardinality = cardinality((self.reader, &self.standing), predicate, self.as_of)?;
-        self.cardinalities.insert(predicate.clone(), cardinality);
-        Ok(cardinality)
+        let defined = defined((self.reader, &self.standing), predicate, self.as_of)?;
+        self.definitions.insert(predicate.clone(), defined);
+        Ok(defined)
     }
 
     fn source(&mut self, id: RecordId) -> Result<Option<KnownSource>, ContextError> {
@@ -158,6 +181,10 @@ impl<'a> ClaimContext<'a> {
             identity,
             withdrawn_by,
         });
+        let title = signed.map(|signed| signed.body.title.as_str());
+        let title = title.filter(|title| !title.is_empty());
+        self.titles
+            .extend(title.map(|title| (id, title.to_owned())));
         self.sources.insert(id, known);
         Ok(known)
     }
@@ -253,6 +280,14 @@ impl<'a> ClaimContext<'a> {
             None => Ok(said.records.first().map(StoredRecord::id)),
         }
     }
+}
+
+/// Whether this is a curator's claim that gives the reason for a decision.
+fn is_decision(record: &StoredRecord, standing: &AuthorStanding) -> bool {
+    record.assertion().is_some_and(|signed| {
+        standing.has_curator(signed.body.authors.as_slice())
+            && (signed.body.meta.pairs()).any(|(key, _)| key == DECISION_META_KEY)
+    })
 }
 
 /// The retraction of a claim, or of a retraction, if this is one.

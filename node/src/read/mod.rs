@@ -10,6 +10,7 @@ pub(crate) mod by_name;
 pub(crate) mod coordinator;
 pub(crate) mod curated;
 pub(crate) mod error;
+pub(crate) mod gold;
 pub(crate) mod hint_scan;
 pub(crate) mod incremental_cache;
 pub(crate) mod lens_context;

@@ -3,7 +3,7 @@
 use crate::read::QueryCoordinator;
 use crate::read::curated::{said_by, upheld, whole, withdrawals};
 use api::database::{DefinedPredicate, ReadError};
-use model::lens::{AuthorStanding, Cardinality, clamped};
+use model::lens::{AuthorStanding, Cardinality, LensVersion, PredicatePolicy, clamped};
 use model::record::{OpaqueKind as _, Predicate, PredicateDefinition};
 use model::{RecordId, Stamp, Timestamp};
 use std::cmp::Reverse;
@@ -17,13 +17,13 @@ use storage::stored::StoredRecord;
 const DEFINITIONS_MAX: usize = 10_000;
 const ALL_DEFINITIONS: ReferenceAnchor = ReferenceAnchor::list(PredicateDefinition::LIST.unwrap());
 
-/// How many values an author may hold of a property as of a time: what curators said last of it.
-/// Rules for agents stand side by side unless a curator says otherwise.
-pub(crate) fn cardinality(
+/// How many values an author may hold of a predicate as of a time, and how lenses resolve it: what
+/// curators said last. Rules for agents stand side by side unless a curator says otherwise.
+pub(crate) fn defined(
     (reader, standing): (&StoreReader, &AuthorStanding),
     predicate: &Predicate,
     as_of: Stamp,
-) -> Result<Cardinality, store::ReadError> {
+) -> Result<(Cardinality, PredicatePolicy), store::ReadError> {
     let about = (ReferenceAnchor::predicate(predicate), ReferenceKind::Opaque);
     let times = (Stamp::ZERO, as_of);
     let said = said_by(
@@ -33,18 +33,25 @@ pub(crate) fn cardinality(
         times,
         DEFINITIONS_MAX,
     )?;
-    let mut newest: Option<(Rank, Cardinality)> = None;
+    let mut newest: Option<(Rank, (Cardinality, PredicatePolicy))> = None;
     for record in &said.records {
         let Some(definition) = record.view::<PredicateDefinition>() else {
             continue;
         };
+        // Earlier releases cannot read a definition with a policy.
+        if standing.lenses.version == LensVersion::V4
+            && definition.policy != PredicatePolicy::default()
+        {
+            continue;
+        }
         let rank = rank(record, definition.timestamp);
         let is_newest = newest.as_ref().is_none_or(|(before, _)| rank > *before);
         if is_newest && !is_taken_back(reader, record, standing, as_of)? {
-            newest = Some((rank, definition.cardinality));
+            newest = Some((rank, (definition.cardinality, definition.policy)));
         }
     }
-    Ok(newest.map_or_else(|| by_itself(predicate), |(_, cardinality)| cardinality))
+    let undefined = || (by_itself(predicate), PredicatePolicy::default());
+    Ok(newest.map_or_else(undefined, |(_, defined)| defined))
 }
 
 /// Of predicates that mean something to the product.

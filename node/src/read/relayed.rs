@@ -3,12 +3,13 @@
 
 use crate::read::QueryCoordinator;
 use crate::read::aliases::has_other_names;
+use crate::read::coordinator::lacks_votes;
 use ::cluster::NodeId;
 use api::database::{
     AnswerDetail, AnswerPage, QueryPlan, QuestionSelection, ReadError, RelayedAnswer,
 };
-use model::lens::Rule;
-use model::{Home, Question};
+use model::lens::{LensVersion, Rule};
+use model::{Home, Question, Stamp};
 use proto::limits::{ANSWER_BYTES_MAX, ANSWER_IDS_MAX};
 use proto::{AnswerRequest, Bytes, WireAnswer};
 use serde_json::value::RawValue;
@@ -29,7 +30,9 @@ impl QueryCoordinator {
         else {
             return None;
         };
-        let lens = plan.lens;
+        // While earlier releases may be in the cluster, its default is the same for all questions.
+        let settings = self.node.standing(Stamp::MAX).lenses;
+        let inherited = (settings.version == LensVersion::V4).then_some(settings.default_lens);
         let question = Question {
             subject: subject.clone(),
             predicate: predicate.clone(),
@@ -37,11 +40,11 @@ impl QueryCoordinator {
         let plain = QueryPlan {
             limit: plan.limit,
             detail: plan.detail,
-            ..QueryPlan::about(question.clone(), lens)
+            ..QueryPlan::by_default(question.clone(), plan.lens)
         };
         // A caller that asks for constraints also needs the claims behind them.
         if self.node.is_alone()
-            || lens.rule == Rule::Constraints
+            || plan.rule() == Some(Rule::Constraints)
             || plain != *plan
             || has_other_names(&plan.selection)
         {
@@ -56,7 +59,7 @@ impl QueryCoordinator {
             nearest.node,
             AnswerRequest {
                 question,
-                lens,
+                lens: plan.lens.or(inherited),
                 brief: plan.detail == AnswerDetail::Brief,
             },
         ))
@@ -117,9 +120,9 @@ impl QueryCoordinator {
         } else {
             AnswerDetail::Full
         };
-        let page = self
-            .from_own_store(&QueryPlan::about(question, lens), now)
-            .await?;
+        let plan = QueryPlan::by_default(question, lens);
+        let page = self.from_own_store(&plan, now).await?;
+        let page = page.filter(|page| !lacks_votes(&plan, page));
         Ok(page.and_then(
             |AnswerPage {
                  answers,
@@ -129,7 +132,7 @@ impl QueryCoordinator {
                  ..
              }| {
                 let (answer, cutoff_age_ms) = answers.first().zip(freshness_ms)?;
-                let text = answer.text(lens.rule, detail);
+                let text = answer.text(detail);
                 let ids: Vec<_> = answer
                     .claims
                     .iter()

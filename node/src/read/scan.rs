@@ -6,7 +6,7 @@
 use crate::read::curated::{CuratedOutcomes, RETRACTIONS_MAX, said_by};
 use crate::read::error::to_client_error;
 use crate::read::hint_scan::{HINTS_READ_MAX, question_of, scan_hints};
-use crate::read::predicates::cardinality;
+use crate::read::predicates::defined;
 use crate::read::similar::SimilarClaims;
 use crate::read::standing_claims::StandingClaims;
 use crate::read::vote_counts::VoteCounts;
@@ -368,7 +368,7 @@ fn needed(
         return Err(store::ReadError::TooLarge(bytes_max));
     }
     let limits = (limits.claims, limits.claims_bytes);
-    let cardinality = cardinality((reader, standing), &question.predicate, as_of)?;
+    let (cardinality, _) = defined((reader, standing), &question.predicate, as_of)?;
     if cardinality == Cardinality::One {
         let mut claims = StandingClaims::new(reader, standing, as_of, valid);
         let mut words = reader.last_words(question, as_of, limits, |said| claims.cover(said))?;

@@ -26,6 +26,7 @@ impl QueryCoordinator {
         self: &Arc<Self>,
         plan: SearchPlan,
     ) -> Result<SearchPage, ReadError> {
+        let as_of = plan.search.until.unwrap_or(model::Stamp::MAX);
         let limit = plan.limit.get();
         // One more tells whether another page follows.
         let first = u32::try_from(limit.saturating_add(1)).unwrap_or(u32::MAX);
@@ -49,7 +50,12 @@ impl QueryCoordinator {
         }
         let has_more = found.len() > limit;
         found.truncate(limit);
-        Ok(SearchPage { found, has_more })
+        let default_lens = Some(self.node.standing(as_of).lenses.default_lens);
+        Ok(SearchPage {
+            found,
+            has_more,
+            default_lens,
+        })
     }
 
     /// Counts claims by name.

@@ -14,8 +14,8 @@ use model::{Question, RecordId, Stamp};
 pub struct AnswerRequest {
     /// The question.
     pub question: Question,
-    /// How it is resolved.
-    pub lens: Lens,
+    /// How it is resolved; none for its default, which earlier releases refuse.
+    pub lens: Option<Lens>,
     /// Whether claims that did not win are to say little of themselves.
     pub brief: bool,
 }
@@ -47,25 +47,27 @@ impl Message for AnswerRequest {
     headed!(AnswerRequest);
 
     fn seal(self, header: &MessageHeader) -> Self::Wire {
-        let Lens { rule, epoch_aware } = self.lens;
         wire::AnswerRequest {
             header: header.into_wire(),
             question: Some(question_into_wire(self.question)),
-            rule: rule.as_str().to_owned(),
-            epoch_aware,
+            rule: self.lens.map_or("", |lens| lens.rule.as_str()).to_owned(),
+            epoch_aware: self.lens.is_some_and(|lens| lens.epoch_aware),
             brief: self.brief,
         }
     }
 
     fn open(wire: Self::Wire) -> Result<Self, MalformedMessage> {
-        let rule = Rule::from_word(&wire.rule).ok_or(FieldFault::OutOfRange.of("rule"))?;
+        let rule = match wire.rule.as_str() {
+            "" => None,
+            word => Some(Rule::from_word(word).ok_or(FieldFault::OutOfRange.of("rule"))?),
+        };
         let question = question_from_wire(required(wire.question, "question")?)?;
         Ok(Self {
             question,
-            lens: Lens {
+            lens: rule.map(|rule| Lens {
                 rule,
                 epoch_aware: wire.epoch_aware,
-            },
+            }),
             brief: wire.brief,
         })
     }
@@ -145,7 +147,7 @@ mod tests {
             .prop_map(|(subject, predicate)| Question { subject, predicate });
         let lenses = (prop::sample::select(Rule::ALL), any::<bool>());
         let lenses = lenses.prop_map(|(rule, epoch_aware)| Lens { rule, epoch_aware });
-        let requests = (questions, lenses, any::<bool>());
+        let requests = (questions, prop::option::of(lenses), any::<bool>());
         laws::holds(requests.prop_map(|(question, lens, brief)| AnswerRequest {
             question,
             lens,
@@ -185,7 +187,7 @@ mod tests {
         };
         let request = sealed(AnswerRequest {
             question,
-            lens: Rule::Authority.into(),
+            lens: Some(Rule::Authority.into()),
             brief: false,
         });
         let odd = wire::AnswerRequest {

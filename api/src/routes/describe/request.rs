@@ -366,6 +366,18 @@ pub(crate) struct PredicateEnvelope {
     /// The unit of its values; left out if empty.
     #[schema(required = false, min_length = 1, max_length = 1024)]
     unit: String,
+    /// The lens of queries that name none; one that picks a winner.
+    #[schema(required = false, examples("recency"))]
+    lens: String,
+    /// With `exact`, the spellings of a value stay apart.
+    #[schema(required = false, pattern = "^exact$")]
+    compare: String,
+    /// How far numbers may differ and still agree: a number, or a percentage.
+    #[schema(required = false, examples("0.5%"))]
+    tolerance: String,
+    /// With `median`, `evidence` answers with the weighted median.
+    #[schema(required = false, pattern = "^median$")]
+    aggregate: String,
     /// One signature for each author, ascending by `agent_id`.
     #[schema(min_items = 1, max_items = 16)]
     signatures: Vec<AuthorSignature>,

@@ -122,6 +122,7 @@ fn context() -> impl Strategy<Value = LensContext> {
                 superseded_epochs,
                 trust,
                 polls,
+                ..LensContext::default()
             }
         },
     )
@@ -154,6 +155,7 @@ fn terms() -> impl Strategy<Value = LensTerms> {
             valid_at: valid_at.and_then(|time| Timestamp::from_ms(time * 100_000)),
             half_life,
             include_inactive,
+            comparison: RequestedComparison::default(),
         })
 }
 
@@ -554,6 +556,24 @@ proptest! {
                 .map(|tier| 1 + tier.decision.beside.len())
                 .sum::<usize>()
         );
+    }
+
+    #[test]
+    fn evidence_answers_from_the_strongest_tier_with_its_heaviest_value(
+        scene in scene(),
+        terms in terms(),
+    ) {
+        let resolution = scene.resolve(Rule::Evidence, &terms);
+        let Some(support) = resolution.summary.and_then(|summary| summary.support) else {
+            prop_assert!(candidates(&scene, &terms, false).is_empty());
+            return Ok(());
+        };
+        let by_authority = decision(Rule::Authority, &scene, &terms).unwrap();
+        let tier = |claim: usize| resolution.appraisals[claim].tier;
+        prop_assert!(tier(support.rows[0].claim) == tier(by_authority.winner.claim));
+        let weights = support.rows.iter().filter_map(|row| Some(row.weight?.weight));
+        prop_assert_eq!(weights.max(), support.rows[0].weight.map(|one| one.weight));
+        prop_assert!(support.rows.iter().all(|row| row.voices <= support.voices));
     }
 
     #[test]

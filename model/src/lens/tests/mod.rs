@@ -4,6 +4,7 @@ mod conflicts;
 mod counting;
 mod crowds;
 mod deciding;
+mod evidence;
 mod laws;
 mod scene;
 mod sifting;

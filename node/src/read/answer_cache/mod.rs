@@ -186,6 +186,8 @@ pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
         selection,
         filter,
         lens,
+        reads_votes,
+        comparison,
         valid_at,
         ..
     } = plan;
@@ -203,7 +205,7 @@ pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
     let predicate = selection.predicate.as_ref()?;
     // A control character parts them: neither has one.
     Some(format!(
-        "{subject}\n{predicate}\n{lens:?} {filter:?} {valid_at:?}"
+        "{subject}\n{predicate}\n{lens:?} {reads_votes} {comparison:?} {filter:?} {valid_at:?}"
     ))
 }
 

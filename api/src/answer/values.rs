@@ -1,0 +1,214 @@
+//! An answer value by value: the shapes of rows, decisions and spreads, and how they are filled.
+
+use super::claims::{NumberedClaims, object};
+use super::shape::{ClaimObject, Decimal};
+use model::comparison::ConflictKind;
+use model::learning::AuthorRecord;
+use model::lens::{
+    CuratorDecision, DECISION_META_KEY, NumberSpread, ValueRow, WinnerSupport, WinningClaim,
+};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+/// Who supports the winner and who opposes it. Left out where `meta.lens_version` is 4.
+#[derive(Debug, Default, Serialize, ToSchema)]
+pub(crate) struct AnswerSupport {
+    /// What `confidence` is: the winner's `share` of all support, a `probability` that gold
+    /// standards calibrated, what its authors `stated`, or 1 because a curator `decided`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("share"))]
+    confidence_kind: Option<&'static str>,
+    /// Whether an opposing value is as good as the winner's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    tie: Option<bool>,
+    /// How the claims differ: `spelling`, `near_numbers` or `substance`; left out if they do not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("substance"))]
+    conflict_kind: Option<&'static str>,
+    /// How many runners-up agree with the winner, or with a value beside it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    supporting: Option<usize>,
+    /// How many do not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    opposing: Option<usize>,
+    /// A row for each value, best first. With `claims`, only the rows up to the last one that a
+    /// listed claim names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    values: Option<Vec<SupportedValue>>,
+    /// The curators' decision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    decision: Option<ShownDecision>,
+    /// Of a weighted median, how far the numbers lie apart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    spread: Option<ShownSpread>,
+}
+
+/// One value, in all its spellings.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct SupportedValue {
+    /// The value, as its best claim states it.
+    object: ClaimObject,
+    /// `winner`, `beside` or `opposed`.
+    #[schema(value_type = String, examples("winner"))]
+    stance: &'static str,
+    /// Its other spellings, or the numbers within the tolerance.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    variants: Vec<ClaimObject>,
+    /// How many sources state it; authors who repeat one source count once.
+    sources: usize,
+    /// Under `evidence`, the sum of confidence times reliability in the deciding tier.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>, nullable = false)]
+    weight: Option<Decimal>,
+    /// That as a part of the weight of all sources there, 0 to 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>, nullable = false)]
+    share: Option<Decimal>,
+}
+
+/// The decision of curators on a question.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ShownDecision {
+    /// The record; retract it to take the decision back.
+    id: String,
+    /// `decision` or `gold_standard`.
+    #[schema(value_type = String, examples("decision"))]
+    kind: &'static str,
+    /// The reason that the curators gave.
+    pub(super) reason: String,
+    /// Who signed it.
+    curators: Vec<String>,
+    /// Whether a claim that disagrees came after it.
+    challenged: bool,
+}
+
+/// How far the numbers of a question lie apart.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ShownSpread {
+    /// The smallest.
+    #[schema(value_type = f64)]
+    min: Decimal,
+    /// A quarter of the weight lies up to this one.
+    #[schema(value_type = f64)]
+    lower_quartile: Decimal,
+    /// Three quarters do.
+    #[schema(value_type = f64)]
+    upper_quartile: Decimal,
+    /// The largest.
+    #[schema(value_type = f64)]
+    max: Decimal,
+}
+
+/// What was learned of an author.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ShownReliability {
+    /// In how many questions it was right, as far as that could be estimated.
+    right: u32,
+    /// Of how many.
+    of: u32,
+    /// What its word weighs.
+    #[schema(value_type = f64)]
+    weight: Decimal,
+}
+
+impl From<AuthorRecord> for ShownReliability {
+    fn from(record: AuthorRecord) -> Self {
+        Self {
+            right: record.right,
+            of: record.of,
+            weight: Decimal::of_millionths(record.weight),
+        }
+    }
+}
+
+impl From<NumberSpread> for ShownSpread {
+    fn from(spread: NumberSpread) -> Self {
+        Self {
+            min: Decimal(spread.min),
+            lower_quartile: Decimal(spread.lower_quartile),
+            upper_quartile: Decimal(spread.upper_quartile),
+            max: Decimal(spread.max),
+        }
+    }
+}
+
+/// The support of a winner; its rows go up to `last_row`.
+pub(super) fn support(
+    winning: Option<&WinningClaim>,
+    last_row: usize,
+    claims: NumberedClaims<'_>,
+) -> AnswerSupport {
+    let summary = claims.summary();
+    let Some((winning, support)) = winning.zip(claims.support()) else {
+        return AnswerSupport::default();
+    };
+    let others = winning.runners_up.iter();
+    let supporting = others.filter(|other| stands(support, other.claim)).count();
+    let rows = support.rows.iter().enumerate().take(last_row + 1);
+    AnswerSupport {
+        confidence_kind: Some(support.confidence_kind.as_str()),
+        tie: Some(support.is_tie),
+        conflict_kind: summary.and_then(|one| one.kind).map(ConflictKind::as_str),
+        supporting: Some(supporting),
+        opposing: Some(winning.runners_up.len() - supporting),
+        values: Some(rows.filter_map(|row| value(row, claims)).collect()),
+        decision: decision(claims),
+        spread: support.spread.map(ShownSpread::from),
+    }
+}
+
+/// Whether a claim states the winner's value, or one beside it.
+pub(super) fn stands(support: &WinnerSupport, claim: usize) -> bool {
+    let row = support.row_of.get(claim).copied().flatten();
+    (row.and_then(|row| support.rows.get(row))).is_some_and(|row| row.stands)
+}
+
+/// The decision of curators, if there is one.
+pub(super) fn decision(claims: NumberedClaims<'_>) -> Option<ShownDecision> {
+    let CuratorDecision {
+        id,
+        is_gold,
+        curators,
+        is_challenged,
+    } = claims.summary()?.decision.as_ref()?;
+    let meta = claims
+        .with_id(id)
+        .map(|view| view.assertion.meta.as_slice());
+    let mut pairs = meta.unwrap_or_default().iter();
+    let reason = pairs.find(|(key, _)| key == DECISION_META_KEY);
+    Some(ShownDecision {
+        id: id.to_string(),
+        kind: if *is_gold {
+            "gold_standard"
+        } else {
+            "decision"
+        },
+        reason: reason.map_or_else(|| "a gold standard".to_owned(), |(_, why)| why.clone()),
+        curators: curators.iter().map(ToString::to_string).collect(),
+        challenged: *is_challenged,
+    })
+}
+
+fn value((place, row): (usize, &ValueRow), claims: NumberedClaims<'_>) -> Option<SupportedValue> {
+    let stated = |claim: &usize| Some(object(&claims.get(*claim)?.0.assertion.object));
+    let variants = row.variants.iter().take(claims.listed_max());
+    Some(SupportedValue {
+        object: stated(&row.claim)?,
+        stance: match (place, row.stands) {
+            (0, _) => "winner",
+            (_, true) => "beside",
+            (_, false) => "opposed",
+        },
+        variants: variants.filter_map(stated).collect(),
+        sources: row.voices,
+        weight: row.weight.map(|one| Decimal::of_millionths(one.weight)),
+        share: (row.weight.and_then(|one| one.share)).map(Decimal::of_millionths),
+    })
+}

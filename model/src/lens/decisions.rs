@@ -1,0 +1,143 @@
+//! Finds the curators' decision on a question.
+//!
+//! A **decision** is a curator's claim with a reason under the meta key [`DECISION_META_KEY`], or a
+//! curator's gold standard. The newest counts, with the values that its authors state at the same
+//! moment; where a predicate has many values, all count. Nothing here weighs a claim.
+
+use super::order::OrderedClaim;
+use super::summary::CuratorDecision;
+use super::{Cardinality, ClaimValue, LensContext, clamped};
+use crate::comparison::ValueComparison;
+use crate::id::{AgentId, RecordId};
+use crate::record::GoldStandard;
+use crate::time::{Stamp, Timestamp};
+use std::cmp::Reverse;
+
+/// The meta key that makes a curator's claim a decision. Its value is the reason.
+pub const DECISION_META_KEY: &str = "decision";
+
+/// A gold standard on the question that a curator signed, and that stands.
+#[derive(Clone, Debug, PartialEq)]
+pub struct KnownGold {
+    /// Its name.
+    pub id: RecordId,
+    /// When a node accepted it.
+    pub received_at: Stamp,
+    /// What it says.
+    pub standard: GoldStandard,
+}
+
+/// The decision that counts, and the values that it states.
+#[derive(Debug)]
+pub(super) struct DecidedQuestion {
+    pub decision: CuratorDecision,
+    /// Each once, newest first. Never empty.
+    pub values: Vec<DecidedValue>,
+}
+
+/// A value that a curator decided on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum DecidedValue {
+    /// The candidate of this rank states it.
+    Claimed(usize),
+    /// No candidate states it; the gold standard at this place in the context does.
+    Unclaimed(usize),
+}
+
+/// A decision or a gold standard.
+struct CuratorStatement<'s> {
+    id: RecordId,
+    received_at: Stamp,
+    timestamp: Timestamp,
+    authors: Vec<AgentId>,
+    value: ClaimValue<'s>,
+    stated_by: DecidedValue,
+}
+
+/// Whether a candidate is a decision.
+pub(super) fn is_decision(candidate: &OrderedClaim<'_, '_>, context: &LensContext) -> bool {
+    context.decisions.contains(&candidate.claim.id)
+        && context.standing.has_curator(candidate.claim.authors)
+}
+
+/// The decision among the candidates, whose values are grouped, and the gold of the context.
+pub(super) fn find(
+    candidates: &[OrderedClaim<'_, '_>],
+    comparison: ValueComparison,
+    context: &LensContext,
+) -> Option<DecidedQuestion> {
+    let counting = counting(candidates, context);
+    let newest = counting.first()?;
+    let agrees = |statement: &CuratorStatement<'_>, value| comparison.agree(statement.value, value);
+    let mut values = Vec::new();
+    let mut groups = Vec::new();
+    for (place, statement) in counting.iter().enumerate() {
+        let mut earlier = counting.iter().take(place);
+        if earlier.any(|other| agrees(other, statement.value)) {
+            continue;
+        }
+        let stating = |agrees: &dyn Fn(ClaimValue<'_>) -> bool| {
+            let mut values = candidates.iter().map(|candidate| candidate.claim.value);
+            values.position(agrees)
+        };
+        let rank = match statement.stated_by {
+            DecidedValue::Claimed(rank) => Some(rank),
+            DecidedValue::Unclaimed(_) => stating(&|value| value == statement.value)
+                .or_else(|| stating(&|value| comparison.agree(statement.value, value))),
+        };
+        let group = rank.and_then(|rank| Some(candidates.get(rank)?.group));
+        if group.is_none_or(|group| !groups.contains(&group)) {
+            groups.extend(group);
+            values.push(rank.map_or(statement.stated_by, DecidedValue::Claimed));
+        }
+    }
+    let decided_at = counting.iter().map(|one| one.received_at).max()?;
+    let challenges = |candidate: &OrderedClaim<'_, '_>| {
+        candidate.claim.received_at > decided_at && !groups.contains(&candidate.group)
+    };
+    let decision = CuratorDecision {
+        id: newest.id,
+        is_gold: matches!(newest.stated_by, DecidedValue::Unclaimed(_)),
+        curators: newest.authors.clone(),
+        is_challenged: candidates.iter().any(challenges),
+    };
+    Some(DecidedQuestion { decision, values })
+}
+
+/// The statements that count, newest first.
+fn counting<'s>(
+    candidates: &'s [OrderedClaim<'_, '_>],
+    context: &'s LensContext,
+) -> Vec<CuratorStatement<'s>> {
+    let decisions = candidates
+        .iter()
+        .enumerate()
+        .filter(|(_, candidate)| is_decision(candidate, context))
+        .map(|(rank, OrderedClaim { claim, .. })| CuratorStatement {
+            id: claim.id,
+            received_at: claim.received_at,
+            timestamp: claim.timestamp,
+            authors: claim.authors.iter().map(AgentId::from).collect(),
+            value: claim.value,
+            stated_by: DecidedValue::Claimed(rank),
+        });
+    let gold = context.gold.iter().enumerate();
+    let gold = gold.map(|(place, gold)| CuratorStatement {
+        id: gold.id,
+        received_at: gold.received_at,
+        timestamp: gold.standard.timestamp,
+        authors: gold.standard.authors.as_slice().to_vec(),
+        value: ClaimValue::from(&gold.standard.object),
+        stated_by: DecidedValue::Unclaimed(place),
+    });
+    let mut statements: Vec<_> = decisions.chain(gold).collect();
+    statements
+        .sort_unstable_by_key(|one| (Reverse(clamped(one.timestamp, one.received_at)), one.id));
+    if let Some(newest) = statements.first()
+        && context.cardinality == Cardinality::One
+    {
+        let moment = (newest.timestamp, newest.authors.clone());
+        statements.retain(|one| one.timestamp == moment.0 && one.authors == moment.1);
+    }
+    statements
+}

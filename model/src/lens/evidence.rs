@@ -1,0 +1,268 @@
+//! The strongest populated tier decides; inside it, all voices of a value add up.
+//!
+//! [`weigh`] says what each voice and each value weighs. The value with the most support wins,
+//! shown by its heaviest spelling; of equal support the newer one does, and the answer is a tie.
+//! A curator's decision takes precedence, and so does the weighted median where the predicate asks
+//! for it. A further value stands beside the winner by its own weight: that of all its voices where
+//! a predicate has many values, else of those that state it together with the winner.
+
+use super::conflict::part;
+use super::decay::WeightDecay;
+use super::decisions::{DecidedQuestion, DecidedValue};
+use super::median::{NumberSpread, weighted_median};
+use super::order::{OrderedClaim, tie};
+use super::resolution::{DecidingReason, WinningClaim};
+use super::summary::{ConfidenceKind, ValueWeight};
+use super::testimony::{HeardQuestion, hear};
+use super::voices::HeldClaim;
+use super::{Cardinality, ClaimValue, LensContext, Millionths, RankedClaim, WHOLE};
+use crate::learning::{WeighedValues, stands, weigh};
+use std::cmp::Reverse;
+
+/// The decision of the lens, and the numbers behind it.
+pub(super) struct WeighedEvidence {
+    pub decision: WinningClaim,
+    pub confidence_kind: ConfidenceKind,
+    pub is_tie: bool,
+    pub spread: Option<NumberSpread>,
+    /// For each group of values; none if the deciding tier does not state it.
+    pub weights: Vec<Option<ValueWeight>>,
+}
+
+/// The candidates of a question, and what the deciding tier makes of them.
+pub(super) struct EvidenceScale<'s, 'c, 'a> {
+    candidates: &'s [OrderedClaim<'c, 'a>],
+    heard: HeardQuestion<'s, 'c, 'a>,
+    weighed: WeighedValues,
+    /// By the rank of a candidate: the weight of its testimonies.
+    claim_weights: Vec<Millionths>,
+    /// By group: the weight of its testimonies.
+    value_weights: Vec<Millionths>,
+    /// The weight of all voices, each by its heaviest testimony.
+    total: Millionths,
+    /// The ranks of the candidates: value by value, best first.
+    order: Vec<usize>,
+}
+
+impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
+    /// Weighs the candidates, which stand newest first and have `groups` values.
+    pub(super) fn new(
+        candidates: &'s [OrderedClaim<'c, 'a>],
+        (mut held, groups): (Vec<HeldClaim<'s, 'c, 'a>>, usize),
+        decay: WeightDecay,
+        context: &'a LensContext,
+    ) -> Self {
+        let tier = held.iter().map(|held| held.candidate.tier()).min();
+        held.retain(|held| Some(held.candidate.tier()) == tier);
+        let heard = hear(held, groups, &context.predicate, decay, context);
+        let weighed = weigh(context.reliability.as_deref(), &heard.question);
+        let mut scale = Self {
+            candidates,
+            heard,
+            weighed,
+            claim_weights: vec![0; candidates.len()],
+            value_weights: vec![0; groups],
+            total: 0,
+            order: Vec::new(),
+        };
+        scale.add_up();
+        scale.order = scale.best_first();
+        scale
+    }
+
+    /// The answer; none without a candidate. A gold standard that no candidate agrees with is
+    /// numbered from `claims` on.
+    pub(super) fn decide(
+        &self,
+        decided: Option<&DecidedQuestion>,
+        claims: usize,
+        context: &LensContext,
+    ) -> Option<WeighedEvidence> {
+        let best = *self.order.first()?;
+        if let Some(decided) = decided {
+            return self.by_decision(decided, claims);
+        }
+        let takes_median = context.policy.takes_median && context.cardinality == Cardinality::One;
+        let median = takes_median.then(|| self.by_median()).flatten();
+        median.or_else(|| self.by_support(best, context.cardinality))
+    }
+
+    fn testimonies(&self) -> impl Iterator<Item = (&HeldClaim<'s, 'c, 'a>, Millionths)> {
+        (self.heard.claims.iter()).zip(self.weighed.weights.iter().copied())
+    }
+
+    fn add_up(&mut self) {
+        let mut heaviest = (usize::MAX, 0);
+        for (held, weight) in self.heard.claims.iter().zip(&self.weighed.weights) {
+            add(&mut self.claim_weights, held.rank, *weight);
+            add(&mut self.value_weights, held.value(), *weight);
+            let counted = if heaviest.0 == held.voice {
+                heaviest.1
+            } else {
+                0
+            };
+            self.total += weight.saturating_sub(counted);
+            heaviest = (held.voice, counted.max(*weight));
+        }
+    }
+
+    /// The support of a group of values; none if the deciding tier does not state it.
+    fn support(&self, group: usize) -> Option<Millionths> {
+        let place = (*self.heard.places.get(group)?)?;
+        self.weighed.supports.get(place).copied()
+    }
+
+    /// The ranks by the support of their values, then by the weight of their spellings and their
+    /// own.
+    fn best_first(&self) -> Vec<usize> {
+        let mut strongest = vec![None; self.value_weights.len()];
+        let mut variant_weights = vec![0; self.candidates.len()];
+        let ranked = || self.candidates.iter().zip(&self.claim_weights).enumerate();
+        for (rank, (candidate, weight)) in ranked() {
+            add(&mut variant_weights, candidate.variant, *weight);
+            if let Some(known) = strongest.get_mut(candidate.group) {
+                let own = (candidate.tier(), rank);
+                *known = Some(known.map_or(own, |known| own.min(known)));
+            }
+        }
+        let keyed = ranked().map(|(rank, (candidate, weight))| {
+            let value = (
+                Reverse(self.support(candidate.group)),
+                strongest.get(candidate.group).copied().flatten(),
+            );
+            let variant = (at(&variant_weights, candidate.variant), candidate.variant);
+            (value, candidate.tier(), Reverse((variant, *weight)), rank)
+        });
+        let mut keyed: Vec<_> = keyed.collect();
+        keyed.sort_unstable();
+        keyed.into_iter().map(|(.., rank)| rank).collect()
+    }
+
+    fn by_support(&self, best: usize, cardinality: Cardinality) -> Option<WeighedEvidence> {
+        let winner = self.candidates.get(best)?;
+        let standing = self.standing_beside(winner.group, cardinality);
+        let mut shown = standing.clone();
+        let mut is_first_of_its_value = |rank: &usize| {
+            let group = self.candidates.get(*rank).map(|other| other.group);
+            (group.and_then(|group| shown.get_mut(group))).is_some_and(std::mem::take)
+        };
+        let beside = self.order.iter().filter(|rank| is_first_of_its_value(rank));
+        let chosen: Vec<_> = [best].into_iter().chain(beside.copied()).collect();
+        let mut others = (self.order.iter()).filter_map(|rank| self.candidates.get(*rank));
+        let rival = others.find(|other| other.group != winner.group && !at(&standing, other.group));
+        let support = self.support(winner.group);
+        let is_tie = rival.is_some_and(|rival| self.support(rival.group) == support);
+        let reason = match rival {
+            None if chosen.len() == self.candidates.len() => DecidingReason::OnlyCandidate,
+            None => DecidingReason::Unanimous,
+            Some(rival) if is_tie => tie(winner, rival),
+            Some(rival) if self.support(rival.group).is_none() => DecidingReason::HigherTier,
+            Some(_) => DecidingReason::MostEvidence,
+        };
+        let confidence = match self.weighed.probability {
+            Some(probability) => (probability, ConfidenceKind::Probability),
+            None => (self.weighed.share, ConfidenceKind::Share),
+        };
+        let ranked = chosen.iter().filter_map(|rank| self.ranked(*rank));
+        let evidence = self.answer(ranked.collect(), confidence, reason)?;
+        Some(WeighedEvidence { is_tie, ..evidence })
+    }
+
+    /// For each group of values, whether it stands beside the winner's.
+    fn standing_beside(&self, winner: usize, cardinality: Cardinality) -> Vec<bool> {
+        let mut weights = vec![None; self.value_weights.len()];
+        let winning = self
+            .heard
+            .claims
+            .iter()
+            .filter(|held| held.value() == winner);
+        let voices: Vec<_> = winning.map(|held| held.voice).collect(); // ascending
+        for (held, weight) in self.testimonies() {
+            let counts = held.value() != winner
+                && (cardinality == Cardinality::Many || voices.binary_search(&held.voice).is_ok());
+            if let Some(sum) = weights.get_mut(held.value()).filter(|_| counts) {
+                *sum = Some(sum.unwrap_or(0) + weight);
+            }
+        }
+        let best = at(&self.value_weights, winner);
+        let is_enough = |weight| weight >= best || stands(weight, best);
+        (weights.into_iter().map(|sum| sum.is_some_and(is_enough))).collect()
+    }
+
+    fn by_median(&self) -> Option<WeighedEvidence> {
+        let numbers = self.testimonies().filter_map(|(held, weight)| {
+            let ClaimValue::Number(number) = held.candidate.claim.value else {
+                return None;
+            };
+            Some((number, weight, held.rank))
+        });
+        let (rank, spread) = weighted_median(numbers.collect())?;
+        let weight = at(&self.value_weights, self.candidates.get(rank)?.group);
+        let confidence = (part(weight, self.total).unwrap_or(0), ConfidenceKind::Share);
+        let winner = vec![self.ranked(rank)?];
+        let evidence = self.answer(winner, confidence, DecidingReason::WeightedMedian)?;
+        Some(WeighedEvidence {
+            spread: Some(spread),
+            ..evidence
+        })
+    }
+
+    fn by_decision(&self, decided: &DecidedQuestion, claims: usize) -> Option<WeighedEvidence> {
+        let ranked = decided.values.iter().filter_map(|value| match *value {
+            DecidedValue::Claimed(rank) => self.ranked(rank),
+            DecidedValue::Unclaimed(place) => Some(RankedClaim {
+                claim: claims + place,
+                weight: 0,
+            }),
+        });
+        let confidence = (WHOLE, ConfidenceKind::Decided);
+        self.answer(ranked.collect(), confidence, DecidingReason::Decided)
+    }
+
+    /// The answer whose winner is the first of `chosen`, with the others beside it.
+    fn answer(
+        &self,
+        chosen: Vec<RankedClaim>,
+        (confidence, confidence_kind): (Millionths, ConfidenceKind),
+        reason: DecidingReason,
+    ) -> Option<WeighedEvidence> {
+        let mut shown: Vec<_> = chosen.iter().map(|ranked| ranked.claim).collect();
+        shown.sort_unstable();
+        let others = self.order.iter().filter_map(|rank| self.ranked(*rank));
+        let runners_up = others.filter(|other| shown.binary_search(&other.claim).is_err());
+        let weight = |(group, weight): (usize, &Millionths)| {
+            self.support(group).map(|_| ValueWeight {
+                weight: *weight,
+                share: part(*weight, self.total),
+            })
+        };
+        let mut chosen = chosen.into_iter();
+        Some(WeighedEvidence {
+            decision: WinningClaim {
+                winner: chosen.next()?,
+                confidence,
+                beside: chosen.collect(),
+                runners_up: runners_up.collect(),
+                reason,
+            },
+            confidence_kind,
+            is_tie: false,
+            spread: None,
+            weights: self.value_weights.iter().enumerate().map(weight).collect(),
+        })
+    }
+
+    fn ranked(&self, rank: usize) -> Option<RankedClaim> {
+        Some((self.candidates.get(rank)?).ranked(at(&self.claim_weights, rank)))
+    }
+}
+
+fn at<T: Copy + Default>(list: &[T], place: usize) -> T {
+    list.get(place).copied().unwrap_or_default()
+}
+
+fn add(sums: &mut [Millionths], place: usize, weight: Millionths) {
+    if let Some(sum) = sums.get_mut(place) {
+        *sum += weight;
+    }
+}

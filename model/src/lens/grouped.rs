@@ -1,0 +1,258 @@
+//! Applies a rule to the candidates of a question, once their values are grouped.
+
+use super::consensus::SupportRule;
+use super::decay::WeightDecay;
+use super::decisions::{self, DecidedQuestion, DecidedValue};
+use super::evidence::EvidenceScale;
+use super::order::OrderedClaim;
+use super::summary::{ConfidenceKind, ValueSummary, ValueWeight, WinnerSupport, rows};
+use super::testimony::hear;
+use super::voices::{VoiceCounts, held};
+use super::{
+    ClaimValue, DecidingReason, LensContext, LensOutcome, LensTerms, LensVersion, Rule,
+    WinningClaim, authority, confidence, consensus, constraints, layered, none, recency, skeptic,
+};
+use crate::comparison::{ConflictKind, ValueComparison, ValueGroups};
+use crate::id::AgentId;
+use crate::learning::{AuthorRecord, ObservedQuestion};
+use crate::record::SourceClass;
+use std::cmp::Reverse;
+
+/// The candidates of a question, each with the group of the values that agree with its own.
+pub(super) struct GroupedCandidates<'c, 'a> {
+    /// Newest first.
+    candidates: Vec<OrderedClaim<'c, 'a>>,
+    /// How many claims the lens was given.
+    claims: usize,
+    groups: usize,
+    kind: Option<ConflictKind>,
+    version: LensVersion,
+    comparison: ValueComparison,
+    decay: WeightDecay,
+    context: &'a LensContext,
+}
+
+impl<'c, 'a> GroupedCandidates<'c, 'a> {
+    /// Groups the candidates among `claims` claims, which stand newest first.
+    pub(super) fn new(
+        (mut candidates, claims): (Vec<OrderedClaim<'c, 'a>>, usize),
+        version: LensVersion,
+        terms: &LensTerms,
+        context: &'a LensContext,
+    ) -> Self {
+        let comparison = match version {
+            LensVersion::V4 => ValueComparison::EXACT,
+            LensVersion::V5 => terms.comparison.over(context.policy.comparison),
+        };
+        let values: Vec<_> = candidates.iter().map(|one| one.claim.value).collect();
+        let groups = ValueGroups::of(&values, comparison);
+        let places = groups.group_of.iter().zip(&groups.variant_of);
+        for (candidate, (group, variant)) in candidates.iter_mut().zip(places) {
+            candidate.group = *group;
+            candidate.variant = *variant;
+        }
+        Self {
+            candidates,
+            claims,
+            groups: groups.groups,
+            kind: groups.kind,
+            version,
+            comparison,
+            decay: WeightDecay::new(terms),
+            context,
+        }
+    }
+
+    /// What the rule makes of them, and from version 5 on the summary of that.
+    pub(super) fn resolve(mut self, rule: Rule) -> (LensOutcome, Option<ValueSummary>) {
+        if self.version == LensVersion::V4 {
+            return (self.outcome(rule), None);
+        }
+        let is_told_of_decisions = matches!(rule, Rule::Evidence | Rule::Skeptic);
+        let decided = is_told_of_decisions.then(|| self.decided()).flatten();
+        let (outcome, support) = if rule == Rule::Evidence {
+            let (decision, support) = self.by_evidence(decided.as_ref()).unzip();
+            (LensOutcome::Decision(decision), support)
+        } else if rule.picks_winner() || rule == Rule::Layered {
+            self.with_ties_broken(rule)
+        } else {
+            (self.outcome(rule), None)
+        };
+        let mut variants = vec![None; self.claims];
+        for candidate in &self.candidates {
+            if let Some(variant) = variants.get_mut(candidate.at) {
+                *variant = Some(candidate.variant);
+            }
+        }
+        let summary = ValueSummary {
+            kind: self.kind,
+            decision: decided.map(|decided| decided.decision),
+            variants,
+            support,
+        };
+        (outcome, Some(summary))
+    }
+
+    /// The question as learning sees it: the voices of all tiers, and decisions as its gold.
+    pub(super) fn observed(&self, subject: &'a str, predicate: &'a str) -> ObservedQuestion<'a> {
+        let mut held = held(&self.candidates, self.context);
+        held.retain(|held| !decisions::is_decision(held.candidate, self.context));
+        let heard = hear(held, self.groups, predicate, self.decay, self.context);
+        let mut question = ObservedQuestion {
+            subject,
+            ..heard.question
+        };
+        for decided in self.decided().into_iter().flat_map(|one| one.values) {
+            let stated = match decided {
+                DecidedValue::Claimed(rank) => (self.candidates.get(rank))
+                    .map(|candidate| (Some(candidate.group), candidate.claim.value)),
+                DecidedValue::Unclaimed(place) => (self.context.gold.get(place))
+                    .map(|gold| (None, ClaimValue::from(&gold.standard.object))),
+            };
+            let Some((group, value)) = stated else {
+                continue;
+            };
+            let place = group.and_then(|group| *heard.places.get(group)?);
+            question.gold.push(place.unwrap_or(question.values.len()));
+            question.values.extend(place.is_none().then_some(value));
+        }
+        question
+    }
+
+    fn decided(&self) -> Option<DecidedQuestion> {
+        decisions::find(&self.candidates, self.comparison, self.context)
+    }
+
+    fn by_evidence(
+        &self,
+        decided: Option<&DecidedQuestion>,
+    ) -> Option<(WinningClaim, WinnerSupport)> {
+        let held = held(&self.candidates, self.context);
+        let voices = VoiceCounts::of(&held, self.groups, anywhere);
+        let scale = EvidenceScale::new(
+            &self.candidates,
+            (held, self.groups),
+            self.decay,
+            self.context,
+        );
+        let evidence = scale.decide(decided, self.claims, self.context)?;
+        let kind = evidence.confidence_kind;
+        let support = WinnerSupport {
+            is_tie: evidence.is_tie,
+            spread: evidence.spread,
+            records: self.records(),
+            ..self.support(&evidence.decision, &voices, &evidence.weights, kind)
+        };
+        Some((evidence.decision, support))
+    }
+
+    /// For each claim, the record of its most reliable author.
+    fn records(&self) -> Vec<Option<AuthorRecord>> {
+        let Some(model) = &self.context.reliability else {
+            return Vec::new();
+        };
+        let mut records = vec![None; self.claims];
+        for candidate in &self.candidates {
+            let authors = candidate.claim.authors.iter().map(AgentId::from);
+            let known = authors.filter_map(|author| model.record(&author, &self.context.predicate));
+            if let Some(record) = records.get_mut(candidate.at) {
+                *record = known.max_by_key(|record| record.weight);
+            }
+        }
+        records
+    }
+
+    /// The outcome of a rule that ends in a lot: of claims of one moment, the one whose value more
+    /// voices state stands first. Where tiers decide, only the voices of its own tier count.
+    fn with_ties_broken(&mut self, rule: Rule) -> (LensOutcome, Option<WinnerSupport>) {
+        let held = held(&self.candidates, self.context);
+        let voices = VoiceCounts::of(&held, self.groups, anywhere);
+        let is_by_tier = matches!(rule, Rule::Authority | Rule::Layered);
+        let places = self.groups * SourceClass::ALL.len();
+        let in_tiers = is_by_tier.then(|| VoiceCounts::of(&held, places, in_tier));
+        for candidate in &mut self.candidates {
+            candidate.voices = match &in_tiers {
+                Some(counts) => counts.at(in_tier(candidate)),
+                None => voices.at(candidate.group),
+            };
+        }
+        (self.candidates).sort_by_key(|candidate| Reverse((candidate.clamped, candidate.voices)));
+        let outcome = self.outcome(rule);
+        let LensOutcome::Decision(Some(decision)) = &outcome else {
+            return (outcome, None);
+        };
+        let kind = match matches!(rule, Rule::Consensus | Rule::VoteAwareConsensus) {
+            true => ConfidenceKind::Share,
+            false => ConfidenceKind::Stated,
+        };
+        let support = self.support(decision, &voices, &[], kind);
+        (outcome, Some(support))
+    }
+
+    fn support(
+        &self,
+        decision: &WinningClaim,
+        voices: &VoiceCounts,
+        weights: &[Option<ValueWeight>],
+        confidence_kind: ConfidenceKind,
+    ) -> WinnerSupport {
+        let numbered = self.claims + self.context.gold.len();
+        let candidates = (self.candidates.as_slice(), numbered);
+        let (rows, row_of) = rows(decision, candidates, &voices.by_place, weights);
+        WinnerSupport {
+            rows,
+            row_of,
+            voices: voices.all,
+            confidence_kind,
+            is_tie: decision.reason == DecidingReason::TieSmallerId,
+            spread: None,
+            records: Vec::new(),
+        }
+    }
+
+    fn outcome(&self, rule: Rule) -> LensOutcome {
+        let Self {
+            candidates,
+            decay,
+            context,
+            ..
+        } = self;
+        let rules = (context.cardinality, self.version);
+        let counted = |support| consensus::decide(candidates, support, self.version, context);
+        match rule {
+            Rule::None => LensOutcome::All(none::all(candidates)),
+            Rule::Recency => LensOutcome::Decision(recency::decide(candidates, *decay, rules)),
+            Rule::Confidence => {
+                LensOutcome::Decision(confidence::decide(candidates, *decay, rules))
+            }
+            Rule::Consensus => LensOutcome::Decision(counted(SupportRule::Authors)),
+            Rule::VoteAwareConsensus => {
+                LensOutcome::Decision(counted(SupportRule::AuthorsAndVotes))
+            }
+            Rule::Authority => LensOutcome::Decision(authority::decide(candidates, *decay, rules)),
+            Rule::TrustAwareAuthority => {
+                LensOutcome::Decision(confidence::decide_by_trust(candidates, *decay, rules))
+            }
+            Rule::Skeptic => LensOutcome::Conflict(skeptic::conflict(candidates, *decay, context)),
+            Rule::Layered => {
+                let layers = layered::layers(candidates.clone(), *decay, self.version, context);
+                LensOutcome::Layers(layers)
+            }
+            Rule::Constraints => LensOutcome::Constraints(constraints::rows(candidates, *decay)),
+            Rule::Evidence => {
+                let evidence = self.by_evidence(self.decided().as_ref());
+                LensOutcome::Decision(evidence.map(|(decision, _)| decision))
+            }
+        }
+    }
+}
+
+/// The place at which the voices of a candidate's value are counted, whatever its tier.
+fn anywhere(candidate: &OrderedClaim<'_, '_>) -> usize {
+    candidate.group
+}
+
+/// The same inside its tier.
+fn in_tier(candidate: &OrderedClaim<'_, '_>) -> usize {
+    candidate.group * SourceClass::ALL.len() + candidate.tier() as usize
+}

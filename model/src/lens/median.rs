@@ -1,0 +1,47 @@
+//! The weighted median of numbers, and their spread.
+//!
+//! Every figure is a number that somebody claimed: nothing is averaged, so no float is rounded.
+
+use super::Millionths;
+
+/// How far the numbers of a question lie apart.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct NumberSpread {
+    /// The smallest.
+    pub min: f64,
+    /// The smallest number up to which a quarter of the weight lies.
+    pub lower_quartile: f64,
+    /// The same for three quarters.
+    pub upper_quartile: f64,
+    /// The largest.
+    pub max: f64,
+}
+
+/// Claimed numbers are finite.
+impl Eq for NumberSpread {}
+
+/// Of numbers with their weights and ranks: the rank of the smallest number up to which half of
+/// the weight lies, and the spread. Without any weight, all count alike.
+pub(super) fn weighted_median(
+    mut numbers: Vec<(f64, Millionths, usize)>,
+) -> Option<(usize, NumberSpread)> {
+    numbers.sort_unstable_by(|a, b| a.0.total_cmp(&b.0).then(a.2.cmp(&b.2)));
+    if numbers.iter().all(|(_, weight, _)| *weight == 0) {
+        numbers.iter_mut().for_each(|(_, weight, _)| *weight = 1);
+    }
+    let total: Millionths = numbers.iter().map(|(_, weight, _)| weight).sum();
+    let quartile = |quarters: u64| {
+        let mut below = 0;
+        numbers.iter().find(|(_, weight, _)| {
+            below += weight;
+            4 * below >= quarters * total
+        })
+    };
+    let spread = NumberSpread {
+        min: numbers.first()?.0,
+        lower_quartile: quartile(1)?.0,
+        upper_quartile: quartile(3)?.0,
+        max: numbers.last()?.0,
+    };
+    Some((quartile(2)?.2, spread))
+}
