@@ -1,16 +1,31 @@
-//! A vote weighted by each author's record, repeated until the records settle.
+//! A run of learning, from questions to a model.
 
-use super::{AuthorRecord, ObservedQuestion, ReliabilityModel};
-use crate::AgentId;
-use crate::lens::WHOLE;
+use super::arithmetic::{entry, narrow};
+use super::calibration::{CalibrationCurve, GoldTrial};
+use super::pools::sums;
+use super::reliability::{LearnedAuthor, LearnedPredicate};
+use super::sample::{QuestionSample, SampledPredicate, SampledQuestion};
+use super::tables::TableLearner;
+use super::vote::{
+    AuthorTallies, StatementTally, WeightedVote, beliefs, count, credits, judge, known_truth,
+};
+use super::weighing::vote_odds;
+use super::{AuthorRecord, ObservedQuestion, ReliabilityModel, blocs, tolerances};
+use crate::comparison::Tolerance;
+use crate::lens::{Millionths, WHOLE};
 use std::collections::BTreeMap;
+
+/// The vote replaces the tables if it gets more than so many more gold questions right.
+const VOTE_LEAD_MAX: Millionths = 1_000_000;
+/// A predicate with fewer gold questions of its own gets no probabilities.
+const PREDICATE_TRIALS_MIN: usize = 5;
 
 /// What a run of learning gives.
 #[derive(Clone, Debug)]
 pub struct LearningOutcome {
     /// What was learned.
     pub model: ReliabilityModel,
-    /// The questions that it was learned from.
+    /// The questions that it was learned from: those of the sample with gold or several voices.
     pub questions: u64,
     /// Their testimonies.
     pub claims: u64,
@@ -18,69 +33,178 @@ pub struct LearningOutcome {
     pub gold: u64,
     /// 1, or how many questions were read for each that was kept.
     pub sampled_one_in: u64,
+    /// Proposals for the predicates whose numbers look like measurements.
+    pub tolerances: Vec<(String, Tolerance)>,
 }
 
 /// Collects questions and learns from them.
 #[derive(Debug)]
 pub struct ReliabilityLearner {
-    room_bytes: usize,
-    questions: Vec<Vec<(AgentId, usize)>>,
+    memory_bytes_max: usize,
+    sample: QuestionSample,
 }
 
 impl ReliabilityLearner {
-    /// A learner that keeps at most so many bytes.
+    /// A learner that goes on with a sample when the questions need more memory than this.
     pub fn new(memory_bytes_max: usize) -> Self {
         Self {
-            room_bytes: memory_bytes_max,
-            questions: Vec::new(),
+            memory_bytes_max,
+            sample: QuestionSample::default(),
         }
     }
 
     /// Takes in a question. Questions come in ascending order.
     pub fn add(&mut self, question: &ObservedQuestion<'_>) {
-        let said: Vec<_> = (question.testimonies.iter().map(|t| (t.author, t.value))).collect();
-        self.room_bytes = self.room_bytes.saturating_sub(said.len() * 40);
-        if said.len() > 1 && self.room_bytes > 0 {
-            self.questions.push(said);
-        }
+        self.sample.add(question, self.memory_bytes_max);
     }
 
     /// Learns.
     pub fn finish(self) -> LearningOutcome {
-        let claims = self.questions.iter().map(|said| said.len() as u64).sum();
-        let mut authors = BTreeMap::<AgentId, AuthorRecord>::new();
-        for _ in 0..10 {
-            let mut errors = BTreeMap::<AgentId, (u64, u64)>::new();
-            for said in &self.questions {
-                let mut sums = BTreeMap::<usize, u64>::new();
-                for (author, value) in said {
-                    *sums.entry(*value).or_default() +=
-                        authors.get(author).map_or(WHOLE, |record| record.weight);
-                }
-                let total = sums.values().sum::<u64>().max(1);
-                for (author, value) in said {
-                    let entry = errors.entry(*author).or_default();
-                    entry.0 += WHOLE - sums.get(value).map_or(0, |sum| sum * WHOLE / total);
-                    entry.1 += 1;
-                }
-            }
-            let mean = errors.values().map(|entry| entry.0).sum::<u64>() / u64::max(claims, 1);
-            for (author, (wrong, of)) in errors {
-                let error = ((wrong + 10 * mean) / (of + 10)).max(1000);
-                let record = AuthorRecord {
-                    right: u32::try_from(of - wrong / WHOLE).unwrap_or(u32::MAX),
-                    of: u32::try_from(of).unwrap_or(u32::MAX),
-                    weight: (WHOLE - error) * WHOLE / error,
-                };
-                authors.insert(author, record);
-            }
-        }
+        let mut sample = self.sample;
+        sample.renumber();
+        let footings = blocs::footings(&mut sample);
+        let vote = WeightedVote::learn(&sample, &footings);
+        let proposals = sample.predicates.iter().filter_map(|(name, predicate)| {
+            Some((name.clone(), tolerances::propose(name, predicate)?))
+        });
         LearningOutcome {
-            model: ReliabilityModel { authors },
-            questions: self.questions.len() as u64,
-            claims,
-            gold: 0,
-            sampled_one_in: 1,
+            model: model(&sample, &vote),
+            questions: sample.questions().count() as u64,
+            claims: sample.questions().map(|q| q.claims.len() as u64).sum(),
+            gold: sample.questions().filter(|q| !q.gold.is_empty()).count() as u64,
+            sampled_one_in: 1 << sample.halvings.min(63),
+            tolerances: proposals.collect(),
         }
+    }
+}
+
+fn model(sample: &QuestionSample, vote: &WeightedVote<'_>) -> ReliabilityModel {
+    let mut tallies = vec![StatementTally::default(); sample.authors.len()];
+    let mut studied = Vec::new();
+    let mut vote_trials = Vec::new();
+    let mut table_trials = Vec::new();
+    for (name, predicate) in &sample.predicates {
+        let (learned, trials) = study(predicate, vote, &mut tallies);
+        if learned.tables.is_some() {
+            table_trials.extend(&trials);
+        } else {
+            vote_trials.extend(&trials);
+        }
+        if learned != LearnedPredicate::default() {
+            studied.push((name, learned, trials.len()));
+        }
+    }
+    // Few predicates have gold enough for a curve of their own.
+    let of_votes = CalibrationCurve::fit(&vote_trials);
+    let of_tables = CalibrationCurve::fit(&table_trials);
+    let mut predicates = BTreeMap::new();
+    for (name, mut learned, trials) in studied {
+        if trials >= PREDICATE_TRIALS_MIN {
+            learned.curve = learned.tables.as_ref().map_or(of_votes, |_| of_tables);
+        }
+        predicates.insert(name.clone(), learned);
+    }
+    let authors = sample.authors.iter().zip(tallies).zip(vote.footings);
+    let authors = authors.map(|(((id, number), tally), footing)| LearnedAuthor {
+        id: *id,
+        record: record(tally, vote.weight(*number, None, None)),
+        bloc: footing.bloc,
+    });
+    ReliabilityModel {
+        newcomer: vote.newcomer(),
+        authors: authors.collect(),
+        predicates,
+    }
+}
+
+/// Chooses between vote and tables, and adds to `tallies` how the authors did on the predicate.
+fn study(
+    predicate: &SampledPredicate,
+    vote: &WeightedVote<'_>,
+    tallies: &mut [StatementTally],
+) -> (LearnedPredicate, Vec<GoldTrial>) {
+    let gold = judge(&predicate.questions);
+    let by_vote = |question: &SampledQuestion, left_out: Option<&AuthorTallies>| {
+        let weight = |author| vote.weight(author, Some(&gold), left_out);
+        sums(&count(question, vote.footings, weight), question.values)
+    };
+    let mut trials = try_gold(predicate, |question| {
+        let supports = by_vote(question, Some(&judge([question])));
+        let odds = vote_odds(&supports, question.claims.len());
+        (supports, odds)
+    });
+    let mut tables = TableLearner::learn(predicate, vote.footings);
+    if let Some(learner) = &mut tables {
+        let rival = try_gold(predicate, |question| learner.supports(question));
+        let hits = |trials: &[GoldTrial]| trials.iter().map(|trial| trial.right).sum::<u64>();
+        if hits(&trials) > hits(&rival) + VOTE_LEAD_MAX {
+            tables = None;
+        } else {
+            learner.heed_gold();
+            trials = rival;
+        }
+    }
+    let mut own = AuthorTallies::new();
+    for question in predicate.questions.iter().filter(|q| q.checks()) {
+        let truth = known_truth(question).unwrap_or_else(|| match &tables {
+            Some(learner) => winners(learner.supports(question).0),
+            None if question.many => beliefs(question, by_vote(question, None)),
+            None => winners(by_vote(question, None)),
+        });
+        for (author, right) in credits(question, &truth) {
+            if let Some(tally) = tallies.get_mut(author as usize) {
+                tally.count(right);
+            }
+            if gold.contains_key(&author) {
+                own.entry(author).or_default().count(right);
+            }
+        }
+    }
+    let records = own.into_iter().map(|(author, tally)| {
+        let weight = vote.weight(author, Some(&gold), None);
+        (author, record(tally, weight))
+    });
+    let learned = LearnedPredicate {
+        records: records.collect(),
+        tables: tables.map(|learner| learner.tables),
+        curve: None,
+    };
+    (learned, trials)
+}
+
+/// Answers each question that has gold and one true value. `answer` gives supports and odds.
+fn try_gold(
+    predicate: &SampledPredicate,
+    answer: impl Fn(&SampledQuestion) -> (Vec<Millionths>, i64),
+) -> Vec<GoldTrial> {
+    let trial = |question: &SampledQuestion| {
+        let (supports, odds) = answer(question);
+        let winners = winners(supports);
+        let right = question.gold.iter().map(|value| entry(&winners, *value));
+        GoldTrial {
+            odds,
+            right: right.sum::<u64>().min(WHOLE),
+        }
+    };
+    let questions = predicate.questions.iter();
+    let known = questions.filter(|question| !question.many && !question.gold.is_empty());
+    known.map(trial).collect()
+}
+
+/// 1 for the best value, shared among those that tie, and 0 for the others.
+fn winners(mut supports: Vec<Millionths>) -> Vec<Millionths> {
+    let best = supports.iter().copied().max().unwrap_or(0);
+    let tied = supports.iter().filter(|support| **support == best).count() as u64;
+    for support in &mut supports {
+        *support = u64::from(*support == best) * WHOLE / tied;
+    }
+    supports
+}
+
+fn record(tally: StatementTally, weight: Millionths) -> AuthorRecord {
+    AuthorRecord {
+        right: narrow((tally.right + WHOLE / 2) / WHOLE),
+        of: narrow(tally.of),
+        weight,
     }
 }

@@ -4,9 +4,20 @@
 //! model to one question. Both work in whole numbers, so the same questions give the same bytes on
 //! every machine. `docs/learning.md` has the method.
 
+mod arithmetic;
+mod blocs;
+mod calibration;
+mod format;
 mod learner;
+mod pools;
 mod question;
 mod reliability;
+mod sample;
+mod tables;
+#[cfg(test)]
+mod tests;
+mod tolerances;
+mod vote;
 mod weighing;
 
 pub use learner::{LearningOutcome, ReliabilityLearner};

@@ -1,14 +1,20 @@
 //! What speaks for each value of a question.
 
+use super::arithmetic::{scaled, times};
+use super::pools::{AuthorFooting, CountedTestimony, pool, sums};
+use super::reliability::LearnedAuthor;
+use super::tables::{ConfusionTables, odds};
 use super::{ObservedQuestion, ReliabilityModel, VoiceTestimony};
+use crate::comparison::comparison_key;
 use crate::lens::{Millionths, TRUST_AT_START, WHOLE};
 
 /// The evidence on one question.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WeighedValues {
-    /// For each value. The greatest wins, and equal ones tie.
+    /// For each value. The greatest wins, and equal ones tie. In a vote, and so in every list,
+    /// these are the sums of the weights.
     pub supports: Vec<Millionths>,
-    /// For each testimony: confidence times reliability.
+    /// For each testimony: confidence times reliability, less for fresh keys and copiers.
     pub weights: Vec<Millionths>,
     /// The best value's part of all support.
     pub share: Millionths,
@@ -17,30 +23,108 @@ pub struct WeighedValues {
 }
 
 /// Weighs the values of a question. Its gold and its subject play no part.
+///
+/// Trust counts for the authors that the model does not know, and without a model for all.
 pub fn weigh(model: Option<&ReliabilityModel>, question: &ObservedQuestion<'_>) -> WeighedValues {
-    let weight = |testimony: &VoiceTestimony| {
-        let record = model.and_then(|model| model.record(&testimony.author, question.predicate));
-        let unlearned = testimony.trust * WHOLE / TRUST_AT_START;
-        let reliability = record.map_or(unlearned, |record| record.weight);
-        testimony.confidence.saturating_mul(reliability) / WHOLE
+    let testimonies = &question.testimonies;
+    let Some(model) = model else {
+        let counted: Vec<_> = testimonies.iter().map(|t| unweighed(t, None)).collect();
+        return weighed(sums(&counted, question.values.len()), &counted, None);
     };
-    let weights: Vec<_> = question.testimonies.iter().map(weight).collect();
-    let mut supports = vec![0; question.values.len()];
-    for (testimony, weight) in question.testimonies.iter().zip(&weights) {
-        if let Some(support) = supports.get_mut(testimony.value) {
-            *support += weight;
+    let predicate = model.predicates.get(question.predicate);
+    let authors: Vec<_> = testimonies.iter().map(|t| model.find(&t.author)).collect();
+    let counted = testimonies.iter().zip(&authors).map(|(testimony, author)| {
+        let reliability = author.map_or(model.newcomer, |(number, author)| {
+            let own = predicate.and_then(|predicate| predicate.record(number));
+            own.unwrap_or(author.record).weight
+        });
+        let mut counted = unweighed(testimony, *author);
+        counted.weight = times(counted.weight, reliability);
+        counted
+    });
+    let mut counted: Vec<_> = counted.collect();
+    pool(&mut counted);
+    let predicate = predicate.filter(|_| !question.many);
+    let mut curve = predicate.and_then(|predicate| predicate.curve);
+    if let Some(tables) = predicate.and_then(|predicate| predicate.tables.as_ref()) {
+        if let Some((supports, odds)) = by_tables(tables, question, &authors) {
+            return weighed(supports, &counted, curve.map(|c| c.probability(odds)));
         }
+        curve = None;
     }
-    let best = supports.iter().copied().max().unwrap_or(0);
-    WeighedValues {
-        share: best.saturating_mul(WHOLE) / supports.iter().sum::<u64>().max(1),
-        supports,
-        weights,
-        probability: None,
-    }
+    let supports = sums(&counted, question.values.len());
+    let probability = curve.map(|curve| curve.probability(vote_odds(&supports, counted.len())));
+    weighed(supports, &counted, probability)
 }
 
 /// Whether a value of a list stands beside the best one, by the sums of their weights.
 pub fn stands(value: Millionths, best: Millionths) -> bool {
     value.saturating_mul(3) > best
+}
+
+/// The odds of the best value against the rest, in 256ths of a bit.
+///
+/// Each side gains half a mean testimony, so that ten who agree are surer than one alone.
+pub(super) fn vote_odds(supports: &[Millionths], testimonies: usize) -> i64 {
+    let (best, total) = best_and_total(supports);
+    let doubt = scaled(total, 1, 2 * testimonies as u64);
+    odds(best.saturating_add(doubt), total - best + doubt)
+}
+
+type KnownAuthor<'a> = Option<(u32, &'a LearnedAuthor)>;
+
+/// A testimony by its confidence, and by trust if its author is unknown.
+fn unweighed(testimony: &VoiceTestimony, author: KnownAuthor<'_>) -> CountedTestimony {
+    let trust = author.map_or(testimony.trust, |_| TRUST_AT_START);
+    CountedTestimony {
+        value: testimony.value,
+        footing: author.map_or_else(AuthorFooting::default, |(_, author)| author.footing()),
+        weight: scaled(testimony.confidence, trust, TRUST_AT_START),
+    }
+}
+
+/// `None` unless each stated value is a label of its own, and somebody has any confidence.
+fn by_tables(
+    tables: &ConfusionTables,
+    question: &ObservedQuestion<'_>,
+    authors: &[KnownAuthor<'_>],
+) -> Option<(Vec<Millionths>, i64)> {
+    let mut labels = vec![None; question.values.len()];
+    let mut counted = Vec::with_capacity(authors.len());
+    for (testimony, author) in question.testimonies.iter().zip(authors) {
+        if labels.get(testimony.value)?.is_none() {
+            let key = comparison_key(*question.values.get(testimony.value)?);
+            let label = Some(tables.labels.iter().position(|label| *label == key)?);
+            if labels.contains(&label) {
+                return None;
+            }
+            *labels.get_mut(testimony.value)? = label;
+        }
+        counted.push(CountedTestimony {
+            value: (*labels.get(testimony.value)?)?,
+            ..unweighed(testimony, *author)
+        });
+    }
+    counted.iter().find(|testimony| testimony.weight > 0)?;
+    let numbers = authors.iter().map(|author| author.map(|known| known.0));
+    Some(tables.supports(&tables.costs(&mut counted, numbers), &labels))
+}
+
+fn weighed(
+    supports: Vec<Millionths>,
+    counted: &[CountedTestimony],
+    probability: Option<Millionths>,
+) -> WeighedValues {
+    let (best, total) = best_and_total(&supports);
+    WeighedValues {
+        supports,
+        weights: counted.iter().map(|testimony| testimony.weight).collect(),
+        share: scaled(best, WHOLE, total),
+        probability,
+    }
+}
+
+fn best_and_total(supports: &[Millionths]) -> (Millionths, Millionths) {
+    let all = || supports.iter().copied();
+    (all().max().unwrap_or(0), all().fold(0, u64::saturating_add))
 }

@@ -1,0 +1,206 @@
+//! The questions that are learned from, stored compactly and thinned to fit into memory.
+
+use super::ObservedQuestion;
+use super::arithmetic::narrow;
+use super::tables::LABELS_MAX;
+use super::tolerances::NumberShape;
+use crate::AgentId;
+use crate::comparison::comparison_key;
+use std::collections::BTreeMap;
+
+// What is charged against the limit, working memory included. These are not sizes of types, so
+// that every machine draws the same sample.
+const CLAIM_BYTES: usize = 80;
+const QUESTION_BYTES: usize = 224;
+const AUTHOR_BYTES: usize = 256;
+const PREDICATE_BYTES: usize = 8192;
+/// A longer value is no label.
+const LABEL_BYTES_MAX: usize = 256;
+/// Gold outlasts so many halvings more than other questions.
+const GOLD_HALVINGS: u32 = 16;
+
+/// A testimony.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SampledClaim {
+    pub(super) voice: u32,
+    pub(super) author: u32,
+    pub(super) value: u32,
+    pub(super) confidence: u32,
+}
+
+/// A question with gold, or with two voices or more.
+#[derive(Debug)]
+pub(super) struct SampledQuestion {
+    pub(super) claims: Box<[SampledClaim]>,
+    pub(super) values: usize,
+    /// For each value its place among the labels of the predicate, while that has labels.
+    pub(super) labels: Box<[u8]>,
+    pub(super) gold: Box<[usize]>,
+    pub(super) many: bool,
+    /// Whether its voices can check each other.
+    pub(super) compared: bool,
+    pub(super) numbers: Option<NumberShape>,
+    /// How many halvings of the sample it outlasts.
+    halvings: u32,
+}
+
+/// The questions of one predicate.
+#[derive(Debug, Default)]
+pub(super) struct SampledPredicate {
+    pub(super) questions: Vec<SampledQuestion>,
+    /// The comparison keys of its values, unless it is `open`.
+    pub(super) labels: Vec<String>,
+    /// Whether its values are too many or too long to be labels, or come in lists.
+    pub(super) open: bool,
+}
+
+/// All questions, or those whose hash ends in `halvings` zero bits.
+#[derive(Debug, Default)]
+pub(super) struct QuestionSample {
+    pub(super) predicates: BTreeMap<String, SampledPredicate>,
+    pub(super) authors: BTreeMap<AgentId, u32>,
+    pub(super) halvings: u32,
+    /// What is charged for all but the authors.
+    bytes: usize,
+}
+
+impl QuestionSample {
+    pub(super) fn add(&mut self, question: &ObservedQuestion<'_>, bytes_max: usize) {
+        let voices = question.testimonies.chunk_by(|a, b| a.voice == b.voice);
+        let voices = voices.count();
+        if voices == 0 || (voices == 1 && question.gold.is_empty()) {
+            return;
+        }
+        let halvings = halvings(question);
+        if halvings < self.halvings {
+            return;
+        }
+        let claims = question.testimonies.iter().map(|testimony| {
+            let next = narrow(self.authors.len());
+            SampledClaim {
+                voice: narrow(testimony.voice),
+                author: *self.authors.entry(testimony.author).or_insert(next),
+                value: narrow(testimony.value),
+                confidence: narrow(testimony.confidence),
+            }
+        });
+        let claims = claims.collect();
+        let predicate = self.predicates.entry(question.predicate.to_owned());
+        let predicate = predicate.or_insert_with(|| {
+            self.bytes += PREDICATE_BYTES;
+            SampledPredicate::default()
+        });
+        let sampled = SampledQuestion {
+            claims,
+            values: question.values.len(),
+            labels: predicate.label(question).unwrap_or_default(),
+            gold: question.gold.as_slice().into(),
+            many: question.many,
+            compared: voices > 1,
+            numbers: NumberShape::of(question),
+            halvings,
+        };
+        self.bytes += sampled.bytes();
+        predicate.questions.push(sampled);
+        while self.bytes + self.authors.len() * AUTHOR_BYTES > bytes_max {
+            self.halve();
+        }
+    }
+
+    pub(super) fn questions(&self) -> impl Iterator<Item = &SampledQuestion> {
+        (self.predicates.values()).flat_map(|predicate| &predicate.questions)
+    }
+
+    pub(super) fn questions_mut(&mut self) -> impl Iterator<Item = &mut SampledQuestion> {
+        (self.predicates.values_mut()).flat_map(|predicate| &mut predicate.questions)
+    }
+
+    /// Forgets authors without claims, and numbers the others in the order of their ids.
+    pub(super) fn renumber(&mut self) {
+        let mut numbers = vec![None; self.authors.len()];
+        for claim in self.questions().flat_map(|question| &question.claims) {
+            if let Some(number) = numbers.get_mut(claim.author as usize) {
+                *number = Some(0);
+            }
+        }
+        let mut next = 0;
+        self.authors.retain(|_, number| {
+            let Some(Some(new)) = numbers.get_mut(*number as usize) else {
+                return false;
+            };
+            *new = next;
+            *number = next;
+            next += 1;
+            true
+        });
+        for claim in (self.questions_mut()).flat_map(|question| &mut question.claims) {
+            let number = numbers.get(claim.author as usize).copied().flatten();
+            claim.author = number.unwrap_or(0);
+        }
+    }
+
+    fn halve(&mut self) {
+        self.halvings += 1;
+        self.predicates.retain(|_, predicate| {
+            (predicate.questions).retain(|question| question.halvings >= self.halvings);
+            predicate.questions.shrink_to_fit();
+            !predicate.questions.is_empty()
+        });
+        self.renumber();
+        let questions: usize = self.questions().map(SampledQuestion::bytes).sum();
+        self.bytes = questions + self.predicates.len() * PREDICATE_BYTES;
+    }
+}
+
+impl SampledQuestion {
+    /// The claims that are right or wrong together: a voice's list, or else a single one.
+    pub(super) fn statements(&self) -> impl Iterator<Item = &[SampledClaim]> {
+        (self.claims).chunk_by(|a, b| self.many && a.voice == b.voice)
+    }
+
+    /// Whether it says anything about its authors.
+    pub(super) fn checks(&self) -> bool {
+        self.compared || !self.gold.is_empty()
+    }
+
+    fn bytes(&self) -> usize {
+        QUESTION_BYTES + self.claims.len().max(self.values) * CLAIM_BYTES
+    }
+}
+
+impl SampledPredicate {
+    fn label(&mut self, question: &ObservedQuestion<'_>) -> Option<Box<[u8]>> {
+        if self.open {
+            return None;
+        }
+        let place = |value| {
+            let key = comparison_key(value);
+            let known = self.labels.iter().position(|label| *label == key);
+            let place = known.unwrap_or(self.labels.len());
+            if question.many || place >= LABELS_MAX || key.len() > LABEL_BYTES_MAX {
+                return None;
+            }
+            if known.is_none() {
+                self.labels.push(key);
+            }
+            u8::try_from(place).ok()
+        };
+        let labels: Option<Box<[u8]>> = question.values.iter().copied().map(place).collect();
+        if labels.is_none() {
+            self.open = true;
+            self.labels = Vec::new();
+        }
+        labels
+    }
+}
+
+fn halvings(question: &ObservedQuestion<'_>) -> u32 {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(question.subject.as_bytes());
+    hasher.update(&[0]);
+    hasher.update(question.predicate.as_bytes());
+    let hash = hasher.finalize();
+    let start = hash.as_bytes().first_chunk().copied().unwrap_or_default();
+    let gold = u32::from(!question.gold.is_empty());
+    u64::from_le_bytes(start).trailing_zeros() + gold * GOLD_HALVINGS
+}

@@ -1,0 +1,189 @@
+//! A vote weighted by each author's record, repeated until the records settle.
+
+use super::arithmetic::{entry, scaled, times};
+use super::pools::{AuthorFooting, CountedTestimony, pool, sums};
+use super::sample::{QuestionSample, SampledClaim, SampledQuestion};
+use super::stands;
+use crate::lens::{Millionths, WHOLE};
+use std::collections::BTreeMap;
+
+const ROUNDS: usize = 10;
+/// Everybody's error rate counts like so many statements of the author's own.
+const PRIOR_STATEMENTS: u64 = 10;
+/// What was estimated without some gold counts like so many statements that it judged.
+const PRIOR_GOLD: u64 = 4;
+/// No author is taken to be surer, or to be more surely wrong.
+const ERROR_MIN: Millionths = 1000;
+
+/// Statements, and how many of them were right.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct StatementTally {
+    pub(super) right: Millionths,
+    pub(super) of: u64,
+}
+
+/// A tally for each author that has one.
+pub(super) type AuthorTallies = BTreeMap<u32, StatementTally>;
+
+/// The error rates of all authors.
+#[derive(Debug)]
+pub(super) struct WeightedVote<'a> {
+    pub(super) footings: &'a [AuthorFooting],
+    /// By agreement alone.
+    errors: Vec<Millionths>,
+    mean_error: Millionths,
+    /// Against the gold of all predicates.
+    gold: AuthorTallies,
+}
+
+impl StatementTally {
+    pub(super) fn count(&mut self, right: Millionths) {
+        self.right += right;
+        self.of += 1;
+    }
+
+    /// The error rate, drawn towards `prior` as if by so many statements.
+    fn error(self, prior: Millionths, statements: u64) -> Millionths {
+        ((self.of * WHOLE).saturating_sub(self.right) + statements * prior) / (self.of + statements)
+    }
+
+    fn without(self, part: Self) -> Self {
+        Self {
+            right: self.right.saturating_sub(part.right),
+            of: self.of.saturating_sub(part.of),
+        }
+    }
+}
+
+impl<'a> WeightedVote<'a> {
+    pub(super) fn learn(sample: &QuestionSample, footings: &'a [AuthorFooting]) -> Self {
+        let mut vote = Self {
+            footings,
+            errors: vec![WHOLE / 2; footings.len()],
+            mean_error: WHOLE / 2,
+            gold: judge(sample.questions()),
+        };
+        for _ in 0..ROUNDS {
+            vote.round(sample);
+        }
+        vote
+    }
+
+    /// The weight of an author of whom nothing is known.
+    pub(super) fn newcomer(&self) -> Millionths {
+        weight(self.mean_error, AuthorFooting::default())
+    }
+
+    /// An author's weight, with the gold of one predicate if given, and without `left_out`.
+    pub(super) fn weight(
+        &self,
+        author: u32,
+        predicate: Option<&AuthorTallies>,
+        left_out: Option<&AuthorTallies>,
+    ) -> Millionths {
+        let of = |tallies: Option<&AuthorTallies>| {
+            let tally = tallies.and_then(|tallies| tallies.get(&author));
+            tally.copied().unwrap_or_default()
+        };
+        let mut error = entry(&self.errors, author);
+        for gold in [Some(&self.gold), predicate] {
+            error = of(gold).without(of(left_out)).error(error, PRIOR_GOLD);
+        }
+        weight(error, footing(self.footings, author))
+    }
+
+    fn round(&mut self, sample: &QuestionSample) {
+        let authors = self.errors.iter().zip(self.footings);
+        let weights: Vec<_> = authors.map(|(error, of)| weight(*error, *of)).collect();
+        let mut tallies = vec![StatementTally::default(); weights.len()];
+        let mut all = StatementTally::default();
+        for question in sample.questions().filter(|question| question.compared) {
+            let counted = count(question, self.footings, |author| entry(&weights, author));
+            let truth = beliefs(question, sums(&counted, question.values));
+            for (author, right) in credits(question, &truth) {
+                all.count(right);
+                if let Some(tally) = tallies.get_mut(author as usize) {
+                    tally.count(right);
+                }
+            }
+        }
+        self.mean_error = all.error(WHOLE / 2, 1);
+        let error = |tally: &StatementTally| tally.error(self.mean_error, PRIOR_STATEMENTS);
+        self.errors = tallies.iter().map(error).collect();
+    }
+}
+
+/// The testimonies of a question, each by its confidence and its author's weight, pooled.
+pub(super) fn count(
+    question: &SampledQuestion,
+    footings: &[AuthorFooting],
+    weight: impl Fn(u32) -> Millionths,
+) -> Vec<CountedTestimony> {
+    let counted = question.claims.iter().map(|claim| CountedTestimony {
+        value: claim.value as usize,
+        footing: footing(footings, claim.author),
+        weight: times(weight(claim.author), claim.confidence.into()),
+    });
+    let mut counted: Vec<_> = counted.collect();
+    pool(&mut counted);
+    counted
+}
+
+/// How the authors did against the gold of these questions.
+pub(super) fn judge<'q>(questions: impl IntoIterator<Item = &'q SampledQuestion>) -> AuthorTallies {
+    let mut tallies = AuthorTallies::new();
+    for question in questions {
+        if let Some(truth) = known_truth(question) {
+            for (author, right) in credits(question, &truth) {
+                tallies.entry(author).or_default().count(right);
+            }
+        }
+    }
+    tallies
+}
+
+/// For each value 1 or 0, if the question has gold.
+pub(super) fn known_truth(question: &SampledQuestion) -> Option<Vec<Millionths>> {
+    let truth = |value| WHOLE * u64::from(question.gold.contains(&value));
+    (!question.gold.is_empty()).then(|| (0..question.values).map(truth).collect())
+}
+
+/// For each value its share, or in a list 1 if it stands and else 0.
+pub(super) fn beliefs(question: &SampledQuestion, mut sums: Vec<Millionths>) -> Vec<Millionths> {
+    let best = sums.iter().copied().max().unwrap_or(0);
+    let total = sums.iter().sum();
+    for sum in &mut sums {
+        *sum = if question.many {
+            WHOLE * u64::from(stands(*sum, best))
+        } else {
+            scaled(*sum, WHOLE, total)
+        };
+    }
+    sums
+}
+
+/// How right each statement is, with its author. A list is as right as it overlaps the true one.
+pub(super) fn credits(
+    question: &SampledQuestion,
+    truth: &[Millionths],
+) -> impl Iterator<Item = (u32, Millionths)> {
+    let all: u64 = truth.iter().sum();
+    question.statements().filter_map(move |claims| {
+        let belief = |claim: &SampledClaim| entry(truth, claim.value);
+        let mut right = claims.iter().map(belief).sum();
+        if question.many {
+            let either = claims.len() as u64 * WHOLE + all - right;
+            right = scaled(right, WHOLE, either).min(WHOLE);
+        }
+        Some((claims.first()?.author, right))
+    })
+}
+
+pub(super) fn footing(footings: &[AuthorFooting], author: u32) -> AuthorFooting {
+    footings.get(author as usize).copied().unwrap_or_default()
+}
+
+fn weight(error: Millionths, footing: AuthorFooting) -> Millionths {
+    let error = error.clamp(ERROR_MIN, WHOLE - ERROR_MIN);
+    scaled(WHOLE - error, footing.maturity(), error)
+}
