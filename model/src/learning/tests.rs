@@ -362,7 +362,8 @@ fn copiers_gain_little_unless_they_hide() {
         (accuracy(None, &questions), learned, taught)
     };
     let runs = [run(0, 0), run(20, 0), run(20, 3), run(20, 20)];
-    expect!["[(93, 96), (38, 96), (38, 92), (38, 38)]"].assert_eq(&format!("{runs:?}"));
+    expect!["[(93, 96, 95), (38, 96, 95), (38, 92, 95), (38, 38, 90)]"]
+        .assert_eq(&format!("{runs:?}"));
 }
 
 #[test]
