@@ -315,6 +315,22 @@ fn fifty_fresh_keys_weigh_little_before_and_after_learning() {
 }
 
 #[test]
+fn keys_that_each_earn_a_record_of_their_own_count_one_by_one() {
+    let attack = MadeQuestion::new(500, 0, all_say(0..5, 0).chain(all_say(100..150, 1)));
+    let holds = |right_answers: usize| {
+        let mut questions = sources(9, 500, &[85; 5]);
+        for (key, own) in (100..150).zip(questions.chunks_mut(right_answers)) {
+            for question in own {
+                question.said.push((key, question.truth[0]));
+            }
+        }
+        questions.push(attack.clone());
+        attack.is_right(Some(&learn(&questions)))
+    };
+    assert_eq!([holds(3), holds(4)], [true, false]);
+}
+
+#[test]
 fn fresh_keys_do_not_outvote_the_tables_of_proven_authors() {
     let mut questions = labellers(10, 500);
     let attack = MadeQuestion::new(500, 1, all_say(0..2, 1).chain(all_say(100..150, 0)));
