@@ -21,8 +21,9 @@ impl LocalNode {
     pub(crate) fn learn(&self, state: Arc<ControlState>) {
         let epoch = epoch_of(&state);
         self.newest.offer(state);
-        self.credentials.learn(epoch);
+        // Members first: whoever sees the epoch finds the members of its table.
         self.know_members();
+        self.credentials.learn(epoch);
         if let Some(version) = self.control_state().active_version() {
             self.credentials.activate(version);
         }
@@ -32,6 +33,14 @@ impl LocalNode {
         self.learn_addresses();
         if self.is_alone() {
             self.store.note_clock_word(ClockReport::Alone);
+        }
+    }
+
+    /// Makes calls go by the newest published table. Another thread publishes a state before its
+    /// observers and the credentials have it, and a busy machine may stop that thread in between.
+    pub(crate) fn finish_learning(&self) {
+        if self.credentials.epoch() < self.epoch() {
+            self.learn(self.control_state());
         }
     }
 
@@ -105,6 +114,18 @@ impl LocalNode {
         }
     }
 
+    /// Waits until this node has a placement table of `epoch` or later; without an epoch, for ever.
+    pub(crate) async fn until_epoch(&self, epoch: Option<TableEpoch>) {
+        if let Some(epoch) = epoch {
+            let mut newest = self.newest.subscribe();
+            let has_it = newest.wait_for(|state| epoch_of(state) >= epoch);
+            if has_it.await.is_ok() {
+                return;
+            }
+        }
+        std::future::pending().await
+    }
+
     /// Whether this node should hold the records of a home as its own, by the newest table: as one
     /// of its owners, or because every node keeps a copy of [`Home::GLOBAL`].
     pub(crate) fn keeps(&self, home: Home) -> bool {
@@ -163,25 +184,44 @@ impl LocalNode {
             if self.epoch() >= epoch {
                 return true;
             }
-            let request = TableRequest {
-                newer_than: self.epoch().0,
-            };
-            let Ok(reply) = self
-                .peers
-                .table(node, request, self.settings.owner_deadline)
-                .await
-            else {
-                continue;
-            };
-            match reply.state.map(|bytes| ControlState::decode(&bytes)) {
-                Some(Ok(state)) => self.learn(Arc::new(state)),
-                Some(Err(error)) => {
-                    tracing::warn!(%node, error = &error as &dyn Error, "unreadable control state")
-                }
-                None => {}
-            }
+            self.fetch_table(node, self.settings.owner_deadline).await;
         }
         self.epoch() >= epoch
+    }
+
+    /// Gets the placement table of `epoch`, by which another node calls, so that the call can be
+    /// answered. `caller` is that node, if it may be asked.
+    ///
+    /// If no node answers promptly, the caller gets as long as a write may take. It is up and has
+    /// the table, and it may have no other node to turn to. It need not wait that long itself.
+    pub(crate) async fn catch_up(&self, epoch: TableEpoch, caller: Option<NodeId>) {
+        let has_it = self.refetch(epoch, caller).await;
+        if !has_it && let Some(caller) = caller {
+            tokio::select! {
+                biased;
+                () = self.until_epoch(Some(epoch)) => {}
+                () = self.fetch_table(caller, self.settings.write_deadline) => {}
+            }
+        }
+        self.finish_learning();
+    }
+
+    /// Takes over the control state of a node, if it has a newer placement table and answers in
+    /// time.
+    async fn fetch_table(&self, node: NodeId, deadline: Duration) {
+        let request = TableRequest {
+            newer_than: self.epoch().0,
+        };
+        let Ok(reply) = self.peers.table(node, request, deadline).await else {
+            return;
+        };
+        match reply.state.map(|bytes| ControlState::decode(&bytes)) {
+            Some(Ok(state)) => self.learn(Arc::new(state)),
+            Some(Err(error)) => {
+                tracing::warn!(%node, error = &error as &dyn Error, "unreadable control state")
+            }
+            None => {}
+        }
     }
 }
 

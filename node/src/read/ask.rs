@@ -67,6 +67,8 @@ impl QueryCoordinator {
                 stable_at,
             });
         }
+        // The call must name the table by which the node was chosen.
+        self.node.finish_learning();
         // A read of all nodes also asks for homes that a node does not read.
         let is_reader = self.node.table().is_some_and(|table| {
             let mut homes = request.homes.iter();

@@ -37,7 +37,7 @@ impl RpcService for PeerService {
         // A node that knows no members has just joined, and can ask only the caller.
         let may_ask = members.is_empty() || members.contains(&caller.node);
         let first = may_ask.then_some(caller.node);
-        self.0.node.refetch(caller.epoch, first).await;
+        self.0.node.catch_up(caller.epoch, first).await;
     }
 
     async fn raft(

@@ -255,8 +255,10 @@ impl WriteCoordinator {
             &mut out,
         );
         let mut calls = FuturesUnordered::new();
+        // The epoch for which a node refused the write. If this node cannot fetch that table at
+        // once, the control plane or a later fetch brings it.
+        let mut awaited = None;
         loop {
-            let mut has_newer_table = false;
             for output in out.drain(..) {
                 match output {
                     Output::Store(node) => {
@@ -282,13 +284,15 @@ impl WriteCoordinator {
                             reply.send(replies.answer(outcome, settings.ack)).ok();
                         }
                     }
-                    Output::Refetch(epoch) => {
-                        has_newer_table |= self.node.refetch(epoch, None).await
+                    Output::Refetch(newer) => {
+                        awaited = Some(newer);
+                        self.node.refetch(newer, None).await;
                     }
                     Output::Done => return,
                 }
             }
-            if has_newer_table {
+            let arrived = awaited.take_if(|newer| self.node.epoch() >= *newer);
+            if arrived.is_some() {
                 let routing = self.newest_routing();
                 let routes = crate::write::coordinator::routes(&routing, batch);
                 let [route] = routes.as_slice() else {
@@ -323,6 +327,7 @@ impl WriteCoordinator {
                         input
                     }
                 }
+                () = self.node.until_epoch(awaited) => Input::Tick,
                 () = self.node.sleep_until(machine.wake_at()) => Input::Tick,
             };
             machine.handle(input, self.node.now(), &mut out);

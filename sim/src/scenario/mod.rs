@@ -8,6 +8,7 @@ mod a_node_is_rolled_back;
 mod a_node_joins;
 mod a_peer_lies;
 mod a_removed_node_returns;
+mod a_table_is_late;
 mod a_zone_is_lost;
 mod all_crash_at_once;
 mod an_agent_is_blocked;
@@ -105,6 +106,7 @@ pub const ALL: &[Scenario] = &[
     a_node_joins::SCENARIO,
     a_peer_lies::SCENARIO,
     a_removed_node_returns::SCENARIO,
+    a_table_is_late::SCENARIO,
     a_zone_is_lost::SCENARIO,
     all_crash_at_once::SCENARIO,
     an_agent_is_blocked::SCENARIO,
