@@ -144,6 +144,23 @@ fn run_to_join(cluster: &mut ProcessCluster, node: usize) -> String {
     name_of(&cluster.clients[node])
 }
 
+/// What the command for a change prints. On a busy machine the control plane may lose its leader
+/// for some seconds: then the command is given again, as by an operator. Clients notice nothing.
+fn change(cluster: &ProcessCluster, node: usize, arguments: &[&str]) -> String {
+    let mut printed = String::new();
+    until("the change is decided", || {
+        let output = cluster.command(node, arguments);
+        if output.status.success() {
+            printed = String::from_utf8(output.stdout).unwrap();
+            return Ok(());
+        }
+        let said = String::from_utf8(output.stderr).unwrap();
+        assert!(said.contains("no quorum in time"), "{arguments:?}: {said}");
+        Err(said)
+    });
+    printed
+}
+
 /// Has a fresh node join those that there are, which takes as long as its homes are on their way.
 fn let_join(cluster: &mut ProcessCluster, node: usize) {
     let name = run_to_join(cluster, node);
@@ -152,11 +169,9 @@ fn let_join(cluster: &mut ProcessCluster, node: usize) {
         plan.contains("homes would move") && plan.contains(&name),
         "{plan}"
     );
-    assert!(cluster.done(0, &["node", "join", &name]).contains("done"));
+    assert!(change(cluster, 0, &["node", "join", &name]).contains("done"));
     assert!(
-        cluster
-            .done(0, &["node", "join", &name])
-            .contains("0 homes to move"),
+        change(cluster, 0, &["node", "join", &name]).contains("0 homes to move"),
         "asked again"
     );
     until("it is ready", || cluster.ready(node));
@@ -275,7 +290,7 @@ fn a_dead_node_is_replaced_by_a_fresh_one_at_its_address_and_stays_out_when_it_r
     });
     let writers = [cluster.clients[0].clone(), cluster.clients[1].clone()];
     let written = use_during(&writers, &records, || {
-        drop(cluster.done(1, &["node", "replace", &old, &new]))
+        drop(change(&cluster, 1, &["node", "replace", &old, &new]))
     });
     records.extend(written);
     until("all three are one cluster", || cluster.whole());

@@ -1,7 +1,7 @@
 //! A cluster of three real processes: each node accepts and serves claims, and receives those that
 //! it missed.
 
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{alias, claim, key};
 use api::json::envelope_json;
 use cli::client::NodeClient;
@@ -135,14 +135,22 @@ fn every_node_of_three_takes_claims_and_gives_all_of_them() {
 
 #[test]
 fn a_claim_is_on_two_disks_and_is_read_at_the_third_node_too() {
-    let cluster = ProcessCluster::start(3);
+    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let records: Vec<_> = (0..20)
         .map(|number| named(&format!("claim-{number}")))
         .collect();
-    records
-        .iter()
-        .for_each(|record| drop(store(&cluster.clients[0], "/v1/assert", record)));
-    let held: Vec<_> = (0..3).map(|node| cluster.own_records(node)).collect();
+    for record in &records {
+        let receipt = store(&cluster.clients[0], "/v1/assert", record);
+        assert_eq!(receipt["copies"], 2, "{receipt}");
+    }
+    // If an owner was late, the second copy is a hint, which no node lists among its own records.
+    let mut held = Vec::new();
+    until("late owners have their copies", || {
+        held = (0..3).map(|node| cluster.own_records(node)).collect();
+        let copies: usize = held.iter().map(BTreeSet::len).sum();
+        let is_all = copies >= 2 * records.len();
+        is_all.then_some(()).ok_or(format!("{copies} copies"))
+    });
     let mut elsewhere = BTreeSet::new();
     for record in &records {
         let id = record.id().to_string();

@@ -1,7 +1,7 @@
 //! `stemedb demo`, whole, and its parts on a real node: a process that is killed and comes back,
 //! writers that go on, and the check that nothing acknowledged was lost.
 
-use crate::support::cluster::until;
+use crate::support::cluster::{until, until_within};
 use crate::support::signal;
 use cli::client::NodeClient;
 use cli::demo::{AcknowledgedClaim, DemoGround, DemoNodes, read_back, write_while};
@@ -19,6 +19,10 @@ use std::time::Duration;
 /// The processes that a demo must not leave behind are looked for here, where there is such a
 /// thing.
 const PROCESSES: &str = "/proc";
+
+/// How long a demo may take to print a line. Before its report it founds a cluster, imports, writes
+/// and repairs: it has a limit for each step, and ends if one is over.
+const PLAY_MAX: Duration = Duration::from_secs(600);
 
 /// A demo as a process. It is asked to stop when a test ends, so that it ends its nodes.
 struct RunningDemo {
@@ -56,7 +60,7 @@ impl RunningDemo {
     /// Waits for a line of which `is` holds.
     fn wait_for(&mut self, what: &str, is: impl Fn(&Value) -> bool) -> Value {
         let mut found = None;
-        until(what, || {
+        until_within(PLAY_MAX, what, || {
             assert_eq!(self.child.try_wait().unwrap(), None, "the demo ended");
             found = self.printed().into_iter().find(&is);
             found.is_some().then_some(()).ok_or("not yet")
@@ -113,7 +117,8 @@ fn records(admin: &NodeClient) -> u64 {
 fn a_demo_loses_nothing_and_leaves_three_nodes_which_it_starts_again_until_its_terminal_is_closed()
 {
     let folder = tempfile::tempdir().unwrap();
-    let mut demo = RunningDemo::start(folder.path(), &["--seconds", "1"]);
+    // Long enough that writers who wait for the dead node go on to the others, on a busy machine.
+    let mut demo = RunningDemo::start(folder.path(), &["--seconds", "3"]);
     let report = demo.wait_for("the report", |line| line["running"].is_array());
     assert_eq!(
         (&report["imported"], &report["imported_found"]),

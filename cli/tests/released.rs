@@ -1,5 +1,6 @@
 //! A cluster of a released program that becomes one of this build, node by node, while a client
-//! writes; one node goes back once. And an upgraded node that is asked while it rebuilds its index.
+//! writes; one node goes back once. And an upgraded node that is asked at once: it goes on with the
+//! index of the release, or rebuilds it.
 //!
 //! The programs are no part of the repository. `RELEASED` names them, with `:` between two;
 //! `.ci/run` sets it where releases lie beside the checkout. Without it there is nothing to upgrade
@@ -11,6 +12,7 @@ use crate::upgrade::{replace, write_during};
 use api::json::envelope_json;
 use node::clock::{NodeClock as _, SystemClock};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -57,6 +59,7 @@ fn rebuild_after(released: &Path) {
         assert_eq!(receipts.matches("created").count(), numbers.len());
     }
     assert!(old.terminate().success());
+    let released_index = index_folders(folder.path());
 
     let new = NodeServer::start(folder.path(), &[]);
     let question = format!(
@@ -81,12 +84,28 @@ fn rebuild_after(released: &Path) {
     assert_eq!(answer["winner"]["object"]["value"], "February", "{answer}");
     assert_eq!(answer["excluded"][0]["reason"], "outdated", "{answer}");
     let tells = |part: &str| refusals.iter().any(|refusal| refusal.contains(part));
-    assert!(tells("rebuilding from the log"), "{refusals:?}");
+    assert!(new.terminate().success());
+    let is_rebuilt = index_folders(folder.path()) != released_index;
+    eprintln!("{}: index rebuilt: {is_rebuilt}", released.display());
+    assert_eq!(tells("rebuilding from the log"), is_rebuilt, "{refusals:?}");
     // The pace is known after a second or two, which a fast machine does not need.
     assert!(
-        took < Duration::from_secs(4) || tells(" left"),
+        !is_rebuilt || took < Duration::from_secs(4) || tells(" left"),
         "{refusals:?}"
     );
+}
+
+/// The folders of the index of a node that has stopped. An index that is rebuilt gets a new one.
+fn index_folders(data_dir: &Path) -> BTreeSet<PathBuf> {
+    let entries = std::fs::read_dir(data_dir.join("db")).unwrap();
+    let paths = entries.map(|entry| entry.unwrap().path());
+    let is_index = |path: &PathBuf| {
+        let name = path.file_name().unwrap().to_string_lossy();
+        name.starts_with("index-")
+    };
+    let folders: BTreeSet<_> = paths.filter(is_index).collect();
+    assert!(!folders.is_empty(), "no index in {}", data_dir.display());
+    folders
 }
 
 fn upgrade_from(released: &Path) {

@@ -428,12 +428,21 @@ pub const LONG_DEADLINES: [(&str, &str); 2] = [
 ];
 
 /// Looks again and again until nothing is missing.
-pub fn until<E: std::fmt::Display>(what: &str, mut look: impl FnMut() -> Result<(), E>) {
+pub fn until<E: std::fmt::Display>(what: &str, look: impl FnMut() -> Result<(), E>) {
+    until_within(TIMEOUT, what, look);
+}
+
+/// [`until`] for what takes many steps, and so has a limit of its own.
+pub fn until_within<E: std::fmt::Display>(
+    limit: Duration,
+    what: &str,
+    mut look: impl FnMut() -> Result<(), E>,
+) {
     let clock = SystemClock::start();
     let stop = StopRequest::default();
     while let Err(missing) = look() {
         assert!(
-            clock.monotonic() < TIMEOUT,
+            clock.monotonic() < limit,
             "waited in vain: {what}: {missing}"
         );
         stop.wait(LOOK);
