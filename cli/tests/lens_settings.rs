@@ -2,7 +2,9 @@
 //! every node, survive restarts and backups, and follow the releases of the members.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{NodeServer, client, get, post, program};
+use crate::support::{NodeServer, claim, client, get, key, post, program};
+use api::json::envelope_json;
+use model::Stamp;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -18,6 +20,9 @@ fn a_new_cluster_has_evidence_until_an_operator_chooses_another_default() {
     for node in 0..NODES {
         assert_eq!(lenses_at(cluster.admins[node].url()), FOUNDED);
     }
+    let before = write_rivals(cluster.clients[0].url(), "test://a");
+    let answer = stable_answer(cluster.clients[0].url(), before);
+    assert_eq!(answer.0, FOUNDED);
     // Each node is asked at once, when it may not have heard of the choice before.
     for (node, lens) in [(0, "recency"), (1, "evidence"), (2, "recency")] {
         let shown = cluster.done(node, &["settings", "set", "--default-lens", lens]);
@@ -38,7 +43,11 @@ fn a_new_cluster_has_evidence_until_an_operator_chooses_another_default() {
     (0..NODES).for_each(|node| cluster.kill(node));
     (0..NODES).for_each(|node| cluster.run(node));
     until("all are back", || cluster.whole());
-    until_all_have(&cluster, 0..NODES, "recency 5");
+    let after = write_rivals(cluster.clients[1].url(), "test://b");
+    for url in cluster.urls() {
+        assert_eq!(stable_answer(&url, before), answer);
+        assert_eq!(stable_answer(&url, after).0, "recency 5");
+    }
     cluster.stop();
 }
 
@@ -47,10 +56,14 @@ fn a_restored_node_has_the_lenses_of_its_backup() {
     let folder = tempfile::tempdir().unwrap();
     let node = start_with_backups(&program(), folder.path());
     assert_eq!(lenses_at(&node.admin_url), FOUNDED);
+    let before = write_rivals(&node.url, "test://a");
+    let answer = stable_answer(&node.url, before);
     order(&node, "settings", r#"{"default_lens":"consensus"}"#);
     order(&node, "backup", "");
     assert!(node.terminate().success());
-    assert_eq!(lenses_at(&restored(folder.path()).admin_url), "consensus 5");
+    let node = restored(folder.path());
+    assert_eq!(lenses_at(&node.admin_url), "consensus 5");
+    assert_eq!(stable_answer(&node.url, before), answer);
 }
 
 #[test]
@@ -58,11 +71,16 @@ fn a_released_node_and_its_backup_keep_authority_and_get_version_5_at_their_star
     for released in released() {
         let folder = tempfile::tempdir().unwrap();
         let old = start_with_backups(&released, folder.path());
+        let before = write_rivals(&old.url, "test://a");
         order(&old, "backup", "");
         assert!(old.terminate().success());
-        let upgraded = NodeServer::start(&folder.path().join("node"), &[]);
-        assert_eq!(lenses_at(&upgraded.admin_url), UPGRADED);
-        assert_eq!(lenses_at(&restored(folder.path()).admin_url), UPGRADED);
+        let check = |node: NodeServer| {
+            let now = get(&client(), &format!("{}/v1/query?prefix=test://", node.url));
+            assert_eq!(lenses_of(&now.1), UPGRADED, "at the first query");
+            assert_eq!(stable_answer(&node.url, before).0, INHERITED);
+        };
+        check(NodeServer::start(&folder.path().join("node"), &[]));
+        check(restored(folder.path()));
     }
 }
 
@@ -74,6 +92,10 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
         (0..NODES).for_each(|node| cluster.run(node));
         until("two releases are one cluster", || cluster.whole());
         until_all_have(&cluster, 1..NODES, INHERITED);
+        let mixed = write_rivals(cluster.clients[1].url(), "test://a");
+        let answer = stable_answer(cluster.clients[1].url(), mixed);
+        assert_eq!(answer.0, INHERITED);
+        answers_like(cluster.clients[0].url(), cluster.clients[1].url(), mixed);
         let choose = ["settings", "set", "--default-lens", "evidence"];
         let refusal = cluster.refused(1, &choose);
         assert!(refusal.contains("until every member runs"), "{refusal}");
@@ -85,8 +107,13 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
 
         restart(&mut cluster, 2, &released);
         until_all_have(&cluster, 0..2, INHERITED);
+        let back = write_rivals(cluster.clients[1].url(), "test://b");
+        answers_like(cluster.clients[2].url(), cluster.clients[1].url(), back);
         restart(&mut cluster, 2, &program());
         until_all_have(&cluster, 0..NODES, FOUNDED);
+        for url in cluster.urls() {
+            assert_eq!(stable_answer(&url, mixed), answer);
+        }
         let described = cluster.admins[0].get("/v1/admin/cluster", &[]).unwrap();
         assert_eq!(described.taken().unwrap()["active_version"], 1);
         cluster.stop();
@@ -108,6 +135,60 @@ fn lenses_at(admin_url: &str) -> String {
     let settings = &serde_json::from_str::<Value>(&described).unwrap()["settings"];
     let lens = settings["default_lens"].as_str().unwrap();
     format!("{lens} {}", settings["lens_version"])
+}
+
+/// The lens and the version by which a page of answers was made.
+fn lenses_of(page: &str) -> String {
+    let meta = &serde_json::from_str::<Value>(page).unwrap()["meta"];
+    format!(
+        "{} {}",
+        meta["lens"].as_str().unwrap(),
+        meta["lens_version"]
+    )
+}
+
+/// Writes claims on which the versions and the lenses differ. Returns the stamp of the last.
+fn write_rivals(url: &str, subject: &str) -> Stamp {
+    let said = [
+        (1, "Yaoundé"),
+        (2, "Yaounde"),
+        (3, "Yaounde"),
+        (4, "Douala"),
+    ];
+    let stamps = said.map(|(author, value)| {
+        let record = claim(&key(author), subject, "capital", value, author.into());
+        let body = envelope_json(record.envelope());
+        let (_, receipt) = post(&client(), &format!("{url}/v1/assert"), &body).unwrap();
+        let receipt: Value = serde_json::from_str(&receipt).unwrap();
+        receipt["received_at"].as_str().unwrap().parse().unwrap()
+    });
+    stamps.into_iter().max().unwrap()
+}
+
+/// The lens and version, and the result, of a query without a lens, once `as_of` is stable.
+fn stable_answer(url: &str, as_of: Stamp) -> (String, String) {
+    let mut answer = None;
+    until("the answer is stable", || {
+        let asked = format!("{url}/v1/query?prefix=test://&as_of={as_of}");
+        let (_, text) = get(&client(), &asked);
+        let page: Value = serde_json::from_str(&text).unwrap();
+        let stable_at = page["meta"]["stable_at"].as_str();
+        if stable_at.map(|at| at.parse().unwrap()) < Some(as_of) {
+            return Err(text);
+        }
+        assert!(page["result"]["answers"][0].is_object(), "{text}");
+        answer = Some((lenses_of(&text), page["result"].to_string()));
+        Ok(())
+    });
+    answer.unwrap()
+}
+
+/// A node of this build answers like a released one, if that has version 4 of the lenses.
+fn answers_like(released_url: &str, url: &str, as_of: Stamp) {
+    let released = stable_answer(released_url, as_of);
+    if released.0 == INHERITED {
+        assert_eq!(stable_answer(url, as_of), released);
+    }
 }
 
 fn until_all_have(cluster: &ProcessCluster, nodes: std::ops::Range<usize>, expected: &str) {

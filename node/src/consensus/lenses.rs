@@ -19,6 +19,8 @@ use std::time::Duration;
 
 /// How often this node compares the version in force with the last greetings of the members.
 const COMPARE_EVERY: Duration = Duration::from_millis(100);
+/// How long it waits after a member did not bear its last greeting out.
+const GREET_AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// Why no default lens can be chosen under version 4.
 const NOT_UPGRADED: &str = "the default lens stays `authority` until every member runs a release \
                             with lens version 5: upgrade or remove the others first";
@@ -59,7 +61,7 @@ impl ConsensusMember {
 
     async fn adapt_lens_version(&self) -> Result<(), ChangeError> {
         let state = self.node.control_state();
-        let Some(members) = state.members() else {
+        let Some(members) = state.members().filter(|_| self.node.store.is_indexed()) else {
             return Ok(());
         };
         let in_force = self.node.standing(Stamp::MAX).lenses.version;
@@ -80,6 +82,7 @@ impl ConsensusMember {
             (NodeId(greeting.node) == *node).then_some(greeting)
         }));
         if common_version(greeted.await) != Some(version) {
+            tokio::time::sleep(GREET_AGAIN_AFTER).await;
             return Ok(());
         }
         let asked = match version {

@@ -363,7 +363,7 @@ pub(super) async fn alone(
         }
     };
     tokio::time::timeout(KNOWN_DEADLINE, is_known).await.ok(); // until then it is not ready
-    if node.table().is_some() {
+    if node.table().is_some() && node.store.is_indexed() {
         let upgraded = node.until_newest_lenses();
         tokio::time::timeout(UPGRADE_DEADLINE, upgraded).await.ok(); // else they follow later
     }

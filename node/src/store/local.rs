@@ -334,6 +334,11 @@ impl LocalStore {
         &self.reader
     }
 
+    /// Whether the index is whole. Until then there are neither stamps nor answers.
+    pub(crate) fn is_indexed(&self) -> bool {
+        matches!(self.reader.state(), StoreState::Ready)
+    }
+
     async fn pass(&self, envelopes: Vec<Envelope>, then: Continuation) -> Result<(), SubmitError> {
         self.verifier
             .send(Submission { envelopes, then })

@@ -51,7 +51,7 @@ pub struct NodeGreeting {
     pub release: String,
     /// Its public key, of which its id is the beginning. Nothing of it is checked but its length.
     pub key: [u8; 32],
-    /// The newest version of the lenses that it has; 0 from releases whose newest is 4.
+    /// The newest version of the lenses that it has; 0 from releases before version 5.
     pub lens_version: u32,
 }
 

@@ -586,7 +586,7 @@ pub struct Greeting {
     /// Its public key, 32 bytes, which its id is the beginning of.
     #[prost(bytes = "vec", tag = "13")]
     pub key: ::prost::alloc::vec::Vec<u8>,
-    /// The newest version of the lenses that it has; 0 from releases whose newest is 4.
+    /// The newest version of the lenses that it has; 0 from releases before version 5.
     #[prost(uint32, tag = "14")]
     pub lens_version: u32,
 }
