@@ -8,6 +8,7 @@ use super::cluster::{
     AgentCommand, CuratorCommand, DoctorCommand, NodeCommand, REPAIR_HELP, RepairCommand,
     SettingsCommand as ClusterSettings, StatusCommand, TierCommand,
 };
+use super::decide::DecideCommand;
 use super::demo::DemoCommand;
 use super::export::ExportCommand;
 use super::feed::FeedCommand;
@@ -154,6 +155,8 @@ pub enum CliCommand {
     /// Defines and lists predicates: their meaning, and how many values they have
     #[command(subcommand)]
     Predicate(PredicateCommand),
+    /// Signs a curator's decision on a question, with its reason
+    Decide(DecideCommand),
     /// Known truth, and how claims measure up to it
     #[command(subcommand)]
     Gold(GoldCommand),

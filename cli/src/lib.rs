@@ -19,6 +19,7 @@ pub mod text;
 mod audit;
 mod backup;
 mod bench;
+mod decide;
 mod export;
 mod feed;
 mod feed_stream;
@@ -133,6 +134,7 @@ fn act(
         CliCommand::Source(source) => source.run(&client()?, &keys, json, console),
         CliCommand::Epoch(epoch) => epoch.run(&client()?, &keys, json, console),
         CliCommand::Alias(alias) => alias.run(&client()?, &keys, json, console),
+        CliCommand::Decide(decide) => decide.run(&client()?, &keys, json, console),
         CliCommand::Gold(gold) => gold.run(&client()?, &keys, json, console),
         CliCommand::Predicate(predicate) => predicate.run(&client()?, &keys, json, console),
         CliCommand::Quarantine(quarantine) => {

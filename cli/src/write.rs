@@ -450,7 +450,11 @@ fn tell(
 }
 
 /// Sends a record and asks what came of it, which a node of an earlier release does not say.
-fn post_for_effect(
+///
+/// # Errors
+///
+/// [`CommandFailure`] if the node refuses or does not answer.
+pub(super) fn post_for_effect(
     client: &NodeClient,
     kind: RecordKind,
     line: &[u8],

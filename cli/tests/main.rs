@@ -19,6 +19,7 @@ mod changes;
 mod cluster;
 mod commands;
 mod crash;
+mod decisions;
 mod demo;
 mod erasure;
 mod faults;

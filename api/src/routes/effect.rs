@@ -6,7 +6,7 @@
 use super::App;
 use crate::database::{ClaimView, QueryPlan, ResolvedQuestion, SubmitError};
 use crate::problem::RequestFault;
-use model::lens::{ExclusionReason, LensOutcome, Rule};
+use model::lens::{DECISION_META_KEY, ExclusionReason, LensOutcome, Rule};
 use model::record::{Object, Retraction};
 use model::{AgentId, Envelope, Question, RecordBody, RecordId};
 use serde::Serialize;
@@ -27,6 +27,10 @@ pub(crate) struct WriteEffect {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     replaces: Vec<ReplacedClaim>,
+    /// Of a claim with the meta key `decision`: whether a curator signed it. If not, it is an
+    /// ordinary claim.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    by_curator: Option<bool>,
 }
 
 /// A claim that counts no more.
@@ -46,6 +50,7 @@ impl WriteEffect {
             counts,
             explanation: explanation.into(),
             replaces: Vec::new(),
+            by_curator: None,
         }
     }
 
@@ -75,7 +80,12 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
             };
             let plan = QueryPlan::about(question, Rule::None.into()).unrelayed();
             let page = app.database().ok()?.query(plan).await.ok()?;
-            page.answers.first().map(|answer| of_claim(id, answer))
+            let database = app.database().ok()?;
+            let is_decision = claim.meta.pairs().any(|(key, _)| key == DECISION_META_KEY);
+            page.answers.first().map(|answer| WriteEffect {
+                by_curator: is_decision.then(|| database.has_curator(authors)),
+                ..of_claim(id, answer)
+            })
         }
         RecordBody::Vote(vote) => {
             let target = app

@@ -4,6 +4,7 @@
 //! claims they date are sent, and the same claim is the same record. Lines that carry signatures
 //! already are sent as they stand.
 
+pub(crate) mod bulk;
 pub mod claim;
 mod counts;
 pub mod input;

@@ -76,6 +76,10 @@ pub struct TableOptions {
     /// Imports with the guessed meaning of the columns
     #[arg(long)]
     pub yes: bool,
+    /// Whether the table holds known truth. If it has a row for each value, it then needs no
+    /// mapping, its subjects are taken as they stand, and its sources and dates are not read.
+    #[arg(skip)]
+    pub is_gold: bool,
 }
 
 fn template(text: &str) -> Result<Template, String> {
@@ -173,7 +177,8 @@ impl TableOptions {
         }
         // This table's number and date formats are not saved: the next table may differ.
         mapping.read_conventions(&table);
-        if !self.yes && !self.is_mapped() && !table.has_claims() {
+        let is_clear = self.yes || (self.is_gold && mapping.value.is_some());
+        if !is_clear && !self.is_mapped() && !table.has_claims() {
             if !json {
                 console.line(console.paint(TextTone::Strong, &harmless(&file.to_string())))?;
             }
@@ -207,6 +212,7 @@ impl TableOptions {
                 Mapping::from_toml(&text)
                     .map_err(|why| CommandFailure::Usage(format!("{file}: {why}")))?
             }
+            None if self.is_gold => guess_gold(table, name),
             None => Mapping::guess(table, name),
         };
         let Self {
@@ -248,6 +254,20 @@ impl TableOptions {
         }
         Ok(mapping)
     }
+}
+
+/// What a table of known truth seems to mean. Its subjects are those of claims from other files, so
+/// the name of this file is no part of them.
+fn guess_gold(table: &Table, name: &str) -> Mapping {
+    let mut mapping = Mapping::guess(table, name);
+    if mapping.value.is_some() {
+        let column = mapping.subject.columns().next();
+        let plain = column.and_then(|column| Template::parse(&format!("{{{column}}}")));
+        mapping.subject = plain.unwrap_or(mapping.subject);
+        mapping.source = Template::parse("gold").unwrap_or(mapping.source);
+        mapping.date = None;
+    }
+    mapping
 }
 
 /// Tells which part of a file is left out.

@@ -43,7 +43,12 @@ impl<'a> WrittenInstant<'a> {
     /// Appends what all spellings of the instant share.
     pub(super) fn write_key(&self, out: &mut String) {
         let kind = if self.zoned { 'i' } else { 'l' };
-        let (minute, second, fraction) = (self.minute, self.second, self.fraction);
+        let Self {
+            minute,
+            second,
+            fraction,
+            ..
+        } = self;
         let written = write!(out, "{kind}:{minute}:{second}.{fraction}");
         debug_assert!(written.is_ok(), "a string takes every text");
     }

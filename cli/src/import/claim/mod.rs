@@ -41,8 +41,10 @@ pub struct UnsignedClaim {
     pub timestamp: Option<Timestamp>,
     /// What it is about.
     pub subject: Subject,
-    predicate: Predicate,
-    object: Object,
+    /// Which property.
+    pub predicate: Predicate,
+    /// What it says.
+    pub object: Object,
     confidence: Option<Confidence>,
     source_class: Option<SourceClass>,
     lifecycle: Option<Lifecycle>,

@@ -1,0 +1,214 @@
+//! `stemedb decide`: a curator's decision on a question.
+//!
+//! A decision is a claim for each value, all of one moment, with the reason in their metadata.
+
+use super::client::NodeClient;
+use super::console::{CommandConsole, TextTone};
+use super::failure::CommandFailure;
+use super::import::bulk::send_all;
+use super::keys::NamedKey;
+use super::signing::{refused, signed_line, signed_retraction, sole_author};
+use super::text::harmless;
+use super::whole_answer::whole;
+use super::write::{SigningOptions, object, post_for_effect};
+use model::lens::DECISION_META_KEY;
+use model::record::{
+    Brief, Confidence, Lifecycle, Meta, Predicate, SourceClass, Subject, Validity, Vector,
+};
+use model::{Assertion, InputRefusal, RecordId, RecordKind, Timestamp};
+use node::text_input::composed;
+use serde_json::{Value, json};
+use std::path::Path;
+
+/// A question, its answer and the reason.
+#[derive(Clone, Debug, clap::Args)]
+pub struct DecideCommand {
+    /// The subject, like geo://country/BO
+    pub subject: String,
+    /// Which property, like capital
+    pub predicate: String,
+    /// The value, as in `assert`; several make a list
+    #[arg(value_name = "VALUE", required = true, allow_negative_numbers = true)]
+    pub values: Vec<String>,
+    /// Why; answers show it
+    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    pub reason: String,
+    /// Takes the values as this type
+    #[arg(long = "type", value_name = "TYPE")]
+    #[arg(value_parser = ["Text", "Number", "Boolean", "Reference"], ignore_case = true)]
+    pub object_type: Option<String>,
+    /// The signing key, which is a curator's, and the time.
+    #[command(flatten)]
+    pub signing: SigningOptions,
+}
+
+impl DecideCommand {
+    /// Signs and sends the decision, which replaces the key's earlier one on the question.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Refused`] if a field is, or if the key is no curator's.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let key = self.signing.key(keys)?;
+        let time = self
+            .signing
+            .time(console.now)
+            .map_err(|why| refused(&why))?;
+        let claims = self
+            .values
+            .iter()
+            .map(|value| self.signed(value, &key, time));
+        let claims: Result<Vec<_>, _> = claims.collect();
+        let claims = claims.map_err(|refusal| refused(&refusal))?;
+        for (id, envelope) in &claims {
+            let receipt = post_for_effect(client, RecordKind::Assertion, envelope, false)?;
+            let effect = |name: &str| receipt.get("effect")?.get(name);
+            let failure = if effect("by_curator") == Some(&Value::Bool(false)) {
+                no_curator("nothing is decided", &key)
+            } else if effect("counts") == Some(&Value::Bool(false)) {
+                let why = effect("explanation").and_then(Value::as_str);
+                let why = harmless(why.unwrap_or_default().trim_end_matches('.'));
+                return Err(CommandFailure::Refused(format!(
+                    "nothing is decided. {why}"
+                )));
+            } else {
+                continue;
+            };
+            // It would stand as an ordinary claim, which nobody asked for.
+            self.retract(client, (&key, time), &[*id], "not signed by a curator")?;
+            return Err(failure);
+        }
+        let ids: Vec<_> = claims.iter().map(|(id, _)| *id).collect();
+        let earlier = self.earlier_decisions(client, &key, time)?;
+        self.retract(client, (&key, time), &earlier, "decided anew")?;
+        self.show(client, &ids, json, console)
+    }
+
+    fn signed(
+        &self,
+        value: &str,
+        key: &NamedKey,
+        timestamp: Timestamp,
+    ) -> Result<(RecordId, Vec<u8>), InputRefusal> {
+        let reason = (DECISION_META_KEY.to_owned(), composed(&self.reason));
+        let claim = Assertion {
+            authors: sole_author(key.agent_id())?,
+            timestamp,
+            subject: Subject::new(composed(&self.subject))?,
+            predicate: Predicate::new(composed(&self.predicate))?,
+            object: object(value, self.object_type.as_deref())?,
+            confidence: Confidence::new(1.0)?,
+            source_class: SourceClass::Expert,
+            lifecycle: Lifecycle::Approved,
+            source_hash: None,
+            parent_hash: None,
+            epoch: None,
+            visual_hash: None,
+            vector: Vector::default(),
+            validity: Validity::new(None, None)?,
+            meta: Meta::new([reason].into_iter().collect())?,
+        };
+        signed_line(claim.into(), key)
+    }
+
+    fn question(&self) -> Vec<(&'static str, String)> {
+        vec![
+            ("subject", composed(&self.subject)),
+            ("predicate", composed(&self.predicate)),
+        ]
+    }
+
+    /// The key's decisions from before `time` that still count. Where a predicate has many values,
+    /// a newer claim does not replace them.
+    fn earlier_decisions(
+        &self,
+        client: &NodeClient,
+        key: &NamedKey,
+        time: Timestamp,
+    ) -> Result<Vec<RecordId>, CommandFailure> {
+        let mut terms = self.question();
+        terms.push(("lens", "none".to_owned()));
+        terms.push(("agent", key.agent_id().to_string()));
+        let reply = client.get_in_turn("/v1/query", &terms)?;
+        let answer = whole(client, ("/v1/query", &terms), reply)?;
+        let claims = answer.pointer("/result/answers/0/candidates");
+        let claims = claims.and_then(Value::as_array).into_iter().flatten();
+        let earlier = claims.filter_map(|claim| {
+            claim.get("meta")?.get(DECISION_META_KEY)?;
+            let id = RecordId::from_hex(claim.get("id")?.as_str()?)?;
+            (claim.get("timestamp")?.as_u64()? < time.ms()).then_some(id)
+        });
+        Ok(earlier.collect())
+    }
+
+    fn retract(
+        &self,
+        client: &NodeClient,
+        (key, time): (&NamedKey, Timestamp),
+        claims: &[RecordId],
+        reason: &str,
+    ) -> Result<(), CommandFailure> {
+        let subject = composed(&self.subject);
+        let retractions = claims.iter().map(|claim| {
+            let signed = signed_retraction(key, time, (*claim, &subject), Brief::new(reason));
+            signed.map(|(_, envelope)| envelope)
+        });
+        send_all(client, retractions)
+    }
+
+    /// Prints the claims, and whether the default answer now follows them.
+    fn show(
+        &self,
+        client: &NodeClient,
+        ids: &[RecordId],
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let ids: Vec<_> = ids.iter().map(RecordId::to_string).collect();
+        let answer = client.get_in_turn("/v1/query", &self.question())?.taken()?;
+        let decision = answer.pointer("/result/answers/0/decision/id");
+        let decision = decision.and_then(Value::as_str);
+        let decides = ids.iter().any(|id| Some(id.as_str()) == decision);
+        if json {
+            return Ok(console.json(&json!({"id": ids.first(), "ids": ids, "decides": decides}))?);
+        }
+        for (id, value) in ids.iter().zip(&self.values) {
+            console.line(format_args!("{id}  {}", harmless(value)))?;
+        }
+        let (tone, note) = match decision {
+            _ if decides => (
+                TextTone::Dim,
+                "Decided. `stemedb retract ID` takes it back.",
+            ),
+            Some(_) => (TextTone::Warning, "Recorded, but a newer decision counts."),
+            None => (
+                TextTone::Warning,
+                "Recorded, but the default lens of this question reads no decisions; the lens \
+                 `evidence` does.",
+            ),
+        };
+        Ok(console.line(console.paint(tone, note))?)
+    }
+}
+
+/// The refusal of a key that is no curator's, with the way to make it one.
+pub(super) fn no_curator(consequence: &str, key: &NamedKey) -> CommandFailure {
+    let agent = key.agent_id();
+    CommandFailure::Refused(format!(
+        "{consequence}, since this key is no curator's: name a curator's with --key, or have an \
+         operator run `stemedb curator add {agent}`"
+    ))
+}
+
+fn reason(text: &str) -> Result<String, String> {
+    match text.trim() {
+        "" => Err("expected a reason that is not empty".to_owned()),
+        text => Ok(text.to_owned()),
+    }
+}

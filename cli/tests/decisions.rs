@@ -1,0 +1,233 @@
+//! What curators know, on a real node: decisions, and gold standards from tables.
+
+use crate::support::{NodeServer, program};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::process::{Command, Output};
+
+/// A node with a curator, who signs by default, and a folder for files.
+struct CuratedNode {
+    node: NodeServer,
+    folder: tempfile::TempDir,
+}
+
+impl CuratedNode {
+    fn start() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let node = NodeServer::start(&folder.path().join("data"), &[]);
+        let curated = Self { node, folder };
+        let curator = curated.says("keygen");
+        curated.says(&format!(
+            "curator add {}",
+            curator["agent_id"].as_str().unwrap()
+        ));
+        curated
+    }
+
+    /// Runs a command whose arguments have no blanks.
+    fn run(&self, command: &str) -> Output {
+        Command::new(program())
+            .arg("--json")
+            .args(command.split(' '))
+            .current_dir(self.folder.path())
+            .env("STEMEDB_URL", &self.node.url)
+            .env("STEMEDB_ADMIN_URL", &self.node.admin_url)
+            .env("STEMEDB_KEY_DIR", self.folder.path().join("keys"))
+            .output()
+            .unwrap()
+    }
+
+    #[track_caller]
+    fn says(&self, command: &str) -> Value {
+        let output = self.run(command);
+        assert!(output.status.success(), "{command}: {output:?}");
+        serde_json::from_slice(&output.stdout).unwrap_or_default()
+    }
+
+    #[track_caller]
+    fn refuses(&self, command: &str) -> String {
+        let output = self.run(command);
+        assert!(!output.status.success(), "{command}: {output:?}");
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        std::fs::write(self.folder.path().join(name), text).unwrap();
+    }
+
+    /// Imports rows of source, subject, predicate and value.
+    fn claim(&self, rows: &str) {
+        self.write(
+            "claims.csv",
+            &format!("source,subject,predicate,value\n{rows}"),
+        );
+        self.says("import claims.csv --yes");
+    }
+
+    /// Imports rows of gold; how many were created, existed and were replaced.
+    #[track_caller]
+    fn teach(&self, rows: &str, flags: &str) -> [u64; 3] {
+        self.write("truth.csv", &format!("subject,predicate,value\n{rows}"));
+        let told = self.says(format!("gold import truth.csv {flags}").trim());
+        ["created", "existing", "replaced"].map(|name| told[name].as_u64().unwrap())
+    }
+
+    fn gold(&self) -> Vec<Value> {
+        let listed = self.says("gold list");
+        let all = listed["gold_standards"].as_array().unwrap().iter();
+        all.map(|gold| gold["envelope"].clone()).collect()
+    }
+
+    fn answer(&self, question: &str) -> Value {
+        self.says(&format!("query {question}"))["result"]["answers"][0].clone()
+    }
+}
+
+/// The values that an answer gives, ascending.
+fn values(answer: &Value) -> Vec<&str> {
+    let beside = answer["beside"].as_array().into_iter().flatten();
+    let claims = beside.chain([&answer["winner"]]);
+    let mut values: Vec<_> = claims
+        .filter_map(|one| one["object"]["value"].as_str())
+        .collect();
+    values.sort_unstable();
+    values
+}
+
+#[test]
+fn a_decision_wins_with_its_reason_until_it_is_taken_back() {
+    let node = CuratedNode::start();
+    node.claim("A,geo://BO,capital,LaPaz\nB,geo://BO,capital,LaPaz\n");
+    let decided = node.says("decide geo://BO capital Sucre --reason constitution");
+    assert_eq!(decided["decides"], true);
+    let answer = node.answer("geo://BO capital");
+    assert_eq!(values(&answer), ["Sucre"]);
+    assert_eq!(answer["decision"]["reason"], "constitution");
+    node.says(&format!("retract {}", decided["id"].as_str().unwrap()));
+    assert_eq!(values(&node.answer("geo://BO capital")), ["LaPaz"]);
+    node.says("decide geo://BO lowest -5 --reason survey");
+    assert_eq!(
+        node.answer("geo://BO lowest")["winner"]["object"]["value"],
+        -5
+    );
+}
+
+#[test]
+fn a_decision_on_a_list_replaces_the_one_before() {
+    let node = CuratedNode::start();
+    node.says("predicate set author --many");
+    node.says("decide book://1 author Ann Bo --reason cover");
+    assert_eq!(values(&node.answer("book://1 author")), ["Ann", "Bo"]);
+    node.says("decide book://1 author Ann Cy --reason imprint");
+    assert_eq!(values(&node.answer("book://1 author")), ["Ann", "Cy"]);
+}
+
+#[test]
+fn a_key_that_is_no_curators_decides_nothing_and_is_told_the_next_step() {
+    let node = CuratedNode::start();
+    node.claim("A,geo://BO,capital,LaPaz\n");
+    let stranger = node.says("keygen --out other.key");
+    let step = format!(
+        "stemedb curator add {}",
+        stranger["agent_id"].as_str().unwrap()
+    );
+    let told = node.refuses("decide geo://BO capital Sucre --reason so --key other.key");
+    assert!(told.contains(&step), "{told}");
+    assert_eq!(values(&node.answer("geo://BO capital")), ["LaPaz"]);
+    node.write(
+        "truth.csv",
+        "subject,predicate,value\ngeo://BO,capital,Sucre\n",
+    );
+    let told = node.refuses("gold import truth.csv --key other.key");
+    assert!(told.contains(&step), "{told}");
+}
+
+#[test]
+fn a_table_of_gold_is_imported_once_and_replaces_what_it_corrects() {
+    let node = CuratedNode::start();
+    let rows: String = (0..250)
+        .map(|row| format!("item{row},size,{row}\n"))
+        .collect();
+    assert_eq!(node.teach(&rows, "--dry-run"), [250, 0, 0]);
+    assert_eq!(node.gold().len(), 0);
+    assert_eq!(node.teach(&rows, ""), [250, 0, 0]);
+    assert_eq!(node.teach(&rows, ""), [0, 250, 0]);
+    assert_eq!(node.teach("item7,size,70\nitem8,size,8\n", ""), [1, 1, 1]);
+    assert_eq!(node.teach("item8,size,80\n", "--add"), [1, 0, 0]);
+    let gold = node.gold();
+    assert_eq!(gold.len(), 251);
+    let seventh = gold.iter().filter(|one| one["subject"] == "item7");
+    let seventh: Vec<_> = seventh.map(|one| &one["object"]).collect();
+    assert_eq!(seventh, [&json!({"type": "Number", "value": 70})]);
+
+    node.write(
+        "holes.csv",
+        "subject,predicate,value\nnew,size,1\n,size,2\n",
+    );
+    let told = node.refuses("gold import holes.csv");
+    assert!(told.contains("1 line was refused"), "{told}");
+    assert_eq!(node.gold().len(), 251);
+    node.claim("A,geo://BO,capital,LaPaz\n");
+    node.write("wide.tsv", "Code\tCapital\nBO\tSucre\n");
+    node.says("gold import wide.tsv --subject geo://{Code}");
+    assert_eq!(values(&node.answer("geo://BO capital")), ["Sucre"]);
+}
+
+#[test]
+fn gold_judges_each_claim_of_a_list_once_so_that_a_perfect_source_gains() {
+    let node = CuratedNode::start();
+    node.says("predicate set author --many");
+    let sources = [
+        ("perfect", "Ann Bob Céline"),
+        ("partial", "CELINE"),
+        ("mistaken", "Ann Max"),
+        ("greedy", "Ann Bob Celine Max"),
+        ("wrong", "Max"),
+    ];
+    let mut rows = String::new();
+    for (source, authors) in sources {
+        // By a question of its own, the trust in each source can be read.
+        rows += &format!("{source},source://{source},is,{source}\n");
+        for author in authors.split(' ') {
+            rows += &format!("{source},book://1,author,{author}\n");
+        }
+    }
+    node.claim(&rows);
+    node.teach(
+        "book://1,author,Ann\nbook://1,author,Bob\nbook://1,author,Céline\n",
+        "",
+    );
+    for _ in 0..2 {
+        let checked = node.says("gold check --sign");
+        assert_eq!(checked["outcomes"].as_array().unwrap().len(), 11);
+        let trust = sources.map(|(source, _)| {
+            let answer = node.answer(&format!(
+                "source://{source} is --lens trust_aware_authority"
+            ));
+            format!("{:.2}", answer["winner"]["trust"].as_f64().unwrap())
+        });
+        assert_eq!(trust, ["0.65", "0.55", "0.45", "0.50", "0.40"]);
+    }
+}
+
+#[test]
+fn gold_is_compared_as_the_predicate_is_defined() {
+    let node = CuratedNode::start();
+    node.claim("A,geo://CM,capital,Yaounde\nA,geo://CM,people,28600000\n");
+    node.teach("geo://CM,capital,Yaoundé\ngeo://CM,people,28647293\n", "");
+    let listed = node.says("gold list");
+    let verdicts = || {
+        let mut verdicts = BTreeMap::new();
+        for outcome in node.says("gold check")["outcomes"].as_array().unwrap() {
+            let mut all = listed["gold_standards"].as_array().unwrap().iter();
+            let gold = all.find(|gold| gold["id"] == outcome["gold"]).unwrap();
+            let predicate = gold["envelope"]["predicate"].as_str().unwrap();
+            verdicts.insert(predicate, outcome["correct"] == true);
+        }
+        (verdicts["capital"], verdicts["people"])
+    };
+    assert_eq!(verdicts(), (true, false));
+    node.says("predicate set capital --compare exact");
+    node.says("predicate set people --tolerance 0.5%");
+    assert_eq!(verdicts(), (false, true));
+}
