@@ -14,6 +14,7 @@ use super::export::ExportCommand;
 use super::feed::FeedCommand;
 use super::gold::GoldCommand;
 use super::import::{ImportCommand, ImportsCommand};
+use super::learn::LearnCommand;
 use super::login::LoginCommand;
 use super::mcp::McpCommand;
 use super::operate::{EraseCommand, InitCommand, VerifyCommand};
@@ -88,7 +89,7 @@ pub struct NodeArguments {
     )]
     pub url: String,
     /// The admin listener of the node, for `agent`, `backup`, `curator`, `doctor`, `erase`, `key`,
-    /// `node`, `repair`, `settings`, `status` and `tier`
+    /// `learn`, `node`, `repair`, `settings`, `status` and `tier`
     #[arg(
         long,
         global = true,
@@ -160,6 +161,12 @@ pub enum CliCommand {
     /// Known truth, and how claims measure up to it
     #[command(subcommand)]
     Gold(GoldCommand),
+    /// Learns which sources to believe, from how their claims agree, on the admin listener
+    ///
+    /// The node estimates how often each source is right, also by gold standards if there are any.
+    /// It stores the result as signed records, and the lens `evidence` goes by it from then on.
+    /// Answers as of an earlier time stay as they were.
+    Learn(LearnCommand),
     /// Claims that a curator has set aside: they are shown, and do not count
     #[command(subcommand)]
     Quarantine(QuarantineCommand),

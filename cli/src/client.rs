@@ -289,6 +289,25 @@ impl NodeClient {
         self.read(request.send(body).map_err(|error| self.unreached(&error))?)
     }
 
+    /// Posts a JSON order whose answer may take any time.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`NodeClient::post`].
+    pub fn post_and_wait(&self, path: &str, order: &[u8]) -> Result<NodeReply, CommandFailure> {
+        let request = self.agent.post(format!("{}{path}", self.base));
+        let mut request = request.header("content-type", "application/json");
+        if let Some(key) = &self.key {
+            request = request.header("authorization", key.header());
+        }
+        let request = request.config().timeout_recv_response(None).build();
+        self.read(
+            request
+                .send(order)
+                .map_err(|error| self.unreached(&error))?,
+        )
+    }
+
     fn request(
         &self,
         path: &str,

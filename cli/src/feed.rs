@@ -228,6 +228,8 @@ fn said(record: &Value, console: &CommandConsole<'_>) -> String {
             };
             format!("outcome  claim {} is {verdict}", id("claim"))
         }
+        "learned_run" => format!("learned run  {}  {}", text("method"), text("prefix")),
+        "learned_part" => "part of a learned run".to_owned(),
         other => other.to_owned(),
     }
 }

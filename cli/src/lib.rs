@@ -25,6 +25,7 @@ mod feed;
 mod feed_stream;
 mod gold;
 mod key_file;
+mod learn;
 mod operate;
 mod output_file;
 mod own_claims;
@@ -136,6 +137,7 @@ fn act(
         CliCommand::Alias(alias) => alias.run(&client()?, &keys, json, console),
         CliCommand::Decide(decide) => decide.run(&client()?, &keys, json, console),
         CliCommand::Gold(gold) => gold.run(&client()?, &keys, json, console),
+        CliCommand::Learn(learn) => learn.run(&admin()?, json, console),
         CliCommand::Predicate(predicate) => predicate.run(&client()?, &keys, json, console),
         CliCommand::Quarantine(quarantine) => {
             quarantine.run((&client()?, &admin()?), &keys, json, console)

@@ -30,6 +30,7 @@ mod https;
 mod identity;
 mod judgements;
 mod kills;
+mod learning;
 mod lens_settings;
 mod limits;
 mod login;

@@ -58,6 +58,15 @@ pub fn parse<const N: usize>(text: &str) -> Option<[u8; N]> {
     Some(bytes)
 }
 
+/// Parses any even number of lower-case hex digits.
+pub fn parse_all(text: &str) -> Option<Vec<u8>> {
+    let (pairs, []) = text.as_bytes().as_chunks::<2>() else {
+        return None;
+    };
+    let byte = |[high, low]: &[u8; 2]| Some(digit(*high)? << 4 | digit(*low)?);
+    pairs.iter().map(byte).collect()
+}
+
 fn digit(ascii: u8) -> Option<u8> {
     match ascii {
         b'0'..=b'9' => Some(ascii - b'0'),

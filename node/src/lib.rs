@@ -32,6 +32,7 @@ mod feed;
 mod founding_file;
 mod http_preface;
 pub mod key_metrics;
+mod learning;
 mod lock;
 mod login;
 mod membership;

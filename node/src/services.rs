@@ -5,6 +5,7 @@ use crate::anti_entropy::AntiEntropy;
 use crate::consensus::ConsensusMember;
 use crate::erasure::Erasures;
 use crate::identity::NodeSecret;
+use crate::learning::LearningService;
 use crate::membership::newest_state::ControlStateObserver;
 use crate::membership::{LocalNode, NodeComponents};
 use crate::read::QueryCoordinator;
@@ -27,6 +28,7 @@ pub(crate) struct NodeServices {
     pub(crate) repair: Arc<AntiEntropy>,
     pub(crate) queries: Arc<QueryCoordinator>,
     pub(crate) writes: Arc<WriteCoordinator>,
+    pub(crate) learning: Arc<LearningService>,
     pub(crate) status: Arc<StatusReporter>,
 }
 
@@ -64,6 +66,12 @@ impl NodeServices {
             Arc::clone(&consensus),
             access,
         ));
+        let writes = Arc::new(WriteCoordinator::new(
+            Arc::clone(&node),
+            Arc::clone(&replica),
+            Arc::clone(&queries),
+            secret.clone(),
+        ));
         Self {
             status: Arc::new(StatusReporter {
                 node: Arc::clone(&node),
@@ -82,12 +90,13 @@ impl NodeServices {
                 Arc::clone(&replica),
                 settings.repair_bytes_per_second,
             )),
-            writes: Arc::new(WriteCoordinator::new(
-                Arc::clone(&node),
-                Arc::clone(&replica),
-                Arc::clone(&queries),
-                secret.clone(),
+            learning: Arc::new(LearningService::new(
+                (Arc::clone(&node), Arc::clone(&consensus)),
+                (Arc::clone(&queries), Arc::clone(&writes)),
+                secret,
+                settings.learn_memory_bytes_max,
             )),
+            writes,
             queries,
             consensus,
             replica,

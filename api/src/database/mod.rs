@@ -10,6 +10,7 @@ mod change;
 mod cluster;
 mod feed;
 mod findings;
+mod learning;
 mod read;
 mod repair;
 mod search;
@@ -32,6 +33,9 @@ pub use cluster::{
 };
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
 pub use findings::{NodeJudgement, ReportedFinding, ReportedSeverity, ServedHomes};
+pub use learning::{
+    LearnedAuthor, LearningMode, LearningOrder, LearningReport, LearningStatus, ProposedTolerance,
+};
 pub use read::{
     AbridgedQuestion, AnswerDetail, AnswerPage, ClaimFilter, ClaimView, ClaimWindow, Consistency,
     DamagedQuestion, DefinedPredicate, ExportPage, ExportPosition, PrintedAnswer, QueryPlan,
@@ -155,6 +159,15 @@ pub trait Database: Send + Sync + 'static {
     /// there. Refused where the node keeps none.
     fn backup(&self) -> DatabaseFuture<'_, Result<BackupSummary, ChangeError>> {
         Box::pin(async { Err(ChangeError::Refused("no backups are kept".to_owned())) })
+    }
+
+    /// Learns how reliable authors are. A run that is stored counts for the queries of this node
+    /// when this returns. Takes as long as it takes.
+    fn learn(
+        &self,
+        _order: LearningOrder,
+    ) -> DatabaseFuture<'_, Result<LearningReport, ChangeError>> {
+        Box::pin(async { Err(ChangeError::Refused("nothing is learned here".to_owned())) })
     }
 
     /// Figures for an operator.

@@ -4,6 +4,7 @@
 //! decides at the end which of them belong. Nothing is verified: a bad signature is still a
 //! signature.
 
+use super::learned::LearnedFields;
 use super::path::JsonPath;
 use super::reader::JsonReader;
 use model::canonical::number_literal;
@@ -36,6 +37,7 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
         RecordKind::GoldStandard => "/v1/gold",
         RecordKind::Outcome => "/v1/outcomes",
         RecordKind::Predicate => "/v1/predicates",
+        RecordKind::LearnedPart | RecordKind::LearnedRun => "/v1/records",
         #[cfg(feature = "next")]
         RecordKind::Note => "/v1/records",
     }
@@ -60,6 +62,8 @@ pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope
         return Err(unknown);
     }
     fields.all_belong_to(kind)?;
+    let has_timestamp = fields.timestamp.is_some();
+    fields.learned.all_belong_to(kind, has_timestamp)?;
     let (authors, signatures) = signed(fields.authors.take(), fields.signatures.take())?;
     let body = match kind {
         RecordKind::Assertion => fields.assertion(authors)?.into(),
@@ -70,6 +74,13 @@ pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope
         RecordKind::Epoch => fields.epoch(authors)?.into(),
         RecordKind::GoldStandard => fields.gold_standard(authors)?.into(),
         RecordKind::Outcome => fields.outcome(authors)?.into(),
+        RecordKind::LearnedPart => {
+            RecordBody::Opaque(Box::new(fields.learned.part(authors)?.into_opaque()))
+        }
+        RecordKind::LearnedRun => {
+            let run = fields.learned.run(authors, fields.timestamp)?;
+            RecordBody::Opaque(Box::new(run.into_opaque()))
+        }
         RecordKind::Predicate => RecordBody::Opaque(Box::new(
             fields.predicate_definition(authors)?.into_opaque(),
         )),
@@ -126,6 +137,7 @@ struct EnvelopeFields {
     takes_median: Option<()>,
     #[cfg(feature = "next")]
     text: Option<Text>,
+    learned: LearnedFields,
     /// The refusal of the first key that no kind has. Raised last, so that a kind not taken here is
     /// named as such.
     unknown: Option<InputRefusal>,
@@ -216,6 +228,9 @@ impl EnvelopeFields {
                 Weight::new(number(reader, path)?.get())
             }),
             _ => {
+                if let Some(read) = self.learned.read(reader, key) {
+                    return read;
+                }
                 self.unknown.get_or_insert_with(|| {
                     path.refuse(RefusalCode::UnknownField, "only the fields of the kind")
                 });
@@ -495,20 +510,20 @@ impl EnvelopeFields {
 }
 
 const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`, `epoch`, \
-                     `gold_standard`, `outcome`, `predicate`";
+                     `gold_standard`, `outcome`, `predicate`, `learned_part`, `learned_run`";
 const CARDINALITIES: &str = "`one` or `many`";
 const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";
 const LIFECYCLES: &str = "one of `proposed`, `under_review`, `approved`, `deprecated`, `rejected`";
 const TYPES: &str = "one of `Text`, `Number`, `Boolean`, `Reference`";
-const TIME: &str = "whole milliseconds since the Unix epoch, 0 to 2^53 - 1";
+pub(super) const TIME: &str = "whole milliseconds since the Unix epoch, 0 to 2^53 - 1";
 const HEX_16: &str = "16 lower-case hex digits";
-const HEX_64: &str = "64 lower-case hex digits";
+pub(super) const HEX_64: &str = "64 lower-case hex digits";
 const HEX_128: &str = "128 lower-case hex digits";
 
 /// Fills `slot` with what `read` reads, unless it is filled already.
-fn once<T>(
+pub(super) fn once<T>(
     slot: &mut Option<T>,
     path: JsonPath<'_>,
     read: impl FnOnce() -> Result<T, InputRefusal>,
@@ -520,7 +535,7 @@ fn once<T>(
     Ok(())
 }
 
-fn required<T>(
+pub(super) fn required<T>(
     field: Option<T>,
     name: &'static str,
     expected: &'static str,
@@ -688,7 +703,10 @@ fn object(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Object, Inp
     }
 }
 
-fn brief(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Brief, InputRefusal> {
+pub(super) fn brief(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<Brief, InputRefusal> {
     Brief::new(reader.string(path)?).map_err(|refusal| path.relocate(refusal))
 }
 
@@ -713,7 +731,10 @@ fn epochs(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Vec<RecordI
 }
 
 /// A subject under another name than `subject`.
-fn subject(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Subject, InputRefusal> {
+pub(super) fn subject(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<Subject, InputRefusal> {
     Subject::new(reader.string(path)?).map_err(|refusal| path.relocate(refusal))
 }
 
@@ -736,7 +757,10 @@ fn number(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<FiniteNumbe
     clippy::cast_possible_truncation,
     reason = "a whole number from 0 to 2^53"
 )]
-fn time(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Timestamp, InputRefusal> {
+pub(super) fn time(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<Timestamp, InputRefusal> {
     let number = number(reader, path)?.get();
     let whole = (number.fract() == 0.0 && (0.0..9_007_199_254_740_992.0).contains(&number))
         .then_some(number as u64);
@@ -778,7 +802,7 @@ fn word<T>(
     parse(&reader.string(path)?).ok_or_else(|| path.refuse(RefusalCode::UnknownValue, expected))
 }
 
-fn hex<T>(
+pub(super) fn hex<T>(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
     parse: impl Fn(&str) -> Option<T>,
@@ -788,7 +812,7 @@ fn hex<T>(
 }
 
 /// Refuses the element at `position` of a list that may have `max`, before it is read.
-fn check_count(
+pub(super) fn check_count(
     position: usize,
     max: usize,
     path: JsonPath<'_>,

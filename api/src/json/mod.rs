@@ -4,6 +4,7 @@
 //! unknown keys, wrong types, other spellings of bytes. It does not verify signatures.
 
 mod envelope;
+mod learned;
 #[cfg(feature = "http")]
 mod orders;
 mod path;
@@ -18,8 +19,8 @@ pub use envelope::{parse_envelope, submit_path};
 pub(crate) use orders::parse_question;
 #[cfg(feature = "http")]
 pub use orders::{
-    parse_change, parse_ending_key, parse_erasure, parse_login, parse_new_key, parse_ruling,
-    parse_settings, parse_steering,
+    parse_change, parse_ending_key, parse_erasure, parse_learning, parse_login, parse_new_key,
+    parse_ruling, parse_settings, parse_steering,
 };
 pub use print::{envelope_json, write_envelope};
 pub use reader::DEPTH_MAX;

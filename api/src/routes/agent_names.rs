@@ -69,7 +69,7 @@ fn authors(answer: &str) -> impl Iterator<Item = AgentId> {
 }
 
 /// What an agent alone says of its own name.
-async fn look_up(database: &dyn Database, agent: AgentId) -> Option<String> {
+pub(super) async fn look_up(database: &dyn Database, agent: AgentId) -> Option<String> {
     let question = Question {
         subject: Subject::new(format!("agent://{agent}")).ok()?,
         predicate: Predicate::new(NAME).ok()?,

@@ -19,6 +19,7 @@ mod export;
 mod feed;
 mod keys;
 mod layers;
+mod learning;
 mod login;
 mod looked_up;
 mod metering;
@@ -149,7 +150,9 @@ fn endless() -> DescribedRoutes {
 }
 
 fn administration() -> DescribedRoutes {
-    admin::routes().merge(keys::routes())
+    admin::routes()
+        .merge(keys::routes())
+        .routes(routes!(learning::learn))
 }
 
 fn share(

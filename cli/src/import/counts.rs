@@ -9,6 +9,7 @@ use crate::text::{grouped, harmless};
 use model::AgentId;
 use model::record::SourceClass;
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 /// How many sources the table has.
 const SOURCES_SHOWN: usize = 10;
@@ -18,6 +19,53 @@ const NAMES_COMPARED: usize = 200;
 const REFUSALS_SHOWN: u64 = 5;
 /// How many kinds are told apart; refusals of further ones are all printed.
 const KINDS_MAX: usize = 1000;
+
+/// Among so many of the first questions, those are looked for that several sources answer.
+const QUESTIONS_WATCHED_MAX: usize = 100_000;
+/// With fewer such questions, a source's record says little.
+const SHARED_QUESTIONS_MIN: usize = 20;
+/// Agreement cannot tell which of two sources is the better one.
+const SHARING_SOURCES_MIN: usize = 3;
+
+/// Finds out whether sources answer the same questions, so that learning can compare them.
+#[derive(Debug, Default)]
+pub(super) struct SharedQuestions {
+    /// By the hash of each question, who answered it first.
+    first: BTreeMap<u64, AgentId>,
+    shared: BTreeSet<u64>,
+    sharing: BTreeSet<AgentId>,
+}
+
+impl SharedQuestions {
+    /// Notes a claim.
+    pub(super) fn note(&mut self, agent: AgentId, subject: &str, predicate: &str) {
+        if self.are_enough() {
+            return;
+        }
+        let question = BuildHasherDefault::<DefaultHasher>::new().hash_one((subject, predicate));
+        match self.first.get(&question).copied() {
+            Some(first) if first != agent => {
+                self.shared.insert(question);
+                self.sharing.extend([first, agent]);
+            }
+            None if self.first.len() < QUESTIONS_WATCHED_MAX => {
+                self.first.insert(question, agent);
+            }
+            Some(_) | None => {}
+        }
+    }
+
+    /// A line for a person, if learning would help.
+    pub(super) fn hint(&self) -> Option<String> {
+        let hint = "several sources answer the same questions: `stemedb learn` finds out which of \
+                    them to believe";
+        self.are_enough().then(|| hint.to_owned())
+    }
+
+    fn are_enough(&self) -> bool {
+        self.shared.len() >= SHARED_QUESTIONS_MIN && self.sharing.len() >= SHARING_SOURCES_MIN
+    }
+}
 
 /// The claims of each source.
 #[derive(Debug, Default)]
@@ -132,6 +180,23 @@ impl RefusalKinds {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn learning_is_proposed_if_three_sources_share_enough_questions() {
+        let is_proposed = |sources: u8, questions: u8, are_shared: bool| {
+            let mut shared = SharedQuestions::default();
+            for source in 0..sources {
+                let predicate = if are_shared { 0 } else { source }.to_string();
+                for question in 0..questions {
+                    shared.note(AgentId([source; 32]), &question.to_string(), &predicate);
+                }
+            }
+            shared.hint().is_some()
+        };
+        assert!(is_proposed(3, 20, true));
+        assert!(!is_proposed(3, 19, true) && !is_proposed(2, 99, true));
+        assert!(!is_proposed(9, 99, false));
+    }
 
     #[test]
     fn equal_refusals_are_counted_once_a_few_are_printed() {

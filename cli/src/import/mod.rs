@@ -33,7 +33,7 @@ use super::keys::KeyFolder;
 use super::schemes::SchemeChoice;
 use super::stop::StopRequest;
 use super::text::grouped;
-use counts::{RefusalKinds, SourceCounts};
+use counts::{RefusalKinds, SharedQuestions, SourceCounts};
 use input::ImportInput;
 use journal::ImportJournal;
 use ledger::ImportLedger;
@@ -162,6 +162,7 @@ impl ImportCommand {
             keys: KeyFolder::new(keys, self.dry_run).of_sources(resumed.unwrap_or(now)),
             sources_met: BTreeMap::new(),
             source_counts: SourceCounts::default(),
+            shared_questions: SharedQuestions::default(),
             without_value: 0,
             unread: BTreeSet::new(),
             ledger,
@@ -232,6 +233,7 @@ impl ImportCommand {
         if !json {
             run.print_notes();
         }
+        let hint = run.signer.shared_questions.hint();
         let is_empty = run.lines == run.signer.without_value;
         if self.dry_run {
             print_replaced(&lock(&report), json, run.console)?;
@@ -254,6 +256,9 @@ impl ImportCommand {
         }
         if !self.dry_run {
             resume::forget(keys)?;
+        }
+        if let Some(hint) = hint.filter(|_| !json && !self.dry_run) {
+            writeln!(io::stderr(), "{hint}").ok(); // the import is done all the same
         }
         if is_empty {
             return Err(CommandFailure::Refused(format!(

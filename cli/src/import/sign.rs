@@ -2,7 +2,7 @@
 //! open.
 
 use super::claim::{self, ImportLine};
-use super::counts::SourceCounts;
+use super::counts::{SharedQuestions, SourceCounts};
 use super::ledger::ImportLedger;
 use super::send::{ImportedClaim, SendPayload};
 use super::sources::KnownSources;
@@ -38,6 +38,7 @@ pub(super) struct LineSigner {
     pub(super) unread: BTreeSet<String>,
     /// Whose claims the file has.
     pub(super) source_counts: SourceCounts,
+    pub(super) shared_questions: SharedQuestions,
     /// What the claims of each agent rest on, by the class of that source.
     pub(super) sources_met: BTreeMap<(AgentId, SourceClass), Option<RecordId>>,
 }
@@ -91,6 +92,11 @@ impl LineSigner {
         assertion.source_hash = assertion.source_hash.or(rests_on);
         self.source_counts
             .count(agent, &key.name, assertion.source_class);
+        self.shared_questions.note(
+            agent,
+            assertion.subject.as_str(),
+            assertion.predicate.as_str(),
+        );
         let saying = saying(&assertion, date.is_some());
         let is_resumed = self.resumed.is_some() && key.source_since == self.resumed;
         let is_new = is_resumed || self.keys.is_new(agent);

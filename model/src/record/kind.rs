@@ -2,7 +2,7 @@
 
 #[cfg(feature = "next")]
 use super::Note;
-use super::{OpaqueKind as _, PredicateDefinition};
+use super::{LearnedPart, LearnedRun, OpaqueKind as _, PredicateDefinition};
 
 /// The kinds of records that this release knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,14 +25,17 @@ pub enum RecordKind {
     Outcome,
     /// What a predicate means, and how many values it has.
     Predicate,
+    /// A piece of a learned model.
+    LearnedPart,
+    /// A run of learning, which names the pieces of its model.
+    LearnedRun,
     /// A text about a subject: what the next version brings.
     #[cfg(feature = "next")]
     Note,
 }
 
 impl RecordKind {
-    /// All that have a form of their own in the log; a definition of a predicate is kept as it was
-    /// signed.
+    /// All that have a form of their own in the log; the others are kept as they were signed.
     pub const ALL: [Self; 8] = [
         Self::Assertion,
         Self::Vote,
@@ -56,6 +59,8 @@ impl RecordKind {
             Self::GoldStandard => "gold_standard",
             Self::Outcome => "outcome",
             Self::Predicate => PredicateDefinition::KIND,
+            Self::LearnedPart => LearnedPart::KIND,
+            Self::LearnedRun => LearnedRun::KIND,
             #[cfg(feature = "next")]
             Self::Note => Note::KIND,
         }
@@ -69,7 +74,7 @@ impl RecordKind {
         }
         Self::ALL
             .into_iter()
-            .chain([Self::Predicate])
+            .chain([Self::Predicate, Self::LearnedPart, Self::LearnedRun])
             .find(|kind| kind.as_str() == word)
     }
 }

@@ -15,6 +15,7 @@ mod epoch;
 mod field;
 mod gold_standard;
 mod kind;
+mod learned;
 #[cfg(feature = "next")]
 mod note;
 mod opaque_kind;
@@ -35,6 +36,7 @@ pub use field::{
 };
 pub use gold_standard::{ArchivedGoldStandard, GoldStandard};
 pub use kind::RecordKind;
+pub use learned::{LearnedPart, LearnedRun};
 #[cfg(feature = "next")]
 pub use note::Note;
 pub use opaque_kind::{KnownKind, OpaqueKind, OpaqueTopic};
@@ -60,6 +62,8 @@ pub const SOURCE_BYTES_MAX: usize = 1_258_291;
 /// The kinds of opaque bodies that this release can read.
 const OPAQUE_KINDS: &[KnownKind] = &[
     KnownKind::of::<PredicateDefinition>(),
+    KnownKind::of::<LearnedPart>(),
+    KnownKind::of::<LearnedRun>(),
     #[cfg(feature = "next")]
     KnownKind::of::<Note>(),
 ];

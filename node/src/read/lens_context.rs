@@ -7,6 +7,7 @@
 use crate::read::curated::{said_by, withdrawals};
 use crate::read::error::to_client_error;
 use crate::read::gold::gold_on;
+use crate::read::learned::{LearnedLookup, LearnedView};
 use crate::read::predicates::defined;
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
 use api::database::ReadError;
@@ -37,6 +38,7 @@ pub(crate) struct ClaimContext<'a> {
     definitions: BTreeMap<Predicate, (Cardinality, PredicatePolicy)>,
     /// Of agents whose trust is not that of everybody at the start.
     trust: BTreeMap<AgentId, Option<Millionths>>,
+    learned: LearnedLookup,
 }
 
 /// Why it is not known.
@@ -71,6 +73,7 @@ impl<'a> ClaimContext<'a> {
             titles: BTreeMap::new(),
             definitions: BTreeMap::new(),
             trust: BTreeMap::new(),
+            learned: LearnedLookup::default(),
         }
     }
 
@@ -122,12 +125,19 @@ impl<'a> ClaimContext<'a> {
         let polls = self.polls(found);
         let question = &found.question;
         let (cardinality, policy) = self.defined(&question.predicate)?;
+        let view = LearnedView {
+            reader: self.reader,
+            cache: &self.caches.learned,
+            standing: &self.standing,
+            as_of: self.as_of,
+        };
+        let learned = self.learned.in_force(view, question.subject.as_str())?;
         Ok(LensContext {
             predicate: question.predicate.to_string(),
             policy,
             decisions,
             gold: gold_on((self.reader, &self.standing), question, self.as_of)?,
-            reliability: None,
+            reliability: learned.map(|run| run.model),
             cardinality,
             standing,
             retractions,

@@ -6,6 +6,7 @@
 use crate::read::curated::{CuratedOutcomes, RETRACTIONS_MAX, said_by};
 use crate::read::error::to_client_error;
 use crate::read::hint_scan::{HINTS_READ_MAX, question_of, scan_hints};
+use crate::read::learned::LearnedCache;
 use crate::read::predicates::defined;
 use crate::read::similar::SimilarClaims;
 use crate::read::standing_claims::StandingClaims;
@@ -85,6 +86,7 @@ pub(crate) struct ReadCaches {
     pub(crate) similar: SimilarClaims,
     pub(crate) polls: VoteCounts,
     pub(crate) outcomes: CuratedOutcomes,
+    pub(crate) learned: LearnedCache,
 }
 
 impl Default for ReadCaches {
@@ -94,6 +96,7 @@ impl Default for ReadCaches {
             similar: SimilarClaims::default(),
             polls: VoteCounts::default(),
             outcomes: CuratedOutcomes::default(),
+            learned: LearnedCache::default(),
         }
     }
 }

@@ -20,11 +20,11 @@ use api::database::{
     AnswerPage, AskedQuestion, AuditPage, AuditPlan, AuditedRequest, BackupCopies, BackupSummary,
     ChangeError, ChangeReceipt, CompactionReport, CountPlan, CurrentAuthorities, Database,
     DatabaseFuture, DatedRuling, DefinedPredicate, EraseError, ErasureOrder, ErasureReceipt,
-    ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HttpObservation, LoginError,
-    MembershipChange, NodeIdentity, NodeJudgement, NodeStatus, NodeView, OperatorRuling, QueryPlan,
-    ReadError, ReadinessPart, RecordError, RecordTrace, RepairStatus, RepairSteering,
-    ReportedFinding, SearchPage, SearchPlan, ServedRequest, Speaks, StoredEnvelope, SubmitError,
-    SubmitTerms, Versions, WriteReceipt,
+    ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HttpObservation,
+    LearningOrder, LearningReport, LoginError, MembershipChange, NodeIdentity, NodeJudgement,
+    NodeStatus, NodeView, OperatorRuling, QueryPlan, ReadError, ReadinessPart, RecordError,
+    RecordTrace, RepairStatus, RepairSteering, ReportedFinding, SearchPage, SearchPlan,
+    ServedRequest, Speaks, StoredEnvelope, SubmitError, SubmitTerms, Versions, WriteReceipt,
 };
 use model::lens::{Lens, Rule};
 use model::record::{Source, Subject};
@@ -289,6 +289,13 @@ impl Database for SharedDatabase {
                 .map_err(|error| not_now(error.to_string()))?
                 .map_err(not_now)
         })
+    }
+
+    fn learn(
+        &self,
+        order: LearningOrder,
+    ) -> DatabaseFuture<'_, Result<LearningReport, ChangeError>> {
+        Box::pin(self.0.services.learning.learn(order))
     }
 
     fn status(&self) -> DatabaseFuture<'_, Result<NodeStatus, ReadError>> {

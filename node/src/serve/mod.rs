@@ -21,6 +21,7 @@ mod listen;
 mod open_files;
 mod opening;
 mod peer_service;
+mod regular_learning;
 mod restore;
 mod supervisor;
 mod undo;
@@ -312,6 +313,12 @@ impl RunningNode {
         let similarity = Arc::clone(&services.queries).follow_log();
         tasks.spawn(world.tasks.watch("similarity-index", similarity));
         let readers_max = usize::try_from(settings.feed_readers_max).unwrap_or(usize::MAX);
+        let relays = FeedRelays::new(services.clone(), readers_max, stop.clone());
+        if settings.learn_every_ms > 0 {
+            let every = Duration::from_millis(settings.learn_every_ms);
+            let runs = regular_learning::run(services.clone(), relays.clone(), every);
+            tasks.spawn(world.tasks.watch("learning", runs));
+        }
         let database = Arc::new(NodeDatabase {
             identity: api::database::NodeIdentity {
                 version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -319,7 +326,7 @@ impl RunningNode {
             },
             engine: engine.as_str(),
             audit,
-            relays: FeedRelays::new(services.clone(), readers_max, stop.clone()),
+            relays,
             services,
             reader,
             writer: local.writer,

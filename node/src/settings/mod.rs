@@ -196,6 +196,13 @@ settings! {
     /// Whether this node keeps a text index of its claims, in `search/` below data_dir, for
     /// `stemedb search` and `stemedb list`. It takes a moment after each start.
     search_enabled: bool = "true", "search.enabled", SettingKind::Switch;
+    /// How much memory `stemedb learn` may take on this node for the questions that it compares.
+    /// If they need more, it learns from a sample of them.
+    learn_memory_bytes_max: u64 = "256MiB", "learn.memory_bytes_max",
+        SettingKind::Bytes { min: MIB, max: 1024 * GIB };
+    /// How often the cluster learns by itself, as by `stemedb learn`; 0 switches it off. The leader
+    /// does it if there are new records, so set it on every node.
+    learn_every_ms: u64 = "0", "learn.every_ms", SettingKind::Millis { min: 0, max: 2_592_000_000 };
     /// How much the audit log (`GET /v1/audit`) may take on disk, in `audit/` below data_dir; a
     /// quarter more is for requests that are no questions. 0 switches it off.
     audit_bytes_max: u64 = "64MiB", "audit.bytes_max",

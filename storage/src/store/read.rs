@@ -72,6 +72,11 @@ impl StoreReader {
         (reader, watch)
     }
 
+    /// Has the watches of this reader see a change of a record, as if it had been read.
+    pub fn watch_record(&self, id: &RecordId) {
+        self.note(&IdEntry::key(id));
+    }
+
     pub(super) fn note(&self, prefix: &[u8]) {
         self.watches.iter().for_each(|watch| watch.note(prefix));
     }

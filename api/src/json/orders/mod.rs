@@ -3,6 +3,7 @@
 mod change;
 mod erasure;
 mod key;
+mod learning;
 mod login;
 mod question;
 mod repair;
@@ -12,6 +13,7 @@ mod settings;
 pub use change::parse_change;
 pub use erasure::parse_erasure;
 pub use key::{parse_ending_key, parse_new_key};
+pub use learning::parse_learning;
 pub use login::parse_login;
 pub(crate) use question::parse_question;
 pub use repair::parse_steering;

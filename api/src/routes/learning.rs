@@ -1,0 +1,65 @@
+//! The route by which operators have a node learn which authors to believe.
+
+use super::describe::ChangeProblems;
+use super::{App, agent_names, body};
+use crate::database::LearningReport;
+use crate::json::parse_learning;
+use crate::problem::RequestFault;
+use axum::Json;
+use axum::body::Body;
+use axum::http::HeaderMap;
+use model::AgentId;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+/// Of so many authors at each end of the list, the names that they gave themselves are looked up.
+const NAMED_MAX: usize = 50;
+
+/// What to learn from, and what becomes of the result.
+#[derive(Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct LearningRequest {
+    /// Learns from the subjects that begin so, and for them. Without it: all.
+    #[schema(nullable = false, min_length = 1, examples("geo://"))]
+    prefix: Option<String>,
+    /// Stores nothing.
+    #[schema(nullable = false)]
+    dry_run: Option<bool>,
+    /// Repeats the run that is in force for the prefix, as of its time, and compares the results.
+    /// Stores nothing.
+    #[schema(nullable = false)]
+    check: Option<bool>,
+}
+
+/// Learn how reliable each author is, from how claims agree and from gold standards.
+///
+/// The node reads all questions as of now, and stores the result as records that it signs with a
+/// key of its own. It appoints that key as a curator. The lens `evidence` goes by the result from
+/// then on; answers as of an earlier time stay as they are. The answer comes when the run is done,
+/// and a node makes one run at a time.
+#[utoipa::path(
+    post, path = "/v1/admin/learn", tag = "admin", request_body = LearningRequest,
+    responses(
+        (status = 200, description = "What was learned.", body = LearningReport),
+        ChangeProblems,
+    ),
+)]
+pub(crate) async fn learn(
+    app: App,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<LearningReport>, RequestFault> {
+    let database = app.database()?.operate()?;
+    let order = body::order(&app, &headers, body, parse_learning).await?;
+    let mut report = database.learn(order).await?;
+    let last = report.authors.len().saturating_sub(NAMED_MAX);
+    for (place, author) in report.authors.iter_mut().enumerate() {
+        if author.name.is_none()
+            && !(NAMED_MAX..last).contains(&place)
+            && let Some(agent) = AgentId::from_hex(&author.agent_id)
+        {
+            author.name = agent_names::look_up(database, agent).await;
+        }
+    }
+    Ok(Json(report))
+}

@@ -1,0 +1,290 @@
+//! `stemedb learn`: answers go by what was learned from then on, the same at every node.
+
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
+use crate::support::{NodeServer, TestRng, client, get, key, post, program};
+use api::json::{envelope_json, parse_envelope};
+use model::record::{Authors, Brief, LearnedPart, LearnedRun, OpaqueKind, Retraction};
+use model::{AgentId, Record, RecordBody, RecordId, Timestamp, acceptance};
+use serde_json::Value;
+use std::fmt::Write as _;
+use std::path::Path;
+use std::process::{Command, Output};
+
+/// Two careless sources outvote a careful one here.
+const DISPUTED: &str = "disputed";
+
+/// Three careful sources and four that mostly guess, on 80 questions and the disputed one.
+fn claims(prefix: &str) -> String {
+    let mut chance = TestRng(46);
+    let mut table = "source,subject,value\n".to_owned();
+    for question in 0..80 {
+        for source in ["Atlas", "Census", "Gazette"] {
+            writeln!(table, "{source},{prefix}{question},truth").unwrap();
+        }
+        for source in ["Blog", "Forum", "Rumour", "Tabloid"] {
+            let value = ["truth", "red", "green", "blue", "grey"][chance.below(5)];
+            writeln!(table, "{source},{prefix}{question},{value}").unwrap();
+        }
+    }
+    for (source, value) in [("Atlas", "truth"), ("Blog", "lie"), ("Forum", "lie")] {
+        writeln!(table, "{source},{prefix}{DISPUTED},{value}").unwrap();
+    }
+    table
+}
+
+/// Writes them to a file, and returns the arguments of its import.
+fn import_of(folder: &Path, prefix: &str) -> Vec<String> {
+    let file = folder.join("claims.csv");
+    std::fs::write(&file, claims(prefix)).unwrap();
+    let keys = folder.join("keys");
+    let paths = [file.to_str().unwrap(), "--key-dir", keys.to_str().unwrap()];
+    let columns = "--subject {subject} --predicate colour --value value --source {source}";
+    let words = ["import"]
+        .into_iter()
+        .chain(paths)
+        .chain(columns.split(' '));
+    words.map(str::to_owned).collect()
+}
+
+fn winner(page: &Value) -> &str {
+    let winner = &page["result"]["answers"][0]["winner"];
+    winner["object"]["value"].as_str().unwrap()
+}
+
+/// A fresh node that is alone.
+struct LoneNode {
+    server: NodeServer,
+    folder: tempfile::TempDir,
+}
+
+impl LoneNode {
+    fn start(flags: &[&str]) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let server = NodeServer::start(&folder.path().join("data"), flags);
+        Self { server, folder }
+    }
+
+    fn command(&self, arguments: &[impl AsRef<std::ffi::OsStr>]) -> Output {
+        let mut command = Command::new(program());
+        command.args(arguments).current_dir(self.folder.path());
+        command.env("STEMEDB_URL", &self.server.url);
+        command.env("STEMEDB_ADMIN_URL", &self.server.admin_url);
+        command.env("STEMEDB_KEY_DIR", self.folder.path().join("keys"));
+        command.output().unwrap()
+    }
+
+    /// All that a command prints that succeeds.
+    #[track_caller]
+    fn done(&self, arguments: &[impl AsRef<std::ffi::OsStr>]) -> String {
+        let output = self.command(arguments);
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.success(), "{said}");
+        said
+    }
+
+    fn import(&self, prefix: &str) -> String {
+        self.done(&import_of(self.folder.path(), prefix))
+    }
+
+    #[track_caller]
+    fn learn(&self, flags: &[&str]) -> Value {
+        serde_json::from_str(&self.done(&[&["learn", "--json"], flags].concat())).unwrap()
+    }
+
+    fn get(&self, path: &str) -> String {
+        let (status, body) = get(&client(), &format!("{}{path}", self.server.url));
+        assert_eq!(status, 200, "{body}");
+        body
+    }
+
+    /// The winner of the disputed question, asked as programs do whose answers the node keeps.
+    fn winner(&self, prefix: &str) -> String {
+        let path = format!("/v1/query?subject={prefix}{DISPUTED}&predicate=colour");
+        winner(&serde_json::from_str(&self.get(&path)).unwrap()).to_owned()
+    }
+
+    fn send(&self, record: &Record) {
+        let url = format!("{}/v1/records", self.server.url);
+        let (_, body) = post(&client(), &url, &envelope_json(record.envelope())).unwrap();
+        assert!(body.contains("created"), "{body}");
+    }
+
+    fn record<Kind: OpaqueKind>(&self, id: &str) -> Kind {
+        let envelope = parse_envelope(self.get(&format!("/v1/records/{id}")).as_bytes(), None);
+        let RecordBody::Opaque(body) = envelope.unwrap().into_parts().0 else {
+            panic!("{id} is not opaque");
+        };
+        Kind::from_canonical(&body.canonical).unwrap()
+    }
+}
+
+fn agent(number: u8) -> AgentId {
+    AgentId(key(number).verifying_key().to_bytes())
+}
+
+fn sign(number: u8, body: impl OpaqueKind) -> Record {
+    let body = RecordBody::Opaque(Box::new(body.into_opaque()));
+    acceptance::sign(body, &[key(number)]).unwrap()
+}
+
+#[test]
+fn one_command_learns_on_a_fresh_node_and_the_next_answer_goes_by_it() {
+    let node = LoneNode::start(&[]);
+    assert_eq!(node.learn(&[])["status"], "nothing_to_learn");
+    assert_eq!(node.command(&["learn", "--check"]).status.code(), Some(3));
+    let imported = node.import("t://");
+    assert!(imported.contains("`stemedb learn`"), "{imported}");
+    assert_eq!(node.winner("t://"), "lie");
+
+    let records = node.get("/v1/records");
+    let tried = node.learn(&["--dry-run"]);
+    assert_eq!(tried["status"], "would_store");
+    assert_eq!(node.get("/v1/records"), records);
+    assert_eq!(node.winner("t://"), "lie");
+
+    let said = node.done(&["learn"]);
+    assert_eq!(node.winner("t://"), "truth");
+    let place = |source| said.find(source).unwrap_or_else(|| panic!("{said}"));
+    assert!(place("Atlas") < place("Blog"), "{said}");
+    let best = &tried["authors"][0];
+    let record = format!("right in {} of {}", best["right"], best["of"]);
+    assert!(said.contains(&record), "{said}");
+    assert!(best["right"].as_u64() > Some(70), "{best}");
+    let changed = tried["answers_changed"].as_u64().unwrap();
+    assert!(changed > 0 && said.contains(&format!(": {changed} answer")));
+
+    let records = node.get("/v1/records");
+    assert_eq!(node.learn(&[])["status"], "unchanged");
+    assert_eq!(node.get("/v1/records"), records);
+    node.import("u://");
+    assert_eq!(node.learn(&["--check"])["status"], "verified");
+    let again = node.learn(&[]);
+    assert_eq!(again["status"], "stored");
+    assert!(again["authors"][0]["weight_before"].is_number(), "{again}");
+    assert_eq!(node.winner("u://"), "truth");
+}
+
+#[test]
+fn a_run_counts_for_its_prefix_until_a_curator_takes_it_back() {
+    let node = LoneNode::start(&[]);
+    node.import("t://");
+    node.import("u://");
+    node.done(&["curator", "add", &agent(1).to_string()]);
+    node.learn(&["--prefix", "t://"]);
+    assert_eq!([node.winner("t://"), node.winner("u://")], ["truth", "lie"]);
+    let run = node.learn(&[])["run"].clone();
+    assert_eq!(node.winner("u://"), "truth");
+
+    let retraction = Retraction {
+        authors: Authors::new(vec![agent(1)]).unwrap(),
+        timestamp: Timestamp::EPOCH,
+        target: RecordId::from_hex(run.as_str().unwrap()).unwrap(),
+        subject: None,
+        reason: Brief::new("").unwrap(),
+    };
+    node.send(&acceptance::sign(retraction.into(), &[key(1)]).unwrap());
+    assert_eq!([node.winner("t://"), node.winner("u://")], ["truth", "lie"]);
+}
+
+#[test]
+fn an_exported_run_counts_elsewhere_once_its_signer_is_a_curator_there() {
+    let first = LoneNode::start(&[]);
+    first.import("t://");
+    let run: LearnedRun = first.record(first.learn(&[])["run"].as_str().unwrap());
+    let file = first.folder.path().join("all.jsonl");
+    first.done(&["export", "--out", file.to_str().unwrap()]);
+
+    let second = LoneNode::start(&[]);
+    second.done(&["import", file.to_str().unwrap()]);
+    assert_eq!(second.winner("t://"), "lie");
+    second.done(&["curator", "add", &run.authors.as_slice()[0].to_string()]);
+    assert_eq!(second.winner("t://"), "truth");
+    // At the time that the run names, this node had no claims.
+    let checked = second.command(&["learn", "--check", "--json"]);
+    let report: Value = serde_json::from_slice(&checked.stdout).unwrap();
+    assert_eq!(report["status"], "differs");
+    assert_eq!(checked.status.code(), Some(1));
+}
+
+#[test]
+fn a_run_counts_only_while_all_its_parts_are_there() {
+    let first = LoneNode::start(&[]);
+    first.import("t://");
+    let run: LearnedRun = first.record(first.learn(&[])["run"].as_str().unwrap());
+    let parts = run.parts.iter();
+    let data = parts.flat_map(|id| first.record::<LearnedPart>(&id.to_string()).data);
+    let data: Vec<_> = data.collect();
+    let authors = Authors::new(vec![agent(1)]).unwrap();
+    let parts = data.chunks(data.len().div_ceil(2)).map(|data| LearnedPart {
+        authors: authors.clone(),
+        data: data.to_vec(),
+    });
+    let parts: Vec<_> = parts.map(|part| sign(1, part)).collect();
+    first.done(&["curator", "remove", &run.authors.as_slice()[0].to_string()]);
+    first.done(&["curator", "add", &agent(1).to_string()]);
+    let run = LearnedRun {
+        authors,
+        parts: parts.iter().map(Record::id).collect(),
+        ..run
+    };
+
+    first.send(&sign(1, run));
+    for part in &parts {
+        assert_eq!(first.winner("t://"), "lie");
+        first.send(part);
+    }
+    assert_eq!(first.winner("t://"), "truth");
+    first.done(&["erase", "--yes", &parts[0].id().to_string()]);
+    assert_eq!(first.winner("t://"), "lie");
+}
+
+#[test]
+fn a_node_learns_by_itself_if_a_setting_says_so() {
+    let node = LoneNode::start(&["--learn-every-ms", "200ms"]);
+    node.import("t://");
+    until("it has learned", || match node.winner("t://").as_str() {
+        "truth" => Ok(()),
+        other => Err(other.to_owned()),
+    });
+}
+
+#[test]
+fn all_nodes_go_by_a_run_and_earlier_answers_stay_as_they_were() {
+    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    let import = import_of(cluster.folder(), "t://");
+    cluster.done(0, &import.iter().map(String::as_str).collect::<Vec<_>>());
+    let ask = |node: usize, terms: &[(&str, String)]| {
+        let reply = cluster.clients[node].get("/v1/query", terms);
+        reply.unwrap().taken().unwrap()
+    };
+    let disputed = [("subject", format!("t://{DISPUTED}"))];
+    let all = |node, as_of: &Value| {
+        let as_of = as_of.as_str().unwrap().to_owned();
+        let terms = [("prefix", "t://".to_owned()), ("as_of", as_of)];
+        ask(node, &terms)["result"].to_string()
+    };
+    let learn = |node, flags: &[&str]| -> Value {
+        let arguments = [&["learn", "--json"], flags].concat();
+        serde_json::from_str(&cluster.done(node, &arguments)).unwrap()
+    };
+    // A run waits until its time is final.
+    let earlier = learn(2, &["--dry-run"])["as_of"].clone();
+    let before = all(0, &earlier);
+    assert_eq!(winner(&ask(1, &disputed)), "lie");
+
+    let learned = learn(1, &[]);
+    assert_eq!(learned["claims"], 80 * 7 + 3);
+    assert_eq!(winner(&ask(1, &disputed)), "truth");
+    let again = learn(2, &[]);
+    assert_eq!(again["status"], "unchanged");
+    let after = all(2, &again["as_of"]);
+    assert_ne!(after, before);
+    for node in 0..3 {
+        assert_eq!(all(node, &earlier), before, "node {node}");
+        assert_eq!(all(node, &again["as_of"]), after, "node {node}");
+        let checked = learn(node, &["--check"]);
+        assert_eq!(checked["status"], "verified");
+        assert_eq!(checked["run"], learned["run"]);
+    }
+    cluster.stop();
+}

@@ -1,0 +1,214 @@
+//! Learns which authors to believe: feeds [`model::learning`] the questions of the cluster, and
+//! stores the result as records. [`crate::read::learned`] finds them for queries.
+
+mod observers;
+mod report;
+mod storing;
+
+use crate::consensus::ConsensusMember;
+use crate::identity::NodeSecret;
+use crate::membership::LocalNode;
+use crate::read::QueryCoordinator;
+use crate::write::WriteCoordinator;
+use api::database::{
+    ChangeError, LearningMode, LearningOrder, LearningReport, LearningStatus, ReadError,
+};
+use ed25519_dalek::SigningKey;
+use model::Stamp;
+use model::learning::METHOD;
+use model::lens::LensVersion;
+use model::record::Subject;
+use observers::{ChangedAnswers, FinishedLearning, LearningObserver};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Mutex, OwnedMutexGuard};
+
+/// The context for deriving the key that signs runs.
+const KEY_CONTEXT: &str = "stemedb-v1 the key by which a node signs what it learned";
+/// How long an order waits for the run before it.
+const TURN_DEADLINE: Duration = Duration::from_secs(60);
+/// Up to so many claims are read a second time, to count the answers that change.
+const RECOUNTED_CLAIMS_MAX: u64 = 250_000;
+
+/// Makes runs of learning, one at a time.
+#[derive(Debug)]
+pub(crate) struct LearningService {
+    node: Arc<LocalNode>,
+    consensus: Arc<ConsensusMember>,
+    queries: Arc<QueryCoordinator>,
+    writes: Arc<WriteCoordinator>,
+    key: SigningKey,
+    memory_bytes_max: u64,
+    turn: Arc<Mutex<()>>,
+}
+
+/// All that decides the result of a run, beside the records and the method.
+#[derive(Clone, Debug)]
+struct RunTerms {
+    prefix: Option<Subject>,
+    as_of: Stamp,
+    memory_bytes_max: u64,
+}
+
+impl LearningService {
+    /// A service whose learner keeps at most `memory_bytes_max`.
+    pub(crate) fn new(
+        (node, consensus): (Arc<LocalNode>, Arc<ConsensusMember>),
+        (queries, writes): (Arc<QueryCoordinator>, Arc<WriteCoordinator>),
+        secret: &NodeSecret,
+        memory_bytes_max: u64,
+    ) -> Self {
+        Self {
+            node,
+            consensus,
+            queries,
+            writes,
+            key: SigningKey::from_bytes(&secret.derived_key(KEY_CONTEXT)),
+            memory_bytes_max,
+            turn: Arc::default(),
+        }
+    }
+
+    /// Carries out an order. Dropping the future ends the run; parts without their run count for
+    /// nothing.
+    pub(crate) async fn learn(&self, order: LearningOrder) -> Result<LearningReport, ChangeError> {
+        let turn = tokio::time::timeout(TURN_DEADLINE, Arc::clone(&self.turn).lock_owned()).await;
+        let busy = "this node is still learning; ask again when that run is done";
+        let turn = Arc::new(turn.or(Err(not_ready(busy)))?);
+        let now = self.now().await?;
+        if self.node.standing(now).lenses.version == LensVersion::V4 {
+            return Err(refused(
+                "the cluster answers by the lenses of an earlier release, which cannot use what \
+                 is learned: upgrade all nodes first",
+            ));
+        }
+        match order.mode {
+            LearningMode::Check => Box::pin(self.check(order.prefix, now, &turn)).await,
+            LearningMode::Store | LearningMode::DryRun => {
+                Box::pin(self.learn_anew(order, now, &turn)).await
+            }
+        }
+    }
+
+    async fn learn_anew(
+        &self,
+        LearningOrder { prefix, mode }: LearningOrder,
+        as_of: Stamp,
+        turn: &Arc<OwnedMutexGuard<()>>,
+    ) -> Result<LearningReport, ChangeError> {
+        let terms = RunTerms {
+            prefix,
+            as_of,
+            memory_bytes_max: self.memory_bytes_max,
+        };
+        let learned = self.compute(&terms, turn).await?;
+        let before = self.queries.run_in_force(terms.prefix.clone(), as_of);
+        let (before, is_uniform) = before.await.map_err(ChangeError::Read)?;
+        let mut report = self.report(&terms, &learned, before.as_ref()).await?;
+        if before.is_none() && is_uniform && report.authors_total == 0 {
+            report.status = LearningStatus::NothingToLearn;
+            return Ok(report);
+        }
+        if is_uniform && before.is_some_and(|before| before.model == learned.model) {
+            return Ok(report);
+        }
+        report.answers_changed = None;
+        if learned.claims_read <= RECOUNTED_CLAIMS_MAX {
+            let counter = ChangedAnswers::under(Arc::clone(&learned.model));
+            let counted = self.queries.observe(terms.prefix.clone(), as_of, counter);
+            report.answers_changed = Some(counted.await.map_err(ChangeError::Read)?.count);
+        }
+        report.status = LearningStatus::WouldStore;
+        if mode == LearningMode::Store {
+            let (run, created) = Box::pin(self.store(&terms, learned)).await?;
+            report.status = LearningStatus::Stored;
+            report.run = Some(run.to_string());
+            report.records_stored = created;
+        }
+        Ok(report)
+    }
+
+    /// Repeats the run in force.
+    async fn check(
+        &self,
+        prefix: Option<Subject>,
+        now: Stamp,
+        turn: &Arc<OwnedMutexGuard<()>>,
+    ) -> Result<LearningReport, ChangeError> {
+        let found = self.queries.run_in_force(prefix, now).await;
+        let (found, _) = found.map_err(ChangeError::Read)?;
+        let none = "no run is in force for these subjects: name the prefix of one, or learn first";
+        let found = found.ok_or_else(|| refused(none))?;
+        let run = &found.listed.run;
+        if run.method.as_str() != METHOD {
+            return Err(refused(format!(
+                "the run in force has the method {:?}, and this node knows {METHOD:?}: learn anew",
+                run.method.as_str()
+            )));
+        }
+        if run.memory_bytes_max > self.memory_bytes_max {
+            return Err(refused(format!(
+                "the run in force was given {} bytes: check it on a node whose \
+                 learn.memory_bytes_max is no less",
+                run.memory_bytes_max
+            )));
+        }
+        let terms = RunTerms {
+            prefix: run.prefix.clone(),
+            as_of: run.as_of.min(now),
+            memory_bytes_max: run.memory_bytes_max,
+        };
+        let learned = self.compute(&terms, turn).await?;
+        let mut report = self.report(&terms, &learned, Some(&found)).await?;
+        let is_same = found.model == learned.model
+            && (run.questions, run.claims) == (report.questions, report.claims)
+            && run.gold_questions == report.gold_questions
+            && run.sampled_one_in == report.sampled_one_in;
+        report.answers_changed = None;
+        report.status = match is_same {
+            true => LearningStatus::Verified,
+            false => LearningStatus::Differs,
+        };
+        Ok(report)
+    }
+
+    async fn compute(
+        &self,
+        terms: &RunTerms,
+        turn: &Arc<OwnedMutexGuard<()>>,
+    ) -> Result<FinishedLearning, ChangeError> {
+        let room = usize::try_from(terms.memory_bytes_max).unwrap_or(usize::MAX);
+        let observer = LearningObserver::new(room);
+        let observed = self
+            .queries
+            .observe(terms.prefix.clone(), terms.as_of, observer);
+        let observer = Box::pin(observed).await.map_err(ChangeError::Read)?;
+        let turn = Arc::clone(turn);
+        let finished = self.node.store.read(move |_| {
+            let _turn = turn; // until the memory is free, even if the caller no longer waits
+            observer.finish()
+        });
+        finished.await.or(Err(ChangeError::Read(ReadError::Fault)))
+    }
+
+    /// A time after every write that this node has acknowledged.
+    async fn now(&self) -> Result<Stamp, ChangeError> {
+        self.node.must_coordinate().map_err(not_ready)?;
+        if self.node.is_alone() {
+            self.node.reach_rulings().await;
+            return Ok(self.node.store.reader().now(self.node.clock.wall_ms()));
+        }
+        // The time of queries stands still at a node that no client writes to.
+        let stamps = self.node.store.stamps(1).await;
+        let stamps = stamps.map_err(|error| not_ready(error.to_string()))?;
+        Ok(stamps.first().copied().unwrap_or(Stamp::ZERO))
+    }
+}
+
+fn refused(why: impl Into<String>) -> ChangeError {
+    ChangeError::Refused(why.into())
+}
+
+fn not_ready(what: impl Into<String>) -> ChangeError {
+    ChangeError::Read(ReadError::NotReady { what: what.into() })
+}

@@ -1,0 +1,188 @@
+//! Shows a learner every question of the cluster, in order and as of one time.
+//!
+//! Only records that are final are read, so that whoever reads again as of that time sees the same.
+
+use crate::read::QueryCoordinator;
+use crate::read::coordinator::request;
+use crate::read::learned::{LearnedLookup, LearnedView, RunInForce};
+use crate::read::lens_context::{ClaimContext, ContextError};
+use crate::read::merge::UnitedAnswers;
+use crate::read::scan::ScannedQuestion;
+use api::database::{QueryPlan, ReadError};
+use model::learning::ObservedQuestion;
+use model::lens::{self, LensContext, LensTerms, Rule, StoredClaim};
+use model::record::Subject;
+use model::{Question, Stamp};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The most questions that are gathered at once. Two such pages are in memory at a time.
+const PAGE_QUESTIONS_MAX: usize = 512;
+/// How long a page may take to become final, and to be gathered.
+const PAGE_DEADLINE: Duration = Duration::from_secs(30);
+/// How often it is asked for meanwhile.
+const PAGE_EVERY: Duration = Duration::from_millis(250);
+
+/// Takes in questions, on a thread that may block.
+pub(crate) trait QuestionObserver: Send + 'static {
+    /// One question, with the claims and the context that it was made of.
+    fn take(
+        &mut self,
+        question: &ObservedQuestion<'_>,
+        claims: &[StoredClaim<'_>],
+        context: &LensContext,
+    );
+}
+
+impl QueryCoordinator {
+    /// Hands `observer` the questions whose subjects begin with `prefix`, and gives it back.
+    pub(crate) async fn observe<Observer: QuestionObserver>(
+        self: &Arc<Self>,
+        prefix: Option<Subject>,
+        as_of: Stamp,
+        mut observer: Observer,
+    ) -> Result<Observer, ReadError> {
+        let mut plan = QueryPlan::every(Rule::Evidence.into());
+        plan.selection.prefix = prefix;
+        let terms = plan.terms(as_of);
+        let mut page = self.final_page(&plan, as_of, None).await?;
+        loop {
+            let shown = self.show(page.found, terms, observer);
+            let Some(after) = page.looked_to else {
+                return shown.await;
+            };
+            let next = Box::pin(self.final_page(&plan, as_of, Some(after)));
+            (observer, page) = tokio::try_join!(shown, next)?;
+        }
+    }
+
+    /// Waits until all that was accepted up to a time is final.
+    pub(crate) async fn until_final(self: &Arc<Self>, as_of: Stamp) -> Result<(), ReadError> {
+        let plan = QueryPlan::every(Rule::Evidence.into());
+        self.final_page(&plan, as_of, None).await.map(drop)
+    }
+
+    /// The run in force for the subject `prefix`, and whether it is so for all that begin with it.
+    pub(crate) async fn run_in_force(
+        &self,
+        prefix: Option<Subject>,
+        as_of: Stamp,
+    ) -> Result<(Option<RunInForce>, bool), ReadError> {
+        let standing = self.node.standing(as_of);
+        let caches = Arc::clone(&self.caches);
+        let found = self.node.store.read(move |reader| {
+            let view = LearnedView {
+                reader,
+                cache: &caches.learned,
+                standing: &standing,
+                as_of,
+            };
+            let prefix = prefix.as_ref().map_or("", Subject::as_str);
+            let mut lookup = LearnedLookup::default();
+            let run = lookup.in_force(view, prefix)?;
+            Ok((run, lookup.is_uniform(view, prefix)?))
+        });
+        found.await.or(Err(ReadError::Fault))?.map_err(unreadable)
+    }
+
+    /// The next questions. A long run outlasts a node that is slow for a moment.
+    async fn final_page(
+        self: &Arc<Self>,
+        plan: &QueryPlan,
+        as_of: Stamp,
+        after: Option<Question>,
+    ) -> Result<UnitedAnswers, ReadError> {
+        let deadline = self.node.clock.monotonic() + PAGE_DEADLINE;
+        let mut limit = PAGE_QUESTIONS_MAX;
+        loop {
+            self.replica.must_answer()?;
+            // Nobody brings a node that is alone records with earlier stamps.
+            let is_final = |stable_at| self.node.is_alone() || stable_at >= Some(as_of);
+            let mut error = not_final();
+            if is_final(self.replica.global_stable_at()) {
+                let scan = request(plan, (as_of, as_of), after.clone(), limit);
+                match Box::pin(self.gather(plan.consistency, &None, scan)).await {
+                    Ok(gathered) if is_final(gathered.stable_at) => return Ok(gathered.united),
+                    Ok(_) => {}
+                    Err(passing @ (ReadError::Unavailable { .. } | ReadError::Overloaded)) => {
+                        limit = limit.div_ceil(4);
+                        error = passing;
+                    }
+                    Err(lasting) => return Err(lasting),
+                }
+            }
+            if self.node.clock.monotonic() >= deadline {
+                return Err(error);
+            }
+            tokio::time::sleep(PAGE_EVERY).await;
+        }
+    }
+
+    async fn show<Observer: QuestionObserver>(
+        &self,
+        found: Vec<ScannedQuestion>,
+        terms: LensTerms,
+        mut observer: Observer,
+    ) -> Result<Observer, ReadError> {
+        let standing = self.node.standing(terms.as_of);
+        let caches = Arc::clone(&self.caches);
+        let shown = self.node.store.read(move |reader| {
+            let mut claim_context = ClaimContext::new((reader, &caches), standing, terms.as_of);
+            for found in &found {
+                show_one(found, &terms, &mut claim_context, &mut observer)?;
+            }
+            Ok(observer)
+        });
+        shown.await.or(Err(ReadError::Fault))?.map_err(unreadable)
+    }
+}
+
+fn show_one(
+    found: &ScannedQuestion,
+    terms: &LensTerms,
+    claim_context: &mut ClaimContext<'_>,
+    observer: &mut impl QuestionObserver,
+) -> Result<(), ContextError> {
+    if let Some(position) = &found.damaged {
+        return Err(ContextError::Damaged(position.clone()));
+    }
+    let records = found.claims.iter().map(|held| &held.record);
+    let claims: Vec<_> = records
+        .filter(|record| record.stamp() <= terms.as_of)
+        .filter_map(|record| {
+            let signed = record.assertion()?;
+            Some(StoredClaim::of(record.id(), record.stamp(), signed))
+        })
+        .collect();
+    if claims.is_empty() {
+        return Ok(());
+    }
+    let context = claim_context.of(&claims, found)?;
+    let Question { subject, predicate } = &found.question;
+    let question = lens::observe(
+        subject.as_str(),
+        predicate.as_str(),
+        &claims,
+        terms,
+        &context,
+    );
+    observer.take(&question, &claims, &context);
+    Ok(())
+}
+
+fn not_final() -> ReadError {
+    let what = "the newest records are not final while a node is away or catching up; see \
+                `stemedb status`, and learn when all nodes are in sync";
+    ReadError::NotReady {
+        what: what.to_owned(),
+    }
+}
+
+fn unreadable(error: ContextError) -> ReadError {
+    match error {
+        ContextError::Read(error) => error,
+        ContextError::Damaged(position) => ReadError::NotReady {
+            what: format!("a record is damaged on disk at {position}; learn when it is mended"),
+        },
+    }
+}
