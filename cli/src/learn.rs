@@ -4,7 +4,7 @@ use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
 use super::text::{grouped, harmless, short};
-use api::database::{LearnedAuthor, LearningReport, LearningStatus};
+use api::database::{LearningReport, LearningStatus, ReportedAuthor};
 use node::text_input::composed;
 use serde_json::json;
 use std::io;
@@ -135,7 +135,7 @@ fn table(report: &LearningReport, console: &CommandConsole<'_>) -> String {
     table.trim_fmt()
 }
 
-fn row(author: &LearnedAuthor) -> [String; 4] {
+fn row(author: &ReportedAuthor) -> [String; 4] {
     let name = author.name.as_deref().filter(|name| !name.is_empty());
     let [right, of] = [author.right, author.of].map(|count| grouped(count.into()));
     let before = author.weight_before;

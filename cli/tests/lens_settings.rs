@@ -99,6 +99,8 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
         let choose = ["settings", "set", "--default-lens", "evidence"];
         let refusal = cluster.refused(1, &choose);
         assert!(refusal.contains("until every member runs"), "{refusal}");
+        let refusal = cluster.refused(1, &["learn"]);
+        assert!(refusal.contains("upgrade all nodes first"), "{refusal}");
 
         restart(&mut cluster, 0, &program());
         until_all_have(&cluster, 0..NODES, UPGRADED);

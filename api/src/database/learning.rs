@@ -73,14 +73,14 @@ pub struct LearningReport {
     /// How many authors have a record.
     pub authors_total: u64,
     /// The 10,000 of them with the longest records, the most reliable first.
-    pub authors: Vec<LearnedAuthor>,
+    pub authors: Vec<ReportedAuthor>,
     /// Predicates whose numbers often differ only a little. A proposal changes nothing.
     pub tolerances: Vec<ProposedTolerance>,
 }
 
 /// The record of an author.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct LearnedAuthor {
+pub struct ReportedAuthor {
     /// Its key.
     pub agent_id: String,
     /// The title of the one source that all its claims rest on, or else what it calls itself.

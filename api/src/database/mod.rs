@@ -34,7 +34,7 @@ pub use cluster::{
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
 pub use findings::{NodeJudgement, ReportedFinding, ReportedSeverity, ServedHomes};
 pub use learning::{
-    LearnedAuthor, LearningMode, LearningOrder, LearningReport, LearningStatus, ProposedTolerance,
+    LearningMode, LearningOrder, LearningReport, LearningStatus, ProposedTolerance, ReportedAuthor,
 };
 pub use read::{
     AbridgedQuestion, AnswerDetail, AnswerPage, ClaimFilter, ClaimView, ClaimWindow, Consistency,

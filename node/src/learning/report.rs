@@ -3,7 +3,7 @@
 use crate::learning::observers::FinishedLearning;
 use crate::learning::{LearningService, RunTerms};
 use crate::read::learned::RunInForce;
-use api::database::{ChangeError, LearnedAuthor, LearningReport, LearningStatus, ReadError};
+use api::database::{ChangeError, LearningReport, LearningStatus, ReadError, ReportedAuthor};
 use model::RecordId;
 use model::learning::METHOD;
 use model::lens::Millionths;
@@ -36,7 +36,7 @@ impl LearningService {
             let before: BTreeMap<_, _> = before.collect();
             let authors = authors.into_iter().map(|(agent, record)| {
                 let source = sources.get(&agent).copied().flatten();
-                LearnedAuthor {
+                ReportedAuthor {
                     agent_id: agent.to_string(),
                     name: source.and_then(|(id, _)| title(reader, id)),
                     right: record.right,
