@@ -194,7 +194,13 @@ fn show_hits(hits: &[HitReply], show: &mut ShowOptions<'_, '_>) -> std::io::Resu
             Cell::new(show.who(first)),
             Cell::new(show.when(first)),
             Cell::new(found.map_or_else(String::new, |found| {
-                format!("{} ({})", show.value(&found.object), show.who(found))
+                let stance = stance(outcome, found).map(|stance| format!(", {stance}"));
+                let stance = stance.unwrap_or_default();
+                format!(
+                    "{} ({}){stance}",
+                    show.value(&found.object),
+                    show.who(found)
+                )
             })),
         ]);
     }
@@ -205,6 +211,15 @@ fn show_hits(hits: &[HitReply], show: &mut ShowOptions<'_, '_>) -> std::io::Resu
         show.console.line(show.console.paint(TextTone::Dim, hint))?;
     }
     Ok(())
+}
+
+/// Whether a claim supports what holds or opposes it, if the lens decides.
+fn stance(outcome: &OutcomeReply, claim: &ClaimReply) -> Option<&'static str> {
+    let OutcomeReply::Decision(decided) = outcome else {
+        return None;
+    };
+    let placed = decided.placed().find(|(other, _)| other.id == claim.id);
+    placed.map(|(_, place)| place.stance())
 }
 
 /// The claims of an answer, the one that counts most first.
