@@ -74,8 +74,11 @@ pub(crate) fn whole(
 fn join(answer: &mut Value, part: Value) {
     match (answer, part) {
         (Value::Array(rows), Value::Array(parts)) => {
-            let pairs = rows.iter_mut().zip(parts);
+            let mut parts = parts.into_iter();
+            let pairs = rows.iter_mut().zip(&mut parts);
             pairs.for_each(|(row, part)| join(row, part));
+            // A part has the values up to the last one that its claims name.
+            rows.extend(parts);
         }
         (Value::Object(fields), Value::Object(part)) => {
             for (name, more) in part {
@@ -125,4 +128,15 @@ fn lists_are_joined_and_all_else_stands_once() {
     let mut answer = part(&[1, 2]);
     join(&mut answer, part(&[3]));
     assert_eq!(answer, part(&[1, 2, 3]));
+}
+
+#[test]
+fn values_that_only_a_later_part_names_are_added() {
+    let part = |rows: u8| {
+        let values = (0..rows).map(|row| serde_json::json!({"object": row, "sources": 1}));
+        serde_json::json!({"values": values.collect::<Vec<_>>()})
+    };
+    let mut answer = part(2);
+    join(&mut answer, part(4));
+    assert_eq!(answer, part(4));
 }

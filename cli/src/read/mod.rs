@@ -44,7 +44,7 @@ const METHOD_NOT_ALLOWED: u16 = 405;
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ComparisonTerms {
     /// Texts agree only if they are identical, not if they differ in case, accents or punctuation
-    #[arg(long)]
+    #[arg(long, conflicts_with = "tolerance")]
     pub exact: bool,
     /// Numbers agree if they lie so near, like 0.5% or 2 [default: as the predicate is defined]
     #[arg(long, value_name = "DISTANCE")]
