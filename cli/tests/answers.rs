@@ -620,7 +620,7 @@ fn tables_rows_and_reports_tell_supporting_claims_from_opposing_ones() {
     assert_eq!(report.matches("| opposing |").count(), 1, "{report}");
 
     let exact = person.run(&["query", "t://cm", "capital", "--exact"]);
-    assert!(exact.contains("This is a tie"), "{exact}");
+    assert!(exact.matches("A tie").count() == 1, "{exact}");
     let near = person.run(&["query", "t://fr", "people", "--tolerance", "0.5%"]);
     assert!(near.contains("2 supporting, 0 opposing"), "{near}");
 }

@@ -206,7 +206,7 @@ impl<'a> AgentReply<'a> {
 
     fn certainty(&self, answer: &Value) -> Vec<String> {
         let certainty = AnswerCertainty::deserialize(answer).unwrap_or_default();
-        certainty.sentences(|agent| self.name(agent))
+        certainty.sentences(text(answer, "explanation"), |agent| self.name(agent))
     }
 
     /// An agent by its name here, else by what it calls itself, with its key.

@@ -248,10 +248,16 @@ impl ContestedCommand {
             } = question;
             let values =
                 conflict(answer).map_or_else(String::new, |conflict| values(conflict, &show));
+            let apart = match kind {
+                ConflictKind::Spelling => String::new(),
+                ConflictKind::NearNumbers | ConflictKind::Substance => {
+                    format!("{:.1} %", spread * 100.0)
+                }
+            };
             let since = is_challenged(answer).map_or("", |_| "\nagainst a decision");
             table.add_row([
                 Cell::new(format!("{score:.2}")).set_alignment(CellAlignment::Right),
-                Cell::new(format!("{:.1} %", spread * 100.0)).set_alignment(CellAlignment::Right),
+                Cell::new(apart).set_alignment(CellAlignment::Right),
                 Cell::new(kind.as_str().replace('_', " ") + since),
                 Cell::new(harmless(&answer.subject)),
                 Cell::new(harmless(&answer.predicate)),

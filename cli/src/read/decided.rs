@@ -160,6 +160,17 @@ impl DecidedReply {
         lines
     }
 
+    /// Why some claims have no part in the shares, if they have none.
+    pub(super) fn deciding_tier(&self) -> Option<String> {
+        let tier = &self.winner.as_ref()?.effective_tier;
+        let has_shares = self.values.iter().any(|row| row.share.is_some());
+        let has_others = self
+            .placed()
+            .any(|(claim, _)| claim.effective_tier != *tier);
+        (has_shares && has_others && self.certainty.decision.is_none())
+            .then(|| format!("Only the strongest tier counts for shares: {tier}."))
+    }
+
     /// How many claims are for and against what holds, if there is more than one.
     pub(super) fn tally(&self) -> Option<String> {
         let listed = |place| self.placed().filter(|(_, is)| *is == place).count();
@@ -198,13 +209,17 @@ impl<'a> ValueLine<'a> {
 }
 
 impl AnswerCertainty {
-    /// A sentence each on the decision, a tie, the spread and the confidence, where there is one.
-    /// `name` says what an agent is called.
-    pub(crate) fn sentences(&self, name: impl Fn(&str) -> String) -> Vec<String> {
-        let decision = self.decision.as_ref().map(|ruling| ruling.sentence(name));
-        let tie = self
-            .tie
-            .then(|| "This is a tie: another value has as much support.".to_owned());
+    /// A sentence each on the decision, a tie, the spread and the confidence, where there is one,
+    /// to follow the node's `explanation`. `name` says what an agent is called.
+    pub(crate) fn sentences(
+        &self,
+        explanation: &str,
+        name: impl Fn(&str) -> String,
+    ) -> Vec<String> {
+        let decision = self.decision.as_ref();
+        let decision = decision.map(|ruling| ruling.sentence(explanation, name));
+        let tie = (self.tie && !explanation.starts_with("A tie"))
+            .then(|| "A tie: another value has as much support.".to_owned());
         let spread = self.spread.as_ref().map(SpreadReply::sentence);
         let sentences = [decision, tie, spread, self.sureness()];
         sentences.into_iter().flatten().collect()
@@ -226,14 +241,17 @@ impl AnswerCertainty {
 }
 
 impl RulingReply {
-    /// Who decided, and why. `name` says what an agent is called.
-    pub(super) fn sentence(&self, name: impl Fn(&str) -> String) -> String {
+    /// Who decided, and why unless that is `told` already. `name` says what an agent is called.
+    pub(super) fn sentence(&self, told: &str, name: impl Fn(&str) -> String) -> String {
         let curators: Vec<_> = self.curators.iter().map(|id| name(id)).collect();
         let how = match self.kind.as_str() {
             "gold_standard" => "Decided by a gold standard of",
             _ => "Decided by",
         };
-        let reason = self.reason.as_deref().filter(|reason| !reason.is_empty());
+        let reason = self
+            .reason
+            .as_deref()
+            .filter(|reason| !told.contains(reason) && !how.contains(reason));
         let reason = reason.map_or_else(String::new, |why| format!(": “{}”", harmless(why)));
         let since = match self.challenged {
             true => " A later claim disagrees.",

@@ -159,7 +159,7 @@ impl ShowOptions<'_, '_> {
                     return Ok(());
                 };
                 self.console
-                    .line(ruling.sentence(|agent| self.agent(agent)))
+                    .line(ruling.sentence("", |agent| self.agent(agent)))
             }
             OutcomeReply::Constraints { constraints } => {
                 self.rules(&constraints.iter().map(RuleRow::of).collect::<Vec<_>>())

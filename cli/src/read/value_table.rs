@@ -26,8 +26,11 @@ impl ShowOptions<'_, '_> {
 
     /// What is said of an answer besides why it won, a sentence each.
     pub(super) fn remarks(&self, decided: &DecidedReply) -> Vec<String> {
-        let certainty = decided.certainty.sentences(|agent| self.agent(agent));
-        decided.tally().into_iter().chain(certainty).collect()
+        let certainty = decided
+            .certainty
+            .sentences(&decided.explanation, |agent| self.agent(agent));
+        let remarks = decided.tally().into_iter().chain(certainty);
+        remarks.chain(decided.deciding_tier()).collect()
     }
 
     /// Tier, time and id are those of the strongest claim of a value.
