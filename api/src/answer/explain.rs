@@ -25,7 +25,13 @@ pub(super) fn decision(decision: Option<&WinningClaim>, claims: NumberedClaims<'
         return evidence(decision, support, claims);
     }
     let winner = &decision.winner;
-    let second = opponent(decision, claims);
+    let first = decision.runners_up.first();
+    // Where only the id parts the winner from a claim that agrees, the reason is about another.
+    let is_level = |first: &&RankedClaim| first.weight == winner.weight;
+    let second = match first.filter(is_level) {
+        Some(_) => opponent(decision, claims).or(first),
+        None => first,
+    };
     let weight = |ranked: &RankedClaim| claims.weight(ranked).map_or(0.0, |weight| weight.0);
     let against = |what: &str, rival: Option<&RankedClaim>| match rival {
         Some(rival) => format!("{what} {} against {}", weight(winner), weight(rival)),
@@ -172,7 +178,7 @@ fn source(winner: &RankedClaim, support: &WinnerSupport, claims: NumberedClaims<
     }
 }
 
-/// The runner-up that the reason is about: the first that opposes the winner, where that is known.
+/// The first runner-up that opposes the winner; under version 4 the first of all.
 fn opponent<'d>(decision: &'d WinningClaim, claims: NumberedClaims<'_>) -> Option<&'d RankedClaim> {
     let opposes = |other: &&RankedClaim| {
         (claims.support()).is_none_or(|support| !values::stands(support, other.claim))

@@ -12,7 +12,7 @@ use super::conflict::part;
 use super::order::{OrderedClaim, tie};
 use super::resolution::{DecidingReason, WinningClaim};
 use super::voices::held;
-use super::{Cardinality, LensContext, LensVersion, Millionths, RankedClaim, WHOLE};
+use super::{Cardinality, LensContext, Millionths, RankedClaim, WHOLE};
 use std::cmp::Reverse;
 
 /// What counts as support.
@@ -43,7 +43,6 @@ struct ValueCamp<'m, 's, 'c, 'a> {
 pub(super) fn decide(
     candidates: &[OrderedClaim<'_, '_>],
     support: SupportRule,
-    version: LensVersion,
     context: &LensContext,
 ) -> Option<WinningClaim> {
     let mut members = members(candidates, context);
@@ -98,12 +97,12 @@ pub(super) fn decide(
     Some(WinningClaim {
         winner: ranked(representative, first.support),
         confidence: part(first.support, total).unwrap_or(0), // votes may leave nothing
-        reason: match rivals.first().copied() {
-            None if version > LensVersion::V4 && !runners_up.is_empty() => {
-                DecidingReason::Unanimous
-            }
-            next => reason(first, next, runners_up.is_empty(), support),
-        },
+        reason: reason(
+            first,
+            rivals.first().copied(),
+            runners_up.is_empty(),
+            support,
+        ),
         beside,
         runners_up,
     })

@@ -14,7 +14,7 @@ use super::order::{OrderedClaim, tie};
 use super::resolution::{DecidingReason, WinningClaim};
 use super::summary::{ConfidenceKind, ValueWeight};
 use super::testimony::{HeardQuestion, hear};
-use super::voices::HeldClaim;
+use super::voices::{HeldClaim, held_among};
 use super::{Cardinality, ClaimValue, LensContext, Millionths, RankedClaim, WHOLE};
 use crate::learning::{WeighedValues, stands, weigh};
 use std::cmp::Reverse;
@@ -52,8 +52,13 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         decay: WeightDecay,
         context: &'a LensContext,
     ) -> Self {
-        let tier = held.iter().map(|held| held.candidate.tier()).min();
-        held.retain(|held| Some(held.candidate.tier()) == tier);
+        let tier = candidates.iter().map(OrderedClaim::tier).min();
+        let decides = |candidate: &OrderedClaim<'_, '_>| Some(candidate.tier()) == tier;
+        held.retain(|held| decides(held.candidate));
+        // Its authors may state the same value in a weaker tier as well, and count by that claim.
+        if held.is_empty() {
+            held = held_among(candidates, decides, context);
+        }
         let heard = hear(held, groups, &context.predicate, decay, context);
         let weighed = weigh(context.reliability.as_deref(), &heard.question);
         let mut scale = Self {

@@ -73,7 +73,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         let (outcome, support) = if rule == Rule::Evidence {
             let (decision, support) = self.by_evidence(decided.as_ref()).unzip();
             (LensOutcome::Decision(decision), support)
-        } else if rule.picks_winner() || rule == Rule::Layered {
+        } else if rule.picks_winner() || matches!(rule, Rule::Layered | Rule::Constraints) {
             self.with_ties_broken(rule)
         } else {
             (self.outcome(rule), None)
@@ -167,7 +167,9 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
     fn with_ties_broken(&mut self, rule: Rule) -> (LensOutcome, Option<WinnerSupport>) {
         let held = held(&self.candidates, self.context);
         let voices = VoiceCounts::of(&held, self.groups, anywhere);
-        let is_by_tier = matches!(rule, Rule::Authority | Rule::Layered);
+        let has_tiers = (self.candidates.array_windows()).any(|[a, b]| a.tier() != b.tier());
+        let is_by_tier =
+            has_tiers && matches!(rule, Rule::Authority | Rule::Layered | Rule::Constraints);
         let places = self.groups * SourceClass::ALL.len();
         let in_tiers = is_by_tier.then(|| VoiceCounts::of(&held, places, in_tier));
         for candidate in &mut self.candidates {
@@ -218,7 +220,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
             ..
         } = self;
         let rules = (context.cardinality, self.version);
-        let counted = |support| consensus::decide(candidates, support, self.version, context);
+        let counted = |support| consensus::decide(candidates, support, context);
         match rule {
             Rule::None => LensOutcome::All(none::all(candidates)),
             Rule::Recency => LensOutcome::Decision(recency::decide(candidates, *decay, rules)),

@@ -99,7 +99,8 @@ pub struct WinningClaim {
     pub beside: Vec<RankedClaim>,
     /// The other candidates, best first.
     pub runners_up: Vec<RankedClaim>,
-    /// Which comparison decided between the winner and the first runner-up that opposes it.
+    /// Which comparison decided between the winner and the first runner-up; of `consensus` and
+    /// `evidence`, and where only the id parts it from one that agrees, the first that opposes.
     pub reason: DecidingReason,
 }
 

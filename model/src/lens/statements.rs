@@ -184,7 +184,7 @@ pub(super) struct WeighedClaims<'s, 'c, 'a> {
     /// Of each other value that stands beside the winner's, the best claim.
     beside: Vec<WeighedClaim<'s, 'c, 'a>>,
     rivals: Vec<WeighedClaim<'s, 'c, 'a>>,
-    /// The place of the rival that the reason is about.
+    /// The place of the first rival that opposes the winner.
     opponent: Option<usize>,
 }
 
@@ -227,11 +227,11 @@ impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
         })
     }
 
-    /// The decision; `reason` says why the winner stands before its first opponent.
+    /// The decision; `reason` says why the winner stands before a rival.
     pub(super) fn decision(
         self,
         decay: WeightDecay,
-        reason: impl FnOnce(&WeighedClaim<'s, 'c, 'a>) -> DecidingReason,
+        reason: impl Fn(&WeighedClaim<'s, 'c, 'a>) -> DecidingReason,
     ) -> WinningClaim {
         let ranked = |(weight, claim): &WeighedClaim<'_, '_, '_>| claim.ranked(*weight);
         WinningClaim {
@@ -239,10 +239,14 @@ impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
             confidence: decay.confidence(self.winner.1),
             beside: self.beside.iter().map(ranked).collect(),
             runners_up: self.rivals.iter().map(ranked).collect(),
-            reason: match self.opponent.and_then(|place| self.rivals.get(place)) {
-                Some(opponent) => reason(opponent),
-                None if self.rivals.is_empty() => DecidingReason::OnlyCandidate,
-                None => DecidingReason::Unanimous,
+            reason: match self.rivals.first().map(&reason) {
+                None => DecidingReason::OnlyCandidate,
+                // A lot between claims that agree decides nothing.
+                Some(DecidingReason::TieSmallerId) => {
+                    let opponent = self.opponent.and_then(|place| self.rivals.get(place));
+                    opponent.map_or(DecidingReason::Unanimous, reason)
+                }
+                Some(reason) => reason,
             },
         }
     }

@@ -78,17 +78,35 @@ pub(super) fn held<'s, 'c, 'a>(
     candidates: &'s [OrderedClaim<'c, 'a>],
     context: &LensContext,
 ) -> Vec<HeldClaim<'s, 'c, 'a>> {
-    let named = candidates.iter().enumerate().flat_map(|(rank, candidate)| {
-        let authors: &'a [_] = candidate.claim.authors;
-        authors.iter().map(move |author| HeldClaim {
-            author,
-            rank,
-            candidate,
-            voice: 0,
-        })
-    });
+    held_among(candidates, |_| true, context)
+}
+
+/// The same as if there were only the `chosen` candidates; they keep their ranks.
+pub(super) fn held_among<'s, 'c, 'a>(
+    candidates: &'s [OrderedClaim<'c, 'a>],
+    chosen: impl Fn(&OrderedClaim<'_, '_>) -> bool,
+    context: &LensContext,
+) -> Vec<HeldClaim<'s, 'c, 'a>> {
+    let ranked = candidates.iter().enumerate();
+    let named = ranked
+        .filter(|(_, one)| chosen(one))
+        .flat_map(|(rank, candidate)| {
+            let authors: &'a [_] = candidate.claim.authors;
+            authors.iter().map(move |author| HeldClaim {
+                author,
+                rank,
+                candidate,
+                voice: 0,
+            })
+        });
     let mut named: Vec<_> = named.collect();
-    named.sort_unstable_by(|a, b| a.author.cmp(b.author).then(a.rank.cmp(&b.rank)));
+    // The first bytes of two keys nearly always differ, and compare much faster as a number.
+    let beginning =
+        |held: &HeldClaim<'_, '_, '_>| held.author.0.first_chunk().copied().map(u64::from_be_bytes);
+    named.sort_unstable_by(|a, b| {
+        let whole = || a.author.cmp(b.author).then(a.rank.cmp(&b.rank));
+        beginning(a).cmp(&beginning(b)).then_with(whole)
+    });
     let mut held = Vec::with_capacity(named.len());
     let mut repeated = Vec::new();
     for (voice, said) in named.chunk_by(|a, b| a.author == b.author).enumerate() {
