@@ -123,7 +123,7 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
 }
 
 /// The released programs that `RELEASED` names, see `released.rs`.
-fn released() -> Vec<PathBuf> {
+pub(crate) fn released() -> Vec<PathBuf> {
     let released = std::env::var_os("RELEASED");
     if released.is_none() {
         eprintln!("left out: RELEASED names no released program");
@@ -202,7 +202,7 @@ fn until_all_have(cluster: &ProcessCluster, nodes: std::ops::Range<usize>, expec
     }
 }
 
-fn restart(cluster: &mut ProcessCluster, node: usize, program: &Path) {
+pub(crate) fn restart(cluster: &mut ProcessCluster, node: usize, program: &Path) {
     cluster.terminate(node);
     cluster.install(node, program);
     cluster.run(node);

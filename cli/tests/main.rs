@@ -22,6 +22,7 @@ mod crash;
 mod decisions;
 mod demo;
 mod erasure;
+mod evidence;
 mod faults;
 mod faulty_network;
 mod feed;

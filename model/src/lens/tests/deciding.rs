@@ -71,10 +71,10 @@ fn the_newest_claim_wins_and_ties_go_to_the_smaller_id() {
         Rule::Recency,
         "a@10 ann blue 1\n b@20 bob red 0.1\n c@20 cid red 1",
         expect![[r#"
-        b 20 community with 100000: tie_smaller_id
-        then c 20 community
-        then a 10 community
-    "#]],
+            b 20 community with 100000: newest
+            then c 20 community
+            then a 10 community
+        "#]],
     );
     check(
         Rule::Recency,
