@@ -29,8 +29,9 @@ use storage::log;
 use storage::store::{Store, StoreReader, StoreSettings, StoreSetup, StoreWriter};
 
 /// What each kind of work cost when it was looked at last, over the work beside it.
-const GUARDED: [(&str, f64); 5] = [
+const GUARDED: [(&str, f64); 6] = [
     ("authority over 100 rivals, over decoding their JSON", 0.04),
+    ("evidence over 100 rivals, over authority", 1.2),
     ("skeptic over 100 rivals, over decoding their JSON", 0.16),
     ("a claim read strictly, over decoding its JSON", 1.06),
     ("64 signatures together, over one by one", 0.55),
@@ -176,6 +177,10 @@ impl Work {
         };
         [
             ratio(|| timed(|| lens(Rule::Authority)), || timed(decode)),
+            ratio(
+                || timed(|| lens(Rule::Evidence)),
+                || timed(|| lens(Rule::Authority)),
+            ),
             ratio(|| timed(|| lens(Rule::Skeptic)), || timed(decode)),
             ratio(|| timed(parse), || timed(decode)),
             ratio(|| timed(together), || timed(one_by_one)),

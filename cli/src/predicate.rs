@@ -17,7 +17,7 @@ use std::path::Path;
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum PredicateCommand {
     /// Signs the definition of a predicate; it counts if a curator signs it
-    Set(SetPredicate),
+    Set(Box<SetPredicate>),
     /// Lists the curators' definitions
     List,
 }

@@ -250,7 +250,7 @@ fn answer(
             decision: values::decision(claims),
             excluded,
         }),
-        LensOutcome::Layers(layers) => Answer::Layers(Layered {
+        LensOutcome::Layers(layers) => Answer::Layers(Box::new(Layered {
             subject,
             predicate,
             winner: layers
@@ -263,7 +263,7 @@ fn answer(
                 .collect(),
             cross_tier: claims.conflict(&layers.cross_tier),
             excluded,
-        }),
+        })),
         LensOutcome::Constraints(rows) => {
             let constraints = rows
                 .iter()

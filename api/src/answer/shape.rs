@@ -222,7 +222,7 @@ pub(crate) enum Answer {
     /// Of `skeptic`.
     Conflict(Contested),
     /// Of `layered`.
-    Layers(Layered),
+    Layers(Box<Layered>),
     /// Of `constraints`.
     Constraints(Ruled),
 }
