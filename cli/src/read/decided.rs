@@ -157,6 +157,13 @@ impl DecidedReply {
                 }),
             }
         }
+        // A decision goes by no weights: beside it they would make another value look the winner.
+        if self.certainty.decision.is_some() {
+            for line in &mut lines {
+                line.share = None;
+                line.weight = None;
+            }
+        }
         lines
     }
 

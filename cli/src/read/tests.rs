@@ -176,6 +176,7 @@ fn ties_decisions_and_spreads_are_told() {
     ] {
         let table = by_value(&weighed(fields));
         assert!(table.contains(told), "{table}");
+        assert_eq!(table.contains("Share"), fields != decision, "{table}");
     }
 }
 
