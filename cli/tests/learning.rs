@@ -14,16 +14,17 @@ use std::process::{Command, Output};
 const DISPUTED: &str = "disputed";
 
 /// Three careful sources and four that mostly guess, on 80 questions and the disputed one.
+/// Each question has values of its own, so the vote decides and no table of labels.
 fn claims(prefix: &str) -> String {
     let mut chance = TestRng(46);
     let mut table = "source,subject,value\n".to_owned();
     for question in 0..80 {
         for source in ["Atlas", "Census", "Gazette"] {
-            writeln!(table, "{source},{prefix}{question},truth").unwrap();
+            writeln!(table, "{source},{prefix}{question},truth{question}").unwrap();
         }
         for source in ["Blog", "Forum", "Rumour", "Tabloid"] {
             let value = ["truth", "red", "green", "blue", "grey"][chance.below(5)];
-            writeln!(table, "{source},{prefix}{question},{value}").unwrap();
+            writeln!(table, "{source},{prefix}{question},{value}{question}").unwrap();
         }
     }
     for (source, value) in [("Atlas", "truth"), ("Blog", "lie"), ("Forum", "lie")] {
