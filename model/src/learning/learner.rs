@@ -1,11 +1,11 @@
 //! A run of learning, from questions to a model.
 
-use super::arithmetic::{entry, narrow};
+use super::arithmetic::{add_at, entry, narrow};
 use super::calibration::{CalibrationCurve, GoldTrial};
 use super::pools::sums;
 use super::reliability::{LearnedAuthor, LearnedPredicate};
 use super::sample::{QuestionSample, SampledPredicate, SampledQuestion};
-use super::tables::TableLearner;
+use super::tables::{LABELS_MAX, TableLearner};
 use super::vote::{
     AuthorTallies, StatementTally, WeightedVote, beliefs, count, credits, judge, known_truth,
 };
@@ -17,6 +17,8 @@ use std::collections::BTreeMap;
 
 /// The vote replaces the tables if it gets more than so many more gold questions right.
 const VOTE_LEAD_MAX: Millionths = 1_000_000;
+/// A predicate has tables only if other labels than the commonest win so often.
+const OTHER_WINNERS_PER_CENT_MIN: u64 = 2;
 /// A predicate with fewer gold questions of its own gets no probabilities.
 const PREDICATE_TRIALS_MIN: usize = 5;
 
@@ -133,7 +135,8 @@ fn study(
         let odds = vote_odds(&supports, question.claims.len());
         (supports, odds)
     });
-    let mut tables = TableLearner::learn(predicate, vote.footings);
+    let mut tables = TableLearner::learn(predicate, vote.footings)
+        .filter(|_| truth_varies(predicate, |question| by_vote(question, None)));
     if let Some(learner) = &mut tables {
         let rival = try_gold(predicate, |question| learner.supports(question));
         let hits = |trials: &[GoldTrial]| trials.iter().map(|trial| trial.right).sum::<u64>();
@@ -170,6 +173,23 @@ fn study(
         curve: None,
     };
     (learned, trials)
+}
+
+/// Whether the vote finds another than the commonest label true often enough. Where one label is
+/// nearly always true, tables would take the guesses of poor authors for signs of other labels.
+fn truth_varies(
+    predicate: &SampledPredicate,
+    vote: impl Fn(&SampledQuestion) -> Vec<Millionths>,
+) -> bool {
+    let mut wins = [0; LABELS_MAX];
+    for question in predicate.questions.iter().filter(|q| q.compared) {
+        for (label, won) in question.labels.iter().zip(winners(vote(question))) {
+            add_at(&mut wins, usize::from(*label), won);
+        }
+    }
+    let all: Millionths = wins.iter().sum();
+    let commonest = wins.iter().copied().max().unwrap_or(0);
+    100 * (all - commonest) >= OTHER_WINNERS_PER_CENT_MIN * all
 }
 
 /// Answers each question that has gold and one true value. `answer` gives supports and odds.

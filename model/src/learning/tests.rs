@@ -184,6 +184,19 @@ fn tables_see_through_authors_who_lean_to_one_label() {
 }
 
 #[test]
+fn guesses_do_not_overturn_a_label_that_is_always_true() {
+    for seed in 0..10 {
+        let mut dice = SeededDice(seed);
+        let mut say = |author| (author, u32::from(author >= 3) * dice.below(5));
+        let guessed = (0..80).map(|number| MadeQuestion::new(number, 0, (0..7).map(&mut say)));
+        let mut questions: Vec<_> = guessed.collect();
+        questions.push(MadeQuestion::new(80, 0, [(0, 0), (3, 5), (4, 5)]));
+        let model = learn(&questions);
+        assert_eq!(accuracy(Some(&model), &questions), 100, "seed {seed}");
+    }
+}
+
+#[test]
 fn tables_tie_only_where_the_evidence_is_equal_and_yield_to_a_new_value() {
     let model = learn(&labellers(2, 200));
     let against = |value| MadeQuestion::new(0, 0, [(0, 1), (1, 1), (50, value)]);
