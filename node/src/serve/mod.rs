@@ -314,11 +314,7 @@ impl RunningNode {
         tasks.spawn(world.tasks.watch("similarity-index", similarity));
         let readers_max = usize::try_from(settings.feed_readers_max).unwrap_or(usize::MAX);
         let relays = FeedRelays::new(services.clone(), readers_max, stop.clone());
-        if settings.learn_every_ms > 0 {
-            let every = Duration::from_millis(settings.learn_every_ms);
-            let runs = regular_learning::run(services.clone(), relays.clone(), every);
-            tasks.spawn(world.tasks.watch("learning", runs));
-        }
+        keep_learning(settings, &world, (&services, &relays), &mut tasks);
         let database = Arc::new(NodeDatabase {
             identity: api::database::NodeIdentity {
                 version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -484,6 +480,20 @@ fn warn_if_reachable(
     if addresses.iter().any(|address| !address.ip().is_loopback()) {
         let warning = warn_if_open(Arc::clone(&services.access));
         tasks.spawn(world.tasks.watch_part("open access", warning));
+    }
+}
+
+/// Has the node learn from time to time, if its settings say so.
+fn keep_learning(
+    settings: &Settings,
+    world: &World,
+    (services, relays): (&NodeServices, &FeedRelays),
+    tasks: &mut JoinSet<()>,
+) {
+    if settings.learn_every_ms > 0 {
+        let every = Duration::from_millis(settings.learn_every_ms);
+        let runs = regular_learning::run(services.clone(), relays.clone(), every);
+        tasks.spawn(world.tasks.watch("learning", runs));
     }
 }
 
