@@ -248,7 +248,7 @@ impl Database for FakeDatabase {
             Ok(SearchPage {
                 found,
                 has_more,
-                default_lens: None,
+                default_lens: Some(model::lens::Rule::Recency.into()),
             })
         })
     }

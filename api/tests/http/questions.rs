@@ -322,7 +322,7 @@ async fn a_search_answers_with_a_found_claim_unless_it_no_longer_counts() {
     assert_eq!(hit["answer"]["subject"], question.subject.as_str());
     assert_eq!(
         found["meta"],
-        serde_json::json!({"lens": "authority", "cursor": null})
+        serde_json::json!({"lens": "recency", "cursor": null})
     );
 
     let replaced = replaced.expect("the page has a claim that does not count");

@@ -434,9 +434,13 @@ fn a_curator_counts_only_after_the_last_time_mark() {
         CommandOutcome::Refused(CommandRefusal::NotFounded)
     );
     let mut state = three();
+    let unruled = AuthorStanding {
+        lenses: model::lens::LensSettings::INHERITED,
+        ..AuthorStanding::default()
+    };
     assert_eq!(
         (state.marked(), state.standing(Stamp::MAX)),
-        (None, AuthorStanding::default())
+        (None, unruled)
     );
     assert_eq!(state.apply(&appoint(1, 5)), CommandOutcome::Changed);
     assert_eq!(state.apply(&appoint(1, 6)), CommandOutcome::Unchanged);
