@@ -170,7 +170,7 @@ fn released_commands_work_against_the_new_default() {
                 .output()
                 .unwrap();
             assert!(output.status.success(), "{words}: {output:?}");
-            assert!(String::from_utf8_lossy(&output.stdout).contains("Yaoundé"));
+            assert!(String::from_utf8_lossy(&output.stdout).contains("Douala"));
         }
         cluster.stop();
     }
