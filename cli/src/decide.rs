@@ -81,7 +81,7 @@ impl DecideCommand {
                 continue;
             };
             // It would stand as an ordinary claim, which nobody asked for.
-            self.retract(client, (&key, time), &[*id], "not signed by a curator")?;
+            self.retract(client, (&key, time), &[*id], "refused as a decision")?;
             return Err(failure);
         }
         let ids: Vec<_> = claims.iter().map(|(id, _)| *id).collect();

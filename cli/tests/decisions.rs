@@ -140,6 +140,8 @@ fn a_key_that_is_no_curators_decides_nothing_and_is_told_the_next_step() {
     );
     let told = node.refuses("gold import truth.csv --key other.key");
     assert!(told.contains(&step), "{told}");
+    node.says("curator add other.key");
+    assert_eq!(values(&node.answer("geo://BO capital")), ["LaPaz"]);
 }
 
 #[test]

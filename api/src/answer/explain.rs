@@ -117,6 +117,7 @@ fn evidence(
     let sources = match (stating, support.voices) {
         (1, 1) => format!("the only source, {named}"),
         (1, all) => format!("1 of {all} sources, {named}"),
+        (2, 2) => format!("both sources, among them {named}"),
         (some, all) if some == all => format!("all {all} sources, among them {named}"),
         (some, all) => format!("{some} of {all} sources, among them {named}"),
     };

@@ -224,9 +224,19 @@ fn require_curator(
     key: &NamedKey,
     first: &GoldStandard,
 ) -> Result<(), CommandFailure> {
-    let (_, envelope) = signed(0, Ok(first.clone().into()), key)?;
+    let (id, envelope) = signed_line(first.clone().into(), key).map_err(|why| refused(&why))?;
     let receipt = post_for_effect(client, RecordKind::GoldStandard, &envelope, false)?;
     if receipt.pointer("/effect/counts") == Some(&Value::Bool(false)) {
+        // It would decide its question as soon as the key becomes a curator's.
+        let retraction = Brief::new("its import was refused").map(|reason| Retraction {
+            authors: first.authors.clone(),
+            timestamp: first.timestamp,
+            target: id,
+            subject: None,
+            reason,
+        });
+        let (_, envelope) = signed(0, retraction.map(RecordBody::from), key)?;
+        post_for_effect(client, RecordKind::Retraction, &envelope, false)?;
         return Err(no_curator("nothing is imported", key));
     }
     Ok(())

@@ -231,7 +231,7 @@ fn markdown(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
         let finding = cell(&section.finding);
         text += &format!(
             "\n## {predicate}: {verdict}\n\n{finding}\n\n\
-             | value | share | who | when | stance |\n|---|---|---|---|---|\n"
+             | value | share of authors | who | when | stance |\n|---|---|---|---|---|\n"
         );
         for row in &section.rows {
             let who = match &row.address {
@@ -263,7 +263,7 @@ fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
         text += &format!(
             "<h2>{predicate}: <span class=\"{verdict}\">{verdict}</span></h2>\n\
              <p>{finding}</p>\n\
-             <table><tr><th>value<th>share<th>who<th>when<th>stance</tr>\n"
+             <table><tr><th>value<th>share of authors<th>who<th>when<th>stance</tr>\n"
         );
         for row in &section.rows {
             let who = match &row.address {

@@ -426,6 +426,8 @@ fn tolerances_are_proposed_for_measurements_only() {
     };
     let measured = |n: u32| (n * n * 1000, n * n * 1003);
     assert_eq!(proposal("area", measured).as_deref(), Some("area 0.5%"));
+    let counted = |n: u32| (2_000_000 + n * 9_000, 2_001_500 + n * 9_000);
+    assert_eq!(proposal("people", counted).as_deref(), Some("people 0.1%"));
     assert_eq!(proposal("order_id", measured), None);
     assert_eq!(proposal("founded", |n| (1900 + n, 1903 + n)), None);
     assert_eq!(

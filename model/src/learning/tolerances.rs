@@ -16,8 +16,8 @@ static STEPS: LazyLock<Vec<Tolerance>> = LazyLock::new(|| {
 });
 /// Fewer questions with near numbers propose nothing.
 const NEAR_MIN: usize = 5;
-/// Whole numbers that all have one length, of at least so many digits, are years or codes.
-const CODE_DIGITS_MIN: u8 = 4;
+/// Whole numbers that all have one length, of so many digits, are years or codes.
+const CODE_DIGITS: std::ops::RangeInclusive<u8> = 4..=6;
 /// A predicate with one of these words in its name is not a measurement.
 const NAMING_WORDS: [&str; 14] = [
     "year",
@@ -85,7 +85,7 @@ pub(super) fn propose(name: &str, predicate: &SampledPredicate) -> Option<Tolera
     for digits in shapes().filter_map(|shape| shape.step.and(shape.digits)) {
         *lengths.entry(digits).or_default() += 1;
     }
-    let mut long = lengths.range(CODE_DIGITS_MIN..);
+    let mut long = lengths.range(CODE_DIGITS);
     let codes = long.any(|(_, count)| count * 10 >= near.len() * 8);
     let labels = !predicate.open && predicate.questions.len() >= 2 * predicate.labels.len();
     let rare = near.len() < NEAR_MIN || near.len() * 4 < shapes().count();
