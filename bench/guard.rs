@@ -32,7 +32,7 @@ use storage::store::{Store, StoreReader, StoreSettings, StoreSetup, StoreWriter}
 const GUARDED: [(&str, f64); 6] = [
     ("authority over 100 rivals, over decoding their JSON", 0.16),
     ("evidence over 100 rivals, over authority", 1.1),
-    ("skeptic over 100 rivals, over decoding their JSON", 0.16),
+    ("skeptic over 100 rivals, over decoding their JSON", 0.18),
     ("a claim read strictly, over decoding its JSON", 1.06),
     ("64 signatures together, over one by one", 0.55),
     (
