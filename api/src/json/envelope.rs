@@ -4,20 +4,18 @@
 //! decides at the end which of them belong. Nothing is verified: a bad signature is still a
 //! signature.
 
+use super::definition::DefinitionFields;
 use super::learned::LearnedFields;
 use super::path::JsonPath;
 use super::reader::JsonReader;
 use model::canonical::number_literal;
-use model::comparison::{Tolerance, ValueComparison};
 use model::id::VisualHash;
-use model::lens::{Cardinality, Lens, PredicatePolicy};
 #[cfg(feature = "next")]
 use model::record::Note;
 use model::record::{
     Authors, Brief, Confidence, Content, Epoch, EpochSuccession, FiniteNumber, GoldStandard,
-    Lifecycle, Meta, Object, ObjectType, OpaqueKind as _, Outcome, Predicate, PredicateDefinition,
-    Retraction, Source, SourceClass, Subject, SubjectPair, Supersession, Text, Validity, Vector,
-    Weight,
+    Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateDefinition, Retraction,
+    Source, SourceClass, Subject, SubjectPair, Supersession, Text, Validity, Vector, Weight,
 };
 use model::{
     AgentId, Alias, Assertion, Envelope, InputRefusal, RecordBody, RecordId, RecordKind,
@@ -62,6 +60,7 @@ pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope
         return Err(unknown);
     }
     fields.all_belong_to(kind)?;
+    fields.definition.all_belong_to(kind)?;
     let has_timestamp = fields.timestamp.is_some();
     fields.learned.all_belong_to(kind, has_timestamp)?;
     let (authors, signatures) = signed(fields.authors.take(), fields.signatures.take())?;
@@ -127,14 +126,7 @@ struct EnvelopeFields {
     correct: Option<bool>,
     claim: Option<RecordId>,
     gold: Option<RecordId>,
-    cardinality: Option<Cardinality>,
-    description: Option<Brief>,
-    object_type: Option<ObjectType>,
-    unit: Option<Brief>,
-    lens: Option<Lens>,
-    is_exact: Option<()>,
-    tolerance: Option<Tolerance>,
-    takes_median: Option<()>,
+    definition: DefinitionFields,
     #[cfg(feature = "next")]
     text: Option<Text>,
     learned: LearnedFields,
@@ -213,22 +205,14 @@ impl EnvelopeFields {
             "gold" => once(&mut self.gold, path, || {
                 hex(reader, path, RecordId::from_hex, HEX_64)
             }),
-            "cardinality" => once(&mut self.cardinality, path, || {
-                word(reader, path, Cardinality::from_word, CARDINALITIES)
-            }),
-            "description" => once(&mut self.description, path, || brief(reader, path)),
-            "type" => once(&mut self.object_type, path, || {
-                word(reader, path, ObjectType::from_word, TYPES)
-            }),
-            "unit" => once(&mut self.unit, path, || brief(reader, path)),
-            "lens" | "compare" | "tolerance" | "aggregate" => self.policy_field(reader, key),
             #[cfg(feature = "next")]
             "text" => once(&mut self.text, path, || Text::new(reader.string(path)?)),
             "weight" => once(&mut self.weight, path, || {
                 Weight::new(number(reader, path)?.get())
             }),
             _ => {
-                if let Some(read) = self.learned.read(reader, key) {
+                let read = self.definition.read(reader, key);
+                if let Some(read) = read.or_else(|| self.learned.read(reader, key)) {
                     return read;
                 }
                 self.unknown.get_or_insert_with(|| {
@@ -260,7 +244,7 @@ impl EnvelopeFields {
         use RecordKind::{
             Alias, Assertion, Epoch, GoldStandard, Outcome, Predicate, Retraction, Source, Vote,
         };
-        let fields: [(&str, bool, &[RecordKind]); 37] = [
+        let fields: [(&str, bool, &[RecordKind]); 29] = [
             ("target", self.target.is_some(), &[Vote, Retraction]),
             ("weight", self.weight.is_some(), &[Vote]),
             ("from", self.from.is_some(), &[Alias]),
@@ -302,14 +286,6 @@ impl EnvelopeFields {
             ("valid_from", self.valid_from.is_some(), &[Assertion]),
             ("valid_to", self.valid_to.is_some(), &[Assertion]),
             ("meta", self.meta.is_some(), &[Assertion]),
-            ("cardinality", self.cardinality.is_some(), &[Predicate]),
-            ("description", self.description.is_some(), &[Predicate]),
-            ("type", self.object_type.is_some(), &[Predicate]),
-            ("unit", self.unit.is_some(), &[Predicate]),
-            ("lens", self.lens.is_some(), &[Predicate]),
-            ("compare", self.is_exact.is_some(), &[Predicate]),
-            ("tolerance", self.tolerance.is_some(), &[Predicate]),
-            ("aggregate", self.takes_median.is_some(), &[Predicate]),
         ];
         #[cfg(feature = "next")]
         let fields = fields
@@ -446,77 +422,19 @@ impl EnvelopeFields {
     }
 
     fn predicate_definition(self, authors: Authors) -> Result<PredicateDefinition, InputRefusal> {
-        Ok(PredicateDefinition {
-            authors,
-            timestamp: required(self.timestamp, "timestamp", TIME)?,
-            predicate: required(self.predicate, "predicate", "a string")?,
-            cardinality: required(self.cardinality, "cardinality", CARDINALITIES)?,
-            description: self.description.map_or_else(|| Brief::new(""), Ok)?,
-            object_type: self.object_type,
-            unit: self.unit.map_or_else(|| Brief::new(""), Ok)?,
-            policy: PredicatePolicy {
-                lens: self.lens,
-                comparison: ValueComparison {
-                    exact: self.is_exact.is_some(),
-                    tolerance: self.tolerance,
-                },
-                takes_median: self.takes_median.is_some(),
-            },
-        })
-    }
-
-    /// Reads a field of a definition that says how lenses resolve the predicate. Each has one
-    /// spelling, since it is signed.
-    fn policy_field(&mut self, reader: &mut JsonReader<'_>, key: &str) -> Result<(), InputRefusal> {
-        let path = JsonPath::Field(key);
-        match key {
-            "lens" => once(&mut self.lens, path, || {
-                let read = |text: &str| Lens::from_word(text).filter(|one| one.rule.picks_winner());
-                word(
-                    reader,
-                    path,
-                    read,
-                    "a lens that picks a winner, such as `recency`",
-                )
-            }),
-            "compare" => once(&mut self.is_exact, path, || {
-                word(
-                    reader,
-                    path,
-                    |text| (text == "exact").then_some(()),
-                    "`exact`",
-                )
-            }),
-            "tolerance" => once(&mut self.tolerance, path, || {
-                let read =
-                    |text: &str| Tolerance::from_word(text).filter(|one| one.to_string() == text);
-                word(
-                    reader,
-                    path,
-                    read,
-                    "a number or a percentage without needless zeros: `0.5%`",
-                )
-            }),
-            _ => once(&mut self.takes_median, path, || {
-                word(
-                    reader,
-                    path,
-                    |text| (text == "median").then_some(()),
-                    "`median`",
-                )
-            }),
-        }
+        let timestamp = required(self.timestamp, "timestamp", TIME)?;
+        let predicate = required(self.predicate, "predicate", "a string")?;
+        self.definition.finish(authors, timestamp, predicate)
     }
 }
 
 const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`, `epoch`, \
                      `gold_standard`, `outcome`, `predicate`, `learned_part`, `learned_run`";
-const CARDINALITIES: &str = "`one` or `many`";
 const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";
 const LIFECYCLES: &str = "one of `proposed`, `under_review`, `approved`, `deprecated`, `rejected`";
-const TYPES: &str = "one of `Text`, `Number`, `Boolean`, `Reference`";
+pub(super) const TYPES: &str = "one of `Text`, `Number`, `Boolean`, `Reference`";
 pub(super) const TIME: &str = "whole milliseconds since the Unix epoch, 0 to 2^53 - 1";
 const HEX_16: &str = "16 lower-case hex digits";
 pub(super) const HEX_64: &str = "64 lower-case hex digits";
@@ -793,7 +711,7 @@ fn meta(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Meta, InputRe
     Meta::new(pairs)
 }
 
-fn word<T>(
+pub(super) fn word<T>(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
     parse: impl Fn(&str) -> Option<T>,

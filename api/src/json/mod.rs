@@ -3,6 +3,7 @@
 //! This module refuses the errors that a body's types cannot catch: invalid JSON, duplicate or
 //! unknown keys, wrong types, other spellings of bytes. It does not verify signatures.
 
+mod definition;
 mod envelope;
 mod learned;
 #[cfg(feature = "http")]
