@@ -71,7 +71,7 @@ pub enum AppendError {
     #[error("the claim log did not take the records")]
     Log(#[from] LogError),
     /// The index is being rebuilt; writes wait for it. Try again later.
-    #[error("the index is being rebuilt, {0} done; try again later")]
+    #[error("the index is being rebuilt ({0}); try again later")]
     Rebuilding(RebuildProgress),
     /// The index failed. The records may be in the log; they become visible when it is rebuilt. Try
     /// again later.
@@ -104,7 +104,7 @@ pub enum EraseError {
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The index is being rebuilt. Try again later.
-    #[error("the index is being rebuilt, {0} done; try again later")]
+    #[error("the index is being rebuilt ({0}); try again later")]
     Rebuilding(RebuildProgress),
     /// The store was closed. The node is stopping.
     #[error("the store is closed")]
@@ -124,4 +124,16 @@ pub enum ReadError {
     /// The answer has more bytes than the caller can take. Narrow the question.
     #[error("more than {0} bytes of records answer this")]
     TooLarge(u64),
+}
+
+#[test]
+fn the_progress_of_a_rebuild_reads_as_a_part_of_its_error() {
+    let progress = RebuildProgress {
+        done: 2,
+        total: 5,
+        seconds_left: Some(11),
+    };
+    let expected = "the index is being rebuilt (40 %, some 11 s left); try again later";
+    assert_eq!(ReadError::Rebuilding(progress).to_string(), expected);
+    assert_eq!(AppendError::Rebuilding(progress).to_string(), expected);
 }
