@@ -28,7 +28,8 @@ const PATH: &str = "/v1/admin/keys";
 const VARIABLE: &str = "STEMEDB_ACCESS_KEY";
 /// How operators get in who have no key any more.
 pub(super) const MACHINE_HINT: &str = "On a node's own machine none is needed: unset \
-                                       STEMEDB_ACCESS_KEY and STEMEDB_ACCESS_KEY_FILE there";
+                                       STEMEDB_ACCESS_KEY and STEMEDB_ACCESS_KEY_FILE there, and \
+                                       name the node's data folder in STEMEDB_DATA_DIR";
 /// The longest file with a key that is read, in bytes.
 const FILE_BYTES_MAX: u64 = 4096;
 

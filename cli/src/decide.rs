@@ -27,7 +27,7 @@ pub struct DecideCommand {
     pub subject: String,
     /// Which property, like capital
     pub predicate: String,
-    /// The value, as in `assert`; several make a list
+    /// The value, as in `assert`; several make a list, which replaces the one decided before
     #[arg(value_name = "VALUE", required = true, allow_negative_numbers = true)]
     pub values: Vec<String>,
     /// Why; answers show it
@@ -40,6 +40,12 @@ pub struct DecideCommand {
     /// The signing key, which is a curator's, and the time.
     #[command(flatten)]
     pub signing: SigningOptions,
+}
+
+/// A value that the key decided on before.
+struct EarlierDecision {
+    id: RecordId,
+    value: Value,
 }
 
 impl DecideCommand {
@@ -55,17 +61,14 @@ impl DecideCommand {
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let key = self.signing.key(keys)?;
-        let time = self
-            .signing
-            .time(console.now)
-            .map_err(|why| refused(&why))?;
+        let (key, time) = self.signing.key_and_time(keys, console.now)?;
         let claims = self
             .values
             .iter()
             .map(|value| self.signed(value, &key, time));
         let claims: Result<Vec<_>, _> = claims.collect();
         let claims = claims.map_err(|refusal| refused(&refusal))?;
+        let replaced = self.earlier_decisions(client, &key, time)?;
         for (id, envelope) in &claims {
             let receipt = post_for_effect(client, RecordKind::Assertion, envelope, false)?;
             let effect = |name: &str| receipt.get("effect")?.get(name);
@@ -85,9 +88,11 @@ impl DecideCommand {
             return Err(failure);
         }
         let ids: Vec<_> = claims.iter().map(|(id, _)| *id).collect();
+        // Those that the new claims have outdated need no retraction.
         let earlier = self.earlier_decisions(client, &key, time)?;
+        let earlier: Vec<_> = earlier.iter().map(|decision| decision.id).collect();
         self.retract(client, (&key, time), &earlier, "decided anew")?;
-        self.show(client, &ids, json, console)
+        self.show(client, (&ids, &replaced), json, console)
     }
 
     fn signed(
@@ -131,7 +136,7 @@ impl DecideCommand {
         client: &NodeClient,
         key: &NamedKey,
         time: Timestamp,
-    ) -> Result<Vec<RecordId>, CommandFailure> {
+    ) -> Result<Vec<EarlierDecision>, CommandFailure> {
         let mut terms = self.question();
         terms.push(("lens", "none".to_owned()));
         terms.push(("agent", key.agent_id().to_string()));
@@ -142,7 +147,8 @@ impl DecideCommand {
         let earlier = claims.filter_map(|claim| {
             claim.get("meta")?.get(DECISION_META_KEY)?;
             let id = RecordId::from_hex(claim.get("id")?.as_str()?)?;
-            (claim.get("timestamp")?.as_u64()? < time.ms()).then_some(id)
+            let value = claim.pointer("/object/value")?.clone();
+            (claim.get("timestamp")?.as_u64()? < time.ms()).then_some(EarlierDecision { id, value })
         });
         Ok(earlier.collect())
     }
@@ -162,11 +168,11 @@ impl DecideCommand {
         send_all(client, retractions)
     }
 
-    /// Prints the claims, and whether the default answer now follows them.
+    /// Prints the claims, what they replace, and whether the default answer now follows them.
     fn show(
         &self,
         client: &NodeClient,
-        ids: &[RecordId],
+        (ids, replaced): (&[RecordId], &[EarlierDecision]),
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
@@ -176,10 +182,28 @@ impl DecideCommand {
         let decision = decision.and_then(Value::as_str);
         let decides = ids.iter().any(|id| Some(id.as_str()) == decision);
         if json {
-            return Ok(console.json(&json!({"id": ids.first(), "ids": ids, "decides": decides}))?);
+            let replaced = replaced.iter();
+            let replaced =
+                replaced.map(|one| json!({"id": one.id.to_string(), "value": one.value}));
+            return Ok(console.json(&json!({
+                "id": ids.first(),
+                "ids": ids,
+                "decides": decides,
+                "replaces": replaced.collect::<Vec<_>>(),
+            }))?);
         }
         for (id, value) in ids.iter().zip(&self.values) {
             console.line(format_args!("{id}  {}", harmless(value)))?;
+        }
+        if !replaced.is_empty() {
+            let values = replaced.iter().map(|one| harmless(&one.value.to_string()));
+            let mut values: Vec<_> = values.collect();
+            values.sort_unstable();
+            let note = format!(
+                "It replaces your decision on {}. To keep a value, name it again with the others.",
+                values.join(", ")
+            );
+            console.line(console.paint(TextTone::Warning, &note))?;
         }
         let (tone, note) = match decision {
             _ if decides => (

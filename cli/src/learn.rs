@@ -3,7 +3,7 @@
 use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
-use super::text::{grouped, harmless, short};
+use super::text::{counted, grouped, harmless, short};
 use api::database::{LearningReport, LearningStatus, ReportedAuthor};
 use node::text_input::composed;
 use serde_json::json;
@@ -159,18 +159,15 @@ fn verdict(report: &LearningReport, console: &CommandConsole<'_>) -> String {
         LearningStatus::WouldStore => format!("Nothing is stored{}.", changed("would change")),
         LearningStatus::Unchanged => format!("Nothing has changed: run {run} stays in force."),
         LearningStatus::NothingToLearn => {
-            "There is nothing to learn: no question has claims to compare.".to_owned()
+            let prefix = report.prefix.as_deref().map(harmless);
+            let under = prefix.map_or_else(String::new, |prefix| format!(" under {prefix}"));
+            format!("There is nothing to learn: no question{under} has claims to compare.")
         }
         LearningStatus::Verified => {
             format!("Run {run} follows from the records as of {}.", report.as_of)
         }
         LearningStatus::Differs => format!("Run {run} has another result."),
     }
-}
-
-fn counted(count: u64, noun: &str) -> String {
-    let plural = if count == 1 { "" } else { "s" };
-    format!("{} {noun}{plural}", grouped(count))
 }
 
 /// A text as one word of a POSIX shell.

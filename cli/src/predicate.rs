@@ -6,7 +6,7 @@ use super::failure::CommandFailure;
 use super::signing::{refused, sole_author};
 use super::write::{SigningOptions, send};
 use model::comparison::{Tolerance, ValueComparison};
-use model::lens::{Cardinality, Lens, PredicatePolicy};
+use model::lens::{Cardinality, Lens, PredicatePolicy, Rule};
 use model::record::{Brief, ObjectType, OpaqueKind as _, Predicate, PredicateDefinition};
 use model::{InputRefusal, RecordBody, RecordKind};
 use node::text_input::composed;
@@ -125,6 +125,11 @@ impl SetPredicate {
             })
         };
         let definition = definition().map_err(|refusal: InputRefusal| refused(&refusal))?;
+        if let Some((obstacle, remedy)) = median_obstacle(&definition) {
+            return Err(CommandFailure::Refused(format!(
+                "a median does not go with {obstacle}: give {remedy}, or --aggregate none"
+            )));
+        }
         let body = RecordBody::Opaque(Box::new(definition.into_opaque()));
         send(client, RecordKind::Predicate, body, &key, json, console)
     }
@@ -148,6 +153,24 @@ impl SetPredicate {
             },
             takes_median: word(&self.aggregate, "aggregate") == Some("median"),
         }
+    }
+}
+
+/// What keeps the median of a definition from ever being taken, and the flag that removes it.
+fn median_obstacle(definition: &PredicateDefinition) -> Option<(&'static str, &'static str)> {
+    let PredicatePolicy {
+        lens, takes_median, ..
+    } = definition.policy;
+    if !takes_median {
+        None
+    } else if definition.cardinality == Cardinality::Many {
+        Some(("many values", "--one"))
+    } else if (definition.object_type).is_some_and(|one| one != ObjectType::Number) {
+        Some(("values that are no numbers", "--type Number"))
+    } else if lens.is_some_and(|lens| lens.rule != Rule::Evidence) {
+        Some(("another lens than evidence", "--lens evidence"))
+    } else {
+        None
     }
 }
 

@@ -65,6 +65,12 @@ pub fn grouped(number: u64) -> String {
     out
 }
 
+/// A count with its noun, whose plural ends in `s`.
+pub fn counted(count: u64, noun: &str) -> String {
+    let plural = if count == 1 { "" } else { "s" };
+    format!("{} {noun}{plural}", grouped(count))
+}
+
 /// A number as a claim gives it, grouped where it is a whole one of five digits or more.
 pub fn number(literal: &str) -> String {
     let digits = literal.trim_start_matches('-');

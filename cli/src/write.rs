@@ -155,6 +155,16 @@ impl SigningOptions {
         self.timestamp.map_or(Ok(now), |time| not_ahead(time, now))
     }
 
+    /// The key, and when it is claimed.
+    pub(super) fn key_and_time(
+        &self,
+        keys: &Path,
+        now: Timestamp,
+    ) -> Result<(NamedKey, Timestamp), CommandFailure> {
+        let key = self.key(keys)?;
+        Ok((key, self.time(now).map_err(|why| refused(&why))?))
+    }
+
     /// The key.
     pub(super) fn key(&self, keys: &Path) -> Result<NamedKey, CommandFailure> {
         let path = self.key.clone().unwrap_or_else(|| keys.join(OWN_KEY));

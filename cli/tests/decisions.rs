@@ -26,8 +26,19 @@ impl CuratedNode {
 
     /// Runs a command whose arguments have no blanks.
     fn run(&self, command: &str) -> Output {
+        self.run_plain(&format!("--json {command}"))
+    }
+
+    /// What a command prints without `--json`.
+    #[track_caller]
+    fn prints(&self, command: &str) -> String {
+        let output = self.run_plain(command);
+        assert!(output.status.success(), "{command}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    fn run_plain(&self, command: &str) -> Output {
         Command::new(program())
-            .arg("--json")
             .args(command.split(' '))
             .current_dir(self.folder.path())
             .env("STEMEDB_URL", &self.node.url)
@@ -118,8 +129,22 @@ fn a_decision_on_a_list_replaces_the_one_before() {
     node.says("predicate set author --many");
     node.says("decide book://1 author Ann Bo --reason cover");
     assert_eq!(values(&node.answer("book://1 author")), ["Ann", "Bo"]);
-    node.says("decide book://1 author Ann Cy --reason imprint");
-    assert_eq!(values(&node.answer("book://1 author")), ["Ann", "Cy"]);
+    let told = node.prints("decide book://1 author Ann Cy --reason imprint");
+    assert!(
+        told.contains(r#"replaces your decision on "Ann", "Bo"."#),
+        "{told}"
+    );
+    let answer = node.answer("book://1 author");
+    assert_eq!(values(&answer), ["Ann", "Cy"]);
+    let why = answer["explanation"].as_str().unwrap();
+    assert!(why.ends_with(" 1 more stands beside it."), "{why}");
+    let first = node.says("decide book://1 year 1900 --reason cover");
+    assert_eq!(first["replaces"], json!([]));
+    let second = node.says("decide book://1 year 1903 --reason imprint");
+    assert_eq!(
+        second["replaces"],
+        json!([{"id": first["id"], "value": 1900}])
+    );
 }
 
 #[test]
@@ -138,10 +163,16 @@ fn a_key_that_is_no_curators_decides_nothing_and_is_told_the_next_step() {
         "truth.csv",
         "subject,predicate,value\ngeo://BO,capital,Sucre\n",
     );
-    let told = node.refuses("gold import truth.csv --key other.key");
+    let import = "gold import truth.csv --key other.key --timestamp 2026-01-01T00:00:00Z";
+    let told = node.refuses(import);
+    assert!(told.contains(&step), "{told}");
+    let told = node.prints("predicate set people --one --key other.key");
     assert!(told.contains(&step), "{told}");
     node.says("curator add other.key");
     assert_eq!(values(&node.answer("geo://BO capital")), ["LaPaz"]);
+    node.says(import);
+    assert_eq!(values(&node.answer("geo://BO capital")), ["Sucre"]);
+    assert_eq!(node.gold().len(), 1);
 }
 
 #[test]
@@ -232,4 +263,110 @@ fn gold_is_compared_as_the_predicate_is_defined() {
     node.says("predicate set capital --compare exact");
     node.says("predicate set people --tolerance 0.5%");
     assert_eq!(verdicts(), (false, true));
+}
+
+#[test]
+fn an_import_of_gold_tells_of_rows_that_differ_or_are_empty() {
+    let node = CuratedNode::start();
+    node.says("predicate set author --many");
+    node.write(
+        "truth.csv",
+        "subject,predicate,value\nBO,capital,Sucre\nCM,capital,Yaounde\nBO,capital,LaPaz\n\
+         CM,capital,Yaoundé\nFR,capital,\nbook,author,Ann\nbook,author,Bob\n",
+    );
+    let told = node.says("gold import truth.csv --dry-run");
+    assert_eq!(told["empty"], 1);
+    let differing = json!([{"subject": "BO", "predicate": "capital", "lines": [2, 4]}]);
+    assert_eq!(told["differing"], differing);
+    let told = node.prints("gold import truth.csv");
+    assert!(told.contains("left out: 1 row without a value"), "{told}");
+    assert!(
+        told.contains("lines 2, 4: different values for BO capital"),
+        "{told}"
+    );
+}
+
+#[test]
+fn a_median_that_would_never_be_taken_is_refused() {
+    let node = CuratedNode::start();
+    let obstacles = [
+        ("--many", "give --one"),
+        ("--type Text", "give --type Number"),
+        ("--lens recency", "give --lens evidence"),
+    ];
+    for (flag, remedy) in obstacles {
+        let told = node.refuses(&format!("predicate set heat --aggregate median {flag}"));
+        assert!(told.contains(remedy), "{told}");
+    }
+    node.says("predicate set heat --aggregate median --type Number --lens evidence");
+    node.refuses("predicate set heat --many");
+    node.says("predicate set heat --many --aggregate none");
+}
+
+#[test]
+fn a_report_names_its_shares_and_calls_nothing_agreed_that_is_opposed() {
+    let node = CuratedNode::start();
+    let rows = (0..19).map(|source| format!("S{source},geo://BO,capital,LaPaz\n"));
+    node.claim(&(rows.collect::<String>() + "Z,geo://BO,capital,Sucre\n"));
+    let report = node.prints("report geo://BO");
+    assert!(report.contains("## capital: mostly agreed"), "{report}");
+    assert!(
+        report.contains("a share of 95.0 % of the evidence"),
+        "{report}"
+    );
+    assert!(report.contains("| share of authors |"), "{report}");
+    node.says("decide geo://BO capital LaPaz --reason seat");
+    let report = node.prints("report geo://BO");
+    assert!(report.contains("## capital: decided"), "{report}");
+}
+
+#[test]
+fn ties_and_conflicts_are_counted_and_an_empty_result_says_what_was_asked() {
+    let node = CuratedNode::start();
+    let names = ["Ann", "Bob", "Cyd", "Dan", "Eve"];
+    node.claim(
+        &names
+            .map(|name| format!("{name},book://1,editor,{name}\n"))
+            .concat(),
+    );
+    let answer = node.answer("book://1 editor");
+    let why = answer["explanation"].as_str().unwrap();
+    assert!(why.starts_with("A tie of 5 values: "), "{why}");
+    assert!(why.contains(" and 3 more weigh the same."), "{why}");
+    let told = node.prints("contested");
+    assert!(told.contains("1 question is contested in all"), "{told}");
+    assert_eq!(
+        node.prints("contested --kind spelling"),
+        "No question has a conflict of the kind spelling.\n"
+    );
+    assert_eq!(node.says("learn")["status"], "stored");
+    assert_eq!(
+        node.prints("learn --prefix film://"),
+        "There is nothing to learn: no question under film:// has claims to compare.\n"
+    );
+}
+
+#[test]
+fn a_query_can_set_the_tolerance_of_a_predicate_aside() {
+    let node = CuratedNode::start();
+    node.claim("A,geo://FR,people,66987244\nB,geo://FR,people,66977107\n");
+    node.says("predicate set people --tolerance 0.5%");
+    assert_eq!(node.answer("geo://FR people")["opposing"], 0);
+    assert_eq!(
+        node.answer("geo://FR people --tolerance none")["opposing"],
+        1
+    );
+    assert_eq!(node.answer("geo://FR people --exact")["opposing"], 1);
+}
+
+#[test]
+fn a_decided_list_is_shown_in_the_curators_spelling() {
+    let node = CuratedNode::start();
+    node.says("predicate set author --many");
+    node.claim("A,book://1,author,Céline\nB,book://1,author,Céline\n");
+    node.claim("C,book://1,author,CELINE\n");
+    node.says("decide book://1 author Céline Bob --reason cover");
+    assert_eq!(values(&node.answer("book://1 author")), ["Bob", "Céline"]);
+    node.says("decide book://1 author celine --reason imprint");
+    assert_eq!(values(&node.answer("book://1 author")), ["celine"]);
 }

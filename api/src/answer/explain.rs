@@ -93,13 +93,15 @@ pub(super) fn decision(decision: Option<&WinningClaim>, claims: NumberedClaims<'
     format!(
         "{} won because {why}.{}",
         quoted(winner, claims),
-        beside(decision)
+        beside(decision, claims)
     )
 }
 
-fn beside(decision: &WinningClaim) -> String {
+fn beside(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
     match decision.beside.len() {
         0 => String::new(),
+        // Answers under version 4, which tell no support, keep their bytes.
+        1 if claims.support().is_some() => " 1 more stands beside it.".into(),
         count => format!(" {count} more stand beside it."),
     }
 }
@@ -134,7 +136,14 @@ fn evidence(
                 false => "its id is the smaller",
             };
             let rival = quoted(rival, claims);
-            format!("A tie: {value} and {rival} weigh the same. {value} is first only as {why}")
+            let tied = match further_tied(support) {
+                0 => format!("A tie: {value} and {rival}"),
+                more => format!(
+                    "A tie of {} values: {value}, {rival} and {more} more",
+                    more + 2
+                ),
+            };
+            format!("{tied} weigh the same. {value} is first only as {why}")
         }
         (None, None, Some(rival)) if decision.reason == DecidingReason::HigherTier => format!(
             "{value} is stated by {sources}. It counts as {}, the best opposing claim as {}",
@@ -148,7 +157,15 @@ fn evidence(
     } else {
         "."
     };
-    format!("{sentence}{end}{}", beside(decision))
+    format!("{sentence}{end}{}", beside(decision, claims))
+}
+
+/// How many opposing values behind the first weigh as much as the winner's.
+fn further_tied(support: &WinnerSupport) -> usize {
+    let best = support.rows.first().and_then(|row| row.weight);
+    let opposing = support.rows.iter().filter(|row| !row.stands);
+    let level = opposing.take_while(|row| row.weight == best);
+    level.count().saturating_sub(1)
 }
 
 /// The source or the author of the winner, with its record if one was learned.

@@ -34,7 +34,7 @@ pub(crate) const RANGE_END: &str = "a number, an RFC 3339 time, or a day as in 2
 pub(crate) const VERDICTS: &str = "one of `contested`, `agreed`, `unanimous`, `silent`";
 pub(crate) const KINDS: &str = "one of `spelling`, `near_numbers`, `substance`";
 pub(crate) const COMPARE: &str = "`natural` or `exact`";
-pub(crate) const TOLERANCE: &str = "a positive number, or a percentage as in `0.5%`";
+pub(crate) const TOLERANCE: &str = "a positive number, a percentage as in `0.5%`, or `none`";
 pub(crate) const COUNTED: &str = "one of `subject`, `predicate`, `agent`, `source`";
 pub(crate) const HALF_LIFE: &str =
     "`off`, `class`, or a whole number with s, m, h, d, w or y: `90d`, `12h`";
@@ -283,8 +283,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "tolerance",
         takes: Takes::Text { bytes_max: 32 },
-        what: "How far numbers may differ and still agree: `2`, or `0.5%`. If not given, as the \
-               predicate is defined, else not at all.",
+        what: "How far numbers may differ and still agree: `2`, `0.5%` or `none`. If not given, as \
+               the predicate is defined, else not at all.",
     },
     Described {
         name: "as_of",

@@ -136,7 +136,9 @@ fn cursor_lens(lens: Option<Lens>) -> &'static str {
 fn comparison(parameters: &QueryParameters) -> Result<RequestedComparison, RequestFault> {
     let code = RefusalCode::UnknownValue;
     let exact = parameters.get("compare", code, describe::COMPARE, is_exact)?;
-    let tolerance = parameters.get("tolerance", code, describe::TOLERANCE, Tolerance::from_word)?;
+    // Unlike a tolerance that is left out, one of 0 takes precedence over the predicate's.
+    let read = |word: &str| Tolerance::from_word(if word == "none" { "0" } else { word });
+    let tolerance = parameters.get("tolerance", code, describe::TOLERANCE, read)?;
     if exact == Some(true) && tolerance.is_some() {
         let expected = "either `compare=exact` or `tolerance`";
         return Err(refuse(RefusalCode::UnknownField, "tolerance", expected));

@@ -132,7 +132,11 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
         | RecordBody::Opaque(_) => Some(if app.database().ok()?.has_curator(authors) {
             WriteEffect::of(true, "It counts, as a curator signed it.")
         } else {
-            WriteEffect::none("it counts once a curator signs the same")
+            WriteEffect::none(format_args!(
+                "only a curator's record of this kind counts. Sign it with a curator's key, or \
+                 have an operator run `stemedb curator add {}`",
+                authors.first()?
+            ))
         }),
     }
 }

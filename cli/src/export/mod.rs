@@ -9,7 +9,7 @@ use super::client::NodeClient;
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
 use super::output_file::OutputFile;
-use crate::text::grouped;
+use crate::text::counted;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use part::ExportPart;
@@ -52,8 +52,8 @@ impl ExportCommand {
             Some(path) if !STANDARD_OUTPUT.iter().any(|name| path.as_os_str() == *name) => {
                 let records = to_file(path, write)?;
                 if console.for_person {
-                    let records = grouped(records);
-                    console.line(format_args!("{records} records in {}", path.display()))?;
+                    let records = counted(records, "record");
+                    console.line(format_args!("{records} in {}", path.display()))?;
                 }
                 Ok(())
             }

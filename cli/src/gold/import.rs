@@ -12,17 +12,22 @@ use crate::import::bulk::{read_claims, send_envelopes};
 use crate::import::report::RefusedLine;
 use crate::keys::NamedKey;
 use crate::signing::{refused, signed_line, sole_author};
-use crate::text::grouped;
+use crate::text::{counted, grouped, harmless};
 use crate::write::{SigningOptions, post_for_effect};
 use model::lens::ClaimValue;
-use model::record::{Brief, GoldStandard, Retraction};
+use model::record::{Brief, GoldStandard, Predicate, Retraction};
 use model::{InputRefusal, RecordBody, RecordId, RecordKind};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 
 /// The most values of one import: they are held in memory, and every node keeps them all.
 const VALUES_MAX: u64 = 1_000_000;
+/// The most questions with differing rows that are printed, and the most lines of each.
+const DIFFERING_SHOWN_MAX: usize = 20;
+/// The predicate of the record that finds out whether a key is a curator's.
+const PROBE_PREDICATE: &str = "gold_import_probe";
 
 /// A table of true values.
 #[derive(Clone, Debug, clap::Args)]
@@ -54,6 +59,8 @@ struct GoldChanges {
     existing: u64,
     /// Earlier gold standards, each with a line on its question.
     replaced: Vec<(u64, RecordId)>,
+    /// Questions that have one value by their predicate, and several in these lines.
+    differing: Vec<(QuestionName, BTreeSet<u64>)>,
 }
 
 impl ImportGold {
@@ -64,11 +71,7 @@ impl ImportGold {
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let key = self.signing.key(keys)?;
-        let time = self
-            .signing
-            .time(console.now)
-            .map_err(|why| refused(&why))?;
+        let (key, time) = self.signing.key_and_time(keys, console.now)?;
         let authors = sole_author(key.agent_id()).map_err(|why| refused(&why))?;
         let table = TableOptions {
             is_gold: true,
@@ -77,6 +80,7 @@ impl ImportGold {
         let mut questions = BTreeMap::<QuestionName, Vec<GoldRow>>::new();
         let mut unread = Vec::new();
         let mut values = 0;
+        let mut empty = 0;
         let is_read = read_claims(&self.file, &table, (json, &mut *console), |row| {
             values += 1;
             if values > VALUES_MAX {
@@ -85,7 +89,7 @@ impl ImportGold {
             }
             match row {
                 Err(refusal) => unread.push(refusal),
-                Ok((_, claim)) if claim.has_no_value() => {}
+                Ok((_, claim)) if claim.has_no_value() => empty += 1,
                 Ok((line, claim)) => {
                     let question = (
                         claim.subject.as_str().into(),
@@ -129,7 +133,8 @@ impl ImportGold {
         let replaced = replaced.map(|(line, id)| signed(*line, retraction(*id), &key));
         let refusals = send_envelopes(client, self.dry_run, replaced)?;
         report_refusals(&refusals, "their earlier values stay", json, console)?;
-        self.show(&changes, json, console)
+        empty += table.rows_without_value.load(Ordering::Relaxed);
+        self.show(&changes, empty, json, console)
     }
 
     /// How the table differs from the gold standards that the key has signed.
@@ -143,6 +148,15 @@ impl ImportGold {
         let mut known = gold_by_question(client)?;
         let mut changes = GoldChanges::default();
         for (question, mut rows) in questions {
+            let rules = rules.get(&question.1).copied().unwrap_or_default();
+            let differs = |row: &GoldRow| {
+                let first = rows.first().map(value_of);
+                first.is_some_and(|first| !rules.comparison.agree(first, value_of(row)))
+            };
+            if !rules.many && rows.iter().any(differs) {
+                let lines = rows.iter().map(|(line, _)| *line).collect();
+                changes.differing.push((question.clone(), lines));
+            }
             rows.sort_by(|one, other| value_of(one).cmp(&value_of(other)));
             rows.dedup_by(|one, other| value_of(one) == value_of(other));
             let mut own = known.remove(&question).unwrap_or_default();
@@ -152,8 +166,7 @@ impl ImportGold {
             let is_known = |row: &GoldRow| own.iter().any(|gold| states(gold, row));
             // Of a predicate with one value only the newest moment decides, so values that are to
             // stand side by side are signed together.
-            let many = rules.get(&question.1).is_some_and(|rules| rules.many);
-            let anew = !many && !self.add && !rows.iter().all(is_known);
+            let anew = !rules.many && !self.add && !rows.iter().all(is_known);
             let line = rows.first().map_or(0, |(line, _)| *line);
             for gold in own.iter().filter(|_| !self.add) {
                 let is_stated = rows.iter().any(|row| states(gold, row));
@@ -177,16 +190,22 @@ impl ImportGold {
     fn show(
         &self,
         changes: &GoldChanges,
+        empty: u64,
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let created = changes.created.len() as u64;
         let replaced = changes.replaced.len() as u64;
         if json {
+            let differing = changes.differing.iter().map(|((subject, predicate), lines)| {
+                json!({"subject": subject, "predicate": predicate, "lines": lines})
+            });
             return Ok(console.json(&json!({
                 "created": created,
                 "existing": changes.existing,
                 "replaced": replaced,
+                "empty": empty,
+                "differing": differing.collect::<Vec<_>>(),
                 "dry_run": self.dry_run,
             }))?);
         }
@@ -194,6 +213,13 @@ impl ImportGold {
         console.line(format_args!(
             "gold standards: {created} created, {existing} existing, {replaced} replaced"
         ))?;
+        if empty > 0 {
+            let rows = counted(empty, "row");
+            console.line(format_args!("left out: {rows} without a value"))?;
+        }
+        for warning in differing_warnings(&changes.differing) {
+            console.line(console.paint(TextTone::Warning, &warning))?;
+        }
         let next = if self.dry_run {
             "This was a dry run: nothing is stored."
         } else {
@@ -201,6 +227,31 @@ impl ImportGold {
         };
         Ok(console.line(console.paint(TextTone::Dim, next))?)
     }
+}
+
+/// A line for each of the first questions whose rows differ, and what to do about them.
+fn differing_warnings(differing: &[(QuestionName, BTreeSet<u64>)]) -> Vec<String> {
+    let shown = differing.iter().take(DIFFERING_SHOWN_MAX);
+    let shown = shown.map(|((subject, predicate), lines)| {
+        let noun = if lines.len() == 1 { "line" } else { "lines" };
+        let more = if lines.len() > DIFFERING_SHOWN_MAX {
+            ", …"
+        } else {
+            ""
+        };
+        let lines = lines.iter().take(DIFFERING_SHOWN_MAX).map(u64::to_string);
+        let lines = lines.collect::<Vec<_>>().join(", ");
+        let question = harmless(&format!("{subject} {predicate}"));
+        format!("{noun} {lines}{more}: different values for {question}")
+    });
+    let advice = (!differing.is_empty()).then(|| {
+        format!(
+            "On {} with one value, several count as true. Correct the table and import it again, \
+             or define a list: `stemedb predicate set PREDICATE --many`.",
+            counted(differing.len() as u64, "question")
+        )
+    });
+    shown.chain(advice).collect()
 }
 
 fn value_of((_, gold): &GoldRow) -> ClaimValue<'_> {
@@ -217,26 +268,32 @@ fn signed(
     Ok((line, envelope))
 }
 
-/// Sends one gold standard ahead of the others: only by its effect does a node tell a client
-/// whether a key is a curator's.
+/// Sends a probe and takes it back: only by the effect of a record does a node tell a client
+/// whether a key is a curator's. The probe is no row of the table, since a record that was taken
+/// back stays so when it is signed again. It takes a row's subject, which the access key
+/// may write.
 fn require_curator(
     client: &NodeClient,
     key: &NamedKey,
     first: &GoldStandard,
 ) -> Result<(), CommandFailure> {
-    let (id, envelope) = signed_line(first.clone().into(), key).map_err(|why| refused(&why))?;
+    let probe = Predicate::new(PROBE_PREDICATE).map(|predicate| GoldStandard {
+        predicate,
+        ..first.clone()
+    });
+    let probe = probe.and_then(|probe| signed_line(probe.into(), key));
+    let (id, envelope) = probe.map_err(|why| refused(&why))?;
     let receipt = post_for_effect(client, RecordKind::GoldStandard, &envelope, false)?;
+    let retraction = Brief::new("it only tried the key of an import").map(|reason| Retraction {
+        authors: first.authors.clone(),
+        timestamp: first.timestamp,
+        target: id,
+        subject: None,
+        reason,
+    });
+    let (_, envelope) = signed(0, retraction.map(RecordBody::from), key)?;
+    post_for_effect(client, RecordKind::Retraction, &envelope, false)?;
     if receipt.pointer("/effect/counts") == Some(&Value::Bool(false)) {
-        // It would decide its question as soon as the key becomes a curator's.
-        let retraction = Brief::new("its import was refused").map(|reason| Retraction {
-            authors: first.authors.clone(),
-            timestamp: first.timestamp,
-            target: id,
-            subject: None,
-            reason,
-        });
-        let (_, envelope) = signed(0, retraction.map(RecordBody::from), key)?;
-        post_for_effect(client, RecordKind::Retraction, &envelope, false)?;
         return Err(no_curator("nothing is imported", key));
     }
     Ok(())

@@ -5,7 +5,7 @@ use super::report::RefusedLine;
 use super::sources::KnownSources;
 use crate::console::CommandConsole;
 use crate::keys::as_read;
-use crate::text::{grouped, harmless};
+use crate::text::{counted, grouped, harmless};
 use model::AgentId;
 use model::record::SourceClass;
 use std::collections::{BTreeMap, BTreeSet};
@@ -124,7 +124,7 @@ impl SourceCounts {
         let more = sources.len().saturating_sub(SOURCES_SHOWN);
         let more = match more {
             0 => String::new(),
-            more => format!("\nand {} more sources", grouped(more as u64)),
+            more => format!("\nand {}", counted(more as u64, "more source")),
         };
         (!sources.is_empty()).then(|| format!("{table}{more}"))
     }
@@ -169,10 +169,8 @@ impl RefusalKinds {
             .iter()
             .filter_map(|([code, field, expected], count)| {
                 let rest = count.checked_sub(REFUSALS_SHOWN).filter(|rest| *rest > 0)?;
-                let rest = grouped(rest);
-                Some(format!(
-                    "and {rest} more lines: {field}: expected {expected} ({code})"
-                ))
+                let rest = counted(rest, "more line");
+                Some(format!("and {rest}: {field}: expected {expected} ({code})"))
             })
     }
 }

@@ -2,7 +2,7 @@
 //! else.
 
 use super::report::ImportSummary;
-use crate::text::grouped;
+use crate::text::{counted, grouped};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// The bar of one import; its length is the input in bytes, where that is known.
@@ -44,7 +44,7 @@ impl ImportProgress {
         let ms = self.0.elapsed().as_millis().max(1);
         let rate = u128::from(summary.lines()) * 1000 / ms;
         let rate = grouped(u64::try_from(rate).unwrap_or(u64::MAX));
-        format!("{} claims, {rate}/s", grouped(summary.lines()))
+        format!("{}, {rate}/s", counted(summary.lines(), "claim"))
     }
 
     /// Runs `print` with the bar out of its way.

@@ -11,6 +11,8 @@ use node::text_input;
 use serde_json::{Value, json};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// How many claims are shown.
 const SHOWN: usize = 8;
@@ -80,6 +82,9 @@ pub struct TableOptions {
     /// mapping, its subjects are taken as they stand, and its sources and dates are not read.
     #[arg(skip)]
     pub is_gold: bool,
+    /// How many of the rows that were read state no value. Clones share the count.
+    #[arg(skip)]
+    pub rows_without_value: Arc<AtomicU64>,
 }
 
 fn template(text: &str) -> Result<Template, String> {
@@ -189,10 +194,13 @@ impl TableOptions {
             tell(path, &why);
         }
         let path = path.to_owned();
+        let rows_without_value = Arc::clone(&self.rows_without_value);
         let claims = table.rows().flat_map(move |row| {
             let note = row.as_ref().ok().and_then(|row| row.left_out.as_ref());
             note.into_iter().for_each(|note| tell(&path, note));
-            lines(&mapping, row)
+            let lines = lines(&mapping, row);
+            rows_without_value.fetch_add(u64::from(lines.is_empty()), Ordering::Relaxed);
+            lines
         });
         Ok(Some(ImportInput::of_claims(Box::new(claims), progress)))
     }

@@ -336,7 +336,7 @@ There is more: ask again with the cursor x"#
             a://b is
             holds: "Sucre" (ann, 1970-01-01T00:00:01Z, confidence 0.5)
             why: It is.
-            Confidence: a share of 100.0 %.
+            Confidence: a share of 100.0 % of the evidence.
             supports: "Sucre" (ann, 1970-01-01T00:00:02Z, confidence 0.5)
             supports: "sucre" (ann, 1970-01-01T00:00:03Z, confidence 0.5)"#]]
         .assert_eq(&held(&reply(&[&one]), &names()));

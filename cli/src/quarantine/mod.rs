@@ -120,11 +120,7 @@ impl ReviewedClaims {
         console: &mut CommandConsole<'_>,
         act: impl Fn(&ReviewedClaim<'_>) -> Result<(), CommandFailure>,
     ) -> Result<(), CommandFailure> {
-        let key = self.signing.key(keys)?;
-        let timestamp = self
-            .signing
-            .time(console.now)
-            .map_err(|refusal| crate::signing::refused(&refusal))?;
+        let (key, timestamp) = self.signing.key_and_time(keys, console.now)?;
         for id in &self.claims {
             let no_claim = || CommandFailure::Refused(format!("{id} is no claim"));
             let claim = ReviewedClaim {

@@ -9,7 +9,7 @@ use crate::client::NodeClient;
 use crate::console::CommandConsole;
 use crate::failure::CommandFailure;
 use crate::feed_stream::{FeedEvent, FeedStream};
-use crate::text::{grouped, harmless, parse_moment};
+use crate::text::{counted, grouped, harmless, parse_moment};
 use crate::whole_answer::whole;
 use crate::write::SigningOptions;
 use model::{RecordId, Timestamp};
@@ -117,11 +117,11 @@ impl WatchCommand {
         if json {
             return Ok(());
         }
-        let looked_at = grouped(looked_at);
+        let looked_at = counted(looked_at, "claim");
         let set_aside = grouped(set_aside);
         let would = if self.dry_run { "would be " } else { "" };
         Ok(console.line(format_args!(
-            "{looked_at} claims looked at, {set_aside} {would}set aside"
+            "{looked_at} looked at, {set_aside} {would}set aside"
         ))?)
     }
 }

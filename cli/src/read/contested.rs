@@ -11,7 +11,7 @@ use crate::client::NodeClient;
 use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
-use crate::text::{grouped, harmless};
+use crate::text::{counted, harmless};
 use crate::whole_answer::whole;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -222,7 +222,7 @@ impl ContestedCommand {
             return Ok(console.json(&found)?);
         }
         if count == 0 {
-            return Ok(console.line("Nothing is contested.")?);
+            return Ok(console.line(self.total(0))?);
         }
         let mut missing = sources_in(top.iter().map(|question| &question.json));
         missing.retain(|id| !sources.contains_key(&id.to_string()));
@@ -268,13 +268,22 @@ impl ContestedCommand {
         let more = cursor.map_or_else(String::new, |next| {
             format!("; for more, ask the same with --cursor {next}")
         });
-        let what = match self.kind {
-            Some(_) => "have a conflict of this kind",
-            None => "are contested in all",
-        };
-        let hint = format!("{} questions {what}{more}", grouped(count));
+        let hint = self.total(count) + &more;
         let hint = show.console.paint(TextTone::Dim, &hint);
         Ok(show.console.line(hint)?)
+    }
+
+    /// Says how many questions were found.
+    fn total(&self, count: u64) -> String {
+        let questions = counted(count, "question");
+        match (self.kind.map(ConflictKind::as_str), count) {
+            (None, 0) => "Nothing is contested.".to_owned(),
+            (None, 1) => format!("{questions} is contested in all"),
+            (None, _) => format!("{questions} are contested in all"),
+            (Some(kind), 0) => format!("No question has a conflict of the kind {kind}."),
+            (Some(_), 1) => format!("{questions} has a conflict of this kind"),
+            (Some(_), _) => format!("{questions} have a conflict of this kind"),
+        }
     }
 
     /// Goes over all questions, and keeps the most contested behind the cursor. `names` has the

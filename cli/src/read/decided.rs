@@ -242,7 +242,7 @@ impl AnswerCertainty {
                 "Confidence: {}, from what its authors state.",
                 fraction(confidence)
             ),
-            _ => format!("Confidence: a share of {part}."),
+            _ => format!("Confidence: a share of {part} of the evidence."),
         })
     }
 }

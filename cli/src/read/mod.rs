@@ -43,10 +43,12 @@ const METHOD_NOT_ALLOWED: u16 = 405;
 /// When two values count as the same.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ComparisonTerms {
-    /// Texts agree only if they are identical, not if they differ in case, accents or punctuation
+    /// Values agree only if they are identical: case, accents and punctuation matter, and the
+    /// predicate's tolerance does not apply
     #[arg(long, conflicts_with = "tolerance")]
     pub exact: bool,
-    /// Numbers agree if they lie so near, like 0.5% or 2 [default: as the predicate is defined]
+    /// Numbers agree if they lie so near, like 0.5% or 2; `none` for not at all [default: as the
+    /// predicate is defined]
     #[arg(long, value_name = "DISTANCE")]
     pub tolerance: Option<String>,
 }

@@ -1,6 +1,6 @@
 //! `report`: writes the claims on a subject, with their sources, as a page for others.
 
-use super::decided::DecidedReply;
+use super::decided::{ClaimPlace, DecidedReply};
 use super::shape::{AnswerReply, ClaimReply, ConflictReply, OutcomeReply, QueryReply};
 use super::show::ShowOptions;
 use super::source_titles::SourceTitles;
@@ -24,6 +24,10 @@ const STYLE: &str = "\
     table{border-collapse:collapse;width:100%}\
     td,th{border-bottom:1px solid #ccc;padding:.3rem .6rem;text-align:left;vertical-align:top}\
     .contested{color:#b00}.share{white-space:nowrap}footer{color:#666;font-size:.85rem}";
+
+/// Tells the two shares of a report apart.
+const LEGEND: &str = "The share of authors in a table is how the authors divide among the values. \
+    A share after “Confidence” is the winner's part of the evidence, as the lens weighs it.";
 
 /// Writes what is claimed of a subject, with its sources.
 #[derive(Clone, Debug, clap::Args)]
@@ -205,11 +209,20 @@ fn section(
             address: address(claim, &show.sources),
         })
     });
+    let rows: Vec<_> = rows.collect();
+    let is_opposed = (rows.iter()).any(|row| row.stance == ClaimPlace::Opposing.stance());
+    let is_decided = decided.is_some_and(|decided| decided.certainty.decision.is_some());
+    // The node's verdict goes by the shares of authors alone.
+    let verdict = match verdict.as_str() {
+        "agreed" | "unanimous" if is_opposed && is_decided => "decided",
+        "agreed" if is_opposed => "mostly agreed",
+        verdict => verdict,
+    };
     Some(ReportSection {
         predicate: answer.predicate.clone(),
-        verdict: verdict.clone(),
+        verdict: verdict.to_owned(),
         finding: finding.unwrap_or_default(),
-        rows: rows.collect(),
+        rows,
     })
 }
 
@@ -247,7 +260,7 @@ fn markdown(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
             );
         }
     }
-    text + &format!("\nAs of {as_of}.\n")
+    text + &format!("\n{LEGEND}\n\nAs of {as_of}.\n")
 }
 
 fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
@@ -282,7 +295,10 @@ fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
         }
         text += "</table>\n";
     }
-    text + &format!("<footer>As of {}.</footer></html>\n", escaped(as_of))
+    text + &format!(
+        "<footer><p>{LEGEND}</p>As of {}.</footer></html>\n",
+        escaped(as_of)
+    )
 }
 
 /// A text that is no markup.

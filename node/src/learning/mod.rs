@@ -105,7 +105,9 @@ impl LearningService {
         let before = self.queries.run_in_force(terms.prefix.clone(), as_of);
         let (before, is_uniform) = before.await.map_err(ChangeError::Read)?;
         let mut report = self.report(&terms, &learned, before.as_ref()).await?;
-        if before.is_none() && is_uniform && report.authors_total == 0 {
+        // An empty run for a prefix would hide the wider one from claims that come later.
+        let is_unused_prefix = terms.prefix.is_some() && learned.claims_read == 0;
+        if is_unused_prefix || (before.is_none() && is_uniform && report.authors_total == 0) {
             report.status = LearningStatus::NothingToLearn;
             return Ok(report);
         }
