@@ -1,9 +1,9 @@
 //! The default answer on three nodes: by definitions and settings as of its time, and beside nodes
 //! and commands of earlier releases.
 
-use crate::lens_settings::{released, restart};
+use crate::lens_settings::restart;
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
-use crate::support::{claim, client, get, key, program};
+use crate::support::{claim, client, get, key, program, released};
 use api::json::envelope_json;
 use model::lens::Rule;
 use serde_json::{Value, json};

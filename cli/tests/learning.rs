@@ -1,11 +1,14 @@
 //! `stemedb learn`: answers go by what was learned from then on, the same at every node.
 
+use crate::access::{NODES, make_key, operator};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{NodeServer, TestRng, client, get, key, post, program};
 use api::json::{envelope_json, parse_envelope};
+use cli::access::AccessKey;
 use model::record::{Authors, Brief, LearnedPart, LearnedRun, OpaqueKind, Retraction};
-use model::{AgentId, Record, RecordBody, RecordId, Timestamp, acceptance};
+use model::{AgentId, Record, RecordBody, RecordId, Stamp, Timestamp, acceptance};
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::{Command, Output};
@@ -249,43 +252,173 @@ fn a_node_learns_by_itself_if_a_setting_says_so() {
     });
 }
 
-#[test]
-fn all_nodes_go_by_a_run_and_earlier_answers_stay_as_they_were() {
-    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
-    let import = import_of(cluster.folder(), "t://");
-    cluster.done(0, &import.iter().map(String::as_str).collect::<Vec<_>>());
-    let ask = |node: usize, terms: &[(&str, String)]| {
-        let reply = cluster.clients[node].get("/v1/query", terms);
-        reply.unwrap().taken().unwrap()
-    };
-    let disputed = [("subject", format!("t://{DISPUTED}"))];
-    let all = |node, as_of: &Value| {
-        let as_of = as_of.as_str().unwrap().to_owned();
-        let terms = [("prefix", "t://".to_owned()), ("as_of", as_of)];
-        ask(node, &terms)["result"].to_string()
-    };
-    let learn = |node, flags: &[&str]| -> Value {
-        let arguments = [&["learn", "--json"], flags].concat();
-        serde_json::from_str(&cluster.done(node, &arguments)).unwrap()
-    };
-    // A run waits until its time is final.
-    let earlier = learn(2, &["--dry-run"])["as_of"].clone();
-    let before = all(0, &earlier);
-    assert_eq!(winner(&ask(1, &disputed)), "lie");
+/// Three nodes that answer only to keys. Its own clients have a root key.
+struct KeyedCluster {
+    nodes: ProcessCluster,
+    /// May read the subjects of the claims, and so not the records of a run.
+    reader: AccessKey,
+}
 
-    let learned = learn(1, &[]);
+impl KeyedCluster {
+    /// Starts it with the claims, and with a file for each of the keys `root`, `operate`, `read`.
+    fn start() -> Self {
+        let mut nodes = ProcessCluster::start_with(NODES, &LONG_DEADLINES);
+        let operator = operator(&nodes);
+        let scopes = [
+            ("root", "root"),
+            ("operate", "operate"),
+            ("read", "read t://"),
+        ];
+        let [root, _, reader] = scopes.map(|(file, scope)| {
+            let (key, _) = make_key(&operator, &[scope]);
+            let header = operator.clone().with_key(Some(key.clone())).authorization();
+            let token = header.unwrap().replace("Bearer ", "");
+            std::fs::write(nodes.folder().join(file), token).unwrap();
+            key
+        });
+        for client in nodes.clients.iter_mut().chain(&mut nodes.admins) {
+            *client = client.clone().with_key(Some(root.clone()));
+        }
+        for client in &nodes.clients {
+            until("the node knows the last key", || {
+                let status = |key| {
+                    let reply = client.clone().with_key(key).get("/v1/predicates", &[]);
+                    reply.unwrap().status
+                };
+                let statuses = [status(None), status(Some(reader.clone()))];
+                (statuses == [401, 200]).then_some(()).ok_or("not yet")
+            });
+        }
+        let cluster = Self { nodes, reader };
+        let import = import_of(cluster.nodes.folder(), "t://");
+        let import: Vec<_> = import.iter().map(String::as_str).collect();
+        let imported = cluster.command(0, "root", &import);
+        assert!(imported.status.success(), "{imported:?}");
+        cluster
+    }
+
+    fn command(&self, node: usize, key: &str, arguments: &[&str]) -> Output {
+        let file = self.nodes.folder().join(key);
+        let key = ["--access-key", file.to_str().unwrap()];
+        self.nodes.command(node, &[arguments, &key].concat())
+    }
+
+    #[track_caller]
+    fn learn(&self, node: usize, flags: &[&str]) -> Value {
+        let output = self.command(node, "operate", &[&["learn", "--json"], flags].concat());
+        assert!(output.status.success(), "{output:?}");
+        serde_json::from_slice(&output.stdout).unwrap()
+    }
+
+    /// What a `learn` says that must fail.
+    #[track_caller]
+    fn refusal(&self, node: usize, key: &str) -> String {
+        let output = self.command(node, key, &["learn"]);
+        assert!(!output.status.success(), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    }
+
+    fn ask(&self, node: usize, terms: &[(&str, String)]) -> String {
+        let client = self.nodes.clients[node].clone();
+        let client = client.with_key(Some(self.reader.clone()));
+        let mut body = String::new();
+        until("the node answers", || {
+            let reply = client.get("/v1/query", terms).unwrap();
+            body = String::from_utf8(reply.body.clone()).unwrap();
+            assert!(reply.is_success() || reply.is_worth_retrying(), "{body}");
+            reply.taken().map(drop)
+        });
+        body
+    }
+
+    fn winner(&self, node: usize) -> String {
+        let page = self.ask(node, &[("subject", format!("t://{DISPUTED}"))]);
+        winner(&serde_json::from_str(&page).unwrap()).to_owned()
+    }
+
+    /// The bytes of `result`, with all answers.
+    fn result(&self, node: usize, as_of: Stamp) -> String {
+        let terms = [("prefix", "t://".to_owned()), ("as_of", as_of.to_string())];
+        let page = self.ask(node, &terms);
+        page.rsplit_once(",\"meta\":").unwrap().0.to_owned()
+    }
+
+    /// The same, which every node must send.
+    #[track_caller]
+    fn common_result(&self, as_of: Stamp) -> String {
+        let first = self.result(0, as_of);
+        for node in 1..NODES {
+            assert_eq!(self.result(node, as_of), first, "node {node} at {as_of}");
+        }
+        first
+    }
+
+    /// The latest time that every node calls stable.
+    fn stable_time(&self) -> Option<Stamp> {
+        let terms = [("prefix", "t://".to_owned()), ("limit", "1".to_owned())];
+        let stable_at = |node| {
+            let page: Value = serde_json::from_str(&self.ask(node, &terms)).unwrap();
+            page["meta"]["stable_at"].as_str()?.parse().ok()
+        };
+        (0..NODES).map(stable_at).min().flatten()
+    }
+}
+
+/// The time of a run, which was final when the run read the claims.
+fn time_of(report: &Value) -> Stamp {
+    report["as_of"].as_str().unwrap().parse().unwrap()
+}
+
+#[test]
+fn a_run_needs_a_key_and_all_nodes_and_changes_no_stable_answer_at_any_node() {
+    let mut cluster = KeyedCluster::start();
+    let keyless = cluster.nodes.refused(1, &["learn"]);
+    assert!(keyless.contains("--access-key"), "{keyless}");
+    let forbidden = cluster.refusal(1, "read");
+    assert!(forbidden.contains("operate"), "{forbidden}");
+    let earlier = time_of(&cluster.learn(2, &["--dry-run"]));
+    let before = cluster.common_result(earlier);
+    assert_eq!(cluster.winner(1), "lie");
+
+    // A run lasts seconds, since it waits for the stable time before it reads and after it writes.
+    let mut meanwhile = BTreeMap::new();
+    let learned = std::thread::scope(|scope| {
+        let run = scope.spawn(|| cluster.learn(1, &[]));
+        until("the run ends", || {
+            let as_of = cluster.stable_time().unwrap_or(earlier);
+            let result = cluster.common_result(as_of);
+            if run.is_finished() {
+                return Ok(());
+            }
+            let first = meanwhile.entry(as_of).or_insert_with(|| result.clone());
+            assert_eq!(*first, result, "at {as_of}");
+            Err("it runs")
+        });
+        run.join().unwrap()
+    });
+    assert!(!meanwhile.is_empty(), "nothing was asked during the run");
     assert_eq!(learned["claims"], 80 * 7 + 3);
-    assert_eq!(winner(&ask(1, &disputed)), "truth");
-    let again = learn(2, &[]);
+    assert_eq!(cluster.winner(1), "truth");
+    let again = cluster.learn(2, &[]);
     assert_eq!(again["status"], "unchanged");
-    let after = all(2, &again["as_of"]);
-    assert_ne!(after, before);
-    for node in 0..3 {
-        assert_eq!(all(node, &earlier), before, "node {node}");
-        assert_eq!(all(node, &again["as_of"]), after, "node {node}");
-        let checked = learn(node, &["--check"]);
+    assert_ne!(cluster.common_result(time_of(&again)), before);
+    for (as_of, result) in meanwhile.into_iter().chain([(earlier, before)]) {
+        assert_eq!(cluster.common_result(as_of), result, "at {as_of}");
+    }
+    for node in 0..NODES {
+        let checked = cluster.learn(node, &["--check"]);
         assert_eq!(checked["status"], "verified");
         assert_eq!(checked["run"], learned["run"]);
     }
-    cluster.stop();
+
+    // The node that signed the run is the one that goes away.
+    cluster.nodes.kill(1);
+    let refusal = cluster.refusal(0, "operate");
+    assert!(refusal.contains("while a node is away"), "{refusal}");
+    assert_eq!(cluster.learn(0, &["--check"])["status"], "verified");
+    assert_eq!([cluster.winner(0), cluster.winner(2)], ["truth"; 2]);
+    cluster.nodes.run(1);
+    until("the node is back", || cluster.nodes.whole());
+    assert_eq!(cluster.learn(0, &[])["status"], "unchanged");
+    cluster.nodes.stop();
 }

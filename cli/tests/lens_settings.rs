@@ -2,11 +2,11 @@
 //! every node, survive restarts and backups, and follow the releases of the members.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{NodeServer, claim, client, get, key, post, program};
+use crate::support::{NodeServer, claim, client, get, key, post, program, released};
 use api::json::envelope_json;
 use model::Stamp;
 use serde_json::Value;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 const NODES: usize = 3;
@@ -120,15 +120,6 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
         assert_eq!(described.taken().unwrap()["active_version"], 1);
         cluster.stop();
     }
-}
-
-/// The released programs that `RELEASED` names, see `released.rs`.
-pub(crate) fn released() -> Vec<PathBuf> {
-    let released = std::env::var_os("RELEASED");
-    if released.is_none() {
-        eprintln!("left out: RELEASED names no released program");
-    }
-    released.iter().flat_map(std::env::split_paths).collect()
 }
 
 /// The default lens and the version, as the admin listener of a node shows them.

@@ -7,7 +7,7 @@
 //! from, and the test says that it is left out.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{NodeServer, claim, client, get, key, post, program};
+use crate::support::{NodeServer, claim, client, get, key, post, program, released};
 use crate::upgrade::{replace, write_during};
 use api::json::envelope_json;
 use node::clock::{NodeClock as _, SystemClock};
@@ -22,14 +22,6 @@ const NODES: usize = 3;
 const UNDECIDED: usize = 1;
 /// So many claims take seconds to index.
 const REBUILT_CLAIMS: u64 = 60_000;
-
-fn released() -> Vec<PathBuf> {
-    let released = std::env::var_os("RELEASED");
-    if released.is_none() {
-        eprintln!("left out: RELEASED names no released program");
-    }
-    released.iter().flat_map(std::env::split_paths).collect()
-}
 
 #[test]
 fn a_released_cluster_is_upgraded_under_writes_and_a_node_may_go_back() {

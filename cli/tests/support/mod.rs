@@ -39,6 +39,15 @@ pub fn program() -> PathBuf {
     std::env::var_os("SHIPPED").map_or_else(|| env!("CARGO_BIN_EXE_stemedb").into(), PathBuf::from)
 }
 
+/// The programs of earlier releases that `RELEASED` names, with `:` between two.
+pub fn released() -> Vec<PathBuf> {
+    let released = std::env::var_os("RELEASED");
+    if released.is_none() {
+        eprintln!("left out: RELEASED names no released program");
+    }
+    released.iter().flat_map(std::env::split_paths).collect()
+}
+
 /// Copies a folder with all that is in it.
 pub fn copy_folder(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).unwrap();
