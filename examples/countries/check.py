@@ -3,8 +3,9 @@
 file alone.
 
 It shares no code with the database: values, their weights and shares, and how contested each
-question is, straight from the JSON. Exits 1 if a single question differs. A node that is built
-already can be named with STEMEDB.
+question is, straight from the JSON and with exact comparison. The default comparison is held
+against a few named questions. Exits 1 if a single question differs. A node that is built already
+can be named with STEMEDB.
 """
 
 import collections
@@ -33,6 +34,14 @@ from nodes import (
 CLAIMS, SOURCES = HERE / "countries.ndjson.gz", HERE / "sources.toml"
 ROUNDED = 1.000001e-6  # the database counts in whole millionths
 CONTESTED_FROM = 0.5
+# By the default comparison: the kind of conflict, and the groups of values that agree.
+NAMED = {
+    ("geo://country/CM", "capital"): ("spelling", [{"Yaounde", "Yaoundé"}]),
+    ("geo://country/BO", "capital"): ("substance", [{"La Paz"}, {"Sucre"}]),
+    ("geo://country/FR", "capital"): (None, [{"Paris"}]),
+    # Near numbers stay apart without a tolerance.
+    ("geo://country/FR", "population"): ("substance", [{66_078_000}, {66_977_107}, {66_987_244}]),
+}
 
 
 def main():
@@ -42,7 +51,9 @@ def main():
         tempfile.TemporaryDirectory(prefix="stemedb-countries-") as work,
         Processes(Path(work)) as processes,
     ):
-        answered = answers(program, processes)
+        client = start_with_claims(program, processes)
+        answered = answers(client)
+        compared = {question: comparison(client, *question) for question in NAMED}
     wrong = [
         question
         for question in expected.keys() | answered.keys()
@@ -58,7 +69,11 @@ def main():
         f"{len(expected):,} questions, {contested:,} of them contested; "
         f"{len(wrong):,} answered otherwise than computed"
     )
-    sys.exit(bool(wrong))
+    misjudged = [question for question in NAMED if compared[question] != NAMED[question]]
+    for question in misjudged:
+        say(f"{' '.join(question)}: expected {NAMED[question]}, answered {compared[question]}")
+    say(f"{len(NAMED)} questions by the default comparison; {len(misjudged)} answered otherwise")
+    sys.exit(bool(wrong or misjudged))
 
 
 def computed():
@@ -102,8 +117,8 @@ def conflict(voices):
     return "contested" if score >= CONTESTED_FROM else "agreed", score, shares
 
 
-def answers(program, processes):
-    """The same as a node with these claims answers, where only identical values agree."""
+def start_with_claims(program, processes):
+    """Starts a node, imports the claims, and returns its port for clients."""
     client, admin = free_ports(2)
     settings = {
         "STEMEDB_DATA_DIR": str(processes.work / "node"),
@@ -118,6 +133,11 @@ def answers(program, processes):
     )
     keys, url = processes.work / "keys", f"http://{HOST}:{client}"
     run(program, "import", CLAIMS, "--sources", SOURCES, "--key-dir", keys, "--url", url)
+    return client
+
+
+def answers(client):
+    """What `computed` gives, as the node answers it where only identical values agree."""
     answered, cursor = {}, ""
     while cursor is not None:
         asked = "/v1/skeptic?compare=exact&limit=500" + (cursor and f"&cursor={cursor}")
@@ -130,6 +150,15 @@ def answers(program, processes):
             answered[question] = found["verdict"], found["score"], shares
         cursor = page["meta"]["cursor"]
     return answered
+
+
+def comparison(client, subject, predicate):
+    """The kind of conflict and the groups of values that agree, by their least value."""
+    status, said = get(client, f"/v1/skeptic?subject={subject}&predicate={predicate}", 60)
+    assert status == 200, said
+    found = json.loads(said)["result"]["answers"][0]["conflict"]
+    groups = [{claim["object"]["value"] for claim in row["claims"]} for row in found["values"]]
+    return found.get("kind"), sorted(groups, key=min)
 
 
 def same(computed, answered):
