@@ -42,12 +42,24 @@ impl Daemon {
     ///
     /// As [`Daemon::start`].
     pub fn start_in(settings: &Settings, world: World) -> Result<Self, StartError> {
-        Self::start_on(new_runtime()?, settings, world)
-    }
-
-    fn start_on(runtime: Runtime, settings: &Settings, world: World) -> Result<Self, StartError> {
+        let runtime = new_runtime()?;
         let node = runtime.block_on(RunningNode::start_in(settings, world))?;
         Ok(Self { runtime, node })
+    }
+
+    /// Starts a node that handles signals. Until it serves, SIGTERM and SIGINT end the process; a
+    /// node that has answered a request stops in order.
+    fn start_with_signals(
+        settings: &Settings,
+        world: World,
+    ) -> Result<(Self, DaemonSignals), StartError> {
+        let runtime = new_runtime()?;
+        let (node, signals) = runtime.block_on(async {
+            // A SIGHUP that comes while the node starts reloads the key afterwards.
+            let hung_up = listen(SignalKind::hangup())?;
+            RunningNode::start_with(settings, world, || DaemonSignals::with(hung_up)).await
+        })?;
+        Ok((Self { runtime, node }, signals))
     }
 
     /// The node's name.
@@ -65,49 +77,40 @@ impl Daemon {
         self.node.admin_addr()
     }
 
-    /// Returns a function that waits until the node is to stop. From now on SIGTERM and SIGINT end
-    /// that wait instead of the process, and each signal from `hung_up` reloads the cluster key and
-    /// the certificate for clients.
-    fn end(&self, mut hung_up: Signal) -> io::Result<impl FnOnce() + '_> {
-        let _entered = self.runtime.enter();
-        let mut terminated = signal(SignalKind::terminate())?;
-        let mut interrupted = signal(SignalKind::interrupt())?;
-        let heeded = HeededSignals::from_now_on();
-        let failed = self.node.failed();
-        let node = &self.node;
-        let end = async move {
-            let _heeded = heeded;
+    /// Waits until the node is to stop, by a signal or by a failure. Each SIGHUP reloads the
+    /// cluster key and the certificate for clients.
+    fn wait_for_the_end(&self, mut signals: DaemonSignals) {
+        self.runtime.block_on(async {
+            let failed = self.node.failed();
             tokio::pin!(failed);
             loop {
                 tokio::select! {
                     biased;
                     () = &mut failed => return,
-                    _ = terminated.recv() => return,
-                    _ = interrupted.recv() => return,
-                    Some(()) = hung_up.recv() => {
-                        if let Err(error) = node.reread_certificate() {
-                            tracing::error!(
-                                error = &error as &dyn Error,
-                                "the certificate for clients was not reloaded; nothing was changed"
-                            );
-                        }
-                        let error = match node.reread_cluster_key().await {
-                            Ok(()) => None,
-                            // It was for the certificate.
-                            Err(KeepKeys::Alone) if node.speaks_tls() => None,
-                            Err(error) => Some(error),
-                        };
-                        if let Some(error) = error {
-                            tracing::error!(
-                                error = &error as &dyn Error,
-                                "the cluster key was not reloaded; nothing was changed"
-                            );
-                        }
-                    }
+                    _ = signals.terminated.recv() => return,
+                    _ = signals.interrupted.recv() => return,
+                    Some(()) = signals.hung_up.recv() => self.reload().await,
                 }
             }
-        };
-        Ok(|| self.runtime.block_on(end))
+        });
+    }
+
+    async fn reload(&self) {
+        if let Err(error) = self.node.reread_certificate() {
+            tracing::error!(
+                error = &error as &dyn Error,
+                "the certificate for clients was not reloaded; nothing was changed"
+            );
+        }
+        match self.node.reread_cluster_key().await {
+            Ok(()) => {}
+            // It was for the certificate.
+            Err(KeepKeys::Alone) if self.node.speaks_tls() => {}
+            Err(error) => tracing::error!(
+                error = &error as &dyn Error,
+                "the cluster key was not reloaded; nothing was changed"
+            ),
+        }
     }
 
     /// Prints its name, its addresses and where its data is.
@@ -147,6 +150,33 @@ impl Daemon {
     }
 }
 
+/// The signals that a daemon handles.
+struct DaemonSignals {
+    hung_up: Signal,
+    terminated: Signal,
+    interrupted: Signal,
+    _heeded: HeededSignals,
+}
+
+impl DaemonSignals {
+    /// From now on SIGTERM and SIGINT no longer end the process.
+    fn with(hung_up: Signal) -> Result<Self, StartError> {
+        Ok(Self {
+            hung_up,
+            terminated: listen(SignalKind::terminate())?,
+            interrupted: listen(SignalKind::interrupt())?,
+            _heeded: HeededSignals::from_now_on(),
+        })
+    }
+}
+
+fn listen(kind: SignalKind) -> Result<Signal, StartError> {
+    signal(kind).map_err(|source| StartError::System {
+        what: "signals",
+        source,
+    })
+}
+
 fn new_runtime() -> Result<Runtime, StartError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -175,15 +205,8 @@ pub fn serve(settings: Settings) -> Result<(), CommandFailure> {
 pub fn serve_in(settings: Settings, world: World) -> Result<(), CommandFailure> {
     start_logging(&settings)?;
     let settings = crate::serve::open_files::fit(settings);
-    let not_started = |error: StartError| CommandFailure::of("the node did not start", &error);
-    let no_signals = |error: io::Error| CommandFailure::of("cannot listen for signals", &error);
-    let runtime = new_runtime().map_err(not_started)?;
-    let entered = runtime.enter();
-    // A SIGHUP that comes while the node starts reloads the key afterwards.
-    let hung_up = signal(SignalKind::hangup()).map_err(no_signals)?;
-    drop(entered);
-    let node = Daemon::start_on(runtime, &settings, world).map_err(not_started)?;
-    let wait_for_the_end = node.end(hung_up).map_err(no_signals)?;
+    let (node, signals) = Daemon::start_with_signals(&settings, world)
+        .map_err(|error| CommandFailure::of("the node did not start", &error))?;
     if let Err(error) = node.introduce(&settings) {
         tracing::warn!(
             error = &error as &dyn Error,
@@ -193,7 +216,7 @@ pub fn serve_in(settings: Settings, world: World) -> Result<(), CommandFailure> 
     let informer = node
         .runtime
         .spawn(supervisor::inform(NodePulse(node.node.database.clone())));
-    wait_for_the_end();
+    node.wait_for_the_end(signals);
     tracing::info!("stopping");
     informer.abort();
     supervisor::notify(&[NotifyState::Stopping]);

@@ -195,6 +195,16 @@ impl RunningNode {
     ///
     /// Outside a tokio runtime with timers.
     pub async fn start_in(settings: &Settings, world: World) -> Result<Self, StartError> {
+        let (node, ()) = Self::start_with(settings, world, || Ok(())).await?;
+        Ok(node)
+    }
+
+    /// [`RunningNode::start_in`], which calls `before_serving` before it answers any request.
+    async fn start_with<T>(
+        settings: &Settings,
+        world: World,
+        before_serving: impl FnOnce() -> Result<T, StartError>,
+    ) -> Result<(Self, T), StartError> {
         let system = |what| move |source| StartError::System { what, source };
         let cluster_identity = ClusterIdentity::read(settings, &world)?;
         let certificate = HttpsCertificate::of(settings, &world.disk)?;
@@ -213,14 +223,7 @@ impl RunningNode {
             workers,
             ..
         } = &world;
-        let state = Arc::new(NodeState::new(
-            Arc::clone(clock),
-            world.tasks.clone(),
-            NodeMetrics::new()?,
-        ));
-        if matches!(workers, BlockingWorkers::Threads) {
-            state.metrics.add_process()?;
-        }
+        let state = new_state(&world)?;
         let wal_dir = settings.wal_folder();
         let db_dir = settings.db_folder();
         let mut secret = [0; 32];
@@ -340,6 +343,7 @@ impl RunningNode {
             db_dir,
         });
         let weak = Arc::downgrade(&database);
+        let prepared = before_serving()?;
         let servers = tokio::spawn(world.tasks.watch(
             "http",
             listeners.serve(
@@ -351,7 +355,7 @@ impl RunningNode {
         ));
         // The last quarter of the deadline is for the last commit and the seal.
         let drain = Duration::from_millis(settings.shutdown_deadline_ms / 4 * 3);
-        Ok(Self {
+        let node = Self {
             stopping,
             servers,
             tasks,
@@ -365,7 +369,8 @@ impl RunningNode {
             name: identity.name(),
             client_addr,
             admin_addr,
-        })
+        };
+        Ok((node, prepared))
     }
 
     /// The node's name.
@@ -495,6 +500,16 @@ fn keep_learning(
         let runs = regular_learning::run(services.clone(), relays.clone(), every);
         tasks.spawn(world.tasks.watch("learning", runs));
     }
+}
+
+/// The state of a node, with the metrics of the process where the node has threads of its own.
+fn new_state(world: &World) -> Result<Arc<NodeState>, StartError> {
+    let metrics = NodeMetrics::new()?;
+    let state = NodeState::new(Arc::clone(&world.clock), world.tasks.clone(), metrics);
+    if matches!(world.workers, BlockingWorkers::Threads) {
+        state.metrics.add_process()?;
+    }
+    Ok(Arc::new(state))
 }
 
 /// Starts the backups, if the settings ask for them, and the erasures in them. Returns the queue
