@@ -68,8 +68,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         if self.version == LensVersion::V4 {
             return (self.outcome(rule), None);
         }
-        let is_told_of_decisions = matches!(rule, Rule::Evidence | Rule::Skeptic);
-        let decided = is_told_of_decisions.then(|| self.decided()).flatten();
+        let decided = rule.heeds_decisions().then(|| self.decided()).flatten();
         let (outcome, support) = if rule == Rule::Evidence {
             let (decision, support) = self.by_evidence(decided.as_ref()).unzip();
             (LensOutcome::Decision(decision), support)

@@ -103,6 +103,11 @@ impl Rule {
         }
     }
 
+    /// Whether curators' decisions and gold standards play a part in its answer.
+    pub fn heeds_decisions(self) -> bool {
+        matches!(self, Self::Evidence | Self::Skeptic)
+    }
+
     /// The inverse of [`Rule::as_str`].
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|rule| rule.as_str() == word)

@@ -77,7 +77,13 @@ pub(crate) fn resolve(
     if !claims.iter().any(chosen) {
         return Ok(ResolvedHere::Nothing);
     }
-    let mut context = match claim_context.of(&claims, found) {
+    let context = claim_context.of(&claims, found).and_then(|mut context| {
+        if plan.lens.is_none_or(|lens| lens.rule.heeds_decisions()) {
+            claim_context.add_gold_and_learning(&mut context, &found.question)?;
+        }
+        Ok(context)
+    });
+    let mut context = match context {
         Ok(context) => context,
         Err(ContextError::Damaged(position)) => return damaged(position),
         Err(ContextError::Read(error)) => return Err(error),

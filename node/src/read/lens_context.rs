@@ -16,7 +16,7 @@ use model::lens::{
     Millionths, PredicatePolicy, SourceIdentity, StoredClaim, VoteCount, VotePoll,
 };
 use model::record::{Predicate, Retraction, SourceClass};
-use model::{AgentId, Home, RecordId, Stamp};
+use model::{AgentId, Home, Question, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
@@ -125,19 +125,12 @@ impl<'a> ClaimContext<'a> {
         let polls = self.polls(found);
         let question = &found.question;
         let (cardinality, policy) = self.defined(&question.predicate)?;
-        let view = LearnedView {
-            reader: self.reader,
-            cache: &self.caches.learned,
-            standing: &self.standing,
-            as_of: self.as_of,
-        };
-        let learned = self.learned.in_force(view, question.subject.as_str())?;
         Ok(LensContext {
             predicate: question.predicate.to_string(),
             policy,
             decisions,
-            gold: gold_on((self.reader, &self.standing), question, self.as_of)?,
-            reliability: learned.map(|run| run.model),
+            gold: Vec::new(),
+            reliability: None,
             cardinality,
             standing,
             retractions,
@@ -146,6 +139,25 @@ impl<'a> ClaimContext<'a> {
             trust,
             polls,
         })
+    }
+
+    /// Adds the gold standards on a question and the learned run in force, which only some lenses
+    /// use.
+    pub(crate) fn add_gold_and_learning(
+        &mut self,
+        context: &mut LensContext,
+        question: &Question,
+    ) -> Result<(), ContextError> {
+        let view = LearnedView {
+            reader: self.reader,
+            cache: &self.caches.learned,
+            standing: &self.standing,
+            as_of: self.as_of,
+        };
+        let learned = self.learned.in_force(view, question.subject.as_str())?;
+        context.reliability = learned.map(|run| run.model);
+        context.gold = gold_on((self.reader, &self.standing), question, self.as_of)?;
+        Ok(())
     }
 
     /// The title of a source that was looked up, if it has one.

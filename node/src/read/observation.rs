@@ -157,7 +157,8 @@ fn show_one(
     if claims.is_empty() {
         return Ok(());
     }
-    let context = claim_context.of(&claims, found)?;
+    let mut context = claim_context.of(&claims, found)?;
+    claim_context.add_gold_and_learning(&mut context, &found.question)?;
     let Question { subject, predicate } = &found.question;
     let question = lens::observe(
         subject.as_str(),
@@ -182,7 +183,7 @@ fn unreadable(error: ContextError) -> ReadError {
     match error {
         ContextError::Read(error) => error,
         ContextError::Damaged(position) => ReadError::NotReady {
-            what: format!("a record is damaged on disk at {position}; learn when it is mended"),
+            what: format!("a record is damaged on disk at {position}; learn when it is repaired"),
         },
     }
 }
