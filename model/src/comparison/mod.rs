@@ -83,7 +83,7 @@ fn write_key(value: ClaimValue<'_>, out: &mut String) {
     }
 }
 
-/// A text as equality sees it: in NFC, without blanks around it.
+/// A text as equality sees it: in NFC, without whitespace around it.
 fn composed(text: &str) -> Cow<'_, str> {
     let text = text.trim();
     if text.is_ascii() {

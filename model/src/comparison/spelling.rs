@@ -1,6 +1,6 @@
 //! What is left of a text without its spelling.
 //!
-//! A text is cut at blanks into tokens. A token of words loses its case, its Latin and Greek
+//! A text is cut at spaces into tokens. A token of words loses its case, its Latin and Greek
 //! accents and the punctuation between its words, and joins the words before it. Every other token
 //! (a number, a unit, a formula, an address, an identifier) stays as written, between spaces.
 
@@ -23,7 +23,7 @@ pub(super) fn write_folded(text: &str, out: &mut String) {
         after_roman: false,
     };
     let letters = text.chars().filter(|c| is_letter(*c)).take(3).count();
-    if letters == 0 {
+    if letters == 0 || is_milli_or_mega(text) {
         text.split_whitespace().for_each(|token| folded.keep(token));
     } else if letters <= 2 && is_symbol(text) {
         if text.ends_with('.') && !text.starts_with('.') {
@@ -47,6 +47,11 @@ fn is_symbol(text: &str) -> bool {
     !is_among(word, &["no", "ok", "ja"])
         && !text.contains(|c: char| c.is_numeric() || is_sign(c))
         && !text.ends_with(is_dash)
+}
+
+/// Whether a text is a unit whose prefix means another size in the other case: `mmol` and `Mmol`.
+fn is_milli_or_mega(text: &str) -> bool {
+    (text.strip_prefix(['m', 'M', 'p', 'P'])).is_some_and(|unit| LONG_UNITS.contains(&unit))
 }
 
 /// What a folded text ends with.

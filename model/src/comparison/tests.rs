@@ -53,6 +53,7 @@ const APART: &[&str] = &[
     "5 mg|5 Mg|5 MG|5 µg|5 g|-5 mg|0.5 mg|.5 mg",
     "5mW|5MW|5mw",
     "5 mmol|5 Mmol",
+    "mmol|Mmol|pmol|Pmol",
     "5 Mbps|5 MBps|5 mbps",
     "5 pm|5 Pm",
     "5 mg/dL|5 Mg/dL",
