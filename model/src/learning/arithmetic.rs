@@ -53,7 +53,7 @@ pub(super) fn entry(numbers: &[u64], place: impl TryInto<usize>) -> u64 {
 }
 
 /// Adds to the number at a place, if there is one.
-pub(super) fn add_at(numbers: &mut [u64], place: usize, more: u64) {
+pub(crate) fn add_at(numbers: &mut [u64], place: usize, more: u64) {
     if let Some(number) = numbers.get_mut(place) {
         *number = number.saturating_add(more);
     }

@@ -20,6 +20,7 @@ mod tolerances;
 mod vote;
 mod weighing;
 
+pub(crate) use arithmetic::add_at;
 pub use learner::{LearningOutcome, ReliabilityLearner};
 pub use question::{ObservedQuestion, VoiceTestimony};
 pub use reliability::{AuthorRecord, ReliabilityModel};

@@ -19,7 +19,7 @@ pub const DECISION_META_KEY: &str = "decision";
 /// A gold standard on the question that a curator signed, and that stands.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KnownGold {
-    /// Its name.
+    /// The id of the record.
     pub id: RecordId,
     /// When a node accepted it.
     pub received_at: Stamp,

@@ -16,7 +16,7 @@ use super::summary::{ConfidenceKind, ValueWeight};
 use super::testimony::{HeardQuestion, hear};
 use super::voices::{HeldClaim, held_among};
 use super::{Cardinality, ClaimValue, LensContext, Millionths, RankedClaim, WHOLE};
-use crate::learning::{WeighedValues, stands, weigh};
+use crate::learning::{WeighedValues, add_at, stands, weigh};
 use std::cmp::Reverse;
 
 /// The decision of the lens, and the numbers behind it.
@@ -99,8 +99,8 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
     fn add_up(&mut self) {
         let mut heaviest = (usize::MAX, 0);
         for (held, weight) in self.heard.claims.iter().zip(&self.weighed.weights) {
-            add(&mut self.claim_weights, held.rank, *weight);
-            add(&mut self.value_weights, held.value(), *weight);
+            add_at(&mut self.claim_weights, held.rank, *weight);
+            add_at(&mut self.value_weights, held.value(), *weight);
             let counted = if heaviest.0 == held.voice {
                 heaviest.1
             } else {
@@ -124,7 +124,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         let mut variant_weights = vec![0; self.candidates.len()];
         let ranked = || self.candidates.iter().zip(&self.claim_weights).enumerate();
         for (rank, (candidate, weight)) in ranked() {
-            add(&mut variant_weights, candidate.variant, *weight);
+            add_at(&mut variant_weights, candidate.variant, *weight);
             if let Some(known) = strongest.get_mut(candidate.group) {
                 let own = (candidate.tier(), rank);
                 *known = Some(known.map_or(own, |known| own.min(known)));
@@ -264,10 +264,4 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
 
 fn at<T: Copy + Default>(list: &[T], place: usize) -> T {
     list.get(place).copied().unwrap_or_default()
-}
-
-fn add(sums: &mut [Millionths], place: usize, weight: Millionths) {
-    if let Some(sum) = sums.get_mut(place) {
-        *sum += weight;
-    }
 }

@@ -76,9 +76,6 @@ use crate::learning::ObservedQuestion;
 use candidates::{QuestionClaims, SiftedClaims};
 use grouped::GroupedCandidates;
 
-/// The number of the newest rules of all lenses; it rises when an answer could change.
-pub const LENS_VERSION: u32 = LensVersion::NEWEST.number();
-
 /// One part in a million.
 pub type Millionths = u64;
 

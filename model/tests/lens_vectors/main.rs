@@ -3,7 +3,7 @@
 //! Each case holds claims, terms, their context, and one expected answer per lens; claims are named
 //! by their position. All but the expected answers is written by hand in the file.
 //! `UPDATE_VECTORS=1 cargo test -p model --test lens_vectors` writes those anew, which is right for
-//! old cases only together with a new `LENS_VERSION`.
+//! old cases only together with a new `LensVersion`.
 
 #![expect(
     clippy::unwrap_used,
@@ -16,7 +16,7 @@ mod claims;
 mod context;
 
 use answers::{appraised, resolution};
-use model::lens::{LENS_VERSION, Lens, StoredClaim, resolve};
+use model::lens::{Lens, LensVersion, StoredClaim, resolve};
 use serde_json::{Value as Json, json};
 use std::path::PathBuf;
 
@@ -108,12 +108,13 @@ fn lenses_answer_as_the_vector_file_says() {
     let file: Json = serde_json::from_str(&std::fs::read_to_string(&path).unwrap()).unwrap();
     let kept = file["cases"].as_array().unwrap();
     let cases: Vec<_> = kept.iter().cloned().map(answered).collect();
+    let version = LensVersion::NEWEST.number();
     if std::env::var_os("UPDATE_VECTORS").is_some() {
-        let anew = json!({ "about": file["about"], "lens_version": LENS_VERSION, "cases": cases });
+        let anew = json!({ "about": file["about"], "lens_version": version, "cases": cases });
         std::fs::write(&path, written(&anew)).unwrap();
         return;
     }
-    assert_eq!(file["lens_version"], LENS_VERSION);
+    assert_eq!(file["lens_version"], version);
     assert!(!cases.is_empty());
     for (case, kept) in cases.iter().zip(kept) {
         assert_eq!(
