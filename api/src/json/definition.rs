@@ -1,12 +1,12 @@
 //! The fields that only the definition of a predicate has.
 
-use super::envelope::{TYPES, brief, once, required, word};
+use super::envelope::{TYPES, brief, once, refuse_foreign, required, word};
 use super::path::JsonPath;
 use super::reader::JsonReader;
 use model::comparison::{Tolerance, ValueComparison};
 use model::lens::{Cardinality, Lens, PredicatePolicy};
 use model::record::{Authors, Brief, ObjectType, Predicate, PredicateDefinition};
-use model::{InputRefusal, RecordKind, RefusalCode, Timestamp};
+use model::{InputRefusal, RecordKind, Timestamp};
 
 const CARDINALITIES: &str = "`one` or `many`";
 
@@ -92,11 +92,8 @@ impl DefinitionFields {
             ("tolerance", self.tolerance.is_some()),
             ("aggregate", self.takes_median.is_some()),
         ];
-        match fields.iter().find(|(_, present)| *present) {
-            Some((name, _)) if kind != RecordKind::Predicate => Err(JsonPath::Field(name)
-                .refuse(RefusalCode::UnknownField, "only the fields of the kind")),
-            Some(_) | None => Ok(()),
-        }
+        let belongs = kind == RecordKind::Predicate;
+        refuse_foreign(fields.map(|(name, is_present)| (name, is_present, belongs)))
     }
 
     /// The definition, with the fields that other kinds have too.

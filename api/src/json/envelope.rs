@@ -244,7 +244,7 @@ impl EnvelopeFields {
         use RecordKind::{
             Alias, Assertion, Epoch, GoldStandard, Outcome, Predicate, Retraction, Source, Vote,
         };
-        let fields: [(&str, bool, &[RecordKind]); 29] = [
+        let fields: [(&'static str, bool, &[RecordKind]); 29] = [
             ("target", self.target.is_some(), &[Vote, Retraction]),
             ("weight", self.weight.is_some(), &[Vote]),
             ("from", self.from.is_some(), &[Alias]),
@@ -299,14 +299,10 @@ impl EnvelopeFields {
             .into_iter()
             .chain([("text", self.text.is_some(), &[RecordKind::Note][..])])
             .collect::<Vec<_>>();
-        match fields
-            .iter()
-            .find(|(_, present, kinds)| *present && !kinds.contains(&kind))
-        {
-            Some((name, ..)) => Err(JsonPath::Field(name)
-                .refuse(RefusalCode::UnknownField, "only the fields of the kind")),
-            None => Ok(()),
-        }
+        let fields = fields.iter();
+        refuse_foreign(
+            fields.map(|(name, present, kinds)| (*name, *present, kinds.contains(&kind))),
+        )
     }
 
     fn assertion(self, authors: Authors) -> Result<Assertion, InputRefusal> {
@@ -709,6 +705,21 @@ fn meta(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Meta, InputRe
         Ok(())
     })?;
     Meta::new(pairs)
+}
+
+/// Refuses the first field that is present and does not belong to the kind of the record. Each is
+/// given by its name, whether it is present, and whether it belongs.
+pub(super) fn refuse_foreign(
+    fields: impl IntoIterator<Item = (&'static str, bool, bool)>,
+) -> Result<(), InputRefusal> {
+    let mut fields = fields.into_iter();
+    match fields.find(|(_, is_present, belongs)| *is_present && !belongs) {
+        Some((name, ..)) => {
+            Err(JsonPath::Field(name)
+                .refuse(RefusalCode::UnknownField, "only the fields of the kind"))
+        }
+        None => Ok(()),
+    }
 }
 
 pub(super) fn word<T>(

@@ -1,6 +1,8 @@
 //! The fields that only the records of learning have.
 
-use super::envelope::{HEX_64, TIME, brief, check_count, hex, once, required, subject, time};
+use super::envelope::{
+    HEX_64, TIME, brief, check_count, hex, once, refuse_foreign, required, subject, time,
+};
 use super::path::JsonPath;
 use super::reader::JsonReader;
 use model::record::{Authors, Brief, LearnedPart, LearnedRun, Subject};
@@ -75,12 +77,7 @@ impl LearnedFields {
             ("claims", self.claims.is_some(), is_run),
             ("gold_questions", self.gold_questions.is_some(), is_run),
         ];
-        let mut fields = fields.into_iter();
-        match fields.find(|(_, is_present, belongs)| *is_present && !belongs) {
-            Some((name, ..)) => Err(JsonPath::Field(name)
-                .refuse(RefusalCode::UnknownField, "only the fields of the kind")),
-            None => Ok(()),
-        }
+        refuse_foreign(fields)
     }
 
     pub(super) fn part(self, authors: Authors) -> Result<LearnedPart, InputRefusal> {
