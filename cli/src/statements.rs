@@ -4,7 +4,6 @@
 use super::client::NodeClient;
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
-use super::keys::NamedKey;
 use super::own_claims::OwnQuestion;
 use super::record_name::RecordName;
 use super::signing::{refused, sole_author};
@@ -283,11 +282,8 @@ fn state(
     json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let key: NamedKey = signing.key(keys)?;
+    let (key, time) = signing.key_and_time(keys, console.now)?;
     let authors = sole_author(key.agent_id()).map_err(|refusal| refused(&refusal))?;
-    let time = signing
-        .time(console.now)
-        .map_err(|refusal| refused(&refusal))?;
     let body = body(authors, time).map_err(|refusal| refused(&refusal))?;
     send(client, kind, body, &key, json, console)
 }
