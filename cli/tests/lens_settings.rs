@@ -109,6 +109,7 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
 
         restart(&mut cluster, 2, &released);
         until_all_have(&cluster, 0..2, INHERITED);
+        until_in_force(cluster.clients[1].url(), INHERITED);
         let back = write_rivals(cluster.clients[1].url(), "test://b");
         answers_like(cluster.clients[2].url(), cluster.clients[1].url(), back);
         restart(&mut cluster, 2, &program());
@@ -182,6 +183,18 @@ fn answers_like(released_url: &str, url: &str, as_of: Stamp) {
     if released.0 == INHERITED {
         assert_eq!(stable_answer(url, as_of), released);
     }
+}
+
+/// Waits until these lenses count at the stable time, and so for every later write. A node shows a
+/// ruling once it is decided, but it counts only from after the leader's last time mark.
+fn until_in_force(url: &str, expected: &str) {
+    let ask = |terms: &str| get(&client(), &format!("{url}/v1/query?prefix=test://{terms}")).1;
+    until("the lenses count at the stable time", || {
+        let page: Value = serde_json::from_str(&ask("")).unwrap();
+        let stable_at = page["meta"]["stable_at"].as_str().ok_or(page.to_string())?;
+        let found = lenses_of(&ask(&format!("&as_of={stable_at}")));
+        (found == expected).then_some(()).ok_or(found)
+    });
 }
 
 fn until_all_have(cluster: &ProcessCluster, nodes: std::ops::Range<usize>, expected: &str) {
