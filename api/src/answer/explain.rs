@@ -150,7 +150,10 @@ fn evidence(
             tier(winner, claims),
             tier(rival, claims)
         ),
-        (None, None, _) => format!("{value} is stated by {sources}"),
+        (None, None, _) => match outweighed(support, claims) {
+            Some(outweighed) => format!("{value} is stated by {sources}. {outweighed}"),
+            None => format!("{value} is stated by {sources}"),
+        },
     };
     let end = if sentence.ends_with(['.', '!', '?']) {
         ""
@@ -158,6 +161,23 @@ fn evidence(
         "."
     };
     format!("{sentence}{end}{}", beside(decision, claims))
+}
+
+/// Why the winner won where counting does not tell: an opposing value has as many voices, or more.
+fn outweighed(support: &WinnerSupport, claims: NumberedClaims<'_>) -> Option<String> {
+    let winning = support.rows.first()?;
+    let rival = (support.rows.iter()).find(|row| !row.stands && row.voices >= winning.voices)?;
+    let value = quoted_claim(rival.claim, claims);
+    let (own, other) = (winning.weight?.weight, rival.weight.map(|of| of.weight));
+    Some(match other {
+        None => format!("It outweighs {value}, whose sources are of a weaker tier"),
+        Some(other) if other < own => format!(
+            "It outweighs {value}: confidence times reliability {} against {}",
+            Decimal::of_millionths(own).0,
+            Decimal::of_millionths(other).0
+        ),
+        Some(_) => format!("It outweighs {value} by what was learned of their sources' mistakes"),
+    })
 }
 
 /// How many opposing values behind the first weigh as much as the winner's.
@@ -372,10 +392,11 @@ pub(super) fn exclusion(
 
 /// The value of a claim, short enough for a sentence.
 fn quoted(ranked: &RankedClaim, claims: NumberedClaims<'_>) -> String {
-    let text = match claims
-        .get(ranked.claim)
-        .map(|(view, _)| &view.assertion.object)
-    {
+    quoted_claim(ranked.claim, claims)
+}
+
+fn quoted_claim(claim: usize, claims: NumberedClaims<'_>) -> String {
+    let text = match claims.get(claim).map(|(view, _)| &view.assertion.object) {
         Some(Object::Text(text)) => text.as_str().to_owned(),
         Some(Object::Reference(subject)) => subject.as_str().to_owned(),
         Some(Object::Number(number)) => return number.get().to_string(),
