@@ -143,9 +143,15 @@ impl ValueVariant<'_> {
 fn variants_of<'a>(values: &[ClaimValue<'a>]) -> (Vec<ValueVariant<'a>>, Vec<usize>) {
     let mut variant_of = vec![0; values.len()];
     let mut sorted: Vec<_> = values.iter().zip(&mut variant_of).collect();
-    sorted.sort_unstable_by_key(|(value, _)| *value);
+    // Each text is scanned once here, and not at each comparison.
+    let is_plain = values.iter().all(ClaimValue::is_plain);
+    let order = |one: &ClaimValue<'_>, other: &ClaimValue<'_>| match is_plain {
+        true => one.key().cmp(&other.key()),
+        false => one.cmp(other),
+    };
+    sorted.sort_unstable_by(|one, other| order(one.0, other.0));
     let mut variants = Vec::new();
-    for equal in sorted.chunk_by_mut(|one, other| one.0 == other.0) {
+    for equal in sorted.chunk_by_mut(|one, other| order(one.0, other.0).is_eq()) {
         let leader = variants.len();
         variants.extend(equal.first().map(|(value, _)| ValueVariant {
             value: **value,

@@ -78,7 +78,9 @@ struct FoldedText<'a> {
 impl FoldedText<'_> {
     fn add(&mut self, token: &str, next: Option<&str>) {
         let bare = token.trim_end_matches([',', ';']);
-        if let Some((number, unit)) = split_number(bare) {
+        if is_ascii_word(bare) && !matches!(self.last, TextPiece::Number { .. }) {
+            self.push_word(bare);
+        } else if let Some((number, unit)) = split_number(bare) {
             self.keep(number);
             self.last = TextPiece::Number {
                 clock: number.contains(':'),
@@ -140,20 +142,30 @@ impl FoldedText<'_> {
                     self.out.push('-');
                 }
             }
-            if word.is_empty() {
-                continue;
+            if !word.is_empty() {
+                self.push_word(word);
             }
-            let roman = word.bytes().all(|letter| b"IVXivx".contains(&letter));
-            if (roman && self.after_roman) || !matches!(self.last, TextPiece::Word { .. }) {
-                self.separate();
-            }
-            write_word(word, self.out);
-            self.after_roman = roman;
-            self.last = TextPiece::Word {
-                letters: word.chars().count(),
-            };
         }
     }
+
+    fn push_word(&mut self, word: &str) {
+        let roman = word.bytes().all(|letter| b"IVXivx".contains(&letter));
+        if (roman && self.after_roman) || !matches!(self.last, TextPiece::Word { .. }) {
+            self.separate();
+        }
+        write_word(word, self.out);
+        self.after_roman = roman;
+        self.last = TextPiece::Word {
+            letters: word.chars().count(),
+        };
+    }
+}
+
+/// Whether a token is one word like `paris` or `Paris`, as most are: a short cut for [`is_words`].
+fn is_ascii_word(token: &str) -> bool {
+    token.as_bytes().split_first().is_some_and(|(first, rest)| {
+        first.is_ascii_alphabetic() && rest.iter().all(u8::is_ascii_lowercase)
+    })
 }
 
 /// Cuts a number from the letters that follow it, if any: `5mg`. Nothing if more digits follow.
@@ -221,7 +233,11 @@ fn has_ordinary_case(word: &str) -> bool {
 /// scripts a mark makes another letter.
 fn write_word(word: &str, out: &mut String) {
     if word.is_ascii() {
-        out.extend(word.chars().map(|letter| letter.to_ascii_lowercase()));
+        let start = out.len();
+        out.push_str(word);
+        if let Some(written) = out.get_mut(start..) {
+            written.make_ascii_lowercase();
+        }
         return;
     }
     let decomposer = DecomposingNormalizerBorrowed::new_nfd();

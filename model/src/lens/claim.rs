@@ -40,7 +40,14 @@ pub enum ClaimValue<'a> {
 }
 
 impl<'a> ClaimValue<'a> {
-    fn key(&self) -> (u8, u64, &'a str) {
+    /// Whether it is ordered by [`Self::key`] among others that are.
+    pub(crate) fn is_plain(&self) -> bool {
+        let (.., text) = self.key();
+        text.is_empty() || is_plain(text)
+    }
+
+    /// Its type, and its number or its text as written.
+    pub(crate) fn key(&self) -> (u8, u64, &'a str) {
         match *self {
             Self::Text(text) => (0, 0, text),
             Self::Number(0.0) => (1, 0, ""), // and -0

@@ -101,12 +101,10 @@ pub(super) fn held_among<'s, 'c, 'a>(
         });
     let mut named: Vec<_> = named.collect();
     // The first bytes of two keys nearly always differ, and compare much faster as a number.
-    let beginning =
-        |held: &HeldClaim<'_, '_, '_>| held.author.0.first_chunk().copied().map(u64::from_be_bytes);
-    named.sort_unstable_by(|a, b| {
-        let whole = || a.author.cmp(b.author).then(a.rank.cmp(&b.rank));
-        beginning(a).cmp(&beginning(b)).then_with(whole)
-    });
+    named.sort_by_cached_key(|held| held.author.0.first_chunk().copied().map(u64::from_be_bytes));
+    for alike in named.chunk_by_mut(|a, b| a.author.0.get(..8) == b.author.0.get(..8)) {
+        alike.sort_by_key(|held| held.author); // stable: an author's claims stay newest first
+    }
     let mut held = Vec::with_capacity(named.len());
     let mut repeated = Vec::new();
     for (voice, said) in named.chunk_by(|a, b| a.author == b.author).enumerate() {
