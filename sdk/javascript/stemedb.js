@@ -371,6 +371,7 @@ const TIME = number(
   (time) => Number.isSafeInteger(time) && time >= 0,
   "whole milliseconds since the Unix epoch",
 );
+const COUNT = number((count) => Number.isSafeInteger(count) && count >= 0, "a whole number");
 /** @type {Record<string, Check>} */
 const VALUES = {
   Text: text(65_536),
@@ -425,6 +426,18 @@ const KINDS = {
     "tolerance?": BRIEF,
     "aggregate?": word("median"),
   },
+  learned_part: { data: checkModelData },
+  learned_run: {
+    method: BRIEF,
+    as_of: checkStamp,
+    "prefix?": SUBJECT,
+    memory_bytes_max: COUNT,
+    sampled_one_in: COUNT,
+    questions: COUNT,
+    claims: COUNT,
+    gold_questions: COUNT,
+    parts: list(ID, 1024),
+  },
 };
 /** @type {Record<string, Check>} */
 const EVERY_KIND = {
@@ -449,7 +462,9 @@ function wellFormed(envelope, expectedKind) {
   const kinds = expectedKind ? [expectedKind] : Object.keys(KINDS);
   must(kind !== undefined, "missing_field", "kind", kinds.join(", "));
   must(kinds.includes(kind), "unknown_kind", "kind", kinds.join(", "));
-  members({ ...EVERY_KIND, ...KINDS[kind] })(envelope, "");
+  const fields = { ...EVERY_KIND, ...KINDS[kind] };
+  if (kind === "learned_part") delete fields.timestamp;
+  members(fields)(envelope, "");
   const { signatures, ...body } = { kind, ...envelope };
   must(!(body.valid_to <= body.valid_from), "out_of_range", "valid_to", "a time after valid_from");
   must(
@@ -501,6 +516,21 @@ function checkSignatures(signatures, field) {
 function checkObject(object, field) {
   members({ type: TYPE, value: () => {} })(object, field);
   VALUES[object.type](object.value, `${field}.value`);
+}
+
+/** @type {Check} */
+function checkModelData(data, field) {
+  typed("string")(data, field);
+  const fits = data.length <= 2 * 49_152 && /^([0-9a-f]{2})+$/.test(data);
+  must(fits, "bad_hex", field, "1 to 49,152 bytes in lower-case hex");
+}
+
+/** @type {Check} */
+function checkStamp(stamp, field) {
+  typed("string")(stamp, field);
+  const [, ms, counter] = /^(0|[1-9]\d*)\.(0|[1-9]\d*)$/.exec(stamp) ?? [];
+  const fits = Number(ms) < 2 ** 48 && Number(counter) < 2 ** 16;
+  must(fits, "unknown_value", field, "a stamp, `<ms>.<counter>`");
 }
 
 /** @type {Check} */

@@ -137,6 +137,22 @@ test("a runner-up has a stance, also from a node that names none", async (contex
   assert.deepEqual(stances, ["supporting", "opposing", "supporting"]);
 });
 
+test("records of learning have a node's ids", { skip: !process.env.STEMEDB_URL }, async () => {
+  const key = await AgentKey.create();
+  const part = await sign({ kind: "learned_part", data: "01f3" }, key);
+  const counts = { memory_bytes_max: 1, sampled_one_in: 1, questions: 2, claims: 5 };
+  const terms = { method: "mine", as_of: "17.0", gold_questions: 0, timestamp: 18 };
+  const run = { kind: "learned_run", parts: [await verify(part)], ...counts, ...terms };
+  for (const envelope of [part, await sign(run, key)]) {
+    const body = JSON.stringify(envelope);
+    const headers = { "content-type": "application/json" };
+    await fetch(`${process.env.STEMEDB_URL}/v1/records`, { method: "POST", headers, body });
+    const id = await verify(envelope);
+    const stored = await fetch(`${process.env.STEMEDB_URL}/v1/records/${id}`);
+    assert.equal(await verify(await stored.text()), id);
+  }
+});
+
 test("two agents say, ask and take back", { skip: !process.env.STEMEDB_URL }, async () => {
   // No server listens there any more, so the next node is asked.
   const gone = createServer().listen(0, "127.0.0.1");
@@ -155,6 +171,7 @@ test("two agents say, ask and take back", { skip: !process.env.STEMEDB_URL }, as
   let answer = await his.ask(...question);
   assert.equal(answer.winner.id, guess);
   assert.deepEqual(answer.winner.authors, [ann.id]);
+  assert.match(answer.explanation, /It outweighs “2027-03-01”: confidence times reliability 0.9 /);
   assert.deepEqual(answer.runners_up.map((claim) => claim.stance), ["opposing"]);
   const stored = await fetch(`${process.env.STEMEDB_URL}/v1/records/${guess}`);
   assert.equal(await verify(await stored.text()), guess);
