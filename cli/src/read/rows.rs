@@ -9,6 +9,7 @@ use super::shape::{
     SourceReply,
 };
 use super::show::tier_place;
+use crate::text::counted;
 use model::Timestamp;
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -232,11 +233,11 @@ fn moment(time: Timestamp) -> Option<String> {
 /// What the rows of a page do not show.
 fn missing(meta: &AnswerMeta) -> impl Iterator<Item = String> {
     let old = (meta.freshness_ms.is_none()).then(|| "the rows may be old".to_owned());
-    let warning = |count: usize, what: &str| (count > 0).then(|| format!("{count} {what}"));
-    let damaged = "questions are left out, since claims on them are damaged: see --json";
-    let abridged = "questions are answered from their newest claims: see --json";
-    let damaged = warning(meta.damaged.len(), damaged);
-    let abridged = warning(meta.abridged.len(), abridged);
+    let warning = |count: usize, what: &str| {
+        (count > 0).then(|| format!("{} {what}: see --json", counted(count as u64, "question")))
+    };
+    let damaged = warning(meta.damaged.len(), "left out for damaged claims");
+    let abridged = warning(meta.abridged.len(), "answered from the newest claims");
     let more = meta.more_claims.iter().map(|more| more.text());
     [old, damaged, abridged].into_iter().flatten().chain(more)
 }
