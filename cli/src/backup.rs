@@ -3,7 +3,7 @@
 use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
-use super::text::grouped;
+use super::text::{grouped, harmless};
 use jiff::Timestamp;
 use model::Stamp;
 use node::serve::{RestoreOrder, RestoreReport};
@@ -57,6 +57,18 @@ pub struct RestoreCommand {
     /// `received_at`
     #[arg(long, value_name = "TIME", value_parser = moment)]
     pub until: Option<Stamp>,
+    /// The id of the cluster, or its beginning, if the place has the backups of several
+    #[arg(long, value_name = "ID")]
+    pub cluster: Option<String>,
+    /// Restores only the backups of these nodes, comma-separated. NODE/SNAPSHOT names an earlier
+    /// backup
+    #[arg(
+        long,
+        value_name = "NODE",
+        value_delimiter = ',',
+        conflicts_with = "cluster"
+    )]
+    pub nodes: Vec<String>,
     /// The settings of the new node; `--data-dir` is enough for most
     #[command(flatten)]
     pub flags: GivenFlags,
@@ -95,6 +107,8 @@ impl RestoreCommand {
             &RestoreOrder {
                 from: self.from.clone(),
                 until: self.until,
+                cluster: self.cluster.clone(),
+                nodes: self.nodes.clone(),
             },
             &mut progress,
         );
@@ -106,6 +120,9 @@ impl RestoreCommand {
             records,
             erased,
             damaged,
+            cluster,
+            access_keys,
+            left_out,
         } = restored?;
         backups.sort_by_key(|(_, taken_at_ms)| *taken_at_ms);
         let nodes = backups.len();
@@ -121,6 +138,9 @@ impl RestoreCommand {
                 "records": records,
                 "erased": erased,
                 "damaged": damaged,
+                "cluster_id": cluster,
+                "access_keys": access_keys.map(|(count, _)| count),
+                "left_out": left_out,
                 "until": self.until.map(|until| until.to_string()),
                 "backups": backups.collect::<Vec<_>>(),
             });
@@ -131,6 +151,12 @@ impl RestoreCommand {
             grouped(records)
         ))?;
         console.line(format_args!("{:>14} erased", grouped(erased)))?;
+        if let Some(cluster) = cluster {
+            console.line(format_args!(
+                "the backups are of cluster {}",
+                harmless(&cluster)
+            ))?;
+        }
         console.line(extent(taken_at_ms, self.until))?;
         if nodes > 1 {
             let line = "the newest backup of each node; one that had been removed or replaced by \
@@ -149,12 +175,41 @@ impl RestoreCommand {
             let line = console.paint(TextTone::Warning, &line);
             console.line(line)?;
         }
+        for line in &left_out {
+            console.line(console.paint(TextTone::Warning, &harmless(line)))?;
+        }
+        let (tone, line) = access(access_keys);
+        console.line(console.paint(tone, &line))?;
         let key = key.map_or_else(String::new, |file| {
             format!(" --cluster-key-file {}", file.display())
         });
         Ok(console.line(format_args!(
             "start it with: stemedb serve --data-dir {folder}{key}"
         ))?)
+    }
+}
+
+/// Who may use the new node, by the number of its keys and the time at which they were copied.
+fn access(keys: Option<(u64, u64)>) -> (TextTone, String) {
+    match keys {
+        None => (
+            TextTone::Warning,
+            "the new node is open: these backups do not say whether there were access keys. Make \
+             the first one before clients reach it: `stemedb key create operators --root`"
+                .to_owned(),
+        ),
+        Some((0, _)) => (
+            TextTone::Dim,
+            "the new node is open, as its cluster was: there were no access keys".to_owned(),
+        ),
+        Some((count, at_ms)) => (
+            TextTone::Good,
+            format!(
+                "access by key, as before: {count} restored, with their limits and revocations \
+                 until {}",
+                time(at_ms)
+            ),
+        ),
     }
 }
 

@@ -156,6 +156,15 @@ pub fn write_cluster_key(path: &Path) -> Result<(), CommandFailure> {
     write_new(path, &ClusterKeyFile::new(random()?, random()?).print())
 }
 
+/// Makes a key for backups and writes it into a file that did not exist.
+///
+/// # Errors
+///
+/// As [`write_cluster_key`].
+pub(super) fn write_backup_key(path: &Path) -> Result<(), CommandFailure> {
+    write_new(path, &node::serve::BackupKeys::file_text(&random()?.0))
+}
+
 /// Takes the next step in changing the key of a cluster, in its file; `with_sets` has the secret of
 /// the sets change with it, if this is the first.
 ///

@@ -71,8 +71,8 @@ pub struct NodeFunctions {
     pub undo_init: fn(Settings) -> Result<String, CommandFailure>,
     /// Reads and checks everything in a data folder.
     pub verify: fn(Settings) -> Result<VerifyReport, CommandFailure>,
-    /// Reads and checks the backups at an address.
-    pub verify_backup: fn(&str) -> Result<VerifyReport, CommandFailure>,
+    /// Reads and checks the backups at an address, with the keys in a file.
+    pub verify_backup: fn(&str, Option<&std::path::Path>) -> Result<VerifyReport, CommandFailure>,
     /// Makes a node from backups.
     pub restore: NodeRestorer,
 }

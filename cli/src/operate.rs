@@ -13,7 +13,7 @@ use model::RecordId;
 use node::serve::VerifyReport;
 use node::settings::{GivenFlags, Settings};
 use serde_json::{Value, json};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// How often the progress of an erasure is asked for.
@@ -213,12 +213,15 @@ impl VerifyCommand {
     pub fn run(
         &self,
         check: impl FnOnce(Settings) -> Result<VerifyReport, CommandFailure>,
-        check_backup: impl FnOnce(&str) -> Result<VerifyReport, CommandFailure>,
+        check_backup: impl FnOnce(&str, Option<&Path>) -> Result<VerifyReport, CommandFailure>,
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let (found, signers) = match (&self.backup, &self.bundle) {
-            (Some(address), _) => (check_backup(address)?, Vec::new()),
+            (Some(address), _) => {
+                let key_file = super::settings::load(&self.flags)?.settings.backup_key_file;
+                (check_backup(address, key_file.as_deref())?, Vec::new())
+            }
             (None, Some(bundle)) => super::trace::verify(bundle)?,
             (None, None) => {
                 let settings = super::settings::load(&self.flags)?.settings;

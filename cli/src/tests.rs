@@ -101,7 +101,7 @@ fn printed_by(arguments: &[&str]) -> Result<String, CommandFailure> {
         init: |settings| Ok(format!("a node in {}", settings.data_dir.display())),
         undo_init: |settings| Ok(format!("the node in {}", settings.data_dir.display())),
         verify: |_| Ok(VerifyReport::default()),
-        verify_backup: |_| Ok(VerifyReport::default()),
+        verify_backup: |_, _| Ok(VerifyReport::default()),
         restore: |_, _, _| Ok(RestoreReport::default()),
     };
     act(arguments, node, &mut console)?;

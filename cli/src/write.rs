@@ -38,6 +38,10 @@ pub struct KeygenCommand {
     /// folder]
     #[arg(long, conflicts_with = "name")]
     pub cluster: bool,
+    /// Makes a key that encrypts backups in place of an agent's [default file: backup.key in the
+    /// working folder]
+    #[arg(long, conflicts_with_all = ["name", "cluster"])]
+    pub backup: bool,
     /// Takes the next of three steps to another key of a cluster, in this file: add it, use it,
     /// drop the old one
     #[arg(
@@ -71,6 +75,18 @@ impl KeygenCommand {
     ) -> Result<(), CommandFailure> {
         if self.cluster {
             return self.run_for_cluster(json, console);
+        }
+        if self.backup {
+            let path = self.out.clone().unwrap_or_else(|| "backup.key".into());
+            super::keys::write_backup_key(&path)?;
+            if json {
+                return Ok(console.json(&json!({"file": path}))?);
+            }
+            return Ok(console.line(format_args!(
+                "{}: give every node a copy, and its path as backup.key_file. Keep one more copy \
+                 elsewhere: no backup can be restored without it",
+                path.display()
+            ))?);
         }
         let path = self.out.clone().unwrap_or_else(|| keys.join(OWN_KEY));
         let key = NamedKey::generate(&self.name)?;

@@ -2,13 +2,14 @@
 //! any point in time.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{NodeServer, claim, client, get, key, post, vote};
+use crate::support::{NodeServer, claim, client, get, key, post, released, vote};
 use api::json::{envelope_json, submit_path};
 use model::lens::Lens;
 use model::{AgentId, Stamp};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -175,6 +176,8 @@ fn acknowledged_records_are_restored_to_any_point_in_time_after_every_disk_is_lo
         "since the same time"
     );
     let server = NodeServer::start(folder("all").as_ref(), &[]);
+    let (_, settings) = get(&client(), &format!("{}/v1/admin/status", server.admin_url));
+    assert!(settings.contains("\"replication_factor\":2"), "{settings}");
     let again = [*until, last].map(|then| said_as_of(&server.url, then));
     assert_eq!(again, said, "the answers as of then are the same");
     server.terminate();
@@ -204,7 +207,10 @@ fn acknowledged_records_are_restored_to_any_point_in_time_after_every_disk_is_lo
         false,
     );
     assert!(said.contains("is not empty"), "{said}");
-    let piece = backups(&kept).pop().unwrap();
+    let newest = |piece: &PathBuf| fs::metadata(piece).unwrap().modified().unwrap();
+    let is_of_log = |piece: &PathBuf| !piece.to_str().unwrap().contains("/list-");
+    let pieces = backups(&kept).into_iter().filter(is_of_log);
+    let piece = pieces.max_by_key(newest).unwrap();
     let mut bytes = fs::read(&piece).unwrap();
     *bytes.last_mut().unwrap() ^= 1;
     fs::write(&piece, bytes).unwrap();
@@ -275,4 +281,168 @@ fn a_restore_to_an_earlier_time_brings_no_erased_record_back() {
     };
     assert_eq!((status(&erased["id"]), status(&left["id"])), (410, 200));
     server.terminate();
+}
+
+/// Runs a command against a node, with these arguments before it; it must succeed.
+fn done(server: &NodeServer, before: &[&str], command: &[&str]) -> String {
+    let at = ["--url", &server.url, "--admin-url", &server.admin_url];
+    let (output, _) = stemedb(&[&at, before, command].concat(), true);
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// All files and folders at and below a path.
+fn tree(path: &Path) -> Vec<PathBuf> {
+    let below = fs::read_dir(path).into_iter().flatten().flatten();
+    let below = below.flat_map(|entry| tree(&entry.path()));
+    below.chain([path.to_owned()]).collect()
+}
+
+/// Those of them that other users have rights to.
+fn open_to_others(path: &str) -> Vec<PathBuf> {
+    let is_open = |path: &PathBuf| {
+        fs::metadata(path).is_ok_and(|about| about.permissions().mode() & 0o077 != 0)
+    };
+    tree(path.as_ref()).into_iter().filter(is_open).collect()
+}
+
+#[test]
+fn a_closed_node_comes_back_closed_from_encrypted_backups_beside_those_of_another_cluster() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
+    let [place, key_file, root] = ["backups", "backup.key", "root.key"].map(path);
+    stemedb(&["keygen", "--backup", "--out", &key_file], true);
+    let flags = ["--backup-address", &place, "--backup-key-file", &key_file];
+    let live = NodeServer::start(path("live").as_ref(), &flags);
+    let test = NodeServer::start(path("test").as_ref(), &flags[..2]);
+    let write = |server: &NodeServer, value: &str| {
+        let record = claim(&key(1), "test://it", "is", value, 1);
+        let line = envelope_json(record.envelope());
+        post(&client(), &format!("{}/v1/assert", server.url), &line).unwrap();
+        record.id().to_string()
+    };
+    let [kept, erased] = ["marked-kept", "marked-erased"].map(|value| write(&live, value));
+    let only_tested = write(&test, "tested");
+    done(&test, &[], &["backup"]);
+    let mut first_key = Command::new(env!("CARGO_BIN_EXE_stemedb"));
+    first_key.args(["--admin-url", &live.admin_url, "key", "create", "operators"]);
+    first_key
+        .args(["--root", "--out", &root])
+        .env("STEMEDB_DATA_DIR", path("live"));
+    assert!(first_key.output().unwrap().status.success());
+    let as_root = ["--access-key", &root];
+    done(
+        &live,
+        &as_root,
+        &["key", "create", "team", "--read", "test://"],
+    );
+    done(&live, &as_root, &["backup"]);
+    done(&live, &as_root, &["erase", &erased, "--yes", "--backups"]);
+    let keys = done(&live, &as_root, &["key", "list", "--json"]);
+    let health = get(&client(), &format!("{}/v1/health", live.url)).1;
+    let name = serde_json::from_str::<Value>(&health).unwrap()["node_id"].clone();
+    let own = Path::new(&place).join(name.as_str().unwrap());
+
+    // While nothing can be copied again, the node says that its backup is worthless.
+    fs::remove_dir_all(own.join("pieces")).unwrap();
+    fs::write(own.join("pieces"), "").unwrap();
+    let at = ["--url", &live.url, "--admin-url", &live.admin_url];
+    stemedb(&[&at[..], &as_root, &["backup"]].concat(), false);
+    let mut status = Command::new(env!("CARGO_BIN_EXE_stemedb"));
+    status.args(at).args(as_root).args(["status", "--json"]);
+    let mut findings = || String::from_utf8(status.output().unwrap().stdout).unwrap();
+    assert!(findings().contains("backup_failed"));
+    fs::remove_file(own.join("pieces")).unwrap();
+    done(&live, &as_root, &["backup"]);
+    assert!(!findings().contains("\"backup_"));
+    live.kill();
+    for file in tree(&own) {
+        let bytes = fs::read(&file).unwrap_or_default();
+        assert!(
+            !String::from_utf8_lossy(&bytes).contains("marked"),
+            "{file:?}"
+        );
+    }
+
+    let new = path("new");
+    let restore = ["restore", "--from", &place, "--data-dir", &new];
+    let (_, asked) = stemedb(&restore, false);
+    let line = asked
+        .lines()
+        .find(|line| line.contains(name.as_str().unwrap()));
+    let choice: Vec<_> = line.unwrap().split_whitespace().take(2).collect();
+    let (_, said) = stemedb(&[&restore[..], &choice].concat(), false);
+    assert!(said.contains("backup.key_file"), "{said}");
+    stemedb(&[&restore[..], &choice, &flags[2..]].concat(), true);
+    stemedb(&["verify", "--backup", &place, flags[2], flags[3]], true);
+    let server = NodeServer::start(new.as_ref(), &[]);
+    assert_eq!(get(&client(), &format!("{}/v1/records", server.url)).0, 401);
+    assert_eq!(done(&server, &as_root, &["key", "list", "--json"]), keys);
+    let bearer = format!("Bearer {}", fs::read_to_string(&root).unwrap().trim());
+    let status = |id: String| {
+        let request = client().get(format!("{}/v1/records/{id}", server.url));
+        request
+            .header("authorization", &bearer)
+            .call()
+            .unwrap()
+            .status()
+    };
+    assert_eq!([kept, erased, only_tested].map(status), [200, 410, 404]);
+    let open = [&place, &new, &path("live")].map(|folder| open_to_others(folder));
+    assert_eq!(open.concat(), [] as [PathBuf; 0]);
+}
+
+#[test]
+fn backups_of_released_nodes_are_united_only_if_their_records_show_one_cluster() {
+    for program in released() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
+        let place = path("backups");
+        let flags = ["--backup-address", &place];
+        let back_up = |program: &Path, name: &str, value: &str| {
+            let data = path(name);
+            let server =
+                NodeServer::try_start_program(program, data.as_ref(), &flags, &[]).unwrap();
+            for value in ["in both", value] {
+                let line = envelope_json(claim(&key(1), "test://it", "is", value, 1).envelope());
+                post(&client(), &format!("{}/v1/assert", server.url), &line).unwrap();
+            }
+            done(&server, &[], &["backup"]);
+            server.terminate();
+        };
+        let restore = |name: &str, choice: &[&str], succeeds| {
+            let arguments = [
+                "restore",
+                "--json",
+                "--from",
+                &place,
+                "--data-dir",
+                &path(name),
+            ];
+            let (output, said) = stemedb(&[&arguments[..], choice].concat(), succeeds);
+            (
+                serde_json::from_slice::<Value>(&output.stdout).unwrap_or_default(),
+                said,
+            )
+        };
+        back_up(&program, "live", "first");
+        let node = fs::read_dir(&place)
+            .unwrap()
+            .next()
+            .unwrap()
+            .unwrap()
+            .file_name();
+        back_up(&program, "test", "tested");
+        let (_, asked) = restore("new", &[], false);
+        let node = node.to_str().unwrap();
+        assert!(asked.contains(&format!("--nodes {node}  (2 ")), "{asked}");
+        assert_eq!(restore("new", &["--nodes", node], true).0["records"], 2);
+        // Upgraded and back again, a node goes on with its backups.
+        back_up(&crate::support::program(), "live", "second");
+        let open = [&place, &path("live")].map(|folder| open_to_others(folder));
+        assert_eq!(open.concat(), [] as [PathBuf; 0]);
+        back_up(&program, "live", "third");
+        let (report, _) = restore("again", &["--nodes", node], true);
+        assert_eq!(report["records"], 4);
+        assert!(report["cluster_id"].is_string(), "{report}");
+    }
 }

@@ -3,17 +3,18 @@
 
 Measures how much is lost, and how long it takes.
 
-Three nodes keep backups in one folder, hold records, and take writes at a steady rate. All are
-killed at once (SIGKILL) and their folders deleted. Then, as docs/runbooks/disaster-recovery.md has
-it: the backups are checked, one node is made from them and started, and two new ones join it. That
-cluster is destroyed in the same way, and restored as a single node.
+Three nodes with an access key keep encrypted backups in one folder, hold records, and take writes
+at a steady rate. All are killed at once (SIGKILL) and their folders deleted. Then, as
+docs/runbooks/disaster-recovery.md has it: the backups are checked, one node is made from them and
+started, and two new ones join it. That cluster is destroyed in the same way, and restored as a
+single node.
 
 RTO is the time from the kill until the restored node answers a read. RPO is how old the oldest
 write was at the kill that had been acknowledged and is missing; 0 if none is.
 
-Exits 1 if a write is missing that had been acknowledged for longer than a backup may be behind; 2
-if nothing could be measured. Takes some minutes. A node that is built already can be named
-with STEMEDB.
+Exits 1 if a write is missing that had been acknowledged for longer than a backup may be behind, or
+if a restored node answers without the key; 2 if nothing could be measured. Takes some minutes. A
+node that is built already can be named with STEMEDB.
 """
 
 import argparse
@@ -37,6 +38,7 @@ from nodes import (  # it is in the folder above
     Client,
     Cluster,
     Processes,
+    access,
     ask_once,
     fail,
     find_stemedb,
@@ -90,11 +92,11 @@ def main():
         traceback.print_exc()
         sys.exit(2)
     print(json.dumps(report, indent=2) if options.json else as_text(report))
-    sys.exit(
-        1
-        if any(found["rpo_s"] > BACKUP_EVERY_S + COPYING_S for found in report["disasters"])
-        else 0
-    )
+    sys.exit(1 if any(map(is_failure, report["disasters"])) else 0)
+
+
+def is_failure(disaster):
+    return disaster["rpo_s"] > BACKUP_EVERY_S + COPYING_S or disaster["without_key"] != 401
 
 
 def as_text(report):
@@ -123,6 +125,7 @@ ROWS = {
     "archive_lag_s": "oldest backup at the kill, s",
     "rpo_s": "RPO, s",
     "backups_of": "backups united, of nodes",
+    "without_key": "status of an export without a key",
     "verify_s": "checking the backups, s",
     "restore_s": "restoring, s",
     "start_s": "starting, until a read, s",
@@ -134,6 +137,8 @@ class Drill:
     def __init__(self, program, processes, backups):
         self.program, self.processes, self.backups = program, processes, backups
         self.acknowledged = {}  # when, by the subject of the write
+        self.key = processes.work / "backup.key"
+        run(program, "keygen", "--backup", "--out", self.key)
 
     def run(self, records, rate):
         say("making claims")
@@ -144,6 +149,7 @@ class Drill:
         say(f"starting {NODES} nodes")
         cluster = self.cluster("first")
         cluster.found()
+        cluster.close()
         self.fill(cluster, records)
         first = self.disaster(cluster, envelopes[:half], rate)
         cluster = self.cluster("second")
@@ -161,6 +167,7 @@ class Drill:
     def cluster(self, name, size=NODES):
         more = {
             "STEMEDB_BACKUP_ADDRESS": str(self.backups),
+            "STEMEDB_BACKUP_KEY_FILE": str(self.key),
             "STEMEDB_BACKUP_EVERY_MS": str(BACKUP_EVERY_S * 1000),
         }
         return Cluster(self.program, self.processes, size, name, more)
@@ -212,7 +219,8 @@ class Drill:
         was acknowledged."""
         say("checking the backups")
         begun = time.monotonic()
-        run(self.program, "verify", "--backup", self.backups, patience_s=STEP_S_MAX)
+        verify = ("verify", "--backup", self.backups, "--backup-key-file", self.key)
+        run(self.program, *verify, patience_s=STEP_S_MAX)
         verified = time.monotonic()
         say("restoring")
         restore = ("restore", "--json", "--from", self.backups)
@@ -242,6 +250,7 @@ class Drill:
             "missing": len(missing),
             "rpo_s": round(max(missing, default=0), 1),
             "backups_of": json.loads(told)["nodes"],
+            "without_key": send(door, "GET", "/v1/records"),
             "verify_s": round(verified - begun, 1),
             "restore_s": round(restored - verified, 1),
             "start_s": round(answers - restored, 1),
@@ -261,7 +270,8 @@ class Drill:
                 lambda: None if candidates(cluster) else "nobody does",
                 self.processes,
             )
-            run(self.program, "node", "join", candidates(cluster)[0], *admin, patience_s=STEP_S_MAX)
+            join = ("node", "join", candidates(cluster)[0], *admin)
+            run(self.program, *join, settings=access(), patience_s=STEP_S_MAX)
         until("nothing is under-replicated", lambda: shortfall(cluster), self.processes, STEP_S_MAX)
         cluster.rest()
         return round(time.monotonic() - begun, 1)
@@ -281,17 +291,17 @@ def make_bucket(processes):
     processes.start("bucket", ["moto_server", "-H", HOST, "-p", port])
     until(
         "the bucket can be made",
-        lambda: None if put(port, "/drill") == 200 else "no answer",
+        lambda: None if send(port, "PUT", "/drill") == 200 else "no answer",
         processes,
     )
     return "s3://drill/cluster"
 
 
-def put(port, path):
-    """Sends an empty PUT; returns its status, 0 if there was no answer."""
+def send(port, method, path):
+    """Sends a request without a body or a key; returns its status, 0 if there was no answer."""
     connection = connect(port)
     try:
-        connection.request("PUT", path)
+        connection.request(method, path)
         return connection.getresponse().status
     except (OSError, http.client.HTTPException):
         return 0

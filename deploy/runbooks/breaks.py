@@ -235,10 +235,17 @@ def upgrade(trial):
     trial.settle()
 
 
+def encrypted_backups(trial, name):
+    """The settings for backups in a folder of this name, with a key of their own."""
+    key = trial.processes.work / f"{name}.key"
+    run(trial.program, "keygen", "--backup", "--out", key)
+    return {"STEMEDB_BACKUP_ADDRESS": f"/srv/{name}", "STEMEDB_BACKUP_KEY_FILE": str(key)}
+
+
 def restore_from_backup(trial):
     """A byte of a claim changes on every disk of three nodes that has it; then a node alone loses a
     segment of its log."""
-    site = trial.found(more={"STEMEDB_BACKUP_ADDRESS": f"/srv/{trial.name}"})
+    site = trial.found(more=encrypted_backups(trial, trial.name))
     time.sleep(2 * BACKUP_EVERY_S)
     subject = json.loads(trial.envelopes[0])["subject"].encode()
     for node in range(3):
@@ -255,10 +262,8 @@ def restore_from_backup(trial):
     trial.settle()
     trial.end()
 
-    more = {
-        "STEMEDB_BACKUP_ADDRESS": f"/srv/{trial.name}-alone",
-        "STEMEDB_LOG_SEGMENT_BYTES_MAX": "1MiB",
-    }
+    more = encrypted_backups(trial, f"{trial.name}-alone")
+    more |= {"STEMEDB_LOG_SEGMENT_BYTES_MAX": "1MiB"}
     site = trial.found(1, more, alone)
     trial.fill(MANY)
     time.sleep(2 * BACKUP_EVERY_S)
@@ -267,6 +272,7 @@ def restore_from_backup(trial):
     site.start_unit(0, waits=False)
     port = site.ports[0]["BIND"]
     trial.wait("it listens", lambda: None if get(port, "/v1/health")[0] == 200 else "no")
+    time.sleep(2 * BACKUP_EVERY_S)  # its newest backup lacks the segment, too
     trial.follow({"the node": 0}, alone_section)
     trial.follow({"each node": [0]}, "Proof")
     trial.settle()
@@ -274,7 +280,7 @@ def restore_from_backup(trial):
 
 def disaster_recovery(trial):
     """All three nodes are killed at once; two of them lose their disks."""
-    site = trial.found(more={"STEMEDB_BACKUP_ADDRESS": f"/srv/{trial.name}"})
+    site = trial.found(more=encrypted_backups(trial, trial.name))
     time.sleep(3 * BACKUP_EVERY_S)
     site.kill_all()
     killed = time.monotonic()

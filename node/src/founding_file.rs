@@ -1,11 +1,14 @@
 //! The files with a node's part in the founding of its cluster: nothing, a promise, or the cluster
-//! that it is in. A restored node also keeps the rulings of the cluster that was backed up.
+//! that it is in. A restored node also keeps the history of its cluster, or, if an earlier release
+//! restored it, the rulings of the cluster that was backed up.
 //!
-//! A file has the BLAKE3 hash of the rest (32 bytes), then [`FoundingPromise::encode`] or
+//! A file has the BLAKE3 hash of the rest (32 bytes), then [`FoundingPromise::encode`], JSON, or
 //! [`TimedRuling::encode_all`]. Files are replaced as a whole and never deleted.
 
 use cluster::control::TimedRuling;
 use cluster::founding::FoundingPromise;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::io;
 use std::path::{Path, PathBuf};
 use storage::disk::Disk;
@@ -14,6 +17,8 @@ use storage::disk::Disk;
 const FILE: &str = "cluster";
 /// The file below the data folder with the first rulings of a cluster that this node founds.
 const RULINGS: &str = "rulings";
+/// The file below the data folder with the clusters that this node was restored from.
+const ANCESTORS: &str = "ancestors";
 /// The longest such file, in bytes: enough for all possible rulings.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 /// Why these files cannot be read or written.
@@ -58,7 +63,8 @@ pub(crate) fn keep(
     write(disk, data_dir, FILE, &kept.encode(), true)
 }
 
-/// Reads the first rulings of a cluster that this node founds; `None` unless it was restored.
+/// Reads the first rulings of a cluster that this node founds; `None` unless an earlier release
+/// restored it.
 pub(crate) fn load_rulings(
     disk: &dyn Disk,
     data_dir: &Path,
@@ -71,19 +77,26 @@ pub(crate) fn load_rulings(
         .or(Err(KeptError::Malformed(data_dir.join(RULINGS))))
 }
 
-/// Writes these rulings durably.
-pub(crate) fn keep_rulings(
+/// Reads the clusters that this node was restored from; none if it was not.
+pub(crate) fn load_ancestors<A: DeserializeOwned>(
     disk: &dyn Disk,
     data_dir: &Path,
-    rulings: &[TimedRuling],
+) -> Result<Vec<A>, KeptError> {
+    let Some(bytes) = read(disk, data_dir, ANCESTORS)? else {
+        return Ok(Vec::new());
+    };
+    serde_json::from_slice(&bytes).or(Err(KeptError::Malformed(data_dir.join(ANCESTORS))))
+}
+
+/// Writes them durably.
+pub(crate) fn keep_ancestors(
+    disk: &dyn Disk,
+    data_dir: &Path,
+    ancestors: &[impl Serialize],
 ) -> Result<(), KeptError> {
-    write(
-        disk,
-        data_dir,
-        RULINGS,
-        &TimedRuling::encode_all(rulings),
-        true,
-    )
+    let text = serde_json::to_vec(ancestors);
+    let text = text.or(Err(KeptError::Malformed(data_dir.join(ANCESTORS))))?;
+    write(disk, data_dir, ANCESTORS, &text, true)
 }
 
 /// The content of a file after its checksum; `None` if there is no such file.

@@ -37,6 +37,7 @@ mod lock;
 mod login;
 mod membership;
 mod open_files;
+mod private_files;
 mod read;
 mod replica;
 mod services;

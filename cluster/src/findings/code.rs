@@ -115,6 +115,16 @@ codes! {
     RecordsDamaged: "records_damaged", Log, NeedsAttention,
         "the other owners answer for these records, and send them",
         "if it lasts, no other node has them whole: docs/runbooks/restore-from-backup.md";
+    /// The last attempt to make a backup failed.
+    BackupFailed: "backup_failed", Disk, NeedsAttention,
+        "reads and writes; no backup has the new records",
+        "correct `backup.address`, its rights, its space or its credentials: \
+         docs/runbooks/disaster-recovery.md";
+    /// Objects of the newest backup were deleted or changed, and are not copied again yet.
+    BackupIncomplete: "backup_incomplete", Disk, NeedsAttention,
+        "reads and writes; the node copies them again",
+        "end what deletes them, such as the expiry rule of a bucket: \
+         docs/runbooks/disaster-recovery.md";
     /// The index is being rebuilt from the log.
     IndexRebuilding: "index_rebuilding", Index, RefusesTraffic,
         "the other nodes answer for it",

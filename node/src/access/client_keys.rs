@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 /// What the names of their entries begin with.
-const ENTRIES: &str = "key/";
+pub(crate) const ENTRIES: &str = "key/";
 /// What the names of the entries begin with that say to which key an agent belongs.
 const AGENTS: &str = "agent/";
 /// A node that has heard of no leader for so long may not know of keys that were revoked.

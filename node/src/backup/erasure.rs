@@ -2,13 +2,17 @@
 //!
 //! Every snapshot stays, and holds the same segments as before. First new pieces replace those that
 //! hold an erased body, then the snapshots name them, and at last the old pieces are deleted. So a
-//! crash at any step leaves every backup whole, and a second run finishes the work.
+//! crash at any step leaves every backup whole, and a second run finishes the work. Each
+//! snapshot keeps its format and its key. One that has lost an object cannot be rewritten, nor
+//! restored, and is removed.
 
-use super::repository::snapshots;
+use super::key::BackupKey;
+use super::repository::ReadLists;
+use super::retention::discard;
 use super::{BackupRepository, RepositoryError, SnapshotFile, SnapshotPiece};
 use crate::store::blocking_pool::BlockingPool;
 use model::RecordId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::log::{CopyError, Frame, erase_in_copy};
 
@@ -25,6 +29,9 @@ pub(super) struct BackupErasure<'r> {
     pool: &'r BlockingPool,
     /// The pieces that were looked at, by name, with what takes their place.
     known: BTreeMap<String, SnapshotPiece>,
+    lists: ReadLists,
+    /// The names of lists that are known to be in the repository.
+    stored: BTreeSet<String>,
 }
 
 impl<'r> BackupErasure<'r> {
@@ -41,6 +48,8 @@ impl<'r> BackupErasure<'r> {
             node,
             erased,
             pool,
+            lists: ReadLists::default(),
+            stored: BTreeSet::new(),
             known: clean
                 .map(|piece| (piece.name.clone(), piece.clone()))
                 .collect(),
@@ -48,7 +57,7 @@ impl<'r> BackupErasure<'r> {
     }
 
     /// Rewrites the snapshots of these names as far as they hold one of the records. The old pieces
-    /// are left for [`super::archive::sweep`].
+    /// are left for [`super::retention::sweep`].
     ///
     /// # Errors
     ///
@@ -57,33 +66,53 @@ impl<'r> BackupErasure<'r> {
     pub(super) async fn rewrite(&mut self, names: &[String]) -> Result<(), RepositoryError> {
         // The newest has most of each segment, so the others bring few pieces that are not known.
         for name in names.iter().rev() {
-            let mut snapshot = self.repository.snapshot(self.node, name).await?;
-            let before = snapshot.files.clone();
-            for file in &mut snapshot.files {
-                if !file
-                    .pieces
-                    .iter()
-                    .all(|piece| self.known.contains_key(&piece.name))
-                {
-                    self.look_at(file).await?;
+            match self.rewrite_one(name).await {
+                Err(error @ RepositoryError::Missing(_)) => {
+                    discard(self.repository, self.node, name, &error).await?;
                 }
-                for piece in &mut file.pieces {
-                    if let Some(new) = self.known.get(&piece.name) {
-                        piece.clone_from(new);
-                    }
-                }
-            }
-            if snapshot.files != before {
-                snapshot.root = snapshot.computed_root();
-                let name = format!("{}/{name}", snapshots(self.node));
-                self.repository.put(&name, snapshot.written()).await?;
+                rewritten => rewritten?,
             }
         }
         Ok(())
     }
 
+    async fn rewrite_one(&mut self, name: &str) -> Result<(), RepositoryError> {
+        let repository = self.repository;
+        let mut snapshot = repository
+            .snapshot_with(self.node, name, &mut self.lists)
+            .await?;
+        let key = repository.key(snapshot.head.key.as_deref(), name)?;
+        let before = snapshot.files.clone();
+        for file in &mut snapshot.files {
+            if !file
+                .pieces
+                .iter()
+                .all(|piece| self.known.contains_key(&piece.name))
+            {
+                self.look_at(file, key).await?;
+            }
+            for piece in &mut file.pieces {
+                if let Some(new) = self.known.get(&piece.name) {
+                    piece.clone_from(new);
+                }
+            }
+        }
+        if snapshot.files == before {
+            return Ok(());
+        }
+        self.stored
+            .extend(snapshot.lists.iter().map(|list| list.name.clone()));
+        repository
+            .put_snapshot(self.node, &mut snapshot, &mut self.stored)
+            .await
+    }
+
     /// Reads a segment, and writes anew the pieces of it that hold one of the records.
-    async fn look_at(&mut self, file: &SnapshotFile) -> Result<(), RepositoryError> {
+    async fn look_at(
+        &mut self,
+        file: &SnapshotFile,
+        key: Option<&BackupKey>,
+    ) -> Result<(), RepositoryError> {
         let mut bytes = Vec::with_capacity(usize::try_from(file.bytes()).unwrap_or(0));
         for piece in &file.pieces {
             bytes.extend(self.repository.piece(self.node, piece).await?);
@@ -94,7 +123,10 @@ impl<'r> BackupErasure<'r> {
         };
         let erased = Arc::clone(&self.erased);
         let copy = file.clone();
-        let rewritten = self.pool.run(move |_| rewritten(&copy, bytes, &erased));
+        let key = key.cloned();
+        let rewritten = self
+            .pool
+            .run(move |_| rewritten(&copy, bytes, &erased, key.as_ref()));
         let rewritten = rewritten
             .await
             .map_err(|error| unusable(error.to_string()))?;
@@ -115,6 +147,7 @@ fn rewritten(
     file: &SnapshotFile,
     mut bytes: Vec<u8>,
     erased: &ErasedFrames,
+    key: Option<&BackupKey>,
 ) -> Result<Vec<(SnapshotPiece, Vec<u8>)>, CopyError> {
     if !erase_in_copy(&mut bytes, erased)? {
         let same = file.pieces.iter().map(|piece| (piece.clone(), Vec::new()));
@@ -125,7 +158,7 @@ fn rewritten(
     let pieces = file.pieces.iter().map(|piece| {
         let length = usize::try_from(piece.bytes).unwrap_or(usize::MAX);
         let (own, after) = rest.split_at_checked(length).unwrap_or((rest, &[]));
-        let new = SnapshotPiece::of(&file.name, from, own);
+        let new = SnapshotPiece::of(&file.name, from, own, key);
         (rest, from) = (after, from.saturating_add(piece.bytes));
         let own = if new == *piece { &[] } else { own };
         (new, own.to_vec())

@@ -1,22 +1,31 @@
 //! Backups: copies of the nodes' logs in a repository, from which a new node can be restored.
 //!
 //! A log changes only by appending, or by replacing a whole segment, and its durable part is a
-//! valid log at any time. So a **backup** is a plain copy of the bytes of all segments, and the
-//! next one copies only the new bytes. No client waits for it. The newest backup can restore every
-//! earlier point in time, since each record carries the time at which it was received. See
-//! `docs/decisions/0017-backup.md`.
+//! valid log at any time. So a **backup** is a plain copy of the bytes of all segments, with the
+//! decisions of the control plane, and the next one copies only what is new. No client waits for
+//! it. The newest backup can restore every earlier point in time, since each record carries the
+//! time at which it was received. See `docs/decisions/0017-backup.md`.
 //!
 //! This module never parses records, and never changes the log that it copies.
 
 mod archive;
+pub(crate) mod choice;
 mod erasure;
+pub(crate) mod fetch;
+mod inventory;
+mod key;
+mod layout;
 mod repository;
+mod retention;
 mod snapshot;
 pub(crate) mod verify;
+mod writer;
 
 #[cfg(test)]
 mod tests;
 
-pub(crate) use archive::{BackupOrder, BackupTerms, NodeBackups, kept_for_ms, run};
+pub(crate) use archive::{BackupOrder, BackupTerms, NodeBackups, run};
+pub use key::{BackupKeyError, BackupKeys};
 pub(crate) use repository::{BackupRepository, RepositoryError};
-pub(crate) use snapshot::{BackupSnapshot, SnapshotFile, SnapshotPiece};
+pub(crate) use retention::kept_for_ms;
+pub(crate) use snapshot::{Ancestor, BackupSnapshot, ControlCopy, SnapshotFile, SnapshotPiece};

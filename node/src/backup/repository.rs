@@ -3,17 +3,24 @@
 //! Each node has a folder with `pieces/` and `snapshots/`. An object appears as a whole or not at
 //! all. A piece never changes; a snapshot is replaced by another one if a record is erased in it.
 
-use super::snapshot::{BackupSnapshot, FORMAT};
-use futures_util::{StreamExt, TryStreamExt};
+use super::key::{BackupKey, BackupKeys};
+use super::layout::{self, LAYOUT, ListItem, ParsedRoot};
+use super::snapshot::SnapshotHead;
+use super::{BackupSnapshot, SnapshotPiece};
+use futures_util::TryStreamExt;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{ObjectStore, ObjectStoreExt, PutPayload};
+use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::ffi::OsString;
 use std::io;
+use std::path::PathBuf;
 
 /// Objects longer than this are not read: a snapshot of this length names a million pieces.
 const SNAPSHOT_BYTES_MAX: u64 = 256 << 20;
+/// The most objects of one snapshot: enough for 16 TiB of log.
+const OBJECTS_MAX: usize = 1 << 24;
 
 /// A place for the backups of any number of nodes.
 #[derive(Debug)]
@@ -21,10 +28,16 @@ pub(crate) struct BackupRepository {
     store: Box<dyn ObjectStore>,
     prefix: Path,
     keys: StoreKeys,
+    /// Where it is, if it is a folder.
+    folder: Option<PathBuf>,
+    encryption: BackupKeys,
     /// How many more objects can be written or removed, in a test.
     #[cfg(test)]
     pub(super) changes_left: std::sync::atomic::AtomicUsize,
 }
+
+/// The lists that were read, by name: snapshots of a node share most of them.
+pub(super) type ReadLists = BTreeMap<String, Vec<ListItem>>;
 
 /// Whether credentials for the store were found. If not, that may be why it refuses requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,29 +88,46 @@ pub(crate) enum RepositoryError {
     /// another node's backup, or an older one.
     #[error("{name} is damaged: {what}")]
     Damaged { name: String, what: String },
+    /// The object was deleted. Its node copies it again if it runs; else restore from the backups
+    /// of other nodes.
+    #[error("{0} is missing")]
+    Missing(String),
+    /// The object is encrypted with a key that was not given. Name the file with that key.
+    #[error("{name} is encrypted: backup.key_file must name a file with the key {key}")]
+    Encrypted { name: String, key: String },
     /// The node was removed from the cluster, and still makes backups. Stop it, or wait a little.
     #[error("{0} was removed from the cluster, and made backups until just now")]
     Busy(String),
     /// A later release wrote it. Use that release.
-    #[error("{name} is of format {format}, and this release reads {FORMAT}")]
-    Later { name: String, format: u16 },
+    #[error("{name} is of format {format}, and this release reads {LAYOUT}")]
+    Later { name: String, format: u64 },
+}
+
+impl RepositoryError {
+    /// Whether it is about one object, and trying again will not help.
+    pub(crate) fn is_lasting(&self) -> bool {
+        matches!(
+            self,
+            Self::Damaged { .. } | Self::Missing(_) | Self::Encrypted { .. }
+        )
+    }
 }
 
 impl BackupRepository {
     /// Opens a repository for reading. Unlike in [`BackupRepository::open`], a folder must already
     /// exist, and is not made.
-    pub(crate) fn existing(address: &str) -> Result<Self, RepositoryError> {
+    pub(crate) fn existing(address: &str, encryption: BackupKeys) -> Result<Self, RepositoryError> {
         if !address.contains("://") {
             std::fs::read_dir(address)
                 .map_err(|error| RepositoryError::Folder(address.to_owned(), error))?;
         }
-        Self::open(address)
+        Self::open(address, encryption)
     }
 
     /// The repository at an address: a folder, or `s3://bucket/folder`. Credentials and region of
     /// S3 come from variables like `AWS_ACCESS_KEY_ID`, and from no file. `AWS_ENDPOINT` names a
     /// store other than Amazon's.
-    pub(crate) fn open(address: &str) -> Result<Self, RepositoryError> {
+    pub(crate) fn open(address: &str, encryption: BackupKeys) -> Result<Self, RepositoryError> {
         let unknown = |error: Box<dyn Error + Send + Sync>| {
             RepositoryError::Address(address.to_owned(), error)
         };
@@ -110,6 +140,8 @@ impl BackupRepository {
                 store: Box::new(folder.with_fsync(true)),
                 prefix: Path::default(),
                 keys: StoreKeys::Given,
+                folder: Some(address.into()),
+                encryption,
                 #[cfg(test)]
                 changes_left: usize::MAX.into(),
             });
@@ -130,6 +162,8 @@ impl BackupRepository {
             store,
             prefix,
             keys,
+            folder: None,
+            encryption,
             #[cfg(test)]
             changes_left: usize::MAX.into(),
         })
@@ -184,11 +218,12 @@ impl BackupRepository {
 
     /// The bytes of an object.
     pub(crate) async fn get(&self, name: &str) -> Result<Vec<u8>, RepositoryError> {
-        let found = self
-            .store
-            .get(&self.place(name))
-            .await
-            .map_err(self.failed("read", name))?;
+        let found = match self.store.get(&self.place(name)).await {
+            Err(object_store::Error::NotFound { .. }) => {
+                return Err(RepositoryError::Missing(name.to_owned()));
+            }
+            found => found.map_err(self.failed("read", name))?,
+        };
         if found.meta.size > SNAPSHOT_BYTES_MAX {
             return Err(RepositoryError::Damaged {
                 name: name.to_owned(),
@@ -202,9 +237,14 @@ impl BackupRepository {
             .into())
     }
 
-    /// Removes objects; one that is gone already is no error.
-    pub(crate) async fn remove(&self, names: Vec<String>) -> Result<(), RepositoryError> {
+    /// Removes objects from a folder; one that is gone already is no error.
+    pub(crate) async fn remove(
+        &self,
+        folder: &str,
+        names: Vec<String>,
+    ) -> Result<(), RepositoryError> {
         for name in names {
+            let name = format!("{folder}/{name}");
             #[cfg(test)]
             self.change(&name)?;
             match self.store.delete(&self.place(&name)).await {
@@ -215,24 +255,37 @@ impl BackupRepository {
         Ok(())
     }
 
+    /// Removes the files of writes that a crash interrupted. No listing shows them, and they may
+    /// hold erased records. A bucket has none.
+    pub(super) fn remove_unfinished(&self, node: &str) -> Result<(), RepositoryError> {
+        let Some(folder) = self.folder.as_ref().map(|it| it.join(pieces(node))) else {
+            return Ok(());
+        };
+        let files = std::fs::read_dir(&folder).into_iter().flatten().flatten();
+        files
+            .filter(|file| file.file_name().as_encoded_bytes().contains(&b'#'))
+            .try_for_each(|file| std::fs::remove_file(file.path()))
+            .map_err(|error| RepositoryError::Folder(folder.display().to_string(), error))
+    }
+
     /// The names of the objects in a folder, ascending, without the folder's.
     pub(crate) async fn list(&self, folder: &str) -> Result<Vec<String>, RepositoryError> {
-        let place = self.place(folder);
+        Ok(self.objects(folder).await?.into_keys().collect())
+    }
+
+    /// The same with the length and the version of each.
+    pub(super) async fn objects(
+        &self,
+        folder: &str,
+    ) -> Result<BTreeMap<String, ObjectMeta>, RepositoryError> {
         let objects = self
             .store
-            .list(Some(&place))
-            .map(|object| object.map(|object| object.location));
-        let objects: Vec<Path> = objects
+            .list(Some(&self.place(folder)))
             .try_collect()
-            .await
-            .map_err(self.failed("list", folder))?;
-        let mut names: Vec<_> = objects
-            .iter()
-            .filter_map(|path| path.filename())
-            .map(ToOwned::to_owned)
-            .collect();
-        names.sort_unstable();
-        Ok(names)
+            .await;
+        let objects: Vec<ObjectMeta> = objects.map_err(self.failed("list", folder))?;
+        let named = |object: ObjectMeta| Some((object.location.filename()?.to_owned(), object));
+        Ok(objects.into_iter().filter_map(named).collect())
     }
 
     /// The names of the nodes that have backups, ascending.
@@ -252,14 +305,36 @@ impl BackupRepository {
         Ok(nodes)
     }
 
-    /// The newest backup of a node, if there is one.
-    pub(crate) async fn newest(
+    /// The key for new backups.
+    pub(super) fn current_key(&self) -> Option<&BackupKey> {
+        self.encryption.current()
+    }
+
+    /// The key of this id, which the object `name` needs; none for no id.
+    pub(super) fn key(
+        &self,
+        id: Option<&str>,
+        name: &str,
+    ) -> Result<Option<&BackupKey>, RepositoryError> {
+        let unknown = |id: &str| RepositoryError::Encrypted {
+            name: name.to_owned(),
+            key: id.to_owned(),
+        };
+        id.map(|id| self.encryption.find(id).ok_or_else(|| unknown(id)))
+            .transpose()
+    }
+
+    /// The head of a snapshot, which needs no key and is not checked.
+    pub(super) async fn head(
         &self,
         node: &str,
-    ) -> Result<Option<BackupSnapshot>, RepositoryError> {
-        match self.list(&snapshots(node)).await?.last() {
-            Some(name) => self.snapshot(node, name).await.map(Some),
-            None => Ok(None),
+        name: &str,
+    ) -> Result<SnapshotHead, RepositoryError> {
+        let path = format!("{}/{name}", snapshots(node));
+        match layout::parse(&self.get(&path).await?).map_err(damaged(&path))? {
+            ParsedRoot::Flat(snapshot) => Ok(snapshot.head),
+            ParsedRoot::Tree(root) => Ok(root.head),
+            ParsedRoot::Later(format) => Err(RepositoryError::Later { name: path, format }),
         }
     }
 
@@ -269,54 +344,109 @@ impl BackupRepository {
         node: &str,
         name: &str,
     ) -> Result<BackupSnapshot, RepositoryError> {
-        let name = format!("{}/{name}", snapshots(node));
-        let bytes = self.get(&name).await?;
-        let damaged = |what: String| RepositoryError::Damaged {
-            name: name.clone(),
-            what,
-        };
-        let value: serde_json::Value =
-            serde_json::from_slice(&bytes).map_err(|error| damaged(error.to_string()))?;
-        let format = value
-            .get("format")
-            .and_then(serde_json::Value::as_u64)
-            .unwrap_or(0);
-        if format > u64::from(FORMAT) {
-            return Err(RepositoryError::Later {
-                name,
-                format: u16::try_from(format).unwrap_or(u16::MAX),
-            });
-        }
-        BackupSnapshot::read(&bytes).map_err(damaged)
-    }
-
-    /// Writes a piece of a node's log.
-    pub(crate) async fn put_piece(
-        &self,
-        node: &str,
-        piece: &super::SnapshotPiece,
-        bytes: Vec<u8>,
-    ) -> Result<(), RepositoryError> {
-        self.put(&format!("{}/{}", pieces(node), piece.name), bytes)
+        self.snapshot_with(node, name, &mut ReadLists::default())
             .await
     }
 
-    /// The bytes of a piece, checked against its hash.
+    /// The same, without reading the lists again that are in `lists`.
+    pub(super) async fn snapshot_with(
+        &self,
+        node: &str,
+        name: &str,
+        lists: &mut ReadLists,
+    ) -> Result<BackupSnapshot, RepositoryError> {
+        let path = format!("{}/{name}", snapshots(node));
+        let name = name.to_owned();
+        let root = match layout::parse(&self.get(&path).await?).map_err(damaged(&path))? {
+            ParsedRoot::Flat(snapshot) => return Ok(BackupSnapshot { name, ..*snapshot }),
+            ParsedRoot::Tree(root) => root,
+            ParsedRoot::Later(format) => return Err(RepositoryError::Later { name: path, format }),
+        };
+        let key = self.key(root.head.key.as_deref(), &path)?;
+        let root = root.checked(key).map_err(damaged(&path))?;
+        let mut snapshot = BackupSnapshot {
+            name,
+            head: root.head,
+            ..BackupSnapshot::default()
+        };
+        let mut stack: Vec<_> = root.items.into_iter().rev().collect();
+        for _ in 0..OBJECTS_MAX {
+            let Some(item) = stack.pop() else {
+                return Ok(snapshot);
+            };
+            if let ListItem::List(list) = &item {
+                if !lists.contains_key(&list.name) {
+                    let items = serde_json::from_slice(&self.piece(node, list).await?);
+                    let items = items.map_err(|error| damaged(&path)(error.to_string()))?;
+                    lists.insert(list.name.clone(), items);
+                }
+                stack.extend(lists.get(&list.name).into_iter().flatten().rev().cloned());
+            }
+            snapshot.add(item).map_err(damaged(&path))?;
+        }
+        Err(damaged(&path)("it names too many objects".to_owned()))
+    }
+
+    /// Writes a snapshot whose pieces are there: first the lists that are not among the `stored`
+    /// objects, then the root.
+    pub(super) async fn put_snapshot(
+        &self,
+        node: &str,
+        snapshot: &mut BackupSnapshot,
+        stored: &mut BTreeSet<String>,
+    ) -> Result<(), RepositoryError> {
+        let path = format!("{}/{}", snapshots(node), snapshot.name);
+        let objects = snapshot.encode(self.key(snapshot.head.key.as_deref(), &path)?);
+        snapshot.lists.clear();
+        for (list, bytes) in objects.lists {
+            if !stored.contains(&list.name) {
+                self.put_piece(node, &list, bytes).await?;
+                stored.insert(list.name.clone());
+            }
+            snapshot.lists.push(list);
+        }
+        self.put(&path, objects.root).await
+    }
+
+    /// Writes a piece, encrypted with the key that it names.
+    pub(super) async fn put_piece(
+        &self,
+        node: &str,
+        piece: &SnapshotPiece,
+        content: Vec<u8>,
+    ) -> Result<(), RepositoryError> {
+        let path = format!("{}/{}", pieces(node), piece.name);
+        let object = match self.key(piece.key_id(), &path)? {
+            Some(key) => key.encrypt(&content),
+            None => content,
+        };
+        self.put(&path, object).await
+    }
+
+    /// The content of a piece, checked against its hash.
     pub(crate) async fn piece(
         &self,
         node: &str,
-        piece: &super::SnapshotPiece,
+        piece: &SnapshotPiece,
     ) -> Result<Vec<u8>, RepositoryError> {
-        let name = format!("{}/{}", pieces(node), piece.name);
-        let bytes = self.get(&name).await?;
-        if piece.is(&bytes) {
-            return Ok(bytes);
-        }
-        Err(RepositoryError::Damaged {
-            name,
-            what: "its bytes are not those that were written".to_owned(),
-        })
+        let path = format!("{}/{}", pieces(node), piece.name);
+        let key = self.key(piece.key_id(), &path)?;
+        let object = self.get(&path).await?;
+        let content = match key {
+            Some(key) => blake3::Hash::from_hex(&piece.blake3)
+                .ok()
+                .and_then(|hash| key.decrypt(&hash, &object)),
+            None => Some(object),
+        };
+        content
+            .filter(|content| piece.is(content, key))
+            .ok_or_else(|| damaged(&path)("its bytes are not those that were written".to_owned()))
     }
+}
+
+fn damaged(name: &str) -> impl FnOnce(String) -> RepositoryError + use<> {
+    let name = name.to_owned();
+    move |what| RepositoryError::Damaged { name, what }
 }
 
 /// The folder of a node's snapshots.

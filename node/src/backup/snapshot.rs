@@ -1,38 +1,105 @@
-//! The snapshot of one node's log in a repository, and the choice of the parts that are still to be
-//! copied.
+//! What one backup of a node consists of, and which parts of the last one the next one reuses.
 //!
-//! This module copies nothing itself.
+//! This module copies nothing. [`super::layout`] says how a snapshot is stored.
 
-use ::cluster::control::TimedRuling;
-use blake3::Hash;
+use super::key::{self, BackupKey};
+use ::cluster::control::{ControlState, TimedRuling};
+use model::Stamp;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU8;
 
-/// The version of the format.
-pub(crate) const FORMAT: u16 = 1;
-/// The most bytes of one object, and its usual size: 1 MiB. In a folder each object costs one sync
-/// beside those of the log, and larger ones would delay writes noticeably.
+/// The most bytes of one piece of a segment, and its usual size: 1 MiB. In a folder each object
+/// costs one sync beside those of the log, and larger ones would delay writes noticeably.
 pub(crate) const PIECE_BYTES_MAX: u32 = 1 << 20;
 /// A sealed segment may have this many pieces more than necessary. Beyond that it is copied again,
 /// in fewer pieces.
-const SMALL_PIECES_MAX: usize = 8;
+const SURPLUS_PIECES_MAX: usize = 8;
+/// A piece below this size is small.
+const SMALL_PIECE_BYTES: u32 = 32 << 10;
+/// So many small pieces may end a segment. Beyond that they are merged from time to time.
+const SMALL_PIECES_MAX: usize = 32;
 
-/// One backup: a JSON object under `NODE/snapshots/`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+/// One backup of a node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BackupSnapshot {
-    pub(crate) format: u16,
+    /// The name of its object under `NODE/snapshots/`.
+    pub(crate) name: String,
+    /// Whether it is stored in format 1, which has nothing of the cluster but its rulings.
+    pub(crate) is_format_1: bool,
+    pub(crate) head: SnapshotHead,
+    /// The segments, in the order of the log.
+    pub(crate) files: Vec<SnapshotFile>,
+    pub(crate) control: ControlCopy,
+    /// The objects that list all this, once it is stored.
+    pub(crate) lists: Vec<SnapshotPiece>,
+}
+
+/// The part of a snapshot that can be read without a key.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SnapshotHead {
     /// The node's name.
     pub(crate) node: String,
+    /// The id of its cluster, if that is known.
+    pub(crate) cluster: Option<String>,
     /// When the backup began: it has every record that the node had acknowledged by then.
     pub(crate) taken_at_ms: u64,
     /// How many records the node had then, erased ones not counted.
     pub(crate) records: u64,
-    /// The hash of this snapshot's JSON with an empty `root`: 64 hex digits.
-    pub(crate) root: String,
-    /// The segments, in the order of the log.
-    pub(crate) files: Vec<SnapshotFile>,
-    /// The rulings on curators and tiers.
+    /// How many commands the control plane had applied: of two snapshots of a cluster, the one with
+    /// more has the later [`ControlCopy`].
+    pub(crate) commands: u64,
+    /// The id of the key with which its objects are encrypted.
+    pub(crate) key: Option<String>,
+    /// Earlier snapshots of this node with records that its log may lack.
+    pub(crate) branches: Vec<LogBranch>,
+    /// Whether two processes made backups as this node, so that this one may be of either.
+    pub(crate) is_shared: bool,
+}
+
+/// The last snapshot from before a log lost a part, or was put back to an older copy.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct LogBranch {
+    /// The name of that snapshot.
+    pub(crate) snapshot: String,
+    /// When the node found that its log does not continue it.
+    pub(crate) since_ms: u64,
+}
+
+/// The decisions of the control plane that a restored cluster begins with, and its history.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ControlCopy {
+    /// `None` if the node knew no control state, or its release copied none.
+    pub(crate) cluster: Option<ClusterCopy>,
+    /// The rulings on curators, tiers, agents and lenses.
     pub(crate) rulings: Vec<TimedRuling>,
+    /// Every named entry, whatever its kind.
+    pub(crate) entries: BTreeMap<String, Vec<u8>>,
+    /// The clusters that this one was restored from, the oldest first.
+    pub(crate) ancestors: Vec<Ancestor>,
+}
+
+/// The nodes and the settings of a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ClusterCopy {
+    pub(crate) members: BTreeSet<String>,
+    pub(crate) removed: BTreeSet<String>,
+    pub(crate) replication_factor: NonZeroU8,
+}
+
+/// A cluster that another one was restored from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Ancestor {
+    /// Its id, if its backups named it.
+    pub(crate) cluster: Option<String>,
+    /// The nodes whose backups were restored.
+    pub(crate) nodes: BTreeSet<String>,
+    /// When its newest backup at that time was begun. A later one shows that it lives on.
+    pub(crate) taken_at_ms: u64,
 }
 
 /// A segment: its pieces in order make up the file.
@@ -48,48 +115,49 @@ pub(crate) struct SnapshotFile {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SnapshotPiece {
-    /// Its name: the name of the segment, the offset there, and the first digits of the hash.
+    /// Its name: what it is a piece of, and the first digits of the hash. That of an encrypted one
+    /// ends in a dot and the id of the key.
     pub(crate) name: String,
+    /// The length of its content.
     pub(crate) bytes: u32,
-    /// BLAKE3 of the bytes, 64 hex digits.
+    /// BLAKE3 of its content, keyed if it is encrypted: 64 hex digits.
     pub(crate) blake3: String,
 }
 
 impl BackupSnapshot {
-    /// The hash that `root` must have.
-    pub(crate) fn computed_root(&self) -> String {
-        let rest = Self {
-            root: String::new(),
-            ..self.clone()
-        };
-        blake3::hash(&rest.written()).to_string()
-    }
-
-    /// Its JSON text.
-    pub(crate) fn written(&self) -> Vec<u8> {
-        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("all its keys are texts"))
-    }
-
-    /// Parses and checks a snapshot; the error says what is wrong.
-    pub(crate) fn read(text: &[u8]) -> Result<Self, String> {
-        let snapshot: Self = serde_json::from_slice(text).map_err(|error| error.to_string())?;
-        if snapshot.computed_root() != snapshot.root {
-            return Err("its root does not match its content".to_owned());
-        }
-        match snapshot.files.iter().find(|file| !file.is_segment()) {
-            Some(file) => Err(format!("{:?} is no segment", file.name)),
-            None => Ok(snapshot),
-        }
-    }
-
     /// How many bytes of log it holds.
     pub(crate) fn bytes(&self) -> u64 {
         self.files.iter().map(|file| u64::from(file.bytes())).sum()
     }
 
-    /// The part of a segment that was copied already.
-    pub(crate) fn file(&self, name: &str) -> Option<&SnapshotFile> {
-        self.files.iter().find(|file| file.name == name)
+    /// The pieces of all its segments.
+    pub(crate) fn pieces(&self) -> impl Iterator<Item = &SnapshotPiece> {
+        self.files.iter().flat_map(|file| &file.pieces)
+    }
+
+    /// All objects under `NODE/pieces/` that a restore reads.
+    pub(crate) fn objects(&self) -> impl Iterator<Item = &SnapshotPiece> {
+        self.lists.iter().chain(self.pieces())
+    }
+}
+
+impl ControlCopy {
+    /// The copy of a control state.
+    pub(super) fn of(state: &ControlState, ancestors: &[Ancestor]) -> Self {
+        let cluster = state.members().zip(state.settings());
+        let entries = state.entries("");
+        Self {
+            cluster: cluster.map(|(members, settings)| ClusterCopy {
+                members: members.keys().map(ToString::to_string).collect(),
+                removed: state.removed().map(|node| node.to_string()).collect(),
+                replication_factor: settings.replication_factor,
+            }),
+            rulings: state.rulings(Stamp::MAX).to_vec(),
+            entries: entries
+                .map(|(name, value)| (name.to_owned(), value.to_vec()))
+                .collect(),
+            ancestors: ancestors.to_vec(),
+        }
     }
 }
 
@@ -107,15 +175,17 @@ impl SnapshotFile {
     }
 
     pub(crate) fn bytes(&self) -> u32 {
-        self.pieces.iter().map(|piece| piece.bytes).sum()
+        let bytes = self.pieces.iter().map(|piece| piece.bytes);
+        bytes.fold(0, u32::saturating_add)
     }
 
     /// The pieces of an earlier backup that still serve for a segment of `bytes` bytes: all of
     /// them, or none if the segment is sealed and in too many pieces.
     pub(crate) fn kept(earlier: Option<&Self>, name: &str, bytes: u32, is_sealed: bool) -> Self {
         let whole = usize::try_from(bytes.div_ceil(PIECE_BYTES_MAX)).unwrap_or(usize::MAX);
-        let is_in_crumbs =
-            |file: &&Self| is_sealed && file.pieces.len() > whole.saturating_add(SMALL_PIECES_MAX);
+        let is_in_crumbs = |file: &&Self| {
+            is_sealed && file.pieces.len() > whole.saturating_add(SURPLUS_PIECES_MAX)
+        };
         // A copy that is longer than the segment belongs to another one.
         let kept = earlier.filter(|file| file.bytes() <= bytes && !is_in_crumbs(file));
         kept.cloned().unwrap_or_else(|| Self {
@@ -123,26 +193,52 @@ impl SnapshotFile {
             pieces: Vec::new(),
         })
     }
+
+    /// Drops the small pieces at the end if there are many, so that they are copied again as one.
+    pub(super) fn drop_small_pieces(&mut self) {
+        let last_first = self.pieces.iter().rev();
+        let small = last_first.take_while(|piece| piece.bytes < SMALL_PIECE_BYTES);
+        let small = small.count();
+        if small > SMALL_PIECES_MAX {
+            self.pieces.truncate(self.pieces.len() - small);
+        }
+    }
 }
 
 impl SnapshotPiece {
     /// The piece of a segment that begins at `from`.
-    pub(crate) fn of(file: &str, from: u32, bytes: &[u8]) -> Self {
-        let hash = blake3::hash(bytes).to_string();
+    pub(super) fn of(file: &str, from: u32, bytes: &[u8], key: Option<&BackupKey>) -> Self {
         let stem = file.trim_end_matches(".log");
+        Self::named(&format!("{stem}-{from:010}"), bytes, key)
+    }
+
+    /// The object with this content, whose name begins with `stem`.
+    pub(super) fn named(stem: &str, bytes: &[u8], key: Option<&BackupKey>) -> Self {
+        let hash = key::hash(bytes, key).to_string();
         let short: String = hash.chars().take(16).collect();
+        let ending = key.map(|key| format!(".{}", key.id)).unwrap_or_default();
         Self {
-            name: format!("{stem}-{from:010}-{short}"),
+            name: format!("{stem}-{short}{ending}"),
             bytes: u32::try_from(bytes.len()).unwrap_or(u32::MAX),
             blake3: hash,
         }
     }
 
-    /// Whether these are its bytes.
-    pub(crate) fn is(&self, bytes: &[u8]) -> bool {
-        let hash = Hash::from_hex(&self.blake3);
+    /// The id of the key with which it is encrypted.
+    pub(super) fn key_id(&self) -> Option<&str> {
+        Some(self.name.split_once('.')?.1)
+    }
+
+    /// The length of its object.
+    pub(super) fn stored_bytes(&self) -> u64 {
+        u64::from(self.bytes) + self.key_id().map_or(0, |_| key::TAG_BYTES)
+    }
+
+    /// Whether this is its content. `key` is the one that it names.
+    pub(super) fn is(&self, bytes: &[u8], key: Option<&BackupKey>) -> bool {
+        let hash = blake3::Hash::from_hex(&self.blake3);
         usize::try_from(self.bytes) == Ok(bytes.len())
-            && hash.is_ok_and(|hash| hash == blake3::hash(bytes))
+            && hash.is_ok_and(|hash| hash == key::hash(bytes, key))
     }
 }
 
@@ -176,6 +272,17 @@ mod tests {
     }
 
     #[test]
+    fn only_a_long_run_of_small_pieces_at_the_end_is_merged() {
+        let left = |small: usize| {
+            let mut file = file(&[vec![10, SMALL_PIECE_BYTES], vec![10; small]].concat());
+            file.drop_small_pieces();
+            file.pieces.len()
+        };
+        assert_eq!(left(SMALL_PIECES_MAX), 2 + SMALL_PIECES_MAX);
+        assert_eq!(left(SMALL_PIECES_MAX + 1), 2);
+    }
+
+    #[test]
     fn only_segment_names_are_accepted_for_restored_files() {
         let is_segment = |name: &str| {
             SnapshotFile {
@@ -193,41 +300,9 @@ mod tests {
     }
 
     #[test]
-    fn a_change_of_any_byte_of_a_snapshot_is_detected() {
-        let file = SnapshotFile {
-            name: "0000000001-0000.log".to_owned(),
-            pieces: vec![SnapshotPiece::of("0000000001-0000.log", 0, b"abc")],
-        };
-        let node = "3b6a27bcceb6a42d".to_owned();
-        let root = String::new();
-        let files = vec![file];
-        let mut snapshot = BackupSnapshot {
-            format: FORMAT,
-            node,
-            taken_at_ms: 7,
-            records: 12,
-            root,
-            files,
-            rulings: Vec::new(),
-        };
-        snapshot.root = snapshot.computed_root();
-        let text = snapshot.written();
-        assert_eq!(BackupSnapshot::read(&text), Ok(snapshot));
-        for place in 0..text.len() {
-            let mut text = text.clone();
-            text[place] ^= 1;
-            assert!(
-                BackupSnapshot::read(&text).is_err(),
-                "{}",
-                String::from_utf8_lossy(&text)
-            );
-        }
-    }
-
-    #[test]
     fn a_piece_accepts_only_its_own_bytes() {
-        let piece = SnapshotPiece::of("0000000001-0000.log", 64, b"abc");
-        assert!(piece.name.starts_with("0000000001-0000-0000000064-") && piece.is(b"abc"));
-        assert!(!piece.is(b"abd") && !piece.is(b"ab"));
+        let piece = SnapshotPiece::of("0000000001-0000.log", 64, b"abc", None);
+        assert!(piece.name.starts_with("0000000001-0000-0000000064-") && piece.is(b"abc", None));
+        assert!(!piece.is(b"abd", None) && !piece.is(b"ab", None));
     }
 }

@@ -1,7 +1,8 @@
 //! Checks backups in place, without restoring them.
 
-use super::BackupRepository;
-use crate::failure::CommandFailure;
+use super::repository::{pieces, snapshots};
+use super::{BackupKeys, BackupRepository};
+use crate::failure::{CommandFailure, chain};
 
 /// The result of a check of a data folder or of backups.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,44 +19,61 @@ pub struct VerifyReport {
 /// # Errors
 ///
 /// [`CommandFailure::Failed`] if there is no backup, or the repository cannot be read.
-pub(crate) async fn verify(address: &str) -> Result<VerifyReport, CommandFailure> {
+pub(crate) async fn verify(
+    address: &str,
+    keys: BackupKeys,
+) -> Result<VerifyReport, CommandFailure> {
     let failed =
         |error: super::RepositoryError| CommandFailure::of("cannot verify the backup", &error);
-    let repository = BackupRepository::existing(address).map_err(failed)?;
-    let nodes = repository.nodes().await.map_err(failed)?;
-    if nodes.is_empty() {
+    let repository = BackupRepository::existing(address, keys).map_err(failed)?;
+    let mut nodes = 0;
+    let mut read = 0;
+    let mut bytes = 0;
+    let mut records = 0;
+    let mut problems = Vec::new();
+    for node in &repository.nodes().await.map_err(failed)? {
+        let names = repository.list(&snapshots(node)).await.map_err(failed)?;
+        let Some(name) = names.last() else {
+            if !repository
+                .list(&pieces(node))
+                .await
+                .map_err(failed)?
+                .is_empty()
+            {
+                problems.push(format!(
+                    "{node} has pieces, and no snapshot that names them"
+                ));
+            }
+            continue;
+        };
+        nodes += 1;
+        let snapshot = match repository.snapshot(node, name).await {
+            Ok(snapshot) => snapshot,
+            Err(error) => {
+                problems.push(chain(&error));
+                continue;
+            }
+        };
+        records += snapshot.head.records;
+        for piece in snapshot.pieces() {
+            match repository.piece(node, piece).await {
+                Ok(found) => {
+                    read += 1;
+                    bytes += found.len() as u64;
+                }
+                Err(error) => problems.push(chain(&error)),
+            }
+        }
+    }
+    if nodes == 0 {
         return Err(CommandFailure::Failed(format!(
             "there is no backup in {address}"
         )));
     }
-    let mut pieces = 0;
-    let mut bytes = 0;
-    let mut records = 0;
-    let mut problems = Vec::new();
-    for node in &nodes {
-        let snapshot = match repository.newest(node).await {
-            Ok(Some(snapshot)) => snapshot,
-            Ok(None) => continue,
-            Err(error) => {
-                problems.push(error.to_string());
-                continue;
-            }
-        };
-        records += snapshot.records;
-        for piece in snapshot.files.iter().flat_map(|file| &file.pieces) {
-            match repository.piece(node, piece).await {
-                Ok(found) => {
-                    pieces += 1;
-                    bytes += found.len() as u64;
-                }
-                Err(error) => problems.push(error.to_string()),
-            }
-        }
-    }
     let counts = vec![
-        ("nodes", nodes.len() as u64),
+        ("nodes", nodes),
         ("records", records),
-        ("pieces", pieces),
+        ("pieces", read),
         ("bytes", bytes),
     ];
     Ok(VerifyReport { counts, problems })

@@ -204,6 +204,7 @@ pub fn serve(settings: Settings) -> Result<(), CommandFailure> {
 /// As [`serve`].
 pub fn serve_in(settings: Settings, world: World) -> Result<(), CommandFailure> {
     start_logging(&settings)?;
+    crate::private_files::restrict_node(&settings);
     let settings = crate::serve::open_files::fit(settings);
     let (node, signals) = Daemon::start_with_signals(&settings, world)
         .map_err(|error| CommandFailure::of("the node did not start", &error))?;

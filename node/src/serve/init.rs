@@ -41,6 +41,7 @@ pub fn init(settings: Settings) -> Result<String, CommandFailure> {
             )));
         }
     }
+    crate::private_files::restrict_node(&settings);
     let world = World::machine();
     let mut secret = [0; 32];
     world

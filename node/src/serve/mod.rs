@@ -38,7 +38,8 @@ pub use verify::{VerifyReport, verify, verify_backup};
 use crate::access::client_keys::warn_if_open;
 use crate::advertise::UnknownHost;
 use crate::audit::{self, AuditSender};
-use crate::backup::{self, NodeBackups};
+use crate::backup::{self, BackupTerms, NodeBackups};
+pub use crate::backup::{BackupKeyError, BackupKeys};
 use crate::cluster_key::ClusterKeyError;
 use crate::crashes;
 use crate::erasure;
@@ -113,6 +114,9 @@ pub enum StartError {
     /// The cluster key cannot be read: see the source.
     #[error("the node has no cluster key")]
     Key(#[from] ClusterKeyError),
+    /// The key for backups cannot be read: see the source.
+    #[error("the node cannot encrypt its backups")]
+    BackupKey(#[from] BackupKeyError),
     /// The certificate for clients cannot be used: see the source.
     #[error("the node has no certificate for its clients")]
     Https(#[from] CertificateError),
@@ -207,6 +211,7 @@ impl RunningNode {
     ) -> Result<(Self, T), StartError> {
         let system = |what| move |source| StartError::System { what, source };
         let cluster_identity = ClusterIdentity::read(settings, &world)?;
+        let backup_terms = backup_terms(settings, &world)?;
         let certificate = HttpsCertificate::of(settings, &world.disk)?;
         let listeners = HttpListeners::bind(settings, world.network.as_ref()).await?;
         let (client_addr, admin_addr) = listeners.addresses().map_err(system("address"))?;
@@ -303,7 +308,7 @@ impl RunningNode {
             }
             None => joining::alone(parts, client_addr).await?,
         };
-        let backups = keep_backups(settings, &world, &identity, &services, &mut tasks);
+        let backups = keep_backups(backup_terms, &world, &identity, &services, &mut tasks);
         let compactions = BlockingPool::new(1, workers.clone());
         let compaction = crate::store::compaction::run(
             for_compactions,
@@ -512,38 +517,49 @@ fn new_state(world: &World) -> Result<Arc<NodeState>, StartError> {
     Ok(Arc::new(state))
 }
 
-/// Starts the backups, if the settings ask for them, and the erasures in them. Returns the queue
-/// for requests.
+/// The terms of the backups, if the settings ask for any.
+fn backup_terms(settings: &Settings, world: &World) -> Result<Option<BackupTerms>, StartError> {
+    if settings.backup_address.is_empty() {
+        return Ok(None);
+    }
+    let disk = world.disk.as_ref();
+    Ok(Some(BackupTerms {
+        address: settings.backup_address.clone(),
+        keys: BackupKeys::read(disk, settings.backup_key_file.as_deref())?,
+        every: Duration::from_millis(settings.backup_every_ms),
+        keep_days: settings.backup_keep_days,
+        ancestors: crate::founding_file::load_ancestors(disk, &settings.data_dir)?,
+    }))
+}
+
+/// Starts the backups, if there are terms for them, and the erasures in them. Returns the queue for
+/// requests.
 fn keep_backups(
-    settings: &Settings,
+    terms: Option<BackupTerms>,
     world: &World,
     identity: &NodeSecret,
     services: &NodeServices,
     tasks: &mut JoinSet<()>,
 ) -> Option<KeptBackups> {
-    let backups = make_backups(settings, world, identity, services, tasks);
+    let keep_days = terms.as_ref().map(|terms| terms.keep_days);
+    let backups = terms.map(|terms| make_backups(terms, world, identity, services, tasks));
     // A node without backups has to say so when others wait for it.
     let erasures = erasure::backups::carry_out(Arc::clone(&services.erasures), backups.clone());
     let erasures = joining::member_only(Arc::clone(&services.node), erasures);
     tasks.spawn(world.tasks.watch("erasures in backups", erasures));
     Some(KeptBackups {
         orders: backups?,
-        keep_days: settings.backup_keep_days,
+        keep_days: keep_days?,
     })
 }
 
 fn make_backups(
-    settings: &Settings,
+    terms: BackupTerms,
     world: &World,
     identity: &NodeSecret,
     services: &NodeServices,
     tasks: &mut JoinSet<()>,
-) -> Option<mpsc::Sender<backup::BackupOrder>> {
-    let terms = backup::BackupTerms {
-        address: Some(settings.backup_address.clone()).filter(|address| !address.is_empty())?,
-        every: Duration::from_millis(settings.backup_every_ms),
-        keep_days: settings.backup_keep_days,
-    };
+) -> mpsc::Sender<backup::BackupOrder> {
     let (orders, ordered) = mpsc::channel(BACKUPS_ORDERED_MAX);
     let archive = NodeBackups {
         node: identity.name(),
@@ -553,5 +569,5 @@ fn make_backups(
         newest: services.node.control_states(),
     };
     tasks.spawn(world.tasks.watch("backup", backup::run(archive, ordered)));
-    Some(orders)
+    orders
 }

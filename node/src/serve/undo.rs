@@ -28,7 +28,8 @@ use storage::store::{RecordCounts, Store};
 
 /// The files and folders that a node keeps besides its log and its index. Its identity is deleted
 /// last: until then the command can be repeated.
-const KEPT: [&str; 5] = [
+const KEPT: [&str; 6] = [
+    "ancestors",
     "audit",
     "rulings",
     CONTROL_FOLDER,

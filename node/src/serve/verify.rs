@@ -1,5 +1,6 @@
 //! `stemedb verify`: reads and checks everything in a data folder while no node runs on it.
 
+use crate::backup::BackupKeys;
 pub use crate::backup::verify::VerifyReport;
 use crate::cluster_key::ClusterKeyFile;
 use crate::failure::{CommandFailure, chain};
@@ -9,6 +10,7 @@ use crate::serve::opening::{log_report, set_key, setup};
 use crate::settings::Settings;
 use crate::store::state::NodeState;
 use crate::world::World;
+use std::path::Path;
 use std::sync::Arc;
 use storage::log::ArchiveKind;
 use storage::store::Store;
@@ -32,6 +34,7 @@ pub fn verify(settings: Settings) -> Result<VerifyReport, CommandFailure> {
             "{folder} holds no node; name the folder of one with --data-dir"
         )));
     }
+    crate::private_files::restrict_node(&settings);
     let metrics = NodeMetrics::new().map_err(|error| failed(&error))?;
     let world = World::machine();
     let state = NodeState::new(Arc::clone(&world.clock), world.tasks.clone(), metrics);
@@ -87,15 +90,20 @@ pub fn verify(settings: Settings) -> Result<VerifyReport, CommandFailure> {
     })
 }
 
-/// Checks backups in place, piece by piece.
+/// Checks backups in place, piece by piece. `key_file` has the keys of encrypted ones.
 ///
 /// # Errors
 ///
 /// [`CommandFailure::Failed`] if there is none, or the repository cannot be read.
-pub fn verify_backup(address: &str) -> Result<VerifyReport, CommandFailure> {
+pub fn verify_backup(
+    address: &str,
+    key_file: Option<&Path>,
+) -> Result<VerifyReport, CommandFailure> {
+    let keys = BackupKeys::read(World::machine().disk.as_ref(), key_file);
+    let keys = keys.map_err(|error| CommandFailure::of("cannot verify the backup", &error))?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build();
     let runtime = runtime.map_err(|error| CommandFailure::of("no runtime", &error))?;
-    runtime.block_on(crate::backup::verify::verify(address))
+    runtime.block_on(crate::backup::verify::verify(address, keys))
 }

@@ -55,6 +55,12 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
             }
         }
     }
+    if let Some(file) = &settings.backup_key_file
+        && plain(file).starts_with(plain(&settings.data_dir))
+    {
+        let reason = "must lie outside data_dir: backups are needed when that is lost";
+        wrong("backup.key_file", reason.to_owned());
+    }
     let certificate = ("http.tls_cert_file", &settings.http_tls_cert_file);
     let key = ("http.tls_key_file", &settings.http_tls_key_file);
     for ((one, file), (other, other_file)) in [(certificate, key), (key, certificate)] {

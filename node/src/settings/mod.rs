@@ -169,7 +169,10 @@ settings! {
     /// with the usual AWS_ variables. All nodes of a cluster may share one. Without it there are
     /// none.
     backup_address: String = "", "backup.address", SettingKind::Text;
-    /// How often new records are copied there. If all nodes of a cluster are lost at once, the
+    /// The file with the key that encrypts backups: `stemedb keygen --backup` makes one. Further
+    /// keys in it only open older backups. Keep a copy elsewhere: no restore works without it.
+    backup_key_file: Option<PathBuf> = "", "backup.key_file", SettingKind::Path;
+    /// How often new records are backed up. If all nodes of a cluster are lost at once, the
     /// records since the last copy are lost too.
     backup_every_ms: u64 = "5s", "backup.every_ms",
         SettingKind::Millis { min: 100, max: 86_400_000 };

@@ -1,0 +1,280 @@
+//! Which of the backups in one place a restore unites: those of one cluster, never of two.
+//!
+//! A cluster that was restored from another one succeeds it, unless that one made backups
+//! afterwards. Where more than one cluster is left, the operator is asked. This module does no I/O.
+
+use super::snapshot::SnapshotHead;
+use super::{Ancestor, ControlCopy};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+/// The most ancestors that a cluster remembers; the oldest go.
+const ANCESTORS_MAX: usize = 64;
+
+/// The backup of one node, as far as it could be read.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FoundBackup {
+    /// The name of its folder.
+    pub(crate) node: String,
+    /// The name of the snapshot.
+    pub(crate) name: String,
+    pub(crate) head: SnapshotHead,
+    pub(crate) control: ControlCopy,
+    /// When the entries in `control` were copied.
+    pub(crate) control_at_ms: u64,
+    /// Why it cannot be restored, if that is known already.
+    pub(crate) problem: Option<String>,
+}
+
+/// What a restore is made of.
+#[derive(Debug)]
+pub(crate) struct ChosenBackups {
+    /// The id of their cluster; `None` if none of them names it.
+    pub(crate) cluster: Option<String>,
+    pub(crate) backups: Vec<FoundBackup>,
+    /// The latest decisions in them, and the history of the cluster that is made of them.
+    pub(crate) control: ControlCopy,
+    /// When the entries in `control` were copied.
+    pub(crate) control_at_ms: u64,
+}
+
+/// Chooses among the newest backups of all nodes in a place: those of the cluster whose id begins
+/// with `wanted`, or else of the only one that no other succeeds.
+///
+/// # Errors
+///
+/// The question for the operator.
+pub(crate) fn choose(found: &[FoundBackup], wanted: Option<&str>) -> Result<ChosenBackups, String> {
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for backup in found {
+        groups
+            .entry(cluster_of(backup, found))
+            .or_default()
+            .push(backup);
+    }
+    let mut left = groups.clone();
+    if let Some(wanted) = wanted {
+        left.retain(|cluster, _| cluster.is_some_and(|id| id.starts_with(wanted)));
+    } else if groups.len() > 1 {
+        left.retain(|cluster, backups| {
+            // A node that waits to join has neither a cluster nor records.
+            let is_idle = |backup: &FoundBackup| {
+                cluster.is_none() && backup.head.records == 0 && backup.problem.is_none()
+            };
+            !backups
+                .iter()
+                .all(|backup| is_idle(backup) || is_succeeded(backup, *cluster, found))
+        });
+    }
+    let (Some((cluster, backups)), true) = (left.pop_first(), left.is_empty()) else {
+        return Err(question(&groups));
+    };
+    if let Some(FoundBackup { node, .. }) = backups.iter().find(|backup| backup.head.is_shared) {
+        return Err(format!(
+            "two processes made backups as node {node}, one on a copy of the other's data folder. \
+             Which backup is to be restored? Name it with --nodes {node}/SNAPSHOT, beside the \
+             other nodes; the snapshots are in {node}/snapshots"
+        ));
+    }
+    Ok(chosen(
+        cluster,
+        backups.into_iter().cloned().collect(),
+        found,
+    ))
+}
+
+/// Takes the backups that the operator has named. `found` are the newest ones of all nodes.
+///
+/// # Errors
+///
+/// If they name two clusters.
+pub(crate) fn accept(
+    named: Vec<FoundBackup>,
+    found: &[FoundBackup],
+) -> Result<ChosenBackups, String> {
+    let clusters = named.iter().filter_map(|backup| cluster_of(backup, found));
+    let mut clusters: BTreeSet<_> = clusters.map(str::to_owned).collect();
+    match (clusters.pop_first(), clusters.pop_first()) {
+        (Some(one), Some(other)) => Err(format!(
+            "--nodes names backups of two clusters, {one} and {other}: restore each by itself, \
+             and move records with `stemedb export` and `stemedb import`"
+        )),
+        (cluster, _) => Ok(chosen(cluster.as_deref(), named, found)),
+    }
+}
+
+/// The cluster that a backup names, or else the one that names its node.
+fn cluster_of<'f>(backup: &'f FoundBackup, found: &'f [FoundBackup]) -> Option<&'f str> {
+    let knows_it = |other: &&FoundBackup| {
+        other.control.cluster.as_ref().is_some_and(|cluster| {
+            cluster.members.contains(&backup.node) || cluster.removed.contains(&backup.node)
+        })
+    };
+    let named = backup.head.cluster.as_deref();
+    named.or_else(|| found.iter().find(knows_it)?.head.cluster.as_deref())
+}
+
+/// Whether another cluster was restored from that of a backup after the backup was made.
+fn is_succeeded(backup: &FoundBackup, cluster: Option<&str>, found: &[FoundBackup]) -> bool {
+    let mut ancestors = found.iter().flat_map(|other| &other.control.ancestors);
+    ancestors.any(|ancestor| {
+        let is_it = ancestor.nodes.contains(&backup.node)
+            || cluster.is_some() && ancestor.cluster.as_deref() == cluster;
+        is_it && backup.head.taken_at_ms <= ancestor.taken_at_ms
+    })
+}
+
+fn chosen(
+    cluster: Option<&str>,
+    backups: Vec<FoundBackup>,
+    found: &[FoundBackup],
+) -> ChosenBackups {
+    let latest = backups
+        .iter()
+        .max_by_key(|it| (it.head.commands, it.head.taken_at_ms));
+    let mut control = latest.map(|it| it.control.clone()).unwrap_or_default();
+    let control_at_ms = latest.map_or(0, |it| it.control_at_ms);
+    // Rulings are only ever added, and format 1 has them too. Ancestors are known to the node that
+    // was restored.
+    for backup in &backups {
+        if cluster.is_some() && backup.control.rulings.len() > control.rulings.len() {
+            control.rulings.clone_from(&backup.control.rulings);
+        }
+        if backup.control.ancestors.len() > control.ancestors.len() {
+            control.ancestors.clone_from(&backup.control.ancestors);
+        }
+    }
+    let nodes: BTreeSet<_> = backups.iter().map(|backup| backup.node.clone()).collect();
+    let is_of_it = |backup: &&FoundBackup| {
+        nodes.contains(&backup.node) || cluster.is_some() && cluster_of(backup, found) == cluster
+    };
+    let taken_at_ms = found
+        .iter()
+        .filter(is_of_it)
+        .map(|it| it.head.taken_at_ms)
+        .max();
+    let cluster = cluster.map(str::to_owned);
+    control.ancestors.push(Ancestor {
+        cluster: cluster.clone(),
+        nodes,
+        taken_at_ms: taken_at_ms.unwrap_or(0),
+    });
+    control
+        .ancestors
+        .drain(..control.ancestors.len().saturating_sub(ANCESTORS_MAX));
+    ChosenBackups {
+        cluster,
+        backups,
+        control,
+        control_at_ms,
+    }
+}
+
+/// Lists the clusters, each with the option that restores it.
+fn question(groups: &BTreeMap<Option<&str>, Vec<&FoundBackup>>) -> String {
+    let mut text = "which cluster is to be restored? The backups of two are never united; add one \
+                    of these:"
+        .to_owned();
+    for (cluster, backups) in groups {
+        let nodes: Vec<_> = backups.iter().map(|backup| backup.node.as_str()).collect();
+        let nodes = nodes.join(",");
+        let option = match cluster {
+            Some(cluster) => format!("--cluster {cluster}  (nodes {nodes}"),
+            None => format!("--nodes {nodes}  (their backups name no cluster"),
+        };
+        let last_ms = backups.iter().map(|backup| backup.head.taken_at_ms).max();
+        let last = last_ms.and_then(|ms| i64::try_from(ms / 1_000).ok());
+        let last = jiff::Timestamp::from_second(last.unwrap_or(0)).unwrap_or_default();
+        let records: u64 = backups.iter().map(|backup| backup.head.records).sum();
+        let ancestor = backups.iter().find_map(|it| it.control.ancestors.last());
+        let origin = ancestor.map_or_else(String::new, |ancestor| {
+            let from = ancestor.cluster.as_deref().unwrap_or("older backups");
+            format!("; restored from {from}")
+        });
+        let problem = backups.iter().find_map(|backup| backup.problem.as_ref());
+        let problem = problem.map_or_else(String::new, |problem| format!("; {problem}"));
+        write!(
+            text,
+            "\n  {option}; {records} copies of records; last at {last}{origin}{problem})"
+        )
+        .ok();
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::snapshot::ClusterCopy;
+    use super::*;
+    use std::num::NonZeroU8;
+
+    fn backup(node: &str, cluster: Option<&str>, taken_at_ms: u64) -> FoundBackup {
+        FoundBackup {
+            node: node.to_owned(),
+            head: SnapshotHead {
+                cluster: cluster.map(str::to_owned),
+                taken_at_ms,
+                records: 1,
+                ..SnapshotHead::default()
+            },
+            ..FoundBackup::default()
+        }
+    }
+
+    /// The backup of a cluster that was restored from these.
+    fn successor(node: &str, of: &[FoundBackup], taken_at_ms: u64) -> FoundBackup {
+        let mut backup = backup(node, Some(&node.to_uppercase()), taken_at_ms);
+        backup.control.ancestors = choose(of, None).unwrap().control.ancestors;
+        backup
+    }
+
+    fn nodes(found: &[FoundBackup], wanted: Option<&str>) -> Option<String> {
+        let chosen = choose(found, wanted).ok()?;
+        Some(chosen.backups.into_iter().map(|it| it.node).collect())
+    }
+
+    #[test]
+    fn two_clusters_are_restored_apart_and_only_when_one_is_named() {
+        let found = [("a", "AA"), ("b", "AA"), ("t", "AT")];
+        let found = found.map(|(node, cluster)| backup(node, Some(cluster), 1));
+        let asked = choose(&found, None).unwrap_err();
+        assert!(asked.contains("--cluster AA  (nodes a,b;") && asked.contains("--cluster AT"));
+        assert_eq!(nodes(&found, Some("AA")).unwrap(), "ab");
+        assert_eq!(nodes(&found, Some("A")), None, "that fits both");
+        assert_eq!(nodes(&found, Some("X")), None);
+        assert!(accept(found.to_vec(), &found).is_err());
+    }
+
+    #[test]
+    fn a_restored_cluster_succeeds_its_ancestors_unless_they_live_on() {
+        for cluster in [Some("A"), None] {
+            let mut found = vec![backup("a", cluster, 5), backup("b", cluster, 7)];
+            let twin = successor("t", &found, 8);
+            found.push(successor("c", &found, 10));
+            assert_eq!(nodes(&found, None).unwrap(), "c");
+            found.push(successor("d", &found, 20));
+            assert_eq!(nodes(&found, None).unwrap(), "d");
+            assert_eq!(nodes(&[found.clone(), vec![twin]].concat(), None), None);
+            found[0].head.taken_at_ms = 8;
+            assert_eq!(nodes(&found, None), None);
+        }
+    }
+
+    #[test]
+    fn a_backup_without_a_cluster_belongs_to_the_one_that_names_its_node() {
+        let mut found = vec![backup("a", Some("A"), 1), backup("b", None, 9)];
+        assert_eq!(nodes(&found, None), None);
+        found[0].head.commands = 3;
+        found[0].control.cluster = Some(ClusterCopy {
+            members: ["a", "b"].map(str::to_owned).into(),
+            removed: BTreeSet::new(),
+            replication_factor: NonZeroU8::MIN,
+        });
+        found.push(backup("waiting", None, 9));
+        found[2].head.records = 0;
+        assert_eq!(nodes(&found, None).unwrap(), "ab");
+        assert!(choose(&found, None).unwrap().control.cluster.is_some());
+        found[0].head.is_shared = true;
+        assert!(choose(&found, None).unwrap_err().contains("--nodes a/"));
+    }
+}

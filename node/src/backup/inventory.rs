@@ -1,0 +1,143 @@
+//! What a node's folder in the repository really holds: others may delete or change objects, as the
+//! expiry rule of a bucket does.
+//!
+//! A check lists the folder, and reads back a few objects: each one once, and again when the store
+//! says that it has changed. It repairs nothing.
+
+use super::repository::{pieces, snapshots};
+use super::{BackupRepository, BackupSnapshot, RepositoryError};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The time between two checks, for each page of a listing: so their cost per day is constant.
+const CHECK_EVERY: Duration = Duration::from_secs(10);
+/// The longest time between two checks.
+const CHECK_EVERY_MAX: Duration = Duration::from_secs(600);
+/// How many objects a store lists in one answer.
+const PAGE_OBJECTS: usize = 1_000;
+/// The most objects that one check reads back.
+const READ_OBJECTS_MAX: usize = 64;
+/// The bytes after which one check reads no further object.
+const READ_BYTES_MAX: u64 = 4 << 20;
+
+/// The objects of one node, as far as it knows.
+#[derive(Debug, Default)]
+pub(super) struct BackupInventory {
+    /// The objects under `pieces/` that need not be written again.
+    pub(super) stored: BTreeSet<String>,
+    /// The objects that were read back intact, with the version that they had then.
+    read_back: BTreeMap<String, Option<String>>,
+    /// The greatest name of a snapshot at the last check; `None` before the first.
+    seen_until: Option<String>,
+    /// The snapshots that this process has written since.
+    written: BTreeSet<String>,
+    /// The nodes that had folders at the last check.
+    nodes: Vec<String>,
+}
+
+/// The result of a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct InventoryCheck {
+    /// How many objects of the newest backup are missing or damaged.
+    pub(super) lost: usize,
+    /// Whether another process has written a snapshot as this node.
+    pub(super) is_shared: bool,
+    /// Whether a node has begun to keep its backups in the same place.
+    pub(super) has_newcomer: bool,
+}
+
+impl BackupInventory {
+    /// How long to wait between two checks.
+    pub(super) fn check_every(&self) -> Duration {
+        let pages = u32::try_from(self.stored.len() / PAGE_OBJECTS + 1).unwrap_or(u32::MAX);
+        CHECK_EVERY.saturating_mul(pages).min(CHECK_EVERY_MAX)
+    }
+
+    /// The greatest name of a snapshot that exists or existed.
+    pub(super) fn last_name(&self) -> Option<&String> {
+        self.seen_until.as_ref().max(self.written.last())
+    }
+
+    /// Notes a snapshot before it is written: a write that fails may have arrived.
+    pub(super) fn note_own(&mut self, name: &str) {
+        self.written.insert(name.to_owned());
+    }
+
+    /// Compares the node's folder with its newest backup.
+    pub(super) async fn check(
+        &mut self,
+        repository: &BackupRepository,
+        node: &str,
+        newest: Option<&BackupSnapshot>,
+    ) -> Result<InventoryCheck, RepositoryError> {
+        let mut lost = self.check_objects(repository, node, newest).await?;
+        let names = repository.list(&snapshots(node)).await?;
+        if let Some(newest) = newest {
+            let is_intact = match repository.head(node, &newest.name).await {
+                Ok(head) => head == newest.head,
+                Err(error) if error.is_lasting() => false,
+                Err(error) => return Err(error),
+            };
+            lost += usize::from(!is_intact);
+        }
+        let nodes = repository.nodes().await?;
+        let is_foreign = |name: &String| {
+            self.seen_until.as_ref().is_some_and(|seen| name > seen) && !self.written.contains(name)
+        };
+        let is_newcomer = |other: &String| other != node && !self.nodes.contains(other);
+        let found = InventoryCheck {
+            lost,
+            is_shared: names.iter().any(is_foreign),
+            has_newcomer: nodes.iter().any(is_newcomer),
+        };
+        let last = names.last().max(self.last_name()).cloned();
+        self.seen_until = Some(last.unwrap_or_default());
+        self.written.clear();
+        self.nodes = nodes;
+        Ok(found)
+    }
+
+    /// Learns which objects are there, and returns how many of the newest backup are not.
+    async fn check_objects(
+        &mut self,
+        repository: &BackupRepository,
+        node: &str,
+        newest: Option<&BackupSnapshot>,
+    ) -> Result<usize, RepositoryError> {
+        let listed = repository.objects(&pieces(node)).await?;
+        let needed = || newest.into_iter().flat_map(BackupSnapshot::objects);
+        let mut stored = BTreeSet::new();
+        let mut unread = Vec::new();
+        for piece in needed() {
+            let object = listed.get(&piece.name);
+            if let Some(object) = object.filter(|object| object.size == piece.stored_bytes()) {
+                stored.insert(piece.name.clone());
+                if self.read_back.get(&piece.name) != Some(&object.e_tag) {
+                    unread.push((piece, object.e_tag.clone()));
+                }
+            }
+        }
+        self.read_back.retain(|name, _| stored.contains(name));
+        // Those that have changed come first.
+        unread.sort_by_key(|(piece, _)| !self.read_back.contains_key(&piece.name));
+        let mut bytes = 0;
+        for (piece, version) in unread.into_iter().take(READ_OBJECTS_MAX) {
+            match repository.piece(node, piece).await {
+                Ok(_) => drop(self.read_back.insert(piece.name.clone(), version)),
+                Err(error) if error.is_lasting() => drop(stored.remove(&piece.name)),
+                Err(error) => return Err(error),
+            }
+            bytes += piece.stored_bytes();
+            if bytes >= READ_BYTES_MAX {
+                break;
+            }
+        }
+        let lost = needed().filter(|piece| !stored.contains(&piece.name));
+        let lost: BTreeSet<_> = lost.map(|piece| &piece.name).collect();
+        // What a backup that broke off has written need not be written again.
+        let earlier = std::mem::replace(&mut self.stored, stored).into_iter();
+        let earlier = earlier.filter(|name| listed.contains_key(name) && !lost.contains(name));
+        self.stored.extend(earlier);
+        Ok(lost.len())
+    }
+}

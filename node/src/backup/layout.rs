@@ -1,0 +1,345 @@
+//! How a snapshot is stored: as a Merkle tree of lists, so that the next one shares all but a few.
+//!
+//! A snapshot is a sequence of items: decisions of the control plane, names of segments, and their
+//! pieces. Every [`FAN_OUT`] items become a **list**, an object that is named after its hash, and
+//! so do every [`FAN_OUT`] lists. The root has the rest. One more piece thus costs a root of
+//! logarithmic size, and now and then a list.
+//!
+//! Format 1 has all pieces in one object. It is read, and rewritten by erasures. This module does
+//! no I/O.
+
+use super::key::{self, BackupKey};
+use super::snapshot::{ClusterCopy, SnapshotHead};
+use super::{Ancestor, BackupSnapshot, ControlCopy, SnapshotFile, SnapshotPiece};
+use ::cluster::control::TimedRuling;
+use model::hex;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The version of the layout. Its member is not called `format`: at a later `format` the releases
+/// with format 1 stop making backups for good, while an unknown member makes them begin anew.
+pub(super) const LAYOUT: u16 = 2;
+/// How many items a list has.
+const FAN_OUT: usize = 8;
+
+/// An item of a list or of a root.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum ListItem {
+    /// Stands for the items in this object.
+    List(SnapshotPiece),
+    Cluster(ClusterCopy),
+    Ancestor(Ancestor),
+    Ruling(TimedRuling),
+    /// A named entry, with its value in hex digits.
+    Entry(String, String),
+    /// Begins the segment of this name.
+    Segment(String),
+    /// The next piece of that segment.
+    Piece(SnapshotPiece),
+}
+
+/// An object under `NODE/snapshots/`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct SnapshotRoot {
+    layout: u16,
+    pub(super) head: SnapshotHead,
+    /// Only lists, segments and pieces: this object is never encrypted.
+    pub(super) items: Vec<ListItem>,
+    /// The hash of this JSON with an empty `root`, keyed if the head names a key.
+    root: String,
+}
+
+/// The same in format 1.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct FlatRoot {
+    format: u16,
+    node: String,
+    taken_at_ms: u64,
+    records: u64,
+    /// The hash of this JSON with an empty `root`.
+    root: String,
+    files: Vec<SnapshotFile>,
+    rulings: Vec<TimedRuling>,
+}
+
+/// What an object under `NODE/snapshots/` turns out to be.
+#[derive(Debug)]
+pub(super) enum ParsedRoot {
+    /// A snapshot of format 1, checked.
+    Flat(Box<BackupSnapshot>),
+    /// A root that is yet to be checked with its key.
+    Tree(SnapshotRoot),
+    /// One of this later version.
+    Later(u64),
+}
+
+/// The objects of a snapshot besides the pieces of its segments.
+#[derive(Debug)]
+pub(super) struct SnapshotObjects {
+    pub(super) lists: Vec<(SnapshotPiece, Vec<u8>)>,
+    pub(super) root: Vec<u8>,
+}
+
+/// Parses a root; the error says what is wrong.
+pub(super) fn parse(text: &[u8]) -> Result<ParsedRoot, String> {
+    #[derive(Deserialize)]
+    struct RootVersions {
+        format: Option<u64>,
+        layout: Option<u64>,
+    }
+    let wrong = |error: serde_json::Error| error.to_string();
+    let RootVersions { format, layout } = serde_json::from_slice(text).map_err(wrong)?;
+    let later_layout = layout.filter(|layout| *layout > u64::from(LAYOUT));
+    if let Some(later) = later_layout.or(format.filter(|format| *format > 1)) {
+        return Ok(ParsedRoot::Later(later));
+    }
+    if layout.is_some() {
+        return Ok(ParsedRoot::Tree(
+            serde_json::from_slice(text).map_err(wrong)?,
+        ));
+    }
+    let mut flat: FlatRoot = serde_json::from_slice(text).map_err(wrong)?;
+    let root = std::mem::take(&mut flat.root);
+    must_match(&root, &flat, None)?;
+    flat.files.iter().try_for_each(must_be_segment)?;
+    Ok(ParsedRoot::Flat(Box::new(BackupSnapshot {
+        is_format_1: true,
+        head: SnapshotHead {
+            node: flat.node,
+            taken_at_ms: flat.taken_at_ms,
+            records: flat.records,
+            ..SnapshotHead::default()
+        },
+        files: flat.files,
+        control: ControlCopy {
+            rulings: flat.rulings,
+            ..ControlCopy::default()
+        },
+        ..BackupSnapshot::default()
+    })))
+}
+
+impl SnapshotRoot {
+    /// Checks it against its hash. `key` is the one that its head names.
+    pub(super) fn checked(mut self, key: Option<&BackupKey>) -> Result<Self, String> {
+        let root = std::mem::take(&mut self.root);
+        must_match(&root, &self, key).map(|()| self)
+    }
+}
+
+impl BackupSnapshot {
+    /// Its objects. `key` is the one that its head names.
+    pub(super) fn encode(&self, key: Option<&BackupKey>) -> SnapshotObjects {
+        if self.is_format_1 {
+            let mut flat = FlatRoot {
+                format: 1,
+                node: self.head.node.clone(),
+                taken_at_ms: self.head.taken_at_ms,
+                records: self.head.records,
+                root: String::new(),
+                files: self.files.clone(),
+                rulings: self.control.rulings.clone(),
+            };
+            flat.root = blake3::hash(&json(&flat)).to_string();
+            let lists = Vec::new();
+            let root = json(&flat);
+            return SnapshotObjects { lists, root };
+        }
+        let lists = Vec::new();
+        let mut tree = TreeBuilder { key, lists };
+        let mut items = vec![tree.control(&self.control)];
+        if let Some((last, earlier)) = self.files.split_last() {
+            // Each in a list of its own, so that a compaction of one moves no items of the others.
+            let mut segments = Vec::new();
+            for file in earlier {
+                let items = tree.segment(file);
+                segments.push(tree.list(&items));
+            }
+            items.extend(tree.fold(segments));
+            items.extend(tree.segment(last));
+        }
+        let mut root = SnapshotRoot {
+            layout: LAYOUT,
+            head: self.head.clone(),
+            items,
+            root: String::new(),
+        };
+        root.root = key::hash(&json(&root), key).to_string();
+        SnapshotObjects {
+            lists: tree.lists,
+            root: json(&root),
+        }
+    }
+
+    /// Adds the next item of its tree, in depth-first order; the error says what is wrong.
+    pub(super) fn add(&mut self, item: ListItem) -> Result<(), String> {
+        match item {
+            ListItem::List(list) => self.lists.push(list),
+            ListItem::Cluster(cluster) => self.control.cluster = Some(cluster),
+            ListItem::Ancestor(ancestor) => self.control.ancestors.push(ancestor),
+            ListItem::Ruling(ruling) => self.control.rulings.push(ruling),
+            ListItem::Entry(name, value) => {
+                let value = hex::parse_all(&value).ok_or("an entry is not in hex digits")?;
+                self.control.entries.insert(name, value);
+            }
+            ListItem::Segment(name) => {
+                let pieces = Vec::new();
+                let file = SnapshotFile { name, pieces };
+                must_be_segment(&file)?;
+                self.files.push(file);
+            }
+            ListItem::Piece(piece) => {
+                let file = self.files.last_mut().ok_or("a piece is of no segment")?;
+                file.pieces.push(piece);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Collects the lists of a tree.
+struct TreeBuilder<'k> {
+    key: Option<&'k BackupKey>,
+    lists: Vec<(SnapshotPiece, Vec<u8>)>,
+}
+
+impl TreeBuilder<'_> {
+    /// One list for all decisions. Each kind of entry has lists of its own, since some kinds change
+    /// every few seconds and others hardly ever.
+    fn control(&mut self, control: &ControlCopy) -> ListItem {
+        let cluster = control.cluster.clone().map(ListItem::Cluster);
+        let ancestors = control.ancestors.iter().cloned().map(ListItem::Ancestor);
+        let rulings = control.rulings.iter().copied().map(ListItem::Ruling);
+        let mut kinds: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (name, value) in &control.entries {
+            let mut digits = Vec::new();
+            hex::push(value, &mut digits);
+            let digits = String::from_utf8_lossy(&digits).into_owned();
+            let kind = kinds.entry(name.split('/').next()).or_default();
+            kind.push(ListItem::Entry(name.clone(), digits));
+        }
+        let groups: [Vec<_>; 2] = [
+            cluster.into_iter().chain(ancestors).collect(),
+            rulings.collect(),
+        ];
+        let mut items = Vec::new();
+        for group in groups.into_iter().chain(kinds.into_values()) {
+            let folded = self.fold(group);
+            items.push(self.list(&folded));
+        }
+        self.list(&items)
+    }
+
+    fn segment(&mut self, file: &SnapshotFile) -> Vec<ListItem> {
+        let pieces = file.pieces.iter().cloned().map(ListItem::Piece);
+        let mut items = vec![ListItem::Segment(file.name.clone())];
+        items.extend(self.fold(pieces.collect()));
+        items
+    }
+
+    /// Replaces every full group of items by a list, level by level.
+    fn fold(&mut self, items: Vec<ListItem>) -> Vec<ListItem> {
+        if items.len() < FAN_OUT {
+            return items;
+        }
+        let (groups, rest) = items.as_chunks::<FAN_OUT>();
+        let lists = groups.iter().map(|group| self.list(group)).collect();
+        let mut folded = self.fold(lists);
+        folded.extend_from_slice(rest);
+        folded
+    }
+
+    fn list(&mut self, items: &[ListItem]) -> ListItem {
+        let bytes = json(&items);
+        let list = SnapshotPiece::named("list", &bytes, self.key);
+        self.lists.push((list.clone(), bytes));
+        ListItem::List(list)
+    }
+}
+
+fn must_match(root: &str, rest: &impl Serialize, key: Option<&BackupKey>) -> Result<(), String> {
+    if key::hash(&json(rest), key).to_string() == root {
+        Ok(())
+    } else {
+        Err("its root does not match its content".to_owned())
+    }
+}
+
+fn must_be_segment(file: &SnapshotFile) -> Result<(), String> {
+    if file.is_segment() {
+        Ok(())
+    } else {
+        Err(format!("{:?} is no segment", file.name))
+    }
+}
+
+fn json(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).unwrap_or_else(|_| unreachable!("all its keys are texts"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    fn snapshot(segments: u32, pieces: u32) -> BackupSnapshot {
+        let file = |number| {
+            let name = format!("{number:010}-0000.log");
+            let pieces = (0..pieces).map(|from| SnapshotPiece::of(&name, from, b"a", None));
+            let pieces = pieces.collect();
+            SnapshotFile { name, pieces }
+        };
+        BackupSnapshot {
+            files: (0..segments).map(file).collect(),
+            ..BackupSnapshot::default()
+        }
+    }
+
+    #[test]
+    fn a_change_of_any_byte_of_a_root_is_detected() {
+        let is_read = |text: &[u8]| match parse(text) {
+            Ok(ParsedRoot::Flat(_)) => true,
+            Ok(ParsedRoot::Tree(root)) => root.checked(None).is_ok(),
+            Ok(ParsedRoot::Later(_)) | Err(_) => false,
+        };
+        for is_format_1 in [true, false] {
+            let snapshot = BackupSnapshot {
+                is_format_1,
+                ..snapshot(1, 1)
+            };
+            let text = snapshot.encode(None).root;
+            assert!(is_read(&text));
+            for place in 0..text.len() {
+                let mut text = text.clone();
+                text[place] ^= 1;
+                assert!(!is_read(&text), "{}", String::from_utf8_lossy(&text));
+            }
+        }
+    }
+
+    #[test]
+    fn one_more_piece_costs_a_few_kilobytes_however_much_was_copied_before() {
+        let mut snapshot = snapshot(70, 60);
+        let entries = &mut snapshot.control.entries;
+        entries.extend((0..300).map(|key| (format!("key/{key}"), vec![7; 300])));
+        let mut stored = BTreeSet::new();
+        let mut cost = |snapshot: &BackupSnapshot| {
+            let SnapshotObjects { lists, root } = snapshot.encode(None);
+            let new = lists
+                .iter()
+                .filter(|(it, _)| stored.insert(it.name.clone()));
+            root.len() + new.map(|(_, bytes)| bytes.len()).sum::<usize>()
+        };
+        assert!(cost(&snapshot) > 500_000);
+        for step in 0..9 {
+            let piece = SnapshotPiece::of("0000000069-0000.log", 60, &[step], None);
+            snapshot.files.last_mut().unwrap().pieces.push(piece);
+            let entries = &mut snapshot.control.entries;
+            entries.insert("stored/a".to_owned(), vec![step; 16]);
+            assert!(cost(&snapshot) < 5_000, "{step}");
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! Which snapshots expire, and the removal of what no snapshot needs.
+
+use super::repository::{ReadLists, pieces, snapshots};
+use super::{BackupRepository, RepositoryError};
+use ::cluster::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
+
+/// How many of the newest snapshots are kept, however close together they are.
+const NEWEST_KEPT: usize = 10;
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+
+/// Removes the objects of a node that none of its snapshots names, and the snapshots that have lost
+/// a list. While a snapshot cannot be read, nothing is removed, since it may name any object.
+pub(super) async fn sweep(
+    repository: &BackupRepository,
+    node: &str,
+    names: &[String],
+) -> Result<(), RepositoryError> {
+    let mut needed = BTreeSet::new();
+    let mut lists = ReadLists::default();
+    for name in names {
+        match repository.snapshot_with(node, name, &mut lists).await {
+            Ok(snapshot) => needed.extend(snapshot.objects().map(|piece| piece.name.clone())),
+            Err(error @ RepositoryError::Missing(_)) => {
+                discard(repository, node, name, &error).await?;
+            }
+            Err(error) if error.is_lasting() => {
+                tracing::warn!(
+                    error = &error as &dyn Error,
+                    "a backup cannot be read; no pieces are removed while it is kept"
+                );
+                return Ok(());
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    let all = repository.list(&pieces(node)).await?;
+    let orphaned = all.into_iter().filter(|name| !needed.contains(name));
+    repository.remove(&pieces(node), orphaned.collect()).await?;
+    repository.remove_unfinished(node)
+}
+
+/// Removes a snapshot that has lost an object, and so cannot be restored.
+pub(super) async fn discard(
+    repository: &BackupRepository,
+    node: &str,
+    name: &str,
+    why: &RepositoryError,
+) -> Result<(), RepositoryError> {
+    tracing::warn!(node, name, %why, "an incomplete backup is removed");
+    let names = vec![name.to_owned()];
+    repository.remove(&snapshots(node), names).await
+}
+
+/// Deletes the backups of nodes that were removed from the cluster, once the last backup of each
+/// has expired. The other nodes have all records that were acknowledged with two copies. The
+/// backups may still hold bodies that were erased since; those go with them.
+pub(super) async fn forget_removed(
+    repository: &BackupRepository,
+    removed: &BTreeSet<NodeId>,
+    now_ms: u64,
+    keep_days: u64,
+) -> Result<(), RepositoryError> {
+    for node in repository.nodes().await? {
+        if !u64::from_str_radix(&node, 16).is_ok_and(|id| removed.contains(&NodeId(id))) {
+            continue;
+        }
+        let taken = repository.list(&snapshots(&node)).await?;
+        if taken
+            .last()
+            .and_then(|name| taken_at(name))
+            .is_some_and(|last| now_ms.saturating_sub(last) < keep_days * DAY_MS)
+        {
+            continue;
+        }
+        // The snapshots go first: as long as a snapshot exists, all pieces that it names must
+        // exist.
+        repository.remove(&snapshots(&node), taken).await?;
+        sweep(repository, &node, &[]).await?;
+    }
+    Ok(())
+}
+
+/// When a snapshot of this name was begun, in milliseconds since the Unix epoch.
+pub(super) fn taken_at(name: &str) -> Option<u64> {
+    name.trim_end_matches(".json").parse().ok()
+}
+
+/// For how long a snapshot is kept at most once there is a newer one.
+pub(crate) fn kept_for_ms(keep_days: u64) -> u64 {
+    keep_days.max(1) * DAY_MS
+}
+
+/// The snapshots to keep: the newest one, those shortly before it, and the last one of each of the
+/// past `keep_days` days.
+pub(super) fn kept(names: &[String], now_ms: u64, keep_days: u64) -> BTreeSet<String> {
+    let is_within =
+        |name: &String, ms: u64| taken_at(name).is_some_and(|at| now_ms.saturating_sub(at) < ms);
+    let mut of_days = BTreeMap::new();
+    for name in names {
+        if is_within(name, keep_days * DAY_MS) {
+            of_days.insert(taken_at(name).unwrap_or(0) / DAY_MS, name.clone());
+        }
+    }
+    let newest = names.iter().rev().take(NEWEST_KEPT).enumerate();
+    let newest =
+        newest.filter(|(place, name)| *place == 0 || is_within(name, kept_for_ms(keep_days)));
+    newest
+        .map(|(_, name)| name.clone())
+        .chain(of_days.into_values())
+        .collect()
+}
+
+#[tokio::test]
+async fn backups_of_a_removed_node_are_deleted_once_the_last_has_expired() {
+    let folder = tempfile::tempdir().unwrap();
+    let repository = super::tests::repository(folder.path(), &[]);
+    let now = 20 * DAY_MS;
+    let [removed, lately, member] = [1, 2, 3].map(|id| NodeId(id).to_string());
+    for (node, day) in [(&removed, 12), (&removed, 13), (&lately, 14), (&member, 1)] {
+        repository
+            .put(
+                &format!("{}/{:015}.json", snapshots(node), day * DAY_MS),
+                vec![1],
+            )
+            .await
+            .unwrap();
+        repository
+            .put(&format!("{}/piece-{day}", pieces(node)), vec![1])
+            .await
+            .unwrap();
+    }
+    forget_removed(&repository, &[NodeId(1), NodeId(2)].into(), now, 7)
+        .await
+        .unwrap();
+    let mut left = Vec::new();
+    for node in [removed, lately, member] {
+        let [taken, copied] = [snapshots(&node), pieces(&node)];
+        left.push((
+            repository.list(&taken).await.unwrap().len(),
+            repository.list(&copied).await.unwrap().len(),
+        ));
+    }
+    assert_eq!(left, [(0, 0), (1, 1), (1, 1)]);
+}
+
+#[test]
+fn the_newest_snapshots_stay_and_one_of_each_day() {
+    let name = |ms: u64| format!("{ms:015}.json");
+    let now = 20 * DAY_MS + 5_000;
+    let old: Vec<_> = (0..20)
+        .flat_map(|day| [name(day * DAY_MS + 1), name(day * DAY_MS + 2)])
+        .collect();
+    let new: Vec<_> = (0..30).map(|number| name(now - 30 + number)).collect();
+    let names = [old, new.clone()].concat();
+    let kept = kept(&names, now, 3);
+    let days = [18, 19].map(|day| name(day * DAY_MS + 2));
+    assert_eq!(kept, new[20..].iter().chain(&days).cloned().collect());
+}
+
+#[test]
+fn a_snapshot_expires_though_nothing_new_comes_unless_it_is_the_newest() {
+    let names = [1, 2, 3].map(|ms: u64| format!("{ms:015}.json"));
+    for (keep_days, days) in [(0, 1), (1, 1), (3, 3)] {
+        let last = kept(&names, days * DAY_MS, keep_days);
+        assert_eq!(last.len(), 3, "{keep_days}");
+        let expired = kept(&names, days * DAY_MS + 3, keep_days);
+        assert_eq!(expired, [names[2].clone()].into(), "{keep_days}");
+    }
+}

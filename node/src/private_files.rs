@@ -1,0 +1,115 @@
+//! Keeps the files of a node private to its user: those that it makes, by the umask, and those that
+//! an earlier release or a copy left open to others.
+//!
+//! It follows no link below a folder, and changes only what belongs to this user.
+
+use crate::settings::Settings;
+use rustix::fs::Mode;
+use std::fs::{self, Metadata, Permissions};
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::path::Path;
+
+/// The rights of the group and of others.
+const OF_OTHERS: u32 = 0o077;
+/// Marks a folder for everybody, like `/tmp`.
+const STICKY: u32 = 0o1000;
+/// The rights of the group and of others to write.
+const OTHERS_WRITE: u32 = 0o022;
+/// What releases without the umask kept below the data folder. Anything else may be the operator's.
+const KEPT: [&str; 9] = [
+    "wal", "db", "control", "cluster", "node.key", "audit", "search", "rulings", "crashes",
+];
+/// How many hex digits the name of a node has.
+const NODE_NAME_DIGITS: usize = 16;
+
+/// Makes all that this process creates from now on private, and what the node's folders hold.
+pub(crate) fn restrict_node(settings: &Settings) {
+    rustix::process::umask(Mode::RWXG | Mode::RWXO);
+    restrict_folder(&settings.data_dir, STICKY, &|name| KEPT.contains(&name));
+    for apart in [&settings.wal_dir, &settings.db_dir].into_iter().flatten() {
+        restrict_folder(apart, STICKY, &|_| true);
+    }
+}
+
+/// Makes the backups in a folder private. The folder itself stays as it is if other users may keep
+/// theirs there.
+pub(crate) fn restrict_backups(folder: &Path) {
+    let is_node = |name: &str| {
+        name.len() == NODE_NAME_DIGITS && name.bytes().all(|byte| byte.is_ascii_hexdigit())
+    };
+    restrict_folder(folder, STICKY | OTHERS_WRITE, &is_node);
+}
+
+/// Restricts a folder, unless its mode has a bit of `shared`, and all below the names that are
+/// `ours`. A failure is logged: some file systems have no modes.
+fn restrict_folder(folder: &Path, shared: u32, ours: &dyn Fn(&str) -> bool) {
+    let restrict_all = || {
+        let about = fs::metadata(folder)?;
+        if about.mode() & shared == 0 {
+            restrict(folder, &about)?;
+        }
+        restrict_below(folder, ours)
+    };
+    if let Err(error) = unless_gone(restrict_all()) {
+        let folder = folder.display();
+        tracing::warn!(%folder, %error, "cannot make the files there private to this user");
+    }
+}
+
+fn restrict_below(folder: &Path, ours: &dyn Fn(&str) -> bool) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let restrict_entry = || {
+            let about = entry.metadata()?;
+            if about.is_symlink() || !is_own(&about) {
+                return Ok(());
+            }
+            restrict(&entry.path(), &about)?;
+            if about.is_dir() {
+                restrict_below(&entry.path(), &|_| true)?;
+            }
+            Ok(())
+        };
+        if ours(&entry.file_name().to_string_lossy()) {
+            unless_gone(restrict_entry())?;
+        }
+    }
+    Ok(())
+}
+
+fn restrict(path: &Path, about: &Metadata) -> io::Result<()> {
+    if about.mode() & OF_OTHERS == 0 || !is_own(about) {
+        return Ok(());
+    }
+    fs::set_permissions(path, Permissions::from_mode(about.mode() & !OF_OTHERS))
+}
+
+fn is_own(about: &Metadata) -> bool {
+    about.uid() == rustix::process::geteuid().as_raw()
+}
+
+/// A file that is not there yet, or was removed meanwhile, needs nothing.
+fn unless_gone(result: io::Result<()>) -> io::Result<()> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        result => result,
+    }
+}
+
+#[test]
+fn only_the_files_of_the_node_are_restricted_and_no_link_is_followed() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = |name: &str| folder.path().join(name);
+    fs::create_dir_all(at("audit/requests")).unwrap();
+    fs::write(at("audit/requests/1"), "").unwrap();
+    fs::write(at("notes"), "").unwrap();
+    std::os::unix::fs::symlink(at("notes"), at("audit/link")).unwrap();
+    let names = ["", "audit", "audit/requests", "audit/requests/1", "notes"];
+    for name in names {
+        fs::set_permissions(at(name), Permissions::from_mode(0o755)).unwrap();
+    }
+    restrict_folder(folder.path(), STICKY, &|name| KEPT.contains(&name));
+    let modes = names.map(|name| fs::metadata(at(name)).unwrap().mode() & 0o777);
+    assert_eq!(modes, [0o700, 0o700, 0o700, 0o700, 0o755]);
+}

@@ -1,0 +1,139 @@
+//! Founds the cluster of a restored node, with the decisions of the cluster that was backed up.
+//!
+//! They are in the control log before the node has an identity. So no start of it, by any release,
+//! finds a cluster that lacks its keys.
+
+use super::RestoreFault;
+use crate::backup::ControlCopy;
+use crate::consensus::log_folder::{FOLDER, last_decided};
+use crate::control::{ControlPlane, RaftAnswer, RaftPeers, RaftSettings};
+use crate::rpc::CallError;
+use crate::world::World;
+use ::cluster::control::{
+    ClusterMember, ClusterSettings, CommandOutcome, ControlCommand, ENTRIES_SINCE, VersionRange,
+};
+use ::cluster::{NodeId, NodeKey};
+use proto::RaftKind;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::num::NonZeroU8;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long the election or a command may take; each costs a few syncs.
+const STEP_DEADLINE: Duration = Duration::from_secs(60);
+
+/// Writes the control log of a cluster whose only member has this key.
+pub(super) async fn found(
+    world: &World,
+    data_dir: &Path,
+    key: NodeKey,
+    inherited: &ControlCopy,
+) -> Result<(), RestoreFault> {
+    let commands = commands(key, world.speaks, inherited)?;
+    let settings = RaftSettings::in_dir(data_dir.join(FOLDER));
+    let control = ControlPlane::start(world, settings, key.node(), Arc::new(NoPeers)).await?;
+    let decided = decide(&control, key.node(), &commands).await;
+    control.shutdown().await;
+    decided?;
+    let kept = last_decided(world.disk.as_ref(), data_dir).unwrap_or_default();
+    let entries = inherited.entries.iter();
+    let entries = entries.map(|(name, value)| (name.as_str(), value.as_slice()));
+    if kept.cluster().is_some() && kept.entries("").eq(entries) {
+        Ok(())
+    } else {
+        Err("the control log does not have what was written to it".into())
+    }
+}
+
+async fn decide(
+    control: &ControlPlane,
+    node: NodeId,
+    commands: &[ControlCommand],
+) -> Result<(), RestoreFault> {
+    control.allow_elections(true);
+    control.initialize(&[node].into()).await?;
+    tokio::time::timeout(STEP_DEADLINE, control.leads()).await?;
+    for command in commands {
+        if let CommandOutcome::Refused(refusal) = control.propose(command, STEP_DEADLINE).await? {
+            return Err(refusal.into());
+        }
+    }
+    Ok(())
+}
+
+/// The commands that lead to the inherited state.
+fn commands(
+    key: NodeKey,
+    versions: VersionRange,
+    inherited: &ControlCopy,
+) -> Result<Vec<ControlCommand>, RestoreFault> {
+    // The node reports its addresses and its zone when it starts.
+    let nowhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
+    let member = ClusterMember {
+        key,
+        rpc: nowhere,
+        gossip: nowhere,
+        api: nowhere,
+        zone: String::new(),
+        versions,
+    };
+    let cluster = inherited.cluster.as_ref();
+    let settings = ClusterSettings {
+        replication_factor: cluster.map_or(NonZeroU8::MIN, |cluster| cluster.replication_factor),
+    };
+    let mut found = ControlCommand::found([(key.node(), member)].into(), settings)?;
+    if let ControlCommand::Found { rulings, .. } = &mut found {
+        rulings.clone_from(&inherited.rulings);
+    }
+    let mut commands = vec![found];
+    let admits = inherited
+        .rulings
+        .iter()
+        .any(|it| it.ruling.is_on_admission());
+    if (admits || !inherited.entries.is_empty()) && versions.min < ENTRIES_SINCE {
+        commands.push(ControlCommand::Activate(ENTRIES_SINCE));
+    }
+    // First the names, then the values: only an entry that exists may fill the last of the room.
+    let set = |name: &String, before, value| ControlCommand::SetEntry {
+        name: name.clone(),
+        before,
+        value: Some(value),
+    };
+    let entries = &inherited.entries;
+    commands.extend(entries.keys().map(|name| set(name, None, Vec::new())));
+    commands.extend(
+        entries
+            .iter()
+            .map(|(name, value)| set(name, Some(Vec::new()), value.clone())),
+    );
+    Ok(commands)
+}
+
+/// The other nodes of a cluster of one.
+struct NoPeers;
+
+impl RaftPeers for NoPeers {
+    fn raft(&self, to: NodeId, _: RaftKind, _: Vec<u8>, _: Duration) -> RaftAnswer<'_> {
+        Box::pin(async move { Err(CallError::Unreachable(format!("{to} is no member"))) })
+    }
+}
+
+#[test]
+fn entries_of_any_kind_are_inherited_also_when_they_fill_the_control_plane() {
+    use ::cluster::control::{ControlState, ENTRIES_BYTES_MAX};
+    let founded = |inherited: &ControlCopy| {
+        let mut state = ControlState::default();
+        for command in commands(NodeKey([1; 32]), VersionRange::SHIPPED, inherited).unwrap() {
+            assert!(!matches!(state.apply(&command), CommandOutcome::Refused(_)));
+        }
+        state
+    };
+    let mut inherited = ControlCopy::default();
+    assert!(founded(&inherited).active_version() < Some(ENTRIES_SINCE));
+    let value = vec![7; ENTRIES_BYTES_MAX / 2 - 20];
+    let names = ["key/1", "of a later release"];
+    inherited.entries = names.map(|name| (name.to_owned(), value.clone())).into();
+    let state = founded(&inherited);
+    assert_eq!(names.map(|name| state.entry(name)), [Some(&value[..]); 2]);
+}
