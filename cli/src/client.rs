@@ -6,7 +6,7 @@
 
 use super::access::{AccessKey, MACHINE_HINT};
 use super::failure::CommandFailure;
-use super::tls::TlsConnector;
+use super::tls::{self, TlsConnector};
 use node::stop::StopRequest;
 use serde_json::Value;
 use std::io::Read;
@@ -357,11 +357,8 @@ impl NodeClient {
                      serve`, or name another with --url"
                 )
             }
-            ureq::Error::Io(error) if is_of_a_certificate(error) => {
-                format!(
-                    "{base} is not trusted: {error}. Does --ca name the authority that signed its \
-                     certificate?"
-                )
+            ureq::Error::Io(error) if let Some(remedy) = tls::remedy(error) => {
+                format!("{base} is not trusted: {error}. {remedy}")
             }
             ureq::Error::HostNotFound => {
                 format!("there is no host of the name in {base}; name another with --url")
@@ -370,12 +367,6 @@ impl NodeClient {
             error => format!("no answer from {base}: {error}"),
         })
     }
-}
-
-/// Whether a connection failed since the other side did not show who it is.
-fn is_of_a_certificate(error: &std::io::Error) -> bool {
-    let reason = error.get_ref().and_then(|reason| reason.downcast_ref());
-    matches!(reason, Some(rustls::Error::InvalidCertificate(_)))
 }
 
 impl NodeReply {

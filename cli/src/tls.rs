@@ -1,16 +1,23 @@
 //! HTTPS for commands: for a node behind a balancer that speaks TLS.
 //!
 //! The certificate of the other side is always checked: against the authorities that the system
-//! trusts, or those of a file alone.
+//! trusts, or those of a file alone. With a file, a node at a loopback address may have any name:
+//! the admin listener is there by default, and authorities do not vouch for such an address.
 
 use super::failure::CommandFailure;
+use rustls::client::WebPkiServerVerifier;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::{
+    CertificateError, ClientConfig, ClientConnection, DigitallySignedStruct, RootCertStore,
+    SignatureScheme, StreamOwned,
+};
 use rustls_platform_verifier::BuilderVerifierExt as _;
 use std::fmt;
 use std::io::{self, Read as _, Write as _};
+use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 use ureq::Error;
@@ -33,11 +40,19 @@ impl TlsConnector {
     /// [`CommandFailure::Failed`] if the system trusts no authority.
     pub(super) fn trusting(file: Option<&Path>) -> Result<Self, CommandFailure> {
         let provider: Arc<CryptoProvider> = Arc::new(ring::default_provider());
-        let builder =
-            ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+        let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
+            .with_safe_default_protocol_versions();
         let builder = builder.map_err(|error| CommandFailure::of("TLS cannot be had", &error))?;
         let config = match file {
-            Some(file) => builder.with_root_certificates(authorities(file)?),
+            Some(file) => {
+                let roots = Arc::new(authorities(file)?);
+                let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider).build();
+                let verifier = verifier.map_err(|error| CommandFailure::of("--ca", &error))?;
+                let verifier = Arc::new(LoopbackVerifier(verifier));
+                builder
+                    .dangerous()
+                    .with_custom_certificate_verifier(verifier)
+            }
             None => builder.with_platform_verifier().map_err(|error| {
                 CommandFailure::of(
                     "the system names no authorities for https://: name a file of them with --ca",
@@ -47,6 +62,79 @@ impl TlsConnector {
         };
         Ok(Self(Some(Arc::new(config.with_no_client_auth()))))
     }
+}
+
+/// Checks a certificate as usual, except for its names if the server is at a loopback address.
+#[derive(Debug)]
+struct LoopbackVerifier(Arc<WebPkiServerVerifier>);
+
+impl ServerCertVerifier for LoopbackVerifier {
+    fn verify_server_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        let is_here = matches!(name, ServerName::IpAddress(ip) if IpAddr::from(*ip).is_loopback());
+        match self.0.verify_server_cert(own, chain, name, ocsp, now) {
+            // Names are checked last: chain, dates and purpose have passed.
+            Err(rustls::Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            )) if is_here => Ok(ServerCertVerified::assertion()),
+            verdict => verdict,
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        own: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        self.0.verify_tls12_signature(message, own, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        own: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        self.0.verify_tls13_signature(message, own, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.0.supported_verify_schemes()
+    }
+}
+
+/// What helps if a connection failed because the other side's certificate was refused.
+pub(super) fn remedy(error: &io::Error) -> Option<&'static str> {
+    let rustls::Error::InvalidCertificate(why) = error.get_ref()?.downcast_ref()? else {
+        return None;
+    };
+    let is_misnamed = matches!(
+        why,
+        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. }
+    );
+    let has_expired = matches!(
+        why,
+        CertificateError::Expired | CertificateError::ExpiredContext { .. }
+    );
+    Some(if is_misnamed {
+        "Use a name that its certificate has; at 127.0.0.1 it is enough that --ca names its \
+         authority"
+    } else if has_expired {
+        "Renew its certificate"
+    } else if format!("{why:?}").contains("CaUsedAsEndEntity") {
+        // rustls has no variant of its own for it.
+        "It shows the certificate of an authority as its own: make one with `openssl req -x509 \
+         -addext basicConstraints=critical,CA:FALSE`"
+    } else {
+        "Does --ca name the authority that signed its certificate?"
+    })
 }
 
 fn authorities(file: &Path) -> Result<RootCertStore, CommandFailure> {
@@ -204,8 +292,12 @@ mod tests {
         }
 
         fn ask(&self, authority: Option<&Path>) -> Result<u16, String> {
+            self.ask_at("localhost", authority)
+        }
+
+        fn ask_at(&self, host: &str, authority: Option<&Path>) -> Result<u16, String> {
             let url = format!(
-                "https://localhost:{}",
+                "https://{host}:{}",
                 self.listener.local_addr().unwrap().port()
             );
             std::thread::scope(|scope| {
@@ -233,6 +325,27 @@ mod tests {
         );
         let misnamed = other.ask(Some(&other.authority)).unwrap_err();
         assert!(misnamed.contains("is not trusted"), "{misnamed}");
+        // At a loopback address the name does not count, and the authority does.
+        assert_eq!(other.ask_at("127.0.0.1", Some(&other.authority)), Ok(200));
+        assert!(other.ask_at("127.0.0.1", Some(&front.authority)).is_err());
+    }
+
+    #[test]
+    fn another_name_passes_at_no_other_address_and_with_no_expired_certificate() {
+        let made = rcgen::generate_simple_self_signed(["example.com".to_owned()]).unwrap();
+        let mut roots = RootCertStore::empty();
+        roots.add(made.cert.der().clone()).unwrap();
+        let provider = Arc::new(ring::default_provider());
+        let inner = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider);
+        let verifier = LoopbackVerifier(inner.build().unwrap());
+        let passes = |host: &str, now_s| {
+            let name = ServerName::try_from(host).unwrap();
+            let now = UnixTime::since_unix_epoch(std::time::Duration::from_secs(now_s));
+            let verdict = verifier.verify_server_cert(made.cert.der(), &[], &name, &[], now);
+            verdict.is_ok()
+        };
+        assert!(passes("::1", 1 << 31) && !passes("192.0.2.1", 1 << 31));
+        assert!(!passes("::1", 1 << 37));
     }
 
     #[test]

@@ -439,6 +439,9 @@ mod tests {
         assert!(with_mode(0o440).is_ok());
         let refused = with_mode(0o444).unwrap_err();
         let why = std::error::Error::source(&refused).unwrap().to_string();
-        assert!(why.contains("chmod o="), "{why}");
+        assert!(
+            why.contains("chmod o=") && why.contains("defaultMode"),
+            "{why}"
+        );
     }
 }

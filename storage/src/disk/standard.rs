@@ -43,10 +43,19 @@ impl Disk for StdDisk {
     }
 
     fn read_secret(&self, path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
-        let file = File::open(path)?;
+        const MOUNTED: &str = "in Kubernetes give its volume `defaultMode: 0440`, and the pod an \
+                               `fsGroup`";
+        let file = File::open(path).map_err(|error| {
+            if error.kind() != io::ErrorKind::PermissionDenied {
+                return error;
+            }
+            let way_out = format!("{error}: give it to the node's user or group; {MOUNTED}");
+            io::Error::new(error.kind(), way_out)
+        })?;
         let about = file.metadata()?;
         if about.permissions().mode() & 0o007 != 0 {
-            let way_out = format!("anybody may read it: run `chmod o= {}`", path.display());
+            let path = path.display();
+            let way_out = format!("anybody may read it: run `chmod o= {path}`; {MOUNTED}");
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, way_out));
         }
         read_up_to(file, bytes_max)
