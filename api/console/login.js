@@ -39,18 +39,19 @@ export function ask(path, request = {}) {
 export async function beginLogin() {
   if (!isSecureContext) throw new Error("A login needs HTTPS, or the address localhost.");
   await logOut();
-  const { issuer, client_id } = await ask("v1/login");
+  const { issuer, client_id, scopes } = await ask("v1/login");
   const about = await fetchJson(`${issuer.replace(/\/$/, "")}/.well-known/openid-configuration`);
   const [state, nonce, verifier] = [random(), random(), random()];
   const flow = { state, nonce, verifier, tokenEndpoint: about.token_endpoint };
   sessionStorage.setItem(FLOW, JSON.stringify(flow));
   const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(verifier));
-  const groups = about.scopes_supported?.includes("groups") ? " groups" : "";
+  const groups = about.scopes_supported?.includes("groups") ? ["groups"] : [];
+  const wanted = new Set(["openid", ...scopes ?? ["profile", "email", ...groups]]);
   const parameters = {
     response_type: "code",
     client_id,
     redirect_uri: here(),
-    scope: `openid profile email${groups}`,
+    scope: [...wanted].join(" "),
     state,
     nonce,
     code_challenge: base64url(new Uint8Array(digest)),
@@ -82,14 +83,15 @@ export async function endLogin() {
     code_verifier: flow.verifier,
     ...client_secret && { client_secret },
   });
-  const { id_token } = await fetchJson(flow.tokenEndpoint, { method: "POST", body: form });
+  const tokens = await fetchJson(flow.tokenEndpoint, { method: "POST", body: form });
+  const { id_token, access_token } = tokens;
   // The node checks the signature; only this tab knows the nonce.
   const claims = JSON.parse(atob(id_token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/")));
   if (claims.nonce !== flow.nonce) throw new Error("The issuer gave the token of another login.");
   const { name, token } = await fetchJson("v1/login", {
     method: "POST",
     headers: { "content-type": "application/json" },
-    body: JSON.stringify({ id_token }),
+    body: JSON.stringify({ id_token, access_token }),
   });
   holdKey({ name: name.replace(/^login:/, ""), token, isLogin: true });
 }

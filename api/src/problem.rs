@@ -137,9 +137,15 @@ impl From<LoginError> for RequestFault {
     fn from(error: LoginError) -> Self {
         match error {
             LoginError::Refused(why) => Self::Unauthorized(AccessDenied::NotVouched(why)),
-            LoginError::NothingGranted(name) => Self::Forbidden(format!(
-                "`login.grants` says nothing of {name}: an operator can add it"
-            )),
+            LoginError::NothingGranted(name) => {
+                let setting = match name.starts_with(crate::access::JOB_NAME) {
+                    true => "login.job_grants",
+                    false => "login.grants",
+                };
+                Self::Forbidden(format!(
+                    "`{setting}` says nothing of {name}: an operator can add it"
+                ))
+            }
             LoginError::Unreachable(why) => Self::Read(ReadError::NotReady {
                 what: format!("the issuer of tokens: {why}"),
             }),
@@ -462,8 +468,8 @@ impl From<SubmitError> for Problem {
                 "storage_exceeded",
                 "The key has stored all that it may",
                 format!(
-                    "at most {max} bytes of records, in all; reads go on; an operator can make a \
-                     key that may store more"
+                    "at most {max} bytes of records, in all; reads go on, and retractions within \
+                     a bound; an operator can raise the limit with `stemedb key update`"
                 ),
             ),
             SubmitError::DiskFull => Self::new(

@@ -8,19 +8,21 @@ use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
 use super::key_file::{KeyPlace, ShowKey, close_to_others};
+use super::key_terms::{self, KeyTerms, warn};
 use super::output_file::OutputFile;
-use super::text::harmless;
-use api::access::{AccessToken, KeyLimits, KeyScope, SubjectPrefix, SubjectScope};
+use super::text::{harmless, span};
+use api::access::{AccessToken, KEY_WARNING_MS, KeyLimits, KeyScope, LOGIN_NAME};
+use clap::builder::PossibleValuesParser;
 use comfy_table::ColumnConstraint;
 use indicatif::HumanBytes;
-use model::AgentId;
 use node::identity::NodeSecret;
-use node::settings::{GivenFlags, SettingKind};
+use node::settings::GivenFlags;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::io::Write as _;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use storage::disk::StdDisk;
 
 const PATH: &str = "/v1/admin/keys";
@@ -60,24 +62,32 @@ impl AccessKey {
         url: &str,
         keys: &Path,
     ) -> Result<Option<Self>, CommandFailure> {
-        let given = match file {
-            Some(file) => Some(read(file)?),
-            None => std::env::var(VARIABLE).ok().filter(|text| !text.is_empty()),
-        };
-        if let Some(text) = given {
-            let token = text.trim().to_owned();
-            if AccessToken::parse(&token).is_none() {
-                let what = "an access key begins with sdb_: `stemedb key create` makes one";
-                return Err(CommandFailure::Usage(what.to_owned()));
-            }
-            let is_local = false;
-            return Ok(Some(Self { token, is_local }));
+        if let Some(named) = Self::named(file)? {
+            return Ok(Some(named));
         }
         // A machine without a node has no settings, and needs none.
         let loaded = is_here(url).then(|| super::settings::load(&GivenFlags::default()));
         let own = loaded.and_then(Result::ok);
         let own = own.and_then(|loaded| Self::of_machine(&loaded.settings.data_dir));
         Ok(own.or_else(|| super::login::kept(keys, url)))
+    }
+
+    /// The key in a file or in the environment, if there is one.
+    pub(super) fn named(file: Option<&Path>) -> Result<Option<Self>, CommandFailure> {
+        let given = match file {
+            Some(file) => Some(read(file)?),
+            None => std::env::var(VARIABLE).ok().filter(|text| !text.is_empty()),
+        };
+        let Some(text) = given else {
+            return Ok(None);
+        };
+        let token = text.trim().to_owned();
+        if AccessToken::parse(&token).is_none() {
+            let what = "an access key begins with sdb_: `stemedb key create` makes one";
+            return Err(CommandFailure::Usage(what.to_owned()));
+        }
+        let is_local = false;
+        Ok(Some(Self { token, is_local }))
     }
 
     /// The key with which somebody is logged in.
@@ -135,6 +145,9 @@ pub enum KeyCommand {
     List,
     /// Prints the key in a file, which only its owner can read: for images without a shell
     Show(ShowKey),
+    /// Changes the rights or limits of a key, which keeps its secret. Each flag replaces what the
+    /// key has of that kind: --read replaces all its read prefixes
+    Update(Box<UpdateKey>),
     /// Makes a key anew: the same rights with another secret
     Rotate(RotateKey),
     /// Ends a key: within a second no node takes it any more
@@ -146,57 +159,9 @@ pub enum KeyCommand {
 pub struct CreateKey {
     /// The name of the key
     pub name: String,
-    /// Lets it read about a subject and all below it, like geo://; `*` for every subject
-    #[arg(long, value_name = "PREFIX", value_parser = prefix)]
-    pub read: Vec<SubjectPrefix>,
-    /// Lets it write about a subject and all below it; `*` for every subject
-    #[arg(long, value_name = "PREFIX", value_parser = prefix)]
-    pub write: Vec<SubjectPrefix>,
-    /// Lets it send only what this agent signs, by its id; may be given several times
-    #[arg(long, value_name = "AGENT", value_parser = agent)]
-    pub sign: Vec<AgentId>,
-    /// Lets this many new agents sign under it; each belongs to the key from its first record on
-    #[arg(long, value_name = "NUMBER")]
-    pub enrol: Option<u32>,
-    /// Lets it follow the feed of accepted records, as far as it may read them
-    #[arg(long)]
-    pub feed: bool,
-    /// Lets it export all that it may read
-    #[arg(long)]
-    pub export: bool,
-    /// Lets it see the audit log of questions, as far as it may read them
-    #[arg(long)]
-    pub audit: bool,
-    /// Lets it read metrics
-    #[arg(long)]
-    pub metrics: bool,
-    /// Lets it do all on the admin listener but make keys
-    #[arg(long)]
-    pub operate: bool,
-    /// Lets it do everything, and make keys for others
-    #[arg(long)]
-    pub root: bool,
-    /// The most requests a second, over all nodes
-    #[arg(long, value_name = "NUMBER")]
-    pub rate: Option<u64>,
-    /// The most bytes a second that it sends and gets, over all nodes: at least 65536
-    #[arg(long, value_name = "NUMBER")]
-    pub bytes: Option<u64>,
-    /// For how many milliseconds in each second its requests may be answered, all together
-    #[arg(long, value_name = "MS")]
-    pub time: Option<u64>,
-    /// The most requests under way at once at each node, feeds among them
-    #[arg(long, value_name = "NUMBER")]
-    pub parallel: Option<u64>,
-    /// The most bytes of new records that it may store in all, like 10GiB
-    #[arg(long, value_name = "SIZE", value_parser = size)]
-    pub storage: Option<u64>,
-    /// The most records a second that each agent may send under it, over all nodes
-    #[arg(long, value_name = "NUMBER")]
-    pub agent_rate: Option<u64>,
-    /// The most bytes of records a second that each agent may send under it, like 1MiB
-    #[arg(long, value_name = "SIZE", value_parser = size)]
-    pub agent_bytes: Option<u64>,
+    /// Its rights and limits.
+    #[command(flatten)]
+    pub terms: KeyTerms,
     /// After how long it ends, like 90d or 12h [default: never]
     #[arg(long, value_name = "SPAN", value_parser = span_ms)]
     pub expires: Option<u64>,
@@ -217,6 +182,29 @@ pub struct KeyOutput {
     pub out: Option<PathBuf>,
 }
 
+/// New rights or limits of a key.
+#[derive(Clone, Debug, clap::Args)]
+pub struct UpdateKey {
+    /// Which one.
+    #[command(flatten)]
+    pub key: NamedAccessKey,
+    /// What replaces its rights and limits of the same kind.
+    #[command(flatten)]
+    pub terms: KeyTerms,
+    /// Takes a right or a limit away; may be given several times
+    #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(key_terms::words()))]
+    pub without: Vec<String>,
+}
+
+/// When a key ends.
+#[derive(Clone, Copy, Debug)]
+pub enum KeyEnd {
+    /// After so many milliseconds.
+    After(u64),
+    /// Only when it is revoked.
+    Never,
+}
+
 /// A key that is to be made anew.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RotateKey {
@@ -226,6 +214,9 @@ pub struct RotateKey {
     /// For how long the old secret still counts, like 1h
     #[arg(long, value_name = "SPAN", value_parser = span_ms, default_value = "1h")]
     pub grace: u64,
+    /// After how long the new key ends, like 90d, or `never` [default: when the old one would have]
+    #[arg(long, value_name = "SPAN", value_parser = key_end)]
+    pub expires: Option<KeyEnd>,
     /// Where to write the key.
     #[command(flatten)]
     pub output: KeyOutput,
@@ -239,18 +230,11 @@ pub struct NamedAccessKey {
     pub key: String,
 }
 
-fn prefix(text: &str) -> Result<SubjectPrefix, String> {
-    SubjectPrefix::parse(&node::text_input::composed(text))
-        .ok_or_else(|| "a subject without control characters, or `*` for every subject".to_owned())
-}
-
-fn agent(text: &str) -> Result<AgentId, String> {
-    AgentId::from_hex(text).ok_or_else(|| "the id of an agent: 64 lower-case hex digits".to_owned())
-}
-
-fn size(text: &str) -> Result<u64, String> {
-    let most = 1 << 60;
-    SettingKind::Bytes { min: 1, max: most }.number(text)
+fn key_end(text: &str) -> Result<KeyEnd, String> {
+    match text {
+        "never" => Ok(KeyEnd::Never),
+        span => span_ms(span).map(KeyEnd::After),
+    }
 }
 
 /// A span of time in milliseconds: a number with `s`, `m`, `h` or `d`.
@@ -270,7 +254,7 @@ fn span_ms(text: &str) -> Result<u64, String> {
 }
 
 /// A key as a node shows it.
-#[derive(Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 struct KeyAnswer {
     id: String,
     name: String,
@@ -297,39 +281,17 @@ impl KeyCommand {
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let post = |path: &str, body: Value| {
-            let body = body.to_string();
-            admin
-                .post(path, &[], "application/json", body.as_bytes())?
-                .taken()
-        };
+        let post = |path: &str, body: Value| post(admin, path, &body);
         match self {
             Self::Create(new) => {
-                let scopes: Vec<_> = new.scopes().iter().map(ToString::to_string).collect();
-                if scopes.is_empty() {
-                    let what = "a key that allows nothing: add --read, --write or another of the \
-                                rights in --help";
-                    return Err(CommandFailure::Usage(what.to_owned()));
-                }
-                if scopes
-                    .iter()
-                    .all(|scope| !scope.starts_with("write ") && scope != "root")
-                    && (!new.sign.is_empty() || new.enrol.is_some())
-                {
-                    let what = "--sign and --enrol say whose records it may send: add --write, \
-                                for the subjects";
-                    return Err(CommandFailure::Usage(what.to_owned()));
-                }
-                for warning in new.warnings() {
-                    // The key is made anyway.
-                    writeln!(std::io::stderr(), "warning: {warning}").ok();
-                }
+                let scopes = new.terms.scopes_over(&[], &[]);
+                key_terms::check(&scopes)?;
                 let mut body = json!({"name": new.name, "scopes": scopes});
                 if let Some(fields) = body.as_object_mut() {
                     let end = |span| console.now.ms().saturating_add(span);
                     let end = new.expires.map(end).map(Value::from);
                     fields.extend(end.map(|end| ("expires_at".to_owned(), end)));
-                    let limits = new.limits();
+                    let limits = new.terms.limits();
                     let limits = (!limits.is_empty()).then(|| json!(limits));
                     fields.extend(limits.map(|limits| ("limits".to_owned(), limits)));
                 }
@@ -347,16 +309,12 @@ impl KeyCommand {
                 }
                 Ok(print(&listed(keys)?, console)?)
             }
-            Self::Rotate(RotateKey { key, grace, output }) => {
-                // The others of that name end soon: they were made anew already.
-                let id = key.ids(admin)?.swap_remove(0);
-                let path = format!("{PATH}/rotate");
-                let file = output.open()?;
-                let issued = post(&path, json!({"id": id, "grace_ms": grace}))?;
-                output.write(file, issued, json, console)
-            }
+            Self::Update(update) => update.run(admin, json, console),
+            Self::Rotate(rotate) => rotate.run(admin, json, console),
             Self::Revoke(key) => {
-                for id in key.ids(admin)? {
+                let keys = active(admin)?;
+                let meant = key.among(&keys)?;
+                for KeyAnswer { id, .. } in &meant {
                     let revoked = post(&format!("{PATH}/revoke"), json!({"id": id}))?;
                     if json {
                         console.json(&revoked)?;
@@ -364,45 +322,128 @@ impl KeyCommand {
                         console.line(format_args!("{id} is revoked"))?;
                     }
                 }
+                warn_if_last_root(&keys, &meant);
                 Ok(())
             }
         }
     }
 }
 
-impl CreateKey {
-    /// Where the prefixes hardly allow what is meant.
-    fn warnings(&self) -> Vec<String> {
-        let is_bare = |prefix: &String| prefix != "*" && !prefix.contains('/');
-        let prefixes = self.read.iter().chain(&self.write);
-        let bare = prefixes.map(ToString::to_string).filter(is_bare);
-        let bare = bare.map(|bare| format!("`{bare}` covers `{bare}/…`, and not `{bare}://…`"));
-        let readable = SubjectScope::of(&self.read);
-        let is_unread = |prefix: &&SubjectPrefix| {
-            let with_it = SubjectScope::of(self.read.iter().chain([*prefix]));
-            !self.root && with_it != readable
-        };
-        let unread = self.write.iter().filter(is_unread).map(|prefix| {
-            format!(
-                "the key writes on `{prefix}` and cannot read there: `import` and `retract` will \
-                 not find earlier claims. `--read {prefix}` lets them"
-            )
-        });
-        bare.chain(unread).collect()
-    }
-
-    fn limits(&self) -> KeyLimits {
-        KeyLimits {
-            requests: self.rate,
-            bytes: self.bytes,
-            time_ms: self.time,
-            parallel: self.parallel,
-            storage_bytes: self.storage,
-            agent_records: self.agent_rate,
-            agent_bytes: self.agent_bytes,
+impl UpdateKey {
+    fn run(
+        &self,
+        admin: &NodeClient,
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let keys = active(admin)?;
+        let meant = self.key.among(&keys)?;
+        let key = newest(&meant)?;
+        let scopes = self.terms.scopes_over(&key.scopes, &self.without);
+        let limits = self.terms.limits_over(key.limits, &self.without);
+        // Only what is named is sent, so another operator's change of the rest stays.
+        let mut body = serde_json::Map::new();
+        if !self.terms.scopes().is_empty() || scopes != key.scopes {
+            key_terms::check(&scopes)?;
+            body.insert("scopes".to_owned(), json!(scopes));
         }
+        if !self.terms.limits().is_empty() || limits != key.limits {
+            body.insert("limits".to_owned(), json!(limits));
+        }
+        if body.is_empty() && self.without.is_empty() {
+            let what =
+                "nothing to change: name a right or a limit, or take one away with --without";
+            return Err(CommandFailure::Usage(what.to_owned()));
+        }
+        body.insert("id".to_owned(), json!(key.id));
+        let updated = post(admin, &format!("{PATH}/update"), &body.into())?;
+        if !scopes.iter().any(|scope| scope == "root") {
+            warn_if_last_root(&keys, &meant);
+        }
+        if json {
+            return Ok(console.json(&updated)?);
+        }
+        Ok(print(&listed(json!({"keys": [updated]}))?, console)?)
+    }
+}
+
+impl RotateKey {
+    fn run(
+        &self,
+        admin: &NodeClient,
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let meant = self.key.among(&active(admin)?)?;
+        // The others of that name end soon: they were made anew already.
+        let key = newest(&meant)?;
+        let now = console.now.ms();
+        let body = |end| json!({"id": key.id, "grace_ms": self.grace, "expires_at": end});
+        let body = match self.expires {
+            Some(KeyEnd::After(span)) => body(Some(now.saturating_add(span))),
+            Some(KeyEnd::Never) => body(None),
+            None => json!({"id": key.id, "grace_ms": self.grace}),
+        };
+        let file = self.output.open()?;
+        let issued = post(admin, &format!("{PATH}/rotate"), &body)?;
+        if let Some(left) = key.ends_soon(now).filter(|_| self.expires.is_none()) {
+            warn(&format!(
+                "the new key ends in {left}, as the old one would have: --expires sets another end"
+            ));
+        }
+        self.output.write(file, issued, json, console)
+    }
+}
+
+impl KeyAnswer {
+    /// The time that it has left, if that is short. Logins always have little.
+    fn ends_soon(&self, now_ms: u64) -> Option<String> {
+        let left = self.expires_at?.checked_sub(now_ms)?;
+        let is_soon = left <= KEY_WARNING_MS && self.state == "active" && !self.is_login();
+        is_soon.then(|| span(Duration::from_millis(left).as_secs_f64()))
     }
 
+    fn is_login(&self) -> bool {
+        self.name.starts_with(LOGIN_NAME)
+    }
+
+    fn is_root(&self) -> bool {
+        !self.is_login() && self.scopes.iter().any(|scope| scope == "root")
+    }
+}
+
+/// Warns if no root key is left among `keys` once those in `ended` are none any more.
+fn warn_if_last_root(keys: &[KeyAnswer], ended: &[KeyAnswer]) {
+    let is_left = |key: &KeyAnswer| key.is_root() && ended.iter().all(|gone| gone.id != key.id);
+    if ended.iter().any(KeyAnswer::is_root) && !keys.iter().any(is_left) {
+        warn(&format!(
+            "that was the last root key: `stemedb key create NAME --root` makes another. \
+             {MACHINE_HINT}"
+        ));
+    }
+}
+
+fn post(admin: &NodeClient, path: &str, body: &Value) -> Result<Value, CommandFailure> {
+    let body = body.to_string();
+    admin
+        .post(path, &[], "application/json", body.as_bytes())?
+        .taken()
+}
+
+/// The keys that have not ended, the newest first.
+fn active(admin: &NodeClient) -> Result<Vec<KeyAnswer>, CommandFailure> {
+    let mut keys = listed(admin.get(PATH, &[])?.taken()?)?;
+    keys.retain(|key| key.state == "active");
+    keys.sort_by_key(|key| std::cmp::Reverse(key.created_at));
+    Ok(keys)
+}
+
+fn newest(keys: &[KeyAnswer]) -> Result<&KeyAnswer, CommandFailure> {
+    let none = || CommandFailure::Usage("no key is named".to_owned());
+    keys.first().ok_or_else(none)
+}
+
+impl CreateKey {
     /// Has `make` make the key if the file at `path` is there for one.
     fn fill(
         &self,
@@ -416,13 +457,13 @@ impl CreateKey {
         // With a key in the file no node has to answer.
         let is_open =
             place != KeyPlace::Filled && listed(admin.get(PATH, &[])?.taken()?)?.is_empty();
-        if let Some(why) = place.needs_none(is_open, self.root) {
+        if let Some(why) = place.needs_none(is_open, self.terms.root) {
             if json {
                 return Ok(console.json(&json!({"file": path, "made": false}))?);
             }
             return Ok(console.line(format_args!("{} {why}", path.display()))?);
         }
-        if self.scopes() != [KeyScope::Metrics] {
+        if self.terms.scopes() != [KeyScope::Metrics] {
             close_to_others(path)?;
         }
         let opened = OutputFile::create(path, 0o600);
@@ -431,27 +472,6 @@ impl CreateKey {
         })?;
         let out = Some(path.to_owned());
         KeyOutput { out }.write(Some(file), make()?, json, console)
-    }
-
-    fn scopes(&self) -> Vec<KeyScope> {
-        let rights = [
-            (self.feed, KeyScope::Feed),
-            (self.export, KeyScope::Export),
-            (self.audit, KeyScope::Audit),
-            (self.metrics, KeyScope::Metrics),
-            (self.operate, KeyScope::Operate),
-            (self.root, KeyScope::Root),
-        ];
-        let reads = self.read.iter().cloned().map(KeyScope::Read);
-        let writes = self.write.iter().cloned().map(KeyScope::Write);
-        let rights = rights.into_iter().filter(|(is_given, _)| *is_given);
-        let signs = self.sign.iter().copied().map(KeyScope::Sign);
-        reads
-            .chain(writes)
-            .chain(signs)
-            .chain(self.enrol.map(KeyScope::Enrol))
-            .chain(rights.map(|(_, right)| right))
-            .collect()
     }
 }
 
@@ -514,20 +534,17 @@ impl KeyOutput {
 }
 
 impl NamedAccessKey {
-    /// The ids of the keys that are meant, the newest first: all of that name, or else one whose id
-    /// begins like this.
-    fn ids(&self, admin: &NodeClient) -> Result<Vec<String>, CommandFailure> {
-        let mut keys = listed(admin.get(PATH, &[])?.taken()?)?;
-        keys.retain(|key| key.state == "active");
-        keys.sort_by_key(|key| std::cmp::Reverse(key.created_at));
-        let named: Vec<_> = keys.iter().filter(|key| key.name == self.key).collect();
+    /// The keys that are meant: all of that name, or else one whose id begins like this.
+    fn among(&self, keys: &[KeyAnswer]) -> Result<Vec<KeyAnswer>, CommandFailure> {
+        let named = keys.iter().filter(|key| key.name == self.key);
+        let named: Vec<_> = named.cloned().collect();
         if !named.is_empty() {
-            return Ok(named.into_iter().map(|key| key.id.clone()).collect());
+            return Ok(named);
         }
         let is_meant = |key: &&KeyAnswer| !self.key.is_empty() && key.id.starts_with(&self.key);
         let meant: Vec<_> = keys.iter().filter(is_meant).collect();
         match meant.as_slice() {
-            [key] => Ok(vec![key.id.clone()]),
+            [key] => Ok(vec![(*key).clone()]),
             [] => Err(CommandFailure::Usage(format!(
                 "no key that still counts is called {:?}: see `stemedb key list`",
                 self.key
@@ -560,6 +577,11 @@ fn print(keys: &[KeyAnswer], console: &mut CommandConsole<'_>) -> std::io::Resul
     }
     let mut table = console.table(&["Key", "Name", "Allows", "At most", "State", "Made", "Ends"]);
     for key in keys {
+        let ends = key.expires_at.map(day).unwrap_or_default();
+        let ends = match key.ends_soon(console.now.ms()) {
+            Some(left) => format!("{ends}, in {left}"),
+            None => ends,
+        };
         table.add_row([
             harmless(&key.id),
             harmless(&key.name),
@@ -567,7 +589,7 @@ fn print(keys: &[KeyAnswer], console: &mut CommandConsole<'_>) -> std::io::Resul
             at_most(key),
             harmless(&key.state),
             day(key.created_at),
-            key.expires_at.map(day).unwrap_or_default(),
+            ends,
         ]);
     }
     if let Some(ids) = table.column_mut(0) {
@@ -627,18 +649,4 @@ mod tests {
             assert!(!is_here(elsewhere), "{elsewhere}");
         }
     }
-}
-
-#[test]
-fn prefixes_that_allow_less_than_they_seem_to_get_a_warning() {
-    let warnings = |flags: &str| {
-        let command = <CreateKey as clap::Args>::augment_args(clap::Command::new("create"));
-        let given = command.get_matches_from(["create", "k"].into_iter().chain(flags.split(' ')));
-        let new = <CreateKey as clap::FromArgMatches>::from_arg_matches(&given);
-        new.unwrap().warnings().join("\n")
-    };
-    assert_eq!(warnings("--read hr:// --write hr://a"), "");
-    assert_eq!(warnings("--read * --write *"), "");
-    assert!(warnings("--read geo").contains("and not `geo://…`"));
-    assert!(warnings("--read geo:// --write hr://a").contains("`--read hr://a`"));
 }

@@ -25,6 +25,7 @@ mod feed;
 mod feed_stream;
 mod gold;
 mod key_file;
+mod key_terms;
 mod learn;
 mod operate;
 mod output_file;
@@ -118,7 +119,11 @@ fn act(
     let keys =
         key_dir.unwrap_or_else(|| keys::KeyFolder::default_path(|name| std::env::var(name).ok()));
     let reach = |url: &str| {
-        let key = AccessKey::find(at.access_key_file.as_deref(), url, &keys)?;
+        let file = at.access_key_file.as_deref();
+        let key = match at.acts_for_others {
+            true => AccessKey::named(file)?,
+            false => AccessKey::find(file, url, &keys)?,
+        };
         Ok::<_, CommandFailure>(NodeClient::trusting(url, at.ca.as_deref())?.with_key(key))
     };
     let client = || reach(&at.url);

@@ -8,7 +8,7 @@ use cli::client::NodeClient;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// The files of a certificate for this machine, as an operator keeps them.
+/// The files of a certificate for a host name, as an operator keeps them.
 struct CertificateFiles {
     chain: PathBuf,
     key: PathBuf,
@@ -26,7 +26,7 @@ impl CertificateFiles {
 
     /// Puts another certificate there; no client that trusted the last one trusts this one.
     fn renew(&self) {
-        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        let made = rcgen::generate_simple_self_signed(["db-1.example.com".to_owned()]).unwrap();
         std::fs::write(&self.chain, pem("CERTIFICATE", made.cert.der())).unwrap();
         std::fs::write(
             &self.key,
@@ -52,7 +52,7 @@ fn health(url: &str, authorities: Option<&Path>) -> Result<u16, String> {
 }
 
 #[test]
-fn both_listeners_speak_tls_and_take_a_new_certificate_at_a_hangup() {
+fn both_listeners_speak_tls_and_take_a_new_certificate_at_a_hangup_or_by_themselves() {
     let folder = tempfile::tempdir().unwrap();
     let files = CertificateFiles::below(folder.path());
     let server = NodeServer::start(&folder.path().join("data"), &files.flags());
@@ -74,6 +74,15 @@ fn both_listeners_speak_tls_and_take_a_new_certificate_at_a_hangup() {
         health(&server.url, Some(&first)).is_err(),
         "the old one is still shown"
     );
+
+    files.renew();
+    until("it shows the next one without a signal", || {
+        health(&server.url, Some(&files.chain)).map(drop)
+    });
+    let admin = NodeClient::trusting(&server.admin_url, Some(&files.chain)).unwrap();
+    let metrics = String::from_utf8(admin.get("/metrics", &[]).unwrap().body).unwrap();
+    // rcgen's certificates last until the year 4096.
+    assert!(metrics.contains("\nstemedb_certificate_expiry_timestamp_seconds 67090118400\n"));
 
     std::fs::write(&files.chain, "no certificate").unwrap();
     server.signal("HUP");

@@ -30,6 +30,7 @@ mod hang_ups;
 mod https;
 mod identity;
 mod judgements;
+mod key_life;
 mod kills;
 mod learning;
 mod lens_settings;

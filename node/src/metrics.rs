@@ -46,6 +46,8 @@ pub struct NodeMetrics {
     pub disk_free: IntGaugeVec,
     /// Size in bytes of the file system of a part.
     pub disk_size: IntGaugeVec,
+    /// When the certificate for clients expires; without a series if there is none.
+    certificate_expiry: GaugeVec,
     /// Seconds by which this node's clock is ahead of the median of the other nodes' clocks.
     clock_offset: GaugeVec,
     /// Seconds since the newest complete backup was begun.
@@ -355,6 +357,10 @@ impl NodeMetrics {
                 "stemedb_disk_size_bytes",
                 "Size in bytes of the file system of a part.",
             )?,
+            certificate_expiry: at_times(
+                "stemedb_certificate_expiry_timestamp_seconds",
+                "When the certificate for clients expires, in seconds since the Unix epoch.",
+            )?,
             clock_offset: at_times(
                 "stemedb_clock_offset_seconds",
                 "Seconds by which this clock is ahead of the median of the others.",
@@ -477,6 +483,7 @@ impl NodeMetrics {
             Box::new(self.disk_bytes.clone()),
             Box::new(self.disk_free.clone()),
             Box::new(self.disk_size.clone()),
+            Box::new(self.certificate_expiry.clone()),
             Box::new(self.clock_offset.clone()),
             Box::new(self.backup_age.clone()),
             Box::new(self.index_checks.clone()),
@@ -581,6 +588,17 @@ impl NodeMetrics {
             .set(if pass_finished { 0 } else { this_pass });
         if pass_finished || this_pass > self.scrub_damaged.get() {
             self.scrub_damaged.set(this_pass);
+        }
+    }
+
+    /// Sets when the certificate for clients expires, in seconds since the Unix epoch.
+    pub fn set_certificate_expiry(&self, expiry_s: Option<i64>) {
+        match expiry_s {
+            Some(seconds) => {
+                let expiry = self.certificate_expiry.with_label_values::<&str>(&[]);
+                expiry.set(seconds as f64);
+            }
+            None => self.certificate_expiry.reset(),
         }
     }
 

@@ -124,7 +124,7 @@ impl<'a> GuardedDatabase<'a> {
     ) -> Vec<Result<WriteReceipt, SubmitError>> {
         // An upload may last for longer than its key.
         if !self.still_holds() {
-            let ended = SubmitError::Forbidden("the key has ended".to_owned());
+            let ended = SubmitError::Forbidden("the key has ended, or lost rights".to_owned());
             return vec![Err(ended); batch.len()];
         }
         let Some(grant) = self.access.grant() else {
@@ -522,7 +522,9 @@ impl<'a> GuardedDatabase<'a> {
         self.must_have(&KeyScope::Export)?;
         self.must_be_current()?;
         if !self.still_holds() {
-            return Err(RequestFault::Forbidden("the key has ended".to_owned()));
+            return Err(RequestFault::Forbidden(
+                "the key has ended, or lost rights".to_owned(),
+            ));
         }
         let scope = self.reads()?;
         let mut page = self.database.export(after, limit).await?;

@@ -13,6 +13,8 @@ const TOKEN: &str = "sdb_";
 /// In the place of an id: the token that only this machine knows.
 const MACHINE: &str = "local";
 const SECRET_BYTES: usize = 32;
+/// Operators are warned of the end of a key this long before it.
+pub const KEY_WARNING_MS: u64 = 14 * 24 * 3_600_000;
 
 /// The name of a key: 16 hex digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,6 +48,15 @@ pub struct NewKey {
     pub person: Option<String>,
     /// When it ends, in milliseconds since the Unix epoch.
     pub expires_at: Option<u64>,
+}
+
+/// New rights or limits for a key. A part that is `None` stays as it is.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct KeyUpdate {
+    /// Replaces all its scopes.
+    pub scopes: Option<Vec<KeyScope>>,
+    /// Replaces all its limits.
+    pub limits: Option<KeyLimits>,
 }
 
 /// A key as the control plane keeps it: with the hash of its secret, and never the secret.
@@ -143,6 +154,20 @@ impl ClientKey {
             expires_at: new.expires_at,
         };
         (key, issued)
+    }
+
+    /// Takes new rights or limits.
+    pub fn update(&mut self, update: &KeyUpdate) {
+        if let Some(scopes) = &update.scopes {
+            self.scopes = scopes.iter().map(ToString::to_string).collect();
+        }
+        self.limits = update.limits.unwrap_or(self.limits);
+    }
+
+    /// Whether it may do everything.
+    pub fn is_root(&self) -> bool {
+        let mut scopes = self.scopes.iter();
+        scopes.any(|scope| KeyScope::parse(scope) == Some(KeyScope::Root))
     }
 
     /// What tells it from all but those that it replaces, and that replace it.

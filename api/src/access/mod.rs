@@ -11,6 +11,7 @@
 
 mod guard;
 mod key;
+mod limits;
 mod person;
 mod quota;
 mod ring;
@@ -19,10 +20,13 @@ mod storage;
 mod write_limits;
 
 pub(crate) use guard::GuardedDatabase;
-pub use key::{AccessToken, ClientKey, IssuedKey, KeyId, MachineToken, NewKey};
-pub use person::{LOGIN_NAME, PersonClaims, PersonGrants, TokenIssuer};
+pub use key::{
+    AccessToken, ClientKey, IssuedKey, KEY_WARNING_MS, KeyId, KeyUpdate, MachineToken, NewKey,
+};
+pub use limits::LimitKind;
+pub use person::{JOB_NAME, LOGIN_NAME, LoginTokens, PersonClaims, PersonGrants, TokenIssuer};
 pub use quota::{KeyLimits, KeyTotals, QuotaExceeded, QuotaMeter, QuotaUse};
 pub(crate) use quota::{QuotaHolder, QuotaLimit, QuotaPass, QuotaStanding};
 pub use ring::{Access, AccessDenied, KeyRing};
 pub use scope::{KeyScope, SubjectPrefix, SubjectScope};
-pub use storage::{StorageMeter, StoredBytes, add};
+pub use storage::{StorageMeter, StoredBytes, add, retraction_account};

@@ -1,10 +1,12 @@
 //! The rights of people who log in, derived from the claims in their issuer's tokens.
 
+use super::limits::LimitKind;
+use super::quota::KeyLimits;
 use super::scope::KeyScope;
 use serde_json::{Map, Value};
 
 /// Whose word counts on who people are, for those who are to get a token there.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TokenIssuer {
     /// Its address, as its tokens name it.
     pub issuer: String,
@@ -12,6 +14,19 @@ pub struct TokenIssuer {
     pub client_id: String,
     /// What the issuer wants from a program besides; empty for most. It is no secret.
     pub client_secret: String,
+    /// The loopback addresses that are registered there for `stemedb login`; none if any port is.
+    pub redirect_uris: Vec<String>,
+    /// The scopes to ask for; none for the usual ones.
+    pub scopes: Vec<String>,
+}
+
+/// The tokens that a client logs in with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoginTokens {
+    /// Says who logs in.
+    pub id_token: String,
+    /// Lets the node ask the issuer's `UserInfo` endpoint for claims that the ID token lacks.
+    pub access_token: Option<String>,
 }
 
 /// What an issuer says of a person.
@@ -20,6 +35,8 @@ pub struct PersonClaims(pub Map<String, Value>);
 
 /// What the names of people's keys begin with, and those of no others.
 pub const LOGIN_NAME: &str = "login:";
+/// What the names of the keys of jobs begin with.
+pub const JOB_NAME: &str = "login:job:";
 
 impl PersonClaims {
     /// What people call them: an address that was verified, or a name, or what the issuer does.
@@ -32,6 +49,19 @@ impl PersonClaims {
             .or_else(|| text("sub"))
     }
 
+    /// Adds the claims of `other` that these lack. An address and the word that it was verified
+    /// always come from the same answer.
+    pub fn complete(&mut self, mut other: Self) {
+        if !self.0.contains_key("email") {
+            self.0.remove("email_verified");
+        } else if self.0.get("email") != other.0.get("email") {
+            other.0.remove("email_verified");
+        }
+        for (name, value) in other.0 {
+            self.0.entry(name).or_insert(value);
+        }
+    }
+
     fn is_verified(&self) -> bool {
         self.0.get("email_verified") == Some(&Value::Bool(true))
     }
@@ -39,7 +69,7 @@ impl PersonClaims {
     /// Whether a claim has a value, or has it among others.
     fn has(&self, claim: &str, wanted: &str) -> bool {
         let is_wanted = |value: &Value| value.as_str() == Some(wanted);
-        match self.0.get(claim) {
+        match find(&self.0, claim) {
             _ if claim == "email" && !self.is_verified() => false,
             Some(Value::Array(values)) => values.iter().any(is_wanted),
             Some(value) => is_wanted(value),
@@ -48,7 +78,18 @@ impl PersonClaims {
     }
 }
 
-/// What people may do: `groups=dba: root; email=ann@example.com: read geo://, feed`.
+/// A claim by its name, or else by a path like `realm_access.roles`. Names may have dots of their
+/// own, like `https://example.com/roles`.
+fn find<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
+    claims.get(path).or_else(|| {
+        claims.iter().find_map(|(name, inner)| {
+            let rest = path.strip_prefix(name.as_str())?.strip_prefix('.')?;
+            find(inner.as_object()?, rest)
+        })
+    })
+}
+
+/// What people may do: `groups=dba: root; email=ann@example.com: read geo://, feed, rate 200`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PersonGrants(Vec<PersonGrant>);
 
@@ -58,41 +99,73 @@ struct PersonGrant {
     claim: String,
     value: String,
     scopes: Vec<KeyScope>,
+    limits: KeyLimits,
 }
 
 impl PersonGrants {
-    /// Reads grants as settings have them.
-    pub fn parse(text: &str) -> Option<Self> {
+    /// Reads grants as settings have them. `size` reads a number of bytes, like `10GiB`.
+    pub fn parse(text: &str, size: fn(&str) -> Option<u64>) -> Option<Self> {
         let grants = text.split(';').map(str::trim);
         let grants = grants.filter(|grant| !grant.is_empty());
         grants
-            .map(PersonGrant::parse)
+            .map(|grant| PersonGrant::parse(grant, size))
             .collect::<Option<_>>()
             .map(Self)
     }
 
     /// All that a person may do.
     pub fn scopes(&self, person: &PersonClaims) -> Vec<KeyScope> {
-        let theirs = self
-            .0
-            .iter()
-            .filter(|grant| person.has(&grant.claim, &grant.value));
+        let theirs = self.of(person);
         let mut scopes: Vec<_> = theirs.flat_map(|grant| grant.scopes.clone()).collect();
         scopes.sort();
         scopes.dedup();
         scopes
     }
+
+    /// Of each limit the highest value that a grant of the person sets. A grant that sets none
+    /// lifts none.
+    pub fn limits(&self, person: &PersonClaims) -> KeyLimits {
+        let theirs = self.of(person).map(|grant| grant.limits);
+        theirs.fold(KeyLimits::default(), KeyLimits::highest)
+    }
+
+    /// Whether a grant is about a claim that is missing among these.
+    pub fn need_more_than(&self, person: &PersonClaims) -> bool {
+        let lacks = |claim: &str| find(&person.0, claim).is_none();
+        let mut claims = self.0.iter().map(|grant| grant.claim.as_str());
+        claims.any(|claim| lacks(claim) || (claim == "email" && lacks("email_verified")))
+    }
+
+    fn of(&self, person: &PersonClaims) -> impl Iterator<Item = &PersonGrant> {
+        let grants = self.0.iter();
+        grants.filter(move |grant| person.has(&grant.claim, &grant.value))
+    }
 }
 
 impl PersonGrant {
-    fn parse(text: &str) -> Option<Self> {
-        let (who, scopes) = text.split_once(": ")?;
+    fn parse(text: &str, size: fn(&str) -> Option<u64>) -> Option<Self> {
+        let (who, terms) = text.split_once(": ")?;
         let (claim, value) = who.split_once('=')?;
-        let scopes = scopes.split(',').map(str::trim).map(KeyScope::parse);
+        let mut scopes = Vec::new();
+        let mut limits = KeyLimits::default();
+        for term in terms.split(',').map(str::trim) {
+            let (word, number) = term.split_once(' ').unwrap_or((term, ""));
+            let Some(kind) = LimitKind::of_word(word) else {
+                scopes.push(KeyScope::parse(term)?);
+                continue;
+            };
+            let number = match kind.is_size {
+                true => size(number),
+                false => number.parse().ok(),
+            };
+            *(kind.slot)(&mut limits) = Some(number.filter(|number| *number >= kind.min)?);
+        }
         Some(Self {
             claim: Some(claim.trim().to_owned()).filter(|claim| !claim.is_empty())?,
             value: Some(value.trim().to_owned()).filter(|value| !value.is_empty())?,
-            scopes: scopes.collect::<Option<_>>()?,
+            // Limits come with rights: a client chooses which claims it has the node look up.
+            scopes: Some(scopes).filter(|scopes| !scopes.is_empty())?,
+            limits,
         })
     }
 }
@@ -109,11 +182,65 @@ mod tests {
         PersonClaims(claims)
     }
 
+    fn parse(text: &str) -> Option<PersonGrants> {
+        PersonGrants::parse(text, |size| size.parse().ok())
+    }
+
+    #[test]
+    fn a_claim_is_found_by_its_name_or_by_its_path() {
+        let ann = person(json!({
+            "realm_access": {"roles": ["dba"]},
+            "https://example.com/roles": ["dba"],
+            "kubernetes.io": {"pod": {"name": "dba"}},
+        }));
+        for claim in [
+            "realm_access.roles",
+            "https://example.com/roles",
+            "kubernetes.io.pod.name",
+        ] {
+            assert!(ann.has(claim, "dba"), "{claim}");
+        }
+        for claim in [
+            "roles",
+            "realm_access",
+            "realm_access.",
+            "kubernetes.io.name",
+        ] {
+            assert!(!ann.has(claim, "dba"), "{claim}");
+        }
+    }
+
+    #[test]
+    fn a_person_has_the_highest_limits_that_their_grants_set() {
+        let text = "g=all: feed, rate 10, storage 500; g=bulk: export, rate 90; g=dba: root";
+        let limits = |groups| parse(text).unwrap().limits(&person(json!({"g": groups})));
+        let both = limits(json!(["all", "bulk", "dba"]));
+        assert_eq!((both.requests, both.storage_bytes), (Some(90), Some(500)));
+        assert!(limits(json!(["dba"])).is_empty());
+    }
+
+    #[test]
+    fn user_info_verifies_no_address_but_its_own() {
+        let is_verified = |token, info| {
+            let mut ann = person(token);
+            ann.complete(person(info));
+            ann.has("email", "boss@x")
+        };
+        let verified = |email| json!({"email": email, "email_verified": true});
+        assert!(is_verified(json!({}), verified("boss@x")));
+        assert!(is_verified(json!({"email": "boss@x"}), verified("boss@x")));
+        assert!(!is_verified(json!({"email": "boss@x"}), verified("ann@x")));
+        assert!(!is_verified(
+            json!({"email_verified": true}),
+            json!({"email": "boss@x"})
+        ));
+    }
+
     #[test]
     fn a_person_has_the_rights_of_all_matching_grants() {
         let text =
             "groups=urn:x:dba: root; email=ann@example.com: read geo://, feed;groups=all: feed";
-        let grants = PersonGrants::parse(text).unwrap();
+        let grants = parse(text).unwrap();
         let scopes = |claims| {
             let scopes = grants.scopes(&person(claims));
             scopes.iter().map(ToString::to_string).collect::<Vec<_>>()
@@ -139,10 +266,14 @@ mod tests {
             "=b: feed",
             "a=: feed",
             "a=b:feed",
+            "a=b: rate 5",
+            "a=b: feed, rate",
+            "a=b: feed, rate 0",
+            "a=b: feed, bytes 9",
         ] {
-            assert_eq!(PersonGrants::parse(wrong), None, "{wrong}");
+            assert_eq!(parse(wrong), None, "{wrong}");
         }
-        assert_eq!(PersonGrants::parse(" ; "), Some(PersonGrants::default()));
+        assert_eq!(parse(" ; "), Some(PersonGrants::default()));
     }
 
     #[test]

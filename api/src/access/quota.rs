@@ -161,6 +161,8 @@ struct QuotaAccount {
     /// Of a client with a limit for time: how many of its reads are answered at once. Unbounded
     /// concurrent reads would take far more than its time before the first answer is counted.
     turns: Option<Arc<Semaphore>>,
+    /// The limit for time that `turns` was made for.
+    time_ms: Option<u64>,
 }
 
 /// A request that is under way; dropping it ends that.
@@ -256,9 +258,12 @@ impl QuotaMeter {
                 name: name.to_owned(),
                 left: grants.map(|grant| grant.map_or(0.0, room)),
                 at: now,
-                turns: limits.turns(),
                 ..QuotaAccount::default()
             });
+        if account.time_ms != limits.time_ms {
+            account.time_ms = limits.time_ms;
+            account.turns = limits.turns();
+        }
         account.refill(&grants, now);
         if let Some(exceeded) = account.exceeded(limits, &grants, now) {
             account.over_limit += 1;

@@ -174,14 +174,15 @@ impl KeyRing {
         Ok(Access(holder))
     }
 
-    /// Whether an access that was admitted earlier still would be.
+    /// Whether an access that was admitted earlier still would be, with no fewer rights and no
+    /// lower limits.
     pub fn still_admits(&self, access: &Access, now_ms: u64) -> bool {
         match &access.0 {
             Holder::Anybody => self.is_open(),
             Holder::Machine => true,
             Holder::Key(grant) => {
                 let key = self.keys.get(&grant.id);
-                key.is_some_and(|key| key.lasts(now_ms))
+                key.is_some_and(|key| key.lasts(now_ms) && key.grant.covers(grant))
             }
         }
     }
@@ -244,6 +245,32 @@ impl KeyGrant {
             scopes,
             limits,
         }
+    }
+
+    /// Whether it allows all that an earlier grant of the same key did.
+    fn covers(&self, earlier: &Self) -> bool {
+        if std::ptr::eq(self, earlier) {
+            return true;
+        }
+        let allows = |scope: &KeyScope| match scope {
+            KeyScope::Read(prefix) => self.read.includes(prefix),
+            KeyScope::Write(prefix) => self.write.includes(prefix),
+            KeyScope::Sign(_) | KeyScope::Enrol(_) => true, // they restrict: see below
+            KeyScope::Feed
+            | KeyScope::Export
+            | KeyScope::Audit
+            | KeyScope::Metrics
+            | KeyScope::Operate
+            | KeyScope::Root => {
+                self.scopes.contains(scope) || self.scopes.contains(&KeyScope::Root)
+            }
+        };
+        let has_signers = self.signers.as_ref().is_none_or(|own| {
+            earlier.signers.as_ref().is_some_and(|earlier| {
+                own.named.is_superset(&earlier.named) && own.enrols >= earlier.enrols
+            })
+        });
+        has_signers && earlier.scopes.iter().all(allows) && self.limits.covers(earlier.limits)
     }
 }
 
@@ -360,6 +387,30 @@ mod tests {
             ring.admit(Some(&machine(8)), 0).err(),
             Some(AccessDenied::Unknown)
         );
+    }
+
+    #[test]
+    fn a_stream_outlasts_a_change_of_its_key_only_if_it_loses_nothing() {
+        let outlasts = |scopes: &[&str], requests| {
+            let (mut before, token) = key(1, &["read a/b", "write a", "feed", "enrol 2"], None);
+            before.limits.requests = Some(10);
+            let access = KeyRing::new([&before], None).admit(Some(&token), 0);
+            let (mut after, _) = key(1, scopes, None);
+            after.limits.requests = requests;
+            KeyRing::new([&after], None).still_admits(&access.unwrap(), 0)
+        };
+        let same = ["read a/b", "write a", "feed", "enrol 2"];
+        assert!(outlasts(&same, Some(10)) && outlasts(&same, Some(11)) && outlasts(&same, None));
+        assert!(outlasts(&["read a", "write *", "feed"], None) && outlasts(&["root"], None));
+        assert!(!outlasts(&same, Some(9)));
+        for (position, less) in ["read a/b/c", "write b", "export", "enrol 1"]
+            .iter()
+            .enumerate()
+        {
+            let mut scopes = same;
+            scopes[position] = less;
+            assert!(!outlasts(&scopes, Some(10)), "{less}");
+        }
     }
 
     #[test]

@@ -161,6 +161,14 @@ impl SubjectScope {
         }
     }
 
+    /// Whether all subjects under a prefix belong to it.
+    pub(super) fn includes(&self, prefix: &SubjectPrefix) -> bool {
+        match self {
+            Self::Every => true,
+            Self::Below(parts) => parts.iter().any(|part| part.covers(&prefix.0)),
+        }
+    }
+
     /// Whether a record is listed: it is about subjects, and all of them belong here.
     pub fn lists(&self, body: &RecordBody) -> bool {
         match (self, about(body)) {

@@ -10,6 +10,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// Bytes by the family of keys that stored them.
 pub type StoredBytes = BTreeMap<KeyId, u64>;
 
+/// The least room for retractions beyond a limit, so that one with the longest reason fits.
+const RETRACTION_BYTES_MIN: u64 = 8 * 1024;
+
 /// Counts what clients store.
 #[derive(Debug, Default)]
 pub struct StorageMeter(Mutex<StorageState>);
@@ -32,6 +35,16 @@ impl StorageMeter {
         let state = self.state();
         let sums = [&state.reported, &state.unreported].map(|sums| sums.get(&family).copied());
         sums.into_iter().flatten().fold(0, u64::saturating_add)
+    }
+
+    /// How many more bytes of retractions a family may store once it is at its limit. It has room
+    /// to retract all its other records, since a retraction with a short reason is less than twice
+    /// the size of any claim.
+    pub(crate) fn room_for_retractions(&self, family: KeyId) -> u64 {
+        let retractions = self.stored(retraction_account(family));
+        let others = self.stored(family).saturating_sub(retractions);
+        let room = others.saturating_mul(2).max(RETRACTION_BYTES_MIN);
+        room.saturating_sub(retractions)
     }
 
     /// Counts what a family of keys stored here.
@@ -58,6 +71,12 @@ impl StorageMeter {
     }
 }
 
+/// The id under which the retractions are counted that a family stored beyond its limit. They are
+/// part of the family's own sum as well.
+pub fn retraction_account(KeyId(family): KeyId) -> KeyId {
+    KeyId(family.map(|byte| !byte))
+}
+
 /// Adds to the bytes of a family.
 pub fn add(sums: &mut StoredBytes, family: KeyId, bytes: u64) {
     let sum = sums.entry(family).or_default();
@@ -79,4 +98,15 @@ fn reported_bytes_count_once() {
     );
     meter.hear([(key, 120)].into(), &StoredBytes::new());
     assert_eq!(meter.stored(key), 125);
+}
+
+#[test]
+fn retractions_beyond_the_limit_make_no_room_for_more() {
+    let meter = StorageMeter::default();
+    let key = KeyId([1; 8]);
+    meter.add(key, 50_000);
+    assert_eq!(meter.room_for_retractions(key), 100_000);
+    meter.add(key, 99_000);
+    meter.add(retraction_account(key), 99_000);
+    assert_eq!(meter.room_for_retractions(key), 1_000);
 }

@@ -3,9 +3,10 @@
 
 use super::guard::GuardedDatabase;
 use super::ring::KeyGrant;
+use super::storage::retraction_account;
 use crate::database::{SubmitError, SubmitOutcome, SubmitTerms, WriteReceipt};
-use model::Envelope;
 use model::canonical::canonical_bytes;
+use model::{Envelope, RecordBody};
 use std::sync::Arc;
 
 /// What became of an envelope.
@@ -36,7 +37,7 @@ impl GuardedDatabase<'_> {
         in_order(refusals, self.submit_if_room(grant, batch, terms).await)
     }
 
-    /// The same as far as the key may store more.
+    /// The same as far as the key may store more. At its limit it may still retract.
     async fn submit_if_room(
         self,
         grant: &KeyGrant,
@@ -45,7 +46,7 @@ impl GuardedDatabase<'_> {
     ) -> Vec<SubmitResult> {
         let limit = grant.limits.storage_bytes;
         let Some(max) = limit.filter(|max| self.stored(grant) >= *max) else {
-            return self.store(grant, batch, terms).await;
+            return self.store(grant, batch, terms, false).await;
         };
         // A record that is already stored costs nothing, and a client that resends it wants its
         // receipt.
@@ -53,18 +54,25 @@ impl GuardedDatabase<'_> {
             dry_run: true,
             ..terms
         };
-        let known = self.store(grant, batch.clone(), look_up).await;
-        let refusal = |answer| match answer {
-            Ok(WriteReceipt {
-                outcome: SubmitOutcome::WouldCreate,
-                ..
-            }) => Some(SubmitError::StorageExceeded { max }),
+        let known = self.store(grant, batch.clone(), look_up, true).await;
+        let meter = self.database.meter();
+        let mut room = meter.storage.room_for_retractions(grant.family);
+        let mut fits = |envelope: &Envelope| {
+            let is_retraction = matches!(envelope.body(), RecordBody::Retraction(_));
+            let left = room.checked_sub(size(envelope)).filter(|_| is_retraction);
+            room = left.unwrap_or(room);
+            left.is_some()
+        };
+        let refusal = |(answer, envelope): (SubmitResult, &Envelope)| match answer {
+            Ok(receipt) if receipt.outcome == SubmitOutcome::WouldCreate && !fits(envelope) => {
+                Some(SubmitError::StorageExceeded { max })
+            }
             Ok(_) => None,
             Err(error) => Some(error),
         };
-        let refusals: Vec<_> = known.into_iter().map(refusal).collect();
+        let refusals: Vec<_> = known.into_iter().zip(&batch).map(refusal).collect();
         let batch = unrefused(batch, &refusals);
-        in_order(refusals, self.store(grant, batch, terms).await)
+        in_order(refusals, self.store(grant, batch, terms, true).await)
     }
 
     fn stored(self, grant: &KeyGrant) -> u64 {
@@ -77,6 +85,7 @@ impl GuardedDatabase<'_> {
         grant: &KeyGrant,
         batch: Vec<Envelope>,
         terms: SubmitTerms,
+        is_beyond_limit: bool,
     ) -> Vec<SubmitResult> {
         if batch.is_empty() {
             return Vec::new();
@@ -94,7 +103,11 @@ impl GuardedDatabase<'_> {
             let new = answers.iter().zip(sizes);
             let new = new.filter(|(answer, _)| is_new(answer));
             let bytes = new.map(|(_, bytes)| bytes).sum();
-            database.meter().storage.add(family, bytes);
+            let meter = database.meter();
+            if is_beyond_limit {
+                meter.storage.add(retraction_account(family), bytes);
+            }
+            meter.storage.add(family, bytes);
             answers
         });
         let stored = stored.await;

@@ -53,7 +53,9 @@ pub use write::{
     SubmitOutcome, SubmitTerms, WriteReceipt,
 };
 
-use crate::access::{ClientKey, IssuedKey, KeyId, KeyRing, NewKey, QuotaMeter, TokenIssuer};
+use crate::access::{
+    ClientKey, IssuedKey, KeyId, KeyRing, KeyUpdate, LoginTokens, NewKey, QuotaMeter, TokenIssuer,
+};
 use model::lens::Lens;
 use model::record::{Source, Subject};
 use model::{AgentId, Envelope, Home, RecordId, Stamp, StorageProof};
@@ -221,11 +223,24 @@ pub trait Database: Send + Sync + 'static {
     /// Makes a key. It counts at this node when this returns, and at others soon after.
     fn issue_key(&self, new: NewKey) -> DatabaseFuture<'_, Result<IssuedKey, ChangeError>>;
 
+    /// Gives a key new rights or limits, as soon as [`Database::issue_key`] makes one. Returns the
+    /// key, if there is one.
+    fn update_key(
+        &self,
+        id: KeyId,
+        update: KeyUpdate,
+    ) -> DatabaseFuture<'_, Result<Option<ClientKey>, ChangeError>>;
+
+    /// Whether there is an issuer, for people or for jobs. Cheap.
+    fn takes_logins(&self) -> bool {
+        self.issuer().is_some()
+    }
+
     /// Where people get the token to log in with, if they can. Cheap.
     fn issuer(&self) -> Option<TokenIssuer>;
 
-    /// Makes a key for whom the issuer vouches with this token.
-    fn log_in(&self, token: String) -> DatabaseFuture<'_, Result<IssuedKey, LoginError>>;
+    /// Makes a key for whom the issuer vouches with these tokens.
+    fn log_in(&self, tokens: LoginTokens) -> DatabaseFuture<'_, Result<IssuedKey, LoginError>>;
 
     /// Has a key end at a time, in milliseconds since the Unix epoch; none: now, since it is
     /// revoked. One that ends earlier stays as it is. Returns the key, if there is one.

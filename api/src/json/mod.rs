@@ -17,11 +17,11 @@ mod tests;
 
 pub use envelope::{parse_envelope, submit_path};
 #[cfg(feature = "http")]
-pub(crate) use orders::parse_question;
-#[cfg(feature = "http")]
 pub use orders::{
     parse_change, parse_ending_key, parse_erasure, parse_learning, parse_login, parse_new_key,
     parse_ruling, parse_settings, parse_steering,
 };
+#[cfg(feature = "http")]
+pub(crate) use orders::{parse_key_update, parse_question, parse_rotation};
 pub use print::{envelope_json, write_envelope};
 pub use reader::DEPTH_MAX;

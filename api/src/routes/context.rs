@@ -4,7 +4,9 @@
 use super::agent_names::KnownAgents;
 use super::served::OperatorOrder;
 use super::source_names::{KnownSources, NamedSource};
-use crate::access::{Access, AccessDenied, GuardedDatabase, IssuedKey, QuotaMeter, TokenIssuer};
+use crate::access::{
+    Access, AccessDenied, GuardedDatabase, IssuedKey, LoginTokens, QuotaMeter, TokenIssuer,
+};
 use crate::database::{Database, HttpObservation, NodeIdentity, ServedRequest, Versions};
 use crate::places::SharedPlaces;
 use crate::problem::RequestFault;
@@ -125,14 +127,19 @@ impl HandlerState {
         self.database.issuer()
     }
 
+    /// As [`Database::takes_logins`].
+    pub(crate) fn takes_logins(&self) -> bool {
+        self.database.takes_logins()
+    }
+
     /// As [`Database::log_in`]. A cluster without keys stays open.
-    pub(crate) async fn login(&self, token: String) -> Result<IssuedKey, RequestFault> {
+    pub(crate) async fn login(&self, tokens: LoginTokens) -> Result<IssuedKey, RequestFault> {
         if self.database.key_ring().is_open() {
             let why = "the cluster is open, and no client needs a key; `stemedb key create --root` \
                        on the machine of a node closes it";
             return Err(RequestFault::Conflict(why.to_owned()));
         }
-        Ok(self.database.log_in(token).await?)
+        Ok(self.database.log_in(tokens).await?)
     }
 
     /// As [`Database::meter`].

@@ -4,7 +4,7 @@ use super::body;
 use super::describe::{AdminProblems, ChangeProblems};
 use super::{App, DescribedRoutes};
 use crate::access::{ClientKey, IssuedKey, KeyId, KeyLimits, KeyScope, NewKey, StorageMeter};
-use crate::json::{parse_ending_key, parse_new_key};
+use crate::json::{parse_ending_key, parse_key_update, parse_new_key, parse_rotation};
 use crate::problem::RequestFault;
 use axum::Json;
 use axum::body::Body;
@@ -87,10 +87,43 @@ pub(crate) struct EndingKeyShape {
     grace_ms: Option<u64>,
 }
 
+/// A key that is to be rotated.
+#[derive(Deserialize, ToSchema)]
+#[schema(as = RotatedKey)]
+#[expect(dead_code, reason = "it describes what `parse_rotation` reads")]
+pub(crate) struct RotatedKeyShape {
+    /// Its id.
+    #[schema(pattern = "^[0-9a-f]{16}$")]
+    id: String,
+    /// For how long the earlier secrets still hold, in milliseconds.
+    grace_ms: Option<u64>,
+    /// When the new key ends, in milliseconds since the Unix epoch; `null` for never. Without this
+    /// field it ends when the old one would have.
+    expires_at: Option<u64>,
+}
+
+/// New rights or limits of a key.
+#[derive(Deserialize, ToSchema)]
+#[schema(as = UpdatedKey)]
+#[expect(dead_code, reason = "it describes what `parse_key_update` reads")]
+pub(crate) struct UpdatedKeyShape {
+    /// Its id.
+    #[schema(pattern = "^[0-9a-f]{16}$")]
+    id: String,
+    /// Replaces all its scopes.
+    #[schema(nullable = false, min_items = 1, max_items = 32)]
+    #[schema(examples(json!(["read geo://", "feed"])))]
+    scopes: Option<Vec<String>>,
+    /// Replaces all its limits; `{}` lifts them.
+    #[schema(nullable = false)]
+    limits: Option<KeyLimits>,
+}
+
 /// The routes of this file.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(keys, create_key))
+        .routes(routes!(update_key))
         .routes(routes!(rotate_key))
         .routes(routes!(revoke_key))
 }
@@ -140,9 +173,41 @@ pub(crate) async fn create_key(
     Ok(Json(database.issue_key(new).await?))
 }
 
+/// Change the scopes or limits of a key. Its secret stays.
+///
+/// Earlier secrets that still hold after a rotation change with it. A feed, export or upload ends
+/// if the key loses a right or gets a lower limit.
+#[utoipa::path(
+    post, path = "/v1/admin/keys/update", tag = "admin", request_body = UpdatedKeyShape,
+    responses(
+        (status = 200, description = "The key as it is now.", body = KeyShape),
+        ChangeProblems,
+    ),
+)]
+pub(crate) async fn update_key(
+    app: App,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<KeyShape>, RequestFault> {
+    let database = app.database()?.keys()?;
+    let (id, update) = body::order(&app, &headers, body, parse_key_update).await?;
+    let now = app.wall_ms();
+    let keys = database.keys();
+    let family = changeable(&keys, id, now)?.family();
+    // The named key is last: once it shows the change, all of the family have it.
+    for other in lasting(&keys, family, now)
+        .into_iter()
+        .filter(|other| *other != id)
+    {
+        database.update_key(other, update.clone()).await?;
+    }
+    let updated = database.update_key(id, update).await?.ok_or(NO_SUCH_KEY)?;
+    Ok(Json(KeyShape::of(updated, &app.meter().storage, now)))
+}
+
 /// Make a key anew: the same with another secret. All earlier ones hold for `grace_ms` yet at most.
 #[utoipa::path(
-    post, path = "/v1/admin/keys/rotate", tag = "admin", request_body = EndingKeyShape,
+    post, path = "/v1/admin/keys/rotate", tag = "admin", request_body = RotatedKeyShape,
     responses(
         (status = 200, description = "The new key, and what requests send.", body = IssuedKey),
         ChangeProblems,
@@ -154,36 +219,29 @@ pub(crate) async fn rotate_key(
     body: Body,
 ) -> Result<Json<IssuedKey>, RequestFault> {
     let database = app.database()?.keys()?;
-    let (id, grace_ms) = body::order(&app, &headers, body, parse_ending_key).await?;
-    let name = id.to_string();
+    let rotation = body::order(&app, &headers, body, parse_rotation).await?;
     let now = app.wall_ms();
-    let known = database.keys().into_iter().find(|key| key.id == name);
-    let old = known.ok_or(NO_SUCH_KEY)?;
-    if old.person.is_some() {
-        let why = "somebody logged in with this key: they log in again for another one";
-        return Err(RequestFault::Conflict(why.to_owned()));
-    }
-    if !old.lasts(now) {
-        let why = "the key has ended: make a new one";
+    let before = database.keys();
+    let old = changeable(&before, rotation.id, now)?;
+    let expires_at = rotation.expires_at.unwrap_or(old.expires_at);
+    if expires_at.is_some_and(|end| end <= now) {
+        let why = "the new key would have ended already: name a later end";
         return Err(RequestFault::Conflict(why.to_owned()));
     }
     let family = old.family();
     let scopes = old.scopes.iter().filter_map(|text| KeyScope::parse(text));
     let new = NewKey {
-        name: old.name,
+        name: old.name.clone(),
         scopes: scopes.collect(),
         limits: old.limits,
         family,
         person: None,
-        expires_at: old.expires_at,
+        expires_at,
     };
-    let before = database.keys();
     let issued = database.issue_key(new).await?;
-    let end = now.saturating_add(grace_ms.unwrap_or(0));
+    let end = now.saturating_add(rotation.grace_ms);
     // Those that were made anew before, too: somebody may have their secrets.
-    let is_related = |key: &&ClientKey| key.family() == family && key.lasts(now);
-    let related = before.iter().filter(is_related);
-    for id in related.filter_map(|key| KeyId::parse(&key.id)) {
+    for id in lasting(&before, family, now) {
         database.end_key(id, Some(end)).await?;
     }
     Ok(Json(issued))
@@ -211,6 +269,28 @@ pub(crate) async fn revoke_key(
 }
 
 const NO_SUCH_KEY: RequestFault = RequestFault::NotFound("there is no key of that id");
+
+/// The key of that id, if operators may update or rotate it.
+fn changeable(keys: &[ClientKey], id: KeyId, now_ms: u64) -> Result<&ClientKey, RequestFault> {
+    let id = id.to_string();
+    let key = keys.iter().find(|key| key.id == id).ok_or(NO_SUCH_KEY)?;
+    let why = if key.person.is_some() {
+        "somebody logged in with this key: they log in again for another one, with what \
+         `login.grants` gives them"
+    } else if !key.lasts(now_ms) {
+        "the key has ended: make a new one"
+    } else {
+        return Ok(key);
+    };
+    Err(RequestFault::Conflict(why.to_owned()))
+}
+
+/// The keys of a family that have not ended.
+fn lasting(keys: &[ClientKey], family: Option<KeyId>, now_ms: u64) -> Vec<KeyId> {
+    let is_related = |key: &&ClientKey| key.family() == family && key.lasts(now_ms);
+    let related = keys.iter().filter(is_related);
+    related.filter_map(|key| KeyId::parse(&key.id)).collect()
+}
 
 impl KeyShape {
     fn of(key: ClientKey, storage: &StorageMeter, now_ms: u64) -> Self {

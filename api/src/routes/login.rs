@@ -12,8 +12,8 @@ use axum::http::{HeaderMap, StatusCode};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The longest body with a token, in bytes.
-const TOKEN_BYTES_MAX: usize = 32 * 1024;
+/// The longest body with tokens, in bytes.
+const TOKEN_BYTES_MAX: usize = 64 * 1024;
 const NO_ISSUER: RequestFault =
     RequestFault::NotFound("login is not set up here: `login.issuer` is not set on this node");
 
@@ -31,6 +31,16 @@ pub(crate) struct IssuerShape {
     #[serde(skip_serializing_if = "String::is_empty")]
     #[schema(required = false)]
     client_secret: String,
+    /// The loopback addresses that a command may have the browser sent back to. Without them: any
+    /// port of `http://127.0.0.1/`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    redirect_uris: Vec<String>,
+    /// The scopes to ask for. Without them: `openid`, `profile`, `email`, and `groups` if the
+    /// issuer has it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    scopes: Vec<String>,
 }
 
 /// Somebody who logs in.
@@ -38,8 +48,12 @@ pub(crate) struct IssuerShape {
 #[schema(as = Login)]
 #[expect(dead_code, reason = "it describes what `parse_login` reads")]
 pub(crate) struct LoginShape {
-    /// An `OpenID` Connect token of the issuer, made for the cluster.
+    /// An `OpenID` Connect ID token of the issuer for people or for jobs, made for the cluster.
     id_token: String,
+    /// The access token that came with it. The node uses it once, if a grant is about a claim that
+    /// only the issuer's `UserInfo` endpoint has.
+    #[schema(nullable = false)]
+    access_token: Option<String>,
 }
 
 /// Where people get the token to log in with.
@@ -53,6 +67,8 @@ pub(crate) async fn issuer(app: App) -> Result<Json<IssuerShape>, RequestFault> 
         issuer: issuer.issuer,
         client_id: issuer.client_id,
         client_secret: issuer.client_secret,
+        redirect_uris: issuer.redirect_uris,
+        scopes: issuer.scopes,
     }))
 }
 
@@ -71,11 +87,13 @@ pub(crate) async fn login(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Json<IssuedKey>, RequestFault> {
-    app.issuer().ok_or(NO_ISSUER)?;
+    if !app.takes_logins() {
+        return Err(NO_ISSUER);
+    }
     body::check_media_type(&headers, JSON)?;
     let bytes = body::read(&app, TOKEN_BYTES_MAX, &headers, body).await?;
-    let token = parse_login(&bytes).map_err(RequestFault::Body)?;
-    Ok(Json(app.login(token).await?))
+    let tokens = parse_login(&bytes).map_err(RequestFault::Body)?;
+    Ok(Json(app.login(tokens).await?))
 }
 
 /// Log out: the key of the request ends, if somebody logged in with it.

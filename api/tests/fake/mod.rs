@@ -5,8 +5,8 @@
 
 use api::Database;
 use api::access::{
-    ClientKey, IssuedKey, KeyId, KeyLimits, KeyRing, KeyScope, MachineToken, NewKey, QuotaMeter,
-    SubjectPrefix, TokenIssuer,
+    ClientKey, IssuedKey, KeyId, KeyLimits, KeyRing, KeyScope, KeyUpdate, LoginTokens,
+    MachineToken, NewKey, QuotaMeter, SubjectPrefix, TokenIssuer,
 };
 use api::database::*;
 use model::acceptance::accept;
@@ -520,11 +520,12 @@ impl Database for FakeDatabase {
         self.has_issuer.lock().unwrap().then_some(TokenIssuer {
             issuer,
             client_id,
-            client_secret: String::new(),
+            ..TokenIssuer::default()
         })
     }
 
-    fn log_in(&self, token: String) -> DatabaseFuture<'_, Result<IssuedKey, LoginError>> {
+    fn log_in(&self, tokens: LoginTokens) -> DatabaseFuture<'_, Result<IssuedKey, LoginError>> {
+        let token = tokens.id_token;
         let new = NewKey {
             name: token.clone(),
             scopes: vec![KeyScope::Read(SubjectPrefix::parse("*").unwrap())],
@@ -550,6 +551,20 @@ impl Database for FakeDatabase {
         let (key, issued) = ClientKey::issue(new, secret, self.wall_ms());
         keys.push(key);
         Box::pin(async { Ok(issued) })
+    }
+
+    fn update_key(
+        &self,
+        id: KeyId,
+        update: KeyUpdate,
+    ) -> DatabaseFuture<'_, Result<Option<ClientKey>, ChangeError>> {
+        let mut keys = self.keys.lock().unwrap();
+        let key = keys.iter_mut().find(|key| key.id == id.to_string());
+        let updated = key.map(|key| {
+            key.update(&update);
+            key.clone()
+        });
+        Box::pin(async { Ok(updated) })
     }
 
     fn end_key(

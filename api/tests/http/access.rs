@@ -125,6 +125,55 @@ async fn a_key_is_listed_without_its_secret_rotated_and_revoked() {
 }
 
 #[tokio::test]
+async fn an_update_holds_for_all_secrets_of_a_key_and_a_rotation_may_set_a_new_end() {
+    let http = TestHttp::new();
+    let root = http.key(&["root"]).await;
+    let change = async |what: &str, body: Value| {
+        let path = format!("{KEYS}{what}");
+        let body = body.to_string();
+        http.with_token(&http.admin, &path, &root, &body).await
+    };
+    let end = 4_000_000_000_000_u64;
+    let made = json!({"name": "app", "scopes": ["write *"], "expires_at": end});
+    let old = change("", made).await.json();
+    let new = change("/rotate", json!({"id": old["id"], "grace_ms": 60_000})).await;
+    let new = new.json();
+    assert_eq!(new["expires_at"], end);
+    let claim = envelope_of("assertion");
+    let write = async |key: &Value| {
+        let token = key["token"].as_str().unwrap();
+        let sent = http.with_token(&http.client, "/v1/assert", token, &claim);
+        sent.await.status
+    };
+    assert_eq!((write(&old).await, write(&new).await), (201, 200));
+
+    let limited = json!({"id": new["id"], "limits": {"storage_bytes": 9}});
+    assert_eq!(
+        change("/update", limited).await.json()["scopes"],
+        json!(["write *"])
+    );
+    let narrow = json!({"id": new["id"], "scopes": ["write elsewhere://"]});
+    assert_eq!(
+        change("/update", narrow).await.json()["limits"]["storage_bytes"],
+        9
+    );
+    assert_eq!((write(&old).await, write(&new).await), (403, 403));
+
+    let past = change("/rotate", json!({"id": new["id"], "expires_at": 0})).await;
+    assert_eq!(past.problem(), "409 conflict -");
+    let later = change("/rotate", json!({"id": new["id"], "expires_at": end + 1})).await;
+    assert_eq!(later.json()["expires_at"], end + 1);
+    let never = change(
+        "/rotate",
+        json!({"id": later.json()["id"], "expires_at": null}),
+    )
+    .await;
+    assert_eq!((never.status, never.json().get("expires_at")), (200, None));
+    let ended = change("/update", json!({"id": old["id"], "scopes": ["root"]})).await;
+    assert_eq!(ended.problem(), "409 conflict -");
+}
+
+#[tokio::test]
 async fn each_route_asks_for_the_scope_that_it_needs() {
     let http = TestHttp::new();
     *http.fake.page.lock().unwrap() = Some(Ok(page()));

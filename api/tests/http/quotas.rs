@@ -138,6 +138,38 @@ async fn a_key_at_its_storage_limit_still_reads_and_gets_its_receipts() {
     assert_eq!(client.ask("/v1/query").await.status, 200);
 }
 
+#[tokio::test]
+async fn a_key_at_its_storage_limit_retracts_within_a_bound() {
+    let client = LimitedClient::new(json!({"storage_bytes": 1})).await;
+    let path = "/v1/records";
+    let claim = [envelope_of("assertion")];
+    assert_eq!(client.store(path, &claim).await, "created");
+    let retraction = |timestamp: u64| {
+        let mut envelope: Value = serde_json::from_str(&envelope_of("retraction")).unwrap();
+        envelope["timestamp"] = timestamp.into();
+        let agent = model::AgentId(signer().verifying_key().to_bytes()).to_string();
+        envelope["authors"] = json!([agent]);
+        envelope["signatures"] = json!([{"agent_id": agent, "signature": "0".repeat(128)}]);
+        let unsigned = api::json::parse_envelope(envelope.to_string().as_bytes(), None).unwrap();
+        let record = model::acceptance::sign(unsigned.into_parts().0, &[signer()]).unwrap();
+        String::from_utf8(api::json::envelope_json(record.envelope())).unwrap()
+    };
+    let mixed = [retraction(1), envelope_of("vote")];
+    assert_eq!(client.store(path, &mixed).await, "created storage_exceeded");
+    let flood: Vec<_> = (2..60).map(retraction).collect();
+    let outcomes = client.store(path, &flood).await;
+    assert!(
+        outcomes.starts_with("created") && outcomes.ends_with("exceeded"),
+        "{outcomes}"
+    );
+    let last = [retraction(1), retraction(60)];
+    assert_eq!(client.store(path, &last).await, "exists storage_exceeded");
+}
+
+fn signer() -> ed25519_dalek::SigningKey {
+    ed25519_dalek::SigningKey::from_bytes(&[7; 32])
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_agent_that_sends_too_much_leaves_the_others_their_records() {
     let client = LimitedClient::new(json!({"agent_records": 2})).await;

@@ -175,6 +175,8 @@ impl ImportSummary {
 pub struct ImportReport {
     /// The counts so far.
     pub summary: ImportSummary,
+    /// Whether a line was refused because the access key is at its storage limit.
+    pub is_out_of_storage: bool,
     unprinted: Vec<RefusedLine>,
     counted: BTreeSet<RecordId>,
     replaced: Vec<ReplacedClaim>,
@@ -184,6 +186,7 @@ impl ImportReport {
     /// Counts a refused line.
     pub fn refuse(&mut self, refused: RefusedLine) {
         self.summary.refused += 1;
+        self.is_out_of_storage |= refused.code == "storage_exceeded";
         self.unprinted.push(refused);
     }
 

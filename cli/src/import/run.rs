@@ -64,6 +64,11 @@ impl ImportRun<'_, '_> {
 
     /// Has the file's word count against what its sources said before.
     pub(super) fn settle(&mut self, add: bool) -> Result<(), CommandFailure> {
+        // The node would take the retractions of earlier claims, and not the claims that replace
+        // them. The same import settles them once there is room.
+        if lock(self.sender.report).is_out_of_storage {
+            return Ok(());
+        }
         let questions = std::mem::take(&mut *lock(self.sender.stated));
         let mut settler = FileSettler {
             sender: self.sender,

@@ -1,23 +1,21 @@
 //! A login in a browser: the authorization code flow of OAuth 2.0 with PKCE, and a page on this
 //! machine to which the issuer sends the person back (RFC 8252).
 
-use crate::client::NodeClient;
+use super::issuer::{IssuerSession, random};
 use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
+use crate::text::harmless;
+use api::access::LoginTokens;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
-use model::hex;
-use serde::Deserialize;
+use node::settings::LoopbackRedirect;
 use serde_json::Value;
-use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
-use url::Url;
 
 /// How long a person may take.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
@@ -25,186 +23,93 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
 const REQUEST_WITHIN: Duration = Duration::from_secs(5);
 /// The longest first line of a request, in bytes.
 const LINE_BYTES_MAX: u64 = 16 * 1024;
-/// What is asked for: who it is.
-const SCOPE: &str = "openid profile email";
-/// What is asked for besides, where it is known: some issuers do not say it by themselves.
-const GROUPS: &str = "groups";
-
-/// Where people log in, as a node says.
-#[derive(Debug, Deserialize)]
-pub(super) struct IssuerReply {
-    issuer: String,
-    client_id: String,
-    #[serde(default)]
-    client_secret: String,
-}
-
-/// What an issuer says of itself.
-#[derive(Debug, Deserialize)]
-struct IssuerDescription {
-    authorization_endpoint: String,
-    token_endpoint: String,
-    #[serde(default)]
-    scopes_supported: Vec<String>,
-}
-
-/// One login.
-pub(super) struct BrowserLogin<'a> {
-    client_id: String,
-    client_secret: String,
-    authorization: Url,
-    token: Url,
-    /// Those of the cluster, if the system does not trust the issuer.
-    authorities: Option<&'a Path>,
-    scope: String,
-    /// What ties the answers to this login: no other party knows these values.
-    state: String,
-    nonce: String,
-    verifier: String,
-}
+/// Where the browser is sent back to if no redirect URI is registered: any port.
+const ANY_PORT: &str = "http://127.0.0.1/";
 
 /// What the browser brings back, by name.
 type BroughtBack = BTreeMap<String, String>;
 
-impl<'a> BrowserLogin<'a> {
-    /// Asks the issuer where people log in.
-    pub(super) fn new(
-        reply: IssuerReply,
-        authorities: Option<&'a Path>,
-    ) -> Result<Self, CommandFailure> {
-        let IssuerReply {
-            issuer,
-            client_id,
-            client_secret,
-        } = reply;
-        let about = format!(
-            "{}/.well-known/openid-configuration",
-            issuer.trim_end_matches('/')
-        );
-        let (about, path) = split(&parse(&about)?);
-        let ask = |authorities| {
-            let client = NodeClient::trusting(&about, authorities)?;
-            client.get(&path, &[])?.taken()
-        };
-        let (answer, authorities) = match ask(None) {
-            Err(_) if authorities.is_some() => (ask(authorities), authorities),
-            answer => (answer, None),
-        };
-        let answer = answer.map_err(|error| at_issuer(&issuer, &error))?;
-        let about: IssuerDescription = serde_json::from_value(answer)
-            .map_err(|error| CommandFailure::of(format!("{issuer} is no issuer"), &error))?;
-        let has_groups = about.scopes_supported.iter().any(|scope| scope == GROUPS);
-        let scope = match has_groups {
-            true => format!("{SCOPE} {GROUPS}"),
-            false => SCOPE.to_owned(),
-        };
-        Ok(Self {
-            scope,
-            client_id,
-            client_secret,
-            authorization: parse(&about.authorization_endpoint)?,
-            token: parse(&about.token_endpoint)?,
-            authorities,
-            state: random()?,
-            nonce: random()?,
-            verifier: random()?,
-        })
+/// Has the person log in, and returns the tokens that the issuer gives for that.
+pub(super) fn log_in(
+    issuer: &IssuerSession<'_>,
+    opens_browser: bool,
+    console: &mut CommandConsole<'_>,
+) -> Result<LoginTokens, CommandFailure> {
+    let (listener, back) = listen(issuer.redirect_uris())?;
+    // They tie the answers to this login: no other party knows them.
+    let state = random()?;
+    let own_nonce = random()?;
+    let address = issuer.authorization_url(&[
+        ("response_type", "code"),
+        ("redirect_uri", &back),
+        ("state", &state),
+        ("nonce", &own_nonce),
+    ])?;
+    let is_open = opens_browser && open(address.as_str());
+    let what = match (is_open, issuer.has_device_flow()) {
+        (true, _) => "Log in in the browser, or open this address there:",
+        (false, true) => "Open this address in a browser on this machine; over SSH use --device:",
+        (false, false) => "Open this address in a browser on this machine, and log in:",
+    };
+    console.line(console.paint(TextTone::Dim, what))?;
+    console.line(&address)?;
+    console.out.flush()?;
+    let brought = wait_for_browser(listener, state)?;
+    let Some(code) = brought.get("code") else {
+        let why = brought.get("error_description").or(brought.get("error"));
+        let why = harmless(why.map_or("no code came", String::as_str));
+        return Err(CommandFailure::Refused(format!("the issuer says: {why}")));
+    };
+    let grant = [
+        ("grant_type", "authorization_code"),
+        ("code", code),
+        ("redirect_uri", &back),
+    ];
+    let tokens = issuer.exchange(&grant)?.tokens()?;
+    if nonce(&tokens.id_token) != Some(own_nonce) {
+        let what = "the issuer gave the token of another login";
+        return Err(CommandFailure::Refused(what.to_owned()));
     }
+    Ok(tokens)
+}
 
-    /// Has the person log in, and returns the token that the issuer gives for that.
-    pub(super) fn run(
-        self,
-        opens_browser: bool,
-        console: &mut CommandConsole<'_>,
-    ) -> Result<String, CommandFailure> {
-        let failed =
-            |error: std::io::Error| CommandFailure::of("cannot wait for the browser", &error);
-        let listener = TcpListener::bind(("127.0.0.1", 0)).map_err(failed)?;
-        let port = listener.local_addr().map_err(failed)?.port();
-        let back = format!("http://127.0.0.1:{port}/");
-        let address = self.address(&back);
-        let is_open = opens_browser && open(&address);
-        let what = if is_open {
-            "Log in in the browser, or open this address there:"
-        } else {
-            "Open this address in a browser on this machine, and log in:"
+/// Listens at the first of these redirect URIs whose port is free, and returns that URI.
+fn listen(registered: &[String]) -> Result<(TcpListener, String), CommandFailure> {
+    let any = registered.is_empty().then_some(ANY_PORT);
+    let mut failures = Vec::new();
+    for uri in registered.iter().map(String::as_str).chain(any) {
+        let Some(redirect) = LoopbackRedirect::parse(uri) else {
+            failures.push(format!("{uri:?} does not lead to this machine"));
+            continue;
         };
-        console.line(console.paint(TextTone::Dim, what))?;
-        console.line(&address)?;
-        console.out.flush()?;
-        let (sender, receiver) = mpsc::channel();
-        let state = self.state.clone();
-        // It ends with the process, if no browser connects.
-        let waits = std::thread::Builder::new().name("browser".to_owned());
-        let answered = waits.spawn(move || {
-            let browsers = listener.incoming().flatten();
-            let brought = browsers.filter_map(|browser| answer(browser, &state).ok().flatten());
-            for brought in brought {
-                if sender.send(brought).is_err() {
-                    return;
-                }
-            }
-        });
-        answered.map_err(failed)?;
-        let brought = receiver.recv_timeout(LOGIN_TIMEOUT).map_err(|_timeout| {
-            CommandFailure::Failed("the login was not completed within five minutes".to_owned())
-        })?;
-        let Some(code) = brought.get("code") else {
-            let why = brought.get("error_description").or(brought.get("error"));
-            let why = why.map_or("no code came", String::as_str);
-            return Err(CommandFailure::Refused(format!("the issuer says: {why}")));
-        };
-        self.exchange(code, &back)
-    }
-
-    fn address(&self, back: &str) -> String {
-        let challenge = BASE64.encode(Sha256::digest(self.verifier.as_bytes()));
-        let mut address = self.authorization.clone();
-        address
-            .query_pairs_mut()
-            .append_pair("response_type", "code")
-            .append_pair("client_id", &self.client_id)
-            .append_pair("redirect_uri", back)
-            .append_pair("scope", &self.scope)
-            .append_pair("state", &self.state)
-            .append_pair("nonce", &self.nonce)
-            .append_pair("code_challenge", &challenge)
-            .append_pair("code_challenge_method", "S256");
-        address.into()
-    }
-
-    /// Gets the token for a code.
-    fn exchange(&self, code: &str, back: &str) -> Result<String, CommandFailure> {
-        let mut form = url::form_urlencoded::Serializer::new(String::new());
-        form.append_pair("grant_type", "authorization_code")
-            .append_pair("code", code)
-            .append_pair("redirect_uri", back)
-            .append_pair("client_id", &self.client_id)
-            .append_pair("code_verifier", &self.verifier);
-        if !self.client_secret.is_empty() {
-            form.append_pair("client_secret", &self.client_secret);
+        let listener = TcpListener::bind(redirect.address);
+        match listener.and_then(|listener| Ok((listener.local_addr()?.port(), listener))) {
+            Ok((port, listener)) => return Ok((listener, redirect.at(port))),
+            Err(error) => failures.push(format!("{uri}: {error}")),
         }
-        let form = form.finish();
-        let (issuer, path) = split(&self.token);
-        let kind = "application/x-www-form-urlencoded";
-        let client = NodeClient::trusting(&issuer, self.authorities)?;
-        let reply = client.post(&path, &[], kind, form.as_bytes());
-        let reply = reply.map_err(|error| at_issuer(&issuer, &error))?;
-        let answer: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
-        let text = |name: &str| answer.get(name).and_then(Value::as_str);
-        let Some(token) = text("id_token") else {
-            let why = text("error_description").or(text("error"));
-            let why = why.map_or_else(|| format!("status {}", reply.status), str::to_owned);
-            return Err(CommandFailure::Refused(format!(
-                "{issuer} gives no token: {why}"
-            )));
-        };
-        if nonce(token).as_ref() != Some(&self.nonce) {
-            let what = "the issuer gave the token of another login";
-            return Err(CommandFailure::Refused(what.to_owned()));
-        }
-        Ok(token.to_owned())
     }
+    Err(CommandFailure::Failed(format!(
+        "cannot wait for the browser: {}; --device needs no port",
+        failures.join("; ")
+    )))
+}
+
+fn wait_for_browser(listener: TcpListener, state: String) -> Result<BroughtBack, CommandFailure> {
+    let (sender, receiver) = mpsc::sync_channel(1);
+    // It ends with the process, if no browser connects.
+    let waits = std::thread::Builder::new().name("browser".to_owned());
+    let answered = waits.spawn(move || {
+        let mut browsers = listener.incoming().flatten();
+        if let Some(brought) = browsers.find_map(|browser| answer(browser, &state).ok().flatten()) {
+            sender.send(brought).ok(); // else the wait is over already
+        }
+    });
+    answered.map_err(|error| CommandFailure::of("cannot wait for the browser", &error))?;
+    receiver.recv_timeout(LOGIN_TIMEOUT).map_err(|_timeout| {
+        let what = "the login was not completed within five minutes; if the issuer refused the \
+                    redirect URI, set `login.redirect_uris` to one that is registered there";
+        CommandFailure::Failed(what.to_owned())
+    })
 }
 
 /// What ties a token to the login that it was asked for in. Whether it is genuine the node finds
@@ -255,34 +160,19 @@ fn open(address: &str) -> bool {
     command.spawn().is_ok()
 }
 
-/// 64 unguessable characters.
-fn random() -> Result<String, CommandFailure> {
-    let mut bytes = [0; 32];
-    getrandom::fill(&mut bytes)
-        .map_err(|error| CommandFailure::of("the system gives no randomness", &error))?;
-    let mut text = Vec::with_capacity(64);
-    hex::push(&bytes, &mut text);
-    Ok(String::from_utf8_lossy(&text).into_owned())
-}
-
-fn parse(address: &str) -> Result<Url, CommandFailure> {
-    Url::parse(address)
-        .map_err(|error| CommandFailure::of(format!("{address:?} of the issuer"), &error))
-}
-
-/// The server of an address, and the path there.
-fn split(address: &Url) -> (String, String) {
-    let server = address.origin().ascii_serialization();
-    (server, address.path().to_owned())
-}
-
-fn at_issuer(issuer: &str, error: &CommandFailure) -> CommandFailure {
-    CommandFailure::of(format!("the issuer {issuer} cannot be asked"), error)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_browser_is_awaited_at_the_first_registered_port_that_is_free() {
+        let (taken, uri) = listen(&[]).unwrap();
+        assert_eq!(uri, format!("http://{}/", taken.local_addr().unwrap()));
+        let foreign = "http://example.com/".to_owned();
+        let uris = [uri, foreign, "http://localhost/back".to_owned()];
+        assert!(listen(&uris[..2]).is_err());
+        assert!(listen(&uris).unwrap().1.ends_with("/back"));
+    }
 
     #[test]
     fn a_browser_brings_back_the_answer_to_this_login_and_no_other() {

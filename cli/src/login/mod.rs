@@ -5,13 +5,16 @@
 //! and sent to no other.
 
 mod browser;
+mod device;
+mod issuer;
 
 use super::access::{AccessKey, is_here};
 use super::client::NodeClient;
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
 use super::keys::write_synced;
-use browser::{BrowserLogin, IssuerReply};
+use api::access::LoginTokens;
+use issuer::{IssuerReply, IssuerSession};
 use node::clock::{NodeClock as _, SystemClock};
 use node::text_input;
 use serde::{Deserialize, Serialize};
@@ -28,6 +31,9 @@ pub struct LoginCommand {
     /// Prints the address to open, and leaves the browser to you
     #[arg(long)]
     pub no_browser: bool,
+    /// Shows a code to enter in a browser on any other device: for a login over SSH
+    #[arg(long, conflicts_with = "token")]
+    pub device: bool,
     /// Sends the token in this file, or in the standard input if it is `-`: for jobs whose platform
     /// gives them one
     #[arg(long, value_name = "FILE", conflicts_with = "no_browser")]
@@ -67,24 +73,27 @@ impl LoginCommand {
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let token = match &self.token {
+        let tokens = match &self.token {
             Some(file) => {
                 let read = text_input::read(file).map_err(|error| {
                     CommandFailure::of(format!("cannot read {}", file.display()), &error)
                 })?;
-                read.trim().to_owned()
+                LoginTokens {
+                    id_token: read.trim().to_owned(),
+                    access_token: None,
+                }
             }
             None => {
                 let issuer: IssuerReply =
                     place.client.get("/v1/login", &[])?.taken().and_then(read)?;
-                BrowserLogin::new(issuer, authorities)?.run(!self.no_browser, console)?
+                let issuer = IssuerSession::begin(issuer, authorities)?;
+                match self.device {
+                    true => device::log_in(&issuer, console)?,
+                    false => browser::log_in(&issuer, !self.no_browser, console)?,
+                }
             }
         };
-        let body = json!({ "id_token": token }).to_string();
-        let reply = place
-            .client
-            .post("/v1/login", &[], "application/json", body.as_bytes())?;
-        let issued = reply.taken()?;
+        let issued = buy_key(place.client, &tokens)?;
         let text = |name| issued.get(name).and_then(Value::as_str).unwrap_or_default();
         let kept = KeptLogin {
             token: text("token").to_owned(),
@@ -146,6 +155,21 @@ impl LoginPlace<'_> {
         }
         Ok(console.line("logged out")?)
     }
+}
+
+/// Exchanges tokens for a key. A node of an earlier release takes the ID token alone.
+fn buy_key(client: &NodeClient, tokens: &LoginTokens) -> Result<Value, CommandFailure> {
+    let post = |body: Value| {
+        let body = body.to_string();
+        client.post("/v1/login", &[], "application/json", body.as_bytes())
+    };
+    if let Some(access_token) = &tokens.access_token {
+        let reply = post(json!({"id_token": tokens.id_token, "access_token": access_token}))?;
+        if !reply.refuses("access_token") {
+            return reply.taken();
+        }
+    }
+    post(json!({"id_token": tokens.id_token}))?.taken()
 }
 
 /// The key with which somebody is logged in at the host of a URL.

@@ -6,9 +6,11 @@
 mod answers;
 mod tools;
 
+use super::access::{AccessKey, MACHINE_HINT};
 use super::arguments::{CliArguments, NodeArguments};
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
+use super::key_terms::warn;
 use super::keys::KeyFolder;
 use super::{NodeFunctions, act};
 use clap::Parser as _;
@@ -26,7 +28,7 @@ use rmcp::transport::streamable_http_server::session::never::NeverSessionManager
 use rmcp::transport::streamable_http_server::{StreamableHttpServerConfig, StreamableHttpService};
 use rmcp::{ErrorData, RoleServer, ServerHandler, ServiceExt as _};
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::net::TcpListener;
@@ -38,6 +40,8 @@ const COLUMNS: u16 = 199;
 const TOOLS_KEPT_MS: u64 = 3_600_000;
 /// Where the tools are over HTTP.
 const PATH: &str = "/mcp";
+/// Replaces [`MACHINE_HINT`] in refusals over HTTP.
+const HTTP_HINT: &str = "`stemedb mcp --http` sends only a key that is named when it starts";
 /// What agents read before they use a tool.
 const INSTRUCTIONS: &str = "A memory that many agents share. Each says what it holds true; \
                             nothing is overwritten, and contradictions stay visible. Subjects \
@@ -59,6 +63,9 @@ pub struct McpCommand {
     /// Over HTTP, also takes requests to this host, like those that a proxy passes on
     #[arg(long, value_name = "NAME", requires = "http")]
     pub host: Vec<String>,
+    /// Over HTTP, also takes requests of web pages from this origin, like https://app.example.com
+    #[arg(long, value_name = "ORIGIN", requires = "http", value_parser = origin)]
+    pub origin: Vec<String>,
 }
 
 /// What serves an agent. Clones serve others with the same key.
@@ -95,7 +102,13 @@ impl AgentMemory {
             now: Timestamp::from_ms(self.clock.wall_ms()).unwrap_or(Timestamp::EPOCH),
         };
         let result = act(arguments, self.node, &mut console);
-        result.map_err(|failure| CommandFailure::of("stemedb", &failure).to_string())?;
+        result.map_err(|failure| {
+            let message = CommandFailure::of("stemedb", &failure).to_string();
+            match self.at.acts_for_others {
+                true => message.replace(MACHINE_HINT, HTTP_HINT),
+                false => message,
+            }
+        })?;
         let names = || KeyFolder::new(&self.keys, true).names();
         let printed = String::from_utf8_lossy(&out);
         Ok(match tool.prints {
@@ -160,8 +173,19 @@ impl McpCommand {
         keys: &Path,
         node: NodeFunctions,
     ) -> Result<(), CommandFailure> {
+        let acts_for_others = self.http.is_some();
+        if acts_for_others && AccessKey::named(at.access_key_file.as_deref())?.is_some() {
+            let file = at.access_key_file.as_deref();
+            let place = file.unwrap_or(Path::new("STEMEDB_ACCESS_KEY")).display();
+            warn(&format!(
+                "every client of this server reads and writes with the access key in {place}"
+            ));
+        }
         let memory = AgentMemory {
-            at,
+            at: NodeArguments {
+                acts_for_others,
+                ..at
+            },
             keys: keys.to_owned(),
             key: self.key(keys)?,
             node,
@@ -174,11 +198,27 @@ impl McpCommand {
             .map_err(failed)?;
         let served = match self.http {
             None => runtime.block_on(serve_one(memory)),
-            Some(address) => runtime.block_on(serve_http(memory, address, &self.host)),
+            Some(address) => runtime.block_on(serve_http(memory, address, self.http_config())),
         };
         // A reader of the standard input cannot be ended.
         runtime.shutdown_background();
         served.map_err(failed)
+    }
+
+    /// Takes requests to this machine and to each `--host`. A request of a web page must also come
+    /// from one of these hosts, or from an `--origin`.
+    fn http_config(&self) -> StreamableHttpServerConfig {
+        let config = StreamableHttpServerConfig::default();
+        let hosts = config.allowed_hosts.iter().chain(&self.host);
+        let hosts: Vec<_> = hosts.cloned().collect();
+        let own = hosts.iter().flat_map(|host| origins_of(host));
+        let origins: Vec<_> = own.chain(self.origin.clone()).collect();
+        config
+            .with_allowed_hosts(hosts)
+            .with_allowed_origins(origins)
+            .enforce_origin_validation()
+            .with_legacy_session_mode(false)
+            .with_json_response(true)
     }
 
     /// Where the agent's key lies.
@@ -192,21 +232,39 @@ impl McpCommand {
     }
 }
 
+/// The origins of pages on a host: at any port, unless the host names one.
+fn origins_of(host: &str) -> [String; 2] {
+    let authority = match host.parse::<Ipv6Addr>() {
+        Ok(ip) => format!("[{ip}]:*"),
+        Err(_) if host.contains(':') && !host.ends_with(']') => host.to_owned(),
+        Err(_) => format!("{host}:*"),
+    };
+    ["http", "https"].map(|scheme| format!("{scheme}://{authority}"))
+}
+
+/// An origin with its port spelt out: without one it would match every port.
+fn origin(text: &str) -> Result<String, String> {
+    let read = || {
+        let url = url::Url::parse(text).ok()?;
+        let port = url.port_or_known_default()?;
+        Some(format!("{}://{}:{port}", url.scheme(), url.host_str()?))
+    };
+    read().ok_or_else(|| "an origin, like https://app.example.com".to_owned())
+}
+
 async fn serve_one(memory: AgentMemory) -> io::Result<()> {
     let running = memory.serve(stdio()).await.map_err(io::Error::other)?;
     running.waiting().await.map_err(io::Error::other)?;
     Ok(())
 }
 
-async fn serve_http(memory: AgentMemory, address: SocketAddr, hosts: &[String]) -> io::Result<()> {
+async fn serve_http(
+    memory: AgentMemory,
+    address: SocketAddr,
+    config: StreamableHttpServerConfig,
+) -> io::Result<()> {
     let listener = TcpListener::bind(address).await?;
     let address = listener.local_addr()?;
-    let config = StreamableHttpServerConfig::default();
-    let hosts: Vec<_> = config.allowed_hosts.iter().chain(hosts).cloned().collect();
-    let config = config
-        .with_allowed_hosts(hosts)
-        .with_legacy_session_mode(false)
-        .with_json_response(true);
     let service = StreamableHttpService::new(
         move || Ok(memory.clone()),
         Arc::new(NeverSessionManager::default()),

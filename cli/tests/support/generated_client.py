@@ -196,7 +196,9 @@ def operate(generated: GeneratedClient) -> None:
     ).strip()
     generated.client = generated.client.with_headers({"authorization": f"Bearer {secret}"})
     made = told("create_key", body=models.NewKey(name="readers", scopes=["read *"]))
-    rotated = told("rotate_key", body=models.EndingKey(id=made["id"]))
+    updated = told("update_key", body=models.UpdatedKey(id=made["id"], scopes=["read geo://"]))
+    assert updated["scopes"] == ["read geo://"]
+    rotated = told("rotate_key", body=models.RotatedKey(id=made["id"]))
     assert told("revoke_key", body=models.EndingKey(id=rotated["id"]))["state"] == "revoked"
     assert len(told("keys")["keys"]) == 3
 

@@ -205,6 +205,10 @@ codes! {
         "requests that are under way; the other nodes take new ones",
         "end the clients that send or read slowly (`ss -tn` shows them), \
          or raise http.inflight_requests_max";
+    /// The files of the certificate for clients have changed, and cannot be used.
+    CertificateUnusable: "certificate_unusable", Process, NeedsAttention,
+        "everything, with the certificate that it has; the node would not start again",
+        "correct the file that is named: docs/runbooks/rotate-keys.md";
     /// The process ended several times without being stopped.
     Crashes: "crashes", Process, NeedsAttention,
         "the other nodes answer while it is away",
@@ -260,6 +264,23 @@ codes! {
     CopiesMissing: "copies_missing", Cluster, Note,
         "reads and writes",
         "wait, and stop no node until they have their copies";
+    /// The root key that ends last ends within two weeks.
+    LastRootKeyExpires: "last_root_key_expires", Cluster, NeedsAttention,
+        "everything; afterwards keys are made only on the machine of a node",
+        "`stemedb key rotate NAME --expires 90d`: docs/runbooks/rotate-keys.md";
+    /// Access keys end within two weeks.
+    KeyExpires: "key_expires", Cluster, NeedsAttention,
+        "everything; afterwards its holder gets 401",
+        "`stemedb key rotate NAME --expires 90d`, or `key revoke NAME`: docs/runbooks/rotate- \
+         keys.md";
+    /// Access keys end that were made for two weeks or less.
+    TemporaryKeyExpires: "temporary_key_expires", Cluster, Note,
+        "everything; afterwards its holder gets 401",
+        "nothing, if it is meant to end; else `stemedb key rotate NAME --expires 90d`";
+    /// The cluster has keys, and every root key has ended.
+    NoRootKey: "no_root_key", Cluster, Note,
+        "all other keys, and logins",
+        "`stemedb key create NAME --root` on the machine of a node: docs/access.md";
     /// There are fewer nodes than the replication factor.
     TooFewNodes: "too_few_nodes", Cluster, Note,
         "reads and writes; one lost disk loses records",

@@ -5,7 +5,7 @@ use crate::consensus::entries::EntryChange;
 use crate::lock;
 use ::cluster::Millis;
 use ::cluster::control::ControlState;
-use api::access::{ClientKey, IssuedKey, KeyId, KeyRing, MachineToken, NewKey};
+use api::access::{ClientKey, IssuedKey, JOB_NAME, KeyId, KeyRing, KeyScope, MachineToken, NewKey};
 use api::database::{ChangeError, OperatorRuling};
 use model::{AgentId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +21,8 @@ const SILENCE_MAX: Millis = Millis(60_000);
 const FORGOTTEN_AFTER_MS: u64 = 30 * 24 * 3_600_000;
 /// How many keys a person has at most, from one machine each; the oldest go.
 const LOGINS_MAX: usize = 8;
+/// The same for a job, whose runs have one subject and may overlap.
+const JOB_LOGINS_MAX: usize = 32;
 
 /// The keys as this node knows them.
 #[derive(Debug)]
@@ -161,6 +163,24 @@ impl ClientAccess {
         id: KeyId,
         at: Option<u64>,
     ) -> Result<Option<ClientKey>, ChangeError> {
+        let now = self.node.clock.wall_ms();
+        let end = move |key: &mut ClientKey| match at {
+            Some(at) => key.expires_at = Some(key.expires_at.map_or(at, |end| end.min(at))),
+            None => drop(key.revoked_at.get_or_insert(now)),
+        };
+        self.change_key(id, end).await
+    }
+
+    /// Changes a key, again if another change came first. Returns it; none if there is none.
+    ///
+    /// # Errors
+    ///
+    /// [`ChangeError`].
+    pub(crate) async fn change_key(
+        &self,
+        id: KeyId,
+        change: impl Fn(&mut ClientKey) + Send,
+    ) -> Result<Option<ClientKey>, ChangeError> {
         let name = entry(&id.to_string());
         let id = id.to_string();
         loop {
@@ -169,10 +189,7 @@ impl ClientAccess {
             let Some(mut key) = keys(&state).into_iter().find(|key| key.id == id) else {
                 return Ok(None);
             };
-            match at {
-                Some(at) => key.expires_at = Some(key.expires_at.map_or(at, |end| end.min(at))),
-                None => drop(key.revoked_at.get_or_insert(self.node.clock.wall_ms())),
-            }
+            change(&mut key);
             let changed = self
                 .consensus
                 .set_entry(name.clone(), before, Some(encode(&key)?));
@@ -274,14 +291,24 @@ fn needless(keys: &[ClientKey], person: Option<KeyId>, now: u64) -> Vec<&ClientK
                 && (other.created_at, &other.id) > (key.created_at, &key.id)
         });
         let newer = newer.count();
+        let is_jobs = key.name.starts_with(JOB_NAME);
+        let logins_max = if is_jobs { JOB_LOGINS_MAX } else { LOGINS_MAX };
+        // Each branch of a job may be a subject of its own: a month of them would fill all room.
+        let leaves_nothing = newer > 0 || (is_jobs && !has_lasting_counts(key));
         end.is_some_and(|end| end.saturating_add(FORGOTTEN_AFTER_MS) < now)
-            || (newer > 0 && !key.lasts(now))
-            || (key.family() == person && newer >= LOGINS_MAX - 1)
+            || (leaves_nothing && !key.lasts(now))
+            || (key.family() == person && newer >= logins_max - 1)
     };
     let others = keys
         .iter()
         .filter(|key| Some(&key.id) != stays.map(|stays| &stays.id));
     others.filter(is_needless).collect()
+}
+
+/// Whether stored bytes or enrolled agents are counted for its family.
+fn has_lasting_counts(key: &ClientKey) -> bool {
+    let enrols = |scope: &String| matches!(KeyScope::parse(scope), Some(KeyScope::Enrol(_)));
+    key.limits.storage_bytes.is_some() || key.scopes.iter().any(enrols)
 }
 
 fn encode(key: &ClientKey) -> Result<Vec<u8>, ChangeError> {
@@ -315,4 +342,12 @@ fn oldest_logins_are_forgotten_first_and_one_key_stays() {
     assert_eq!(gone(&keys, None, late), [1, 2, 3, 4, 5, 6, 7, 8]);
     keys.pop();
     assert_eq!(gone(&keys, None, late), [2, 3, 4, 5, 6, 7, 8]);
+    // Runs of a job overlap, and leave no key behind unless something is counted for them.
+    keys.iter_mut()
+        .for_each(|key| key.name = JOB_NAME.to_owned());
+    keys.push(key(50, None, 50));
+    assert_eq!(gone(&keys, Some(KeyId([99; 8])), 60), [0; 0]);
+    assert_eq!(gone(&keys, None, 1_000), [1, 2, 3, 4, 5, 6, 7, 8]);
+    keys[7].limits.storage_bytes = Some(1);
+    assert_eq!(gone(&keys, None, 1_000), [1, 2, 3, 4, 5, 6, 7]);
 }

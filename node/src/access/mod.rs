@@ -4,6 +4,7 @@
 //! equal across the cluster.
 
 pub(crate) mod client_keys;
+pub(crate) mod key_findings;
 mod quotas;
 pub(crate) mod stored_bytes;
 

@@ -8,7 +8,7 @@ use crate::access::{AccessState, ClientAccess};
 use crate::consensus::entries::EntryChange;
 use crate::lock;
 use ::cluster::control::ControlState;
-use api::access::{KeyId, StoredBytes, add};
+use api::access::{KeyId, StoredBytes, add, retraction_account};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,10 +66,13 @@ impl ClientAccess {
 
     /// Drops what was stored with keys that are forgotten.
     pub(super) async fn forget_storage(&self, families: &BTreeSet<Option<KeyId>>) {
+        let accounts = families.iter().flatten();
+        let accounts = accounts.flat_map(|family| [*family, retraction_account(*family)]);
+        let accounts: BTreeSet<_> = accounts.collect();
         let state = self.node.control_state();
         for (name, value) in state.entries(ENTRIES) {
             let mut sums = decode(value);
-            sums.retain(|family, _| families.contains(&Some(*family)));
+            sums.retain(|account, _| accounts.contains(account));
             let left = Some(encode(&sums)).filter(|left| !left.is_empty());
             if left.as_deref() != Some(value) {
                 let name = name.to_owned();

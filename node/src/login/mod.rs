@@ -1,162 +1,193 @@
-//! Login for people: an `OpenID` Connect issuer vouches for a person, who then gets a key for some
-//! hours.
+//! Login for people and jobs: an `OpenID` Connect issuer vouches for them, and they get a key for
+//! some hours. Each of the two has its own issuer and its own grants.
 //!
-//! A token is checked only once. From then on the person has a key like any other: every node knows
+//! A token is checked only once. From then on the holder has a key like any other: every node knows
 //! it, and it can be revoked.
 
-mod issuer_keys;
+mod id_token;
+mod issuer;
 mod signature;
 
-use crate::settings::Settings;
-use api::access::{KeyId, KeyLimits, LOGIN_NAME, NewKey, PersonClaims, PersonGrants, TokenIssuer};
+use crate::settings::{Settings, read_grants};
+use api::access::{
+    JOB_NAME, KeyId, LOGIN_NAME, LoginTokens, NewKey, PersonClaims, PersonGrants, TokenIssuer,
+};
 use api::database::LoginError;
-use issuer_keys::IssuerKeys;
-use jsonwebtoken::errors::ErrorKind;
-use jsonwebtoken::jwk::KeyAlgorithm;
-use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header};
-use serde::Deserialize;
-use std::str::FromStr as _;
+use id_token::IdToken;
+use issuer::IssuerClient;
+use serde_json::Value;
 
-/// How far the clocks of issuer and node may differ.
-const LEEWAY_S: u64 = 60;
 /// The longest name of a key, in bytes.
 const NAME_BYTES_MAX: usize = 64;
 const HOUR_MS: u64 = 3_600_000;
 
-/// How people log in.
+/// How people and jobs log in.
 #[derive(Debug)]
-pub(crate) struct PeopleLogin {
-    issuer: TokenIssuer,
+pub(crate) struct ClientLogins {
+    /// Where people get their token.
+    issuer: Option<TokenIssuer>,
+    trusted: Vec<TrustedIssuer>,
+}
+
+/// An issuer whose tokens buy keys.
+#[derive(Debug)]
+struct TrustedIssuer {
+    /// As the settings spell it.
+    address: String,
+    audience: String,
     grants: PersonGrants,
     lasts_ms: u64,
-    keys: IssuerKeys,
+    /// What the names of the keys begin with.
+    names: &'static str,
+    client: IssuerClient,
 }
 
-/// When a token holds, in seconds since the Unix epoch.
-#[derive(Debug, Deserialize)]
-struct TokenTimes {
-    exp: u64,
-    #[serde(default)]
-    nbf: u64,
-}
-
-impl PeopleLogin {
+impl ClientLogins {
     /// As the settings say; nothing if they name no issuer.
     pub(crate) fn new(settings: &Settings) -> Option<Self> {
-        let issuer = settings.login_issuer.trim_end_matches('/').to_owned();
-        (!issuer.is_empty()).then(|| {
-            signature::provide();
-            Self {
-                grants: PersonGrants::parse(&settings.login_grants).unwrap_or_default(),
-                lasts_ms: settings.login_hours * HOUR_MS,
-                keys: IssuerKeys::of(&issuer),
-                issuer: TokenIssuer {
-                    issuer: settings.login_issuer.clone(),
-                    client_id: settings.login_client_id.clone(),
-                    client_secret: settings.login_client_secret.clone(),
-                },
-            }
-        })
+        let people = TrustedIssuer::new(
+            (&settings.login_issuer, &settings.login_client_id),
+            (&settings.login_grants, settings.login_hours),
+            LOGIN_NAME,
+        );
+        let jobs = TrustedIssuer::new(
+            (&settings.login_job_issuer, &settings.login_job_audience),
+            (&settings.login_job_grants, settings.login_job_hours),
+            JOB_NAME,
+        );
+        let issuer = people.as_ref().map(|_| TokenIssuer {
+            issuer: settings.login_issuer.clone(),
+            client_id: settings.login_client_id.clone(),
+            client_secret: settings.login_client_secret.clone(),
+            redirect_uris: list(&settings.login_redirect_uris),
+            scopes: list(&settings.login_scopes),
+        });
+        let trusted: Vec<_> = people.into_iter().chain(jobs).collect();
+        (!trusted.is_empty()).then_some(Self { issuer, trusted })
     }
 
-    /// Where people get their token.
-    pub(crate) fn issuer(&self) -> &TokenIssuer {
-        &self.issuer
+    /// Where people get their token, if they can.
+    pub(crate) fn issuer(&self) -> Option<&TokenIssuer> {
+        self.issuer.as_ref()
     }
 
-    /// The key for whom the issuer vouches with this token.
+    /// The key for whom an issuer vouches with these tokens.
     ///
     /// # Errors
     ///
     /// [`LoginError`].
-    pub(crate) async fn admit(&self, token: &str, now_ms: u64) -> Result<NewKey, LoginError> {
-        let person = self.person(token, now_ms).await?;
-        let subject = person.0.get("sub").and_then(serde_json::Value::as_str);
-        let (subject, name) = subject
-            .zip(person.name())
+    pub(crate) async fn admit(
+        &self,
+        tokens: &LoginTokens,
+        now_ms: u64,
+    ) -> Result<NewKey, LoginError> {
+        let token =
+            IdToken::parse(&tokens.id_token).ok_or(LoginError::Refused("it is no token"))?;
+        // People and jobs may share an issuer: then the audience tells them apart.
+        let named = self.trusted.iter().filter(|one| token.is_of(&one.address));
+        let issuer = named.min_by_key(|one| !token.names(&one.audience));
+        let issuer = issuer.ok_or(LoginError::Refused("it is of another issuer"))?;
+        issuer
+            .admit(&token, tokens.access_token.as_deref(), now_ms)
+            .await
+    }
+}
+
+impl TrustedIssuer {
+    /// Nothing if the address is empty.
+    fn new(
+        (address, audience): (&str, &str),
+        (grants, hours): (&str, u64),
+        names: &'static str,
+    ) -> Option<Self> {
+        (!address.is_empty()).then(|| Self {
+            address: address.to_owned(),
+            audience: audience.to_owned(),
+            grants: read_grants(grants).unwrap_or_default(),
+            lasts_ms: hours * HOUR_MS,
+            names,
+            client: IssuerClient::of(address.trim_end_matches('/')),
+        })
+    }
+
+    async fn admit(
+        &self,
+        token: &IdToken<'_>,
+        access_token: Option<&str>,
+        now_ms: u64,
+    ) -> Result<NewKey, LoginError> {
+        let key = self.client.find(token.key_name(), now_ms).await?;
+        let mut person = token.verify(&key, &self.audience, now_ms)?;
+        let subject = person.0.get("sub").and_then(Value::as_str);
+        let subject = subject
+            .ok_or(LoginError::Refused("it names nobody"))?
+            .to_owned();
+        let mut unanswered = None;
+        if let Some(access_token) = access_token.filter(|_| self.grants.need_more_than(&person)) {
+            match self.user_info(token, access_token, &subject).await {
+                Ok(more) => more.into_iter().for_each(|more| person.complete(more)),
+                Err(why) => {
+                    tracing::warn!(why, "no UserInfo: this login goes by its ID token alone");
+                    unanswered = Some(why);
+                }
+            }
+        }
+        let name = person
+            .name()
             .ok_or(LoginError::Refused("it names nobody"))?;
         let name = name.chars().filter(|one| !one.is_control());
-        let name: String = LOGIN_NAME.chars().chain(name).collect();
-        let end = name.floor_char_boundary(NAME_BYTES_MAX);
-        let name = name.get(..end).unwrap_or_default().to_owned();
+        let mut name: String = self.names.chars().chain(name).collect();
+        name.truncate(name.floor_char_boundary(NAME_BYTES_MAX));
         let scopes = self.grants.scopes(&person);
         if scopes.is_empty() {
-            return Err(LoginError::NothingGranted(name));
+            return Err(match unanswered {
+                Some(why) => LoginError::NothingGranted(format!("{name} (no UserInfo: {why})")),
+                None => LoginError::NothingGranted(name),
+            });
         }
         Ok(NewKey {
             name,
             scopes,
-            limits: KeyLimits::default(),
-            family: Some(self.family(subject)),
-            person: Some(subject.to_owned()),
+            limits: self.grants.limits(&person),
+            family: Some(self.family(&subject)),
+            person: Some(subject),
             expires_at: Some(now_ms.saturating_add(self.lasts_ms)),
         })
+    }
+
+    /// What else the issuer says of the subject of a token (`OpenID` Connect Core 1.0, 5.3).
+    async fn user_info(
+        &self,
+        token: &IdToken<'_>,
+        access_token: &str,
+        subject: &str,
+    ) -> Result<Option<PersonClaims>, String> {
+        if !token.came_with(access_token) {
+            return Err("the access token is of another login".to_owned());
+        }
+        let more = self.client.user_info(access_token).await?;
+        let is_same = |more: &PersonClaims| more.0.get("sub").is_some_and(|sub| sub == subject);
+        if !more.as_ref().is_none_or(is_same) {
+            return Err("the access token is of another person".to_owned());
+        }
+        Ok(more)
     }
 
     /// What all keys of one person have in common.
     fn family(&self, subject: &str) -> KeyId {
         let mut hasher = blake3::Hasher::new();
-        hasher.update(self.issuer.issuer.as_bytes());
+        hasher.update(self.address.as_bytes());
         hasher.update(&[0]).update(subject.as_bytes());
         let mut id = [0; 8];
         hasher.finalize_xof().fill(&mut id);
         KeyId(id)
     }
-
-    /// What the issuer says of whom a token is of, if it says so for this cluster and now.
-    async fn person(&self, token: &str, now_ms: u64) -> Result<PersonClaims, LoginError> {
-        let header = decode_header(token).or(Err(LoginError::Refused("it is no token")))?;
-        let key = self.keys.find(header.kid.as_deref(), now_ms).await?;
-        let own = key.common.key_algorithm.map(algorithm);
-        if !signature::is_public(header.alg) || own.is_some_and(|own| own != Some(header.alg)) {
-            return Err(LoginError::Refused(
-                "it is signed in a way that is not taken",
-            ));
-        }
-        let unusable = |_| LoginError::Refused("the issuer's key cannot be used");
-        let key = DecodingKey::from_jwk(&key).map_err(unusable)?;
-        let mut wanted = Validation::new(header.alg);
-        wanted.set_audience(&[&self.issuer.client_id]);
-        // Some name themselves with a slash at the end, and settings may not.
-        let issuer = self.issuer.issuer.trim_end_matches('/');
-        wanted.set_issuer(&[issuer, &format!("{issuer}/")]);
-        wanted.set_required_spec_claims(&["iss", "aud", "sub"]);
-        // The node's own clock says what time it is.
-        wanted.validate_exp = false;
-        let found = decode::<serde_json::Map<String, serde_json::Value>>(token, &key, &wanted);
-        let claims = found
-            .map_err(|error| LoginError::Refused(why(error.kind())))?
-            .claims;
-        let person = PersonClaims(claims);
-        let times = TokenTimes::deserialize(serde_json::Value::Object(person.0.clone()));
-        let times = times.or(Err(LoginError::Refused("it does not say when it ends")))?;
-        let now = now_ms / 1000;
-        if times.exp.saturating_add(LEEWAY_S) <= now {
-            return Err(LoginError::Refused("it has expired"));
-        }
-        if times.nbf > now + LEEWAY_S {
-            return Err(LoginError::Refused("it does not hold yet"));
-        }
-        Ok(person)
-    }
 }
 
-/// The same as tokens name it.
-fn algorithm(algorithm: KeyAlgorithm) -> Option<Algorithm> {
-    Algorithm::from_str(&algorithm.to_string()).ok()
-}
-
-#[expect(
-    clippy::wildcard_enum_match_arm,
-    reason = "whatever else is wrong with it, it is no token of ours"
-)]
-fn why(kind: &ErrorKind) -> &'static str {
-    match kind {
-        ErrorKind::InvalidSignature => "the issuer did not sign it",
-        ErrorKind::InvalidIssuer => "it is of another issuer",
-        ErrorKind::InvalidAudience => "it was made for another program",
-        _ => "it is no token",
-    }
+/// The words of a comma-separated setting.
+fn list(text: &str) -> Vec<String> {
+    let words = text.split([',', ' ']).filter(|word| !word.is_empty());
+    words.map(str::to_owned).collect()
 }
 
 #[cfg(test)]

@@ -1,34 +1,49 @@
 //! Verifies the signatures of tokens with `ring`, which the node already links for rustls.
 
-use jsonwebtoken::crypto::{CryptoProvider, JwkUtils, JwtVerifier};
-use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Algorithm, DecodingKey, DecodingKeyKind};
+use ring::digest;
 use ring::signature::{
     ECDSA_P256_SHA256_FIXED, ECDSA_P384_SHA384_FIXED, ED25519, RSA_PKCS1_2048_8192_SHA256,
     RSA_PKCS1_2048_8192_SHA384, RSA_PKCS1_2048_8192_SHA512, RSA_PSS_2048_8192_SHA256,
     RSA_PSS_2048_8192_SHA384, RSA_PSS_2048_8192_SHA512, RsaParameters, RsaPublicKeyComponents,
     UnparsedPublicKey, VerificationAlgorithm,
 };
-use signature::Verifier;
-
-static PROVIDER: CryptoProvider = CryptoProvider {
-    signer_factory: |_, _| Err(ErrorKind::InvalidAlgorithm.into()),
-    verifier_factory: |algorithm, key| {
-        let algorithm = *algorithm;
-        let key = key.clone();
-        Ok(Box::new(TokenVerifier { algorithm, key }))
-    },
-    jwk_utils: JwkUtils::new_unimplemented(),
-};
-
-/// Has the process check tokens so. A second call changes nothing.
-pub(super) fn provide() {
-    PROVIDER.install_default().ok();
-}
 
 /// Whether the algorithm uses a public key, so that a verifier cannot also sign.
 pub(super) fn is_public(algorithm: Algorithm) -> bool {
     method(algorithm).is_some()
+}
+
+/// Whether `signature` is that of `key` for `message`.
+pub(super) fn verifies(
+    algorithm: Algorithm,
+    key: &DecodingKey,
+    message: &[u8],
+    signature: &[u8],
+) -> bool {
+    match (method(algorithm), key.kind()) {
+        (Some(SigningMethod::Rsa(method)), DecodingKeyKind::RsaModulusExponent { n, e }) => {
+            let key = RsaPublicKeyComponents { n, e };
+            key.verify(method, message, signature).is_ok()
+        }
+        (Some(SigningMethod::Curve(method)), DecodingKeyKind::SecretOrDer(key)) => {
+            let key = UnparsedPublicKey::new(method, key);
+            key.verify(message, signature).is_ok()
+        }
+        _ => false,
+    }
+}
+
+/// The hash function of an algorithm.
+pub(super) fn hash_of(algorithm: Algorithm) -> &'static digest::Algorithm {
+    use Algorithm::{
+        ES256, ES384, EdDSA, HS256, HS384, HS512, PS256, PS384, PS512, RS256, RS384, RS512,
+    };
+    match algorithm {
+        ES256 | HS256 | PS256 | RS256 => &digest::SHA256,
+        ES384 | HS384 | PS384 | RS384 => &digest::SHA384,
+        EdDSA | HS512 | PS512 | RS512 => &digest::SHA512,
+    }
 }
 
 enum SigningMethod {
@@ -50,30 +65,4 @@ fn method(algorithm: Algorithm) -> Option<SigningMethod> {
         Algorithm::EdDSA => SigningMethod::Curve(&ED25519),
         Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512 => return None,
     })
-}
-
-struct TokenVerifier {
-    algorithm: Algorithm,
-    key: DecodingKey,
-}
-
-impl Verifier<Vec<u8>> for TokenVerifier {
-    fn verify(&self, message: &[u8], signature: &Vec<u8>) -> Result<(), signature::Error> {
-        let verified = match (method(self.algorithm), self.key.kind()) {
-            (Some(SigningMethod::Rsa(method)), DecodingKeyKind::RsaModulusExponent { n, e }) => {
-                RsaPublicKeyComponents { n, e }.verify(method, message, signature)
-            }
-            (Some(SigningMethod::Curve(method)), DecodingKeyKind::SecretOrDer(key)) => {
-                UnparsedPublicKey::new(method, key).verify(message, signature)
-            }
-            _ => return Err(signature::Error::new()),
-        };
-        verified.map_err(|_unspecified| signature::Error::new())
-    }
-}
-
-impl JwtVerifier for TokenVerifier {
-    fn algorithm(&self) -> Algorithm {
-        self.algorithm
-    }
 }

@@ -9,26 +9,32 @@ use serde_json::{Value, json};
 
 const NOW_S: u64 = 1_785_000_000;
 const ISSUER: &str = "https://login.example.com";
+const JOBS: &str = "https://jobs.example.com";
 
 fn key(number: u8) -> SigningKey {
     SigningKey::from_bytes(&[number; 32])
 }
 
-/// Somebody who logs in where the issuer signs with the first key.
-fn login() -> PeopleLogin {
+/// The issuer of people signs with the first key, that of jobs with the third.
+fn logins(userinfo_endpoint: Option<String>) -> ClientLogins {
     let settings = Settings {
         login_issuer: ISSUER.to_owned(),
         login_client_id: "db".to_owned(),
-        login_grants: "groups=team: read hr://team, feed".to_owned(),
+        login_grants: "groups=team: read hr://team, feed, storage 2KiB".to_owned(),
         login_hours: 2,
+        login_job_issuer: JOBS.to_owned(),
+        login_job_audience: "db".to_owned(),
+        login_job_grants: "repository=maps: write geo://".to_owned(),
         ..Settings::default()
     };
-    let mut login = PeopleLogin::new(&settings).unwrap();
-    let x = BASE64.encode(key(1).verifying_key().as_bytes());
-    let keys = json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": "one", "x": x}]});
-    let keys: JwkSet = serde_json::from_value(keys).unwrap();
-    login.keys = IssuerKeys::known(keys, NOW_S * 1000);
-    login
+    let mut logins = ClientLogins::new(&settings).unwrap();
+    for (issuer, number) in logins.trusted.iter_mut().zip([1, 3]) {
+        let x = BASE64.encode(key(number).verifying_key().as_bytes());
+        let keys = json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": "one", "x": x}]});
+        let keys: JwkSet = serde_json::from_value(keys).unwrap();
+        issuer.client = IssuerClient::known(keys, userinfo_endpoint.clone(), NOW_S * 1000);
+    }
+    logins
 }
 
 fn claims(changes: Value) -> Value {
@@ -51,16 +57,21 @@ fn signed(header: &Value, claims: &Value, signer: &SigningKey) -> String {
 }
 
 async fn admit(token: &str) -> Result<NewKey, LoginError> {
-    login().admit(token, NOW_S * 1000).await
+    let tokens = LoginTokens {
+        id_token: token.to_owned(),
+        access_token: None,
+    };
+    logins(None).admit(&tokens, NOW_S * 1000).await
 }
 
 #[tokio::test]
 async fn a_valid_token_gets_a_key_with_the_granted_rights() {
-    let header = json!({"alg": "EdDSA", "kid": "one"});
+    let header = json!({"alg": "EdDSA", "kid": "one", "typ": "JWT", "ver": 1});
     let of = async |changes| admit(&signed(&header, &claims(changes), &key(1))).await;
     let key = of(json!({})).await.unwrap();
     let scopes: Vec<_> = key.scopes.iter().map(ToString::to_string).collect();
     assert_eq!(scopes, ["read hr://team", "feed"]);
+    assert_eq!(key.limits.storage_bytes, Some(2048));
     assert_eq!(
         (key.name.as_str(), key.person.as_deref(), key.expires_at),
         (
@@ -69,7 +80,7 @@ async fn a_valid_token_gets_a_key_with_the_granted_rights() {
             Some((NOW_S + 2 * 3600) * 1000)
         )
     );
-    let again = of(json!({"aud": ["x", "db"], "exp": NOW_S - 30}))
+    let again = of(json!({"aud": ["x", "db"], "azp": "db", "typ": "ID", "exp": NOW_S - 30}))
         .await
         .unwrap();
     assert_eq!(again.family, key.family, "the clocks may differ a little");
@@ -97,12 +108,24 @@ async fn an_invalid_token_is_refused_with_the_reason() {
         (json!({"nbf": NOW_S + 61}), "it does not hold yet"),
         (json!({"nbf": "soon"}), "it does not say when it ends"),
         (json!({"aud": "another"}), "it was made for another program"),
-        (json!({"aud": null}), "it is no token"),
+        (json!({"aud": null}), "it was made for another program"),
+        (json!({"azp": "wiki"}), "it was made for another program"),
+        (
+            json!({"client_id": "wiki"}),
+            "it was made for another program",
+        ),
+        (
+            json!({"aud": ["db", "wiki"]}),
+            "it was made for other programs too, and `azp` does not name this one",
+        ),
+        (json!({"typ": "Bearer"}), "it is no ID token"),
+        (json!({"token_use": "access"}), "it is no ID token"),
+        (json!({"events": {}}), "it is no ID token"),
         (
             json!({"iss": "https://evil.example.com"}),
             "it is of another issuer",
         ),
-        (json!({"sub": null}), "it is no token"),
+        (json!({"sub": null}), "it names nobody"),
     ] {
         assert_eq!(refused(&header, changes.clone(), 1).await, why, "{changes}");
     }
@@ -112,6 +135,18 @@ async fn an_invalid_token_is_refused_with_the_reason() {
     );
     for (header, why) in [
         (json!({"alg": "none", "kid": "one"}), "it is no token"),
+        (
+            json!({"alg": "EdDSA", "typ": "at+jwt"}),
+            "it is no ID token",
+        ),
+        (
+            json!({"alg": "EdDSA", "typ": "logout+jwt"}),
+            "it is no ID token",
+        ),
+        (
+            json!({"alg": "EdDSA", "crit": ["b64"]}),
+            "it is signed in a way that is not taken",
+        ),
         (
             json!({"alg": "HS256", "kid": "one"}),
             "it is signed in a way that is not taken",
@@ -131,4 +166,55 @@ async fn an_invalid_token_is_refused_with_the_reason() {
         admit("a.b.c").await,
         Err(LoginError::Refused("it is no token"))
     );
+}
+
+#[tokio::test]
+async fn each_issuer_has_its_own_keys_and_its_own_grants() {
+    let header = json!({"alg": "EdDSA", "kid": "one"});
+    let of = async |changes, signer| admit(&signed(&header, &claims(changes), &key(signer))).await;
+    let job = json!({"iss": JOBS, "repository": "maps", "email": null, "azp": "7"});
+    let key = of(job.clone(), 3).await.unwrap();
+    let scopes: Vec<_> = key.scopes.iter().map(ToString::to_string).collect();
+    assert_eq!(scopes, ["write geo://"], "and none for its `groups`");
+    assert_eq!(key.name, "login:job:7");
+    assert_eq!(key.expires_at, Some((NOW_S + 3600) * 1000));
+    let person = of(json!({"repository": "maps"}), 1).await.unwrap();
+    assert_eq!(person.scopes.len(), 2);
+    assert_ne!(person.family, key.family);
+    let forged = Err(LoginError::Refused("the issuer did not sign it"));
+    assert_eq!(of(job, 1).await, forged);
+    assert_eq!(of(json!({}), 3).await, forged);
+}
+
+#[tokio::test]
+async fn user_info_counts_only_for_the_person_and_the_login_of_the_id_token() {
+    // Its access tokens are the subjects that they are of.
+    let user_info = async |headers: axum::http::HeaderMap| {
+        let subject = headers["authorization"]
+            .to_str()
+            .unwrap()
+            .replace("Bearer ", "");
+        json!({"sub": subject, "groups": ["team"]}).to_string()
+    };
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let endpoint = format!("http://{}/", listener.local_addr().unwrap());
+    let router = axum::Router::new().route("/", axum::routing::get(user_info));
+    tokio::spawn(async { axum::serve(listener, router).await });
+    let logins = logins(Some(endpoint));
+    let is_admitted = async |changes, access_token: Option<&str>| {
+        let mut claims = claims(changes);
+        claims.as_object_mut().unwrap().remove("groups");
+        let tokens = LoginTokens {
+            id_token: signed(&json!({"alg": "EdDSA"}), &claims, &key(1)),
+            access_token: access_token.map(str::to_owned),
+        };
+        logins.admit(&tokens, NOW_S * 1000).await.is_ok()
+    };
+    let hash = ring::digest::digest(&ring::digest::SHA512, b"7");
+    let hash = BASE64.encode(&hash.as_ref()[..32]);
+    assert!(is_admitted(json!({}), Some("7")).await);
+    assert!(is_admitted(json!({"at_hash": hash}), Some("7")).await);
+    assert!(!is_admitted(json!({}), None).await);
+    assert!(!is_admitted(json!({}), Some("8")).await);
+    assert!(!is_admitted(json!({"at_hash": "other"}), Some("7")).await);
 }

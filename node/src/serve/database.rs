@@ -5,7 +5,7 @@ use crate::audit::{AuditEntry, AuditSender, search};
 use crate::backup::BackupOrder;
 use crate::feed::FeedRelays;
 use crate::lock;
-use crate::login::PeopleLogin;
+use crate::login::ClientLogins;
 use crate::read::error::to_client_error;
 use crate::services::NodeServices;
 use crate::status::findings::finding;
@@ -15,7 +15,9 @@ use crate::store::state::NodeState;
 use crate::store::writer::{WriterJob, WriterQueue};
 use crate::world::Entropy;
 use ::cluster::findings::{self, Code};
-use api::access::{ClientKey, IssuedKey, KeyId, KeyRing, NewKey, QuotaMeter, TokenIssuer};
+use api::access::{
+    ClientKey, IssuedKey, KeyId, KeyRing, KeyUpdate, LoginTokens, NewKey, QuotaMeter, TokenIssuer,
+};
 use api::database::{
     AnswerPage, AskedQuestion, AuditPage, AuditPlan, AuditedRequest, BackupCopies, BackupSummary,
     ChangeError, ChangeReceipt, CompactionReport, CountPlan, CurrentAuthorities, Database,
@@ -62,7 +64,7 @@ pub(super) struct NodeDatabase {
     pub(super) write_deadline: Duration,
     pub(super) started: Duration,
     pub(super) entropy: Arc<dyn Entropy>,
-    pub(super) login: Option<PeopleLogin>,
+    pub(super) login: Option<ClientLogins>,
     pub(super) disk: Arc<dyn Disk>,
     pub(super) wal_dir: PathBuf,
     pub(super) db_dir: PathBuf,
@@ -378,15 +380,28 @@ impl Database for SharedDatabase {
         })
     }
 
-    fn issuer(&self) -> Option<TokenIssuer> {
-        self.0.login.as_ref().map(|login| login.issuer().clone())
+    fn update_key(
+        &self,
+        id: KeyId,
+        update: KeyUpdate,
+    ) -> DatabaseFuture<'_, Result<Option<ClientKey>, ChangeError>> {
+        let change = move |key: &mut ClientKey| key.update(&update);
+        Box::pin(self.0.services.access.change_key(id, change))
     }
 
-    fn log_in(&self, token: String) -> DatabaseFuture<'_, Result<IssuedKey, LoginError>> {
+    fn takes_logins(&self) -> bool {
+        self.0.login.is_some()
+    }
+
+    fn issuer(&self) -> Option<TokenIssuer> {
+        self.0.login.as_ref()?.issuer().cloned()
+    }
+
+    fn log_in(&self, tokens: LoginTokens) -> DatabaseFuture<'_, Result<IssuedKey, LoginError>> {
         Box::pin(async move {
             let disabled = LoginError::Refused("login is not set up here");
             let login = self.0.login.as_ref().ok_or(disabled)?;
-            let new = login.admit(&token, self.wall_ms()).await?;
+            let new = login.admit(&tokens, self.wall_ms()).await?;
             tracing::info!(name = new.name, "login token accepted");
             self.issue_key(new).await.map_err(LoginError::Change)
         })

@@ -1,9 +1,10 @@
 //! TLS on the listeners for clients and operators: one certificate for both, read from its files at
-//! the start and at each SIGHUP.
+//! the start, every few seconds, and at each SIGHUP.
 //!
 //! Clients show no certificate. Their access keys decide their rights.
 
 use crate::accept::{ConnectionFilter, TakenConnection};
+use crate::serve::certificate_expiry::expiry_s;
 use crate::settings::Settings;
 use crate::world::ByteStream;
 use axum::Router;
@@ -129,8 +130,21 @@ impl HttpsCertificate {
             .0
             .write()
             .unwrap_or_else(PoisonError::into_inner);
+        if new.cert != current.cert {
+            tracing::info!("the certificate for clients was renewed");
+        }
         *current = Arc::new(new);
         Ok(())
+    }
+
+    /// When the first certificate of the chain in use expires, in seconds since the Unix epoch.
+    pub(super) fn expiry_s(&self) -> Option<i64> {
+        let current = self
+            .current
+            .0
+            .read()
+            .unwrap_or_else(PoisonError::into_inner);
+        current.cert.iter().filter_map(|one| expiry_s(one)).min()
     }
 
     /// Serves `router` to those who speak TLS.

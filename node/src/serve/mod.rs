@@ -10,6 +10,8 @@
 //! answered, the verifier finishes its queue, the writer makes its last commit, and the log is
 //! sealed.
 
+mod certificate_expiry;
+mod certificate_renewal;
 mod daemon;
 mod database;
 mod https;
@@ -46,7 +48,7 @@ use crate::erasure;
 use crate::feed::FeedRelays;
 pub use crate::founding_file::KeptError;
 use crate::identity::{IdentityError, NodeSecret};
-use crate::login::PeopleLogin;
+use crate::login::ClientLogins;
 use crate::metrics::NodeMetrics;
 use crate::rpc::NoCertificate;
 pub use crate::serve::https::CertificateError;
@@ -318,6 +320,7 @@ impl RunningNode {
         );
         tasks.spawn(world.tasks.watch("compaction", compaction));
         warn_if_reachable(settings, &world, &services, &mut tasks);
+        keep_renewing(certificate.as_ref(), &world, &state, &mut tasks);
         let similarity = Arc::clone(&services.queries).follow_log();
         tasks.spawn(world.tasks.watch("similarity-index", similarity));
         let readers_max = usize::try_from(settings.feed_readers_max).unwrap_or(usize::MAX);
@@ -342,7 +345,7 @@ impl RunningNode {
             write_deadline: Duration::from_millis(settings.write_deadline_ms),
             state: Arc::clone(&state),
             entropy: Arc::clone(&world.entropy),
-            login: PeopleLogin::new(settings),
+            login: ClientLogins::new(settings),
             disk: Arc::clone(disk),
             wal_dir,
             db_dir,
@@ -410,9 +413,13 @@ impl RunningNode {
     ///
     /// [`CertificateError`]: nothing has changed.
     pub fn reread_certificate(&self) -> Result<(), CertificateError> {
-        self.certificate
-            .as_ref()
-            .map_or(Ok(()), HttpsCertificate::reread)
+        if let Some(certificate) = &self.certificate {
+            certificate.reread()?;
+            self.state
+                .metrics
+                .set_certificate_expiry(certificate.expiry_s());
+        }
+        Ok(())
     }
 
     /// Whether clients and operators have to speak TLS.
@@ -490,6 +497,20 @@ fn warn_if_reachable(
     if addresses.iter().any(|address| !address.ip().is_loopback()) {
         let warning = warn_if_open(Arc::clone(&services.access));
         tasks.spawn(world.tasks.watch_part("open access", warning));
+    }
+}
+
+/// Has the node take up renewals of its certificate for clients, if it has one.
+fn keep_renewing(
+    certificate: Option<&HttpsCertificate>,
+    world: &World,
+    state: &Arc<NodeState>,
+    tasks: &mut JoinSet<()>,
+) {
+    if let Some(certificate) = certificate {
+        let workers = world.workers.clone();
+        let renewal = certificate_renewal::run(certificate.clone(), workers, Arc::clone(state));
+        tasks.spawn(world.tasks.watch("certificate", renewal));
     }
 }
 

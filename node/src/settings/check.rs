@@ -75,6 +75,10 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
         let reason = "needs login.grants: without it, a login grants no rights";
         wrong("login.issuer", reason.to_owned());
     }
+    if !settings.login_job_issuer.is_empty() && settings.login_job_grants.is_empty() {
+        let reason = "needs login.job_grants: without it, a login grants no rights";
+        wrong("login.job_issuer", reason.to_owned());
+    }
     if settings.bootstrap_expect.is_some() && !has_seeds {
         wrong(
             "bootstrap_expect",

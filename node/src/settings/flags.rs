@@ -105,6 +105,7 @@ impl Args for GivenFlags {
                 | SettingKind::Hosts
                 | SettingKind::Networks
                 | SettingKind::Issuer
+                | SettingKind::Redirects
                 | SettingKind::Grants
                 | SettingKind::Text => flag,
             })
@@ -133,6 +134,7 @@ fn value_name(kind: SettingKind) -> &'static str {
         SettingKind::Hosts => "NAMES",
         SettingKind::Networks => "NETWORKS",
         SettingKind::Issuer => "URL",
+        SettingKind::Redirects => "URIS",
         SettingKind::Grants => "GRANTS",
         SettingKind::Text => "TEXT",
     }

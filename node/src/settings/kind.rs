@@ -4,6 +4,7 @@
 //! from.
 
 use super::place::SeedAddresses;
+use super::redirect::LoopbackRedirect;
 use api::ProxyNetworks;
 use api::access::PersonGrants;
 use cluster::ClusterId;
@@ -64,6 +65,8 @@ pub enum SettingKind {
     Networks,
     /// The address of an issuer of tokens.
     Issuer,
+    /// Loopback redirect URIs, comma-separated.
+    Redirects,
     /// What people may do, by what an issuer says of them.
     Grants,
     /// Any text.
@@ -115,8 +118,9 @@ impl SettingKind {
             Self::Issuer => {
                 "an address that begins with https://; http:// on this machine alone".to_owned()
             }
+            Self::Redirects => LoopbackRedirect::EXPECTED.to_owned(),
             Self::Grants => "what people may do, like groups=dba: root; email=ann@example.com: \
-                             read geo://, feed"
+                             read geo://, feed, rate 200"
                 .to_owned(),
             Self::Text => "a text".to_owned(),
         }
@@ -145,6 +149,7 @@ impl SettingKind {
             | Self::Hosts
             | Self::Networks
             | Self::Issuer
+            | Self::Redirects
             | Self::Grants
             | Self::Text => true,
             Self::Switch | Self::Count { .. } => false,
@@ -236,7 +241,11 @@ impl SettingValue for String {
             SettingKind::Hosts => text.split(',').map(str::trim).all(is_host_name),
             SettingKind::Networks => ProxyNetworks::parse(text).is_some(),
             SettingKind::Issuer => is_issuer(text),
-            SettingKind::Grants => PersonGrants::parse(text).is_some(),
+            SettingKind::Redirects => {
+                let mut uris = text.split(',').map(str::trim);
+                uris.all(|uri| LoopbackRedirect::parse(uri).is_some())
+            }
+            SettingKind::Grants => read_grants(text).is_some(),
             _ => true,
         };
         is_sound.then(|| text.to_owned())
@@ -245,6 +254,11 @@ impl SettingValue for String {
     fn show(&self, _kind: SettingKind) -> String {
         self.clone()
     }
+}
+
+/// Reads grants, whose sizes are spelt like those of settings.
+pub(crate) fn read_grants(text: &str) -> Option<PersonGrants> {
+    PersonGrants::parse(text, |size| read_scaled(size, BYTE_UNITS))
 }
 
 /// Whether a text is the address of an issuer. It must use HTTPS or be on this machine: an attacker
@@ -309,6 +323,7 @@ impl SettingValue for u64 {
             | SettingKind::Hosts
             | SettingKind::Networks
             | SettingKind::Issuer
+            | SettingKind::Redirects
             | SettingKind::Grants
             | SettingKind::Text => return None,
         };
@@ -331,6 +346,7 @@ impl SettingValue for u64 {
             | SettingKind::Hosts
             | SettingKind::Networks
             | SettingKind::Issuer
+            | SettingKind::Redirects
             | SettingKind::Grants
             | SettingKind::Text
             | SettingKind::Count { .. } => self.to_string(),

@@ -17,6 +17,7 @@ mod load;
 mod place;
 mod print;
 mod problem;
+mod redirect;
 
 pub use flags::GivenFlags;
 pub use kind::{Engine, LogFormat, SettingKind};
@@ -24,6 +25,9 @@ pub use load::{COMMAND_VARIABLES, LoadedSettings, SettingOrigin, SettingSources}
 pub use place::{HostAddress, SeedAddress, SeedAddresses, ZoneName};
 pub use print::{to_env, to_json, to_toml};
 pub use problem::{RefusedSettings, SettingProblem};
+pub use redirect::LoopbackRedirect;
+
+pub(crate) use kind::read_grants;
 
 use api::database::REPAIR_RATES;
 use cluster::ClusterId;
@@ -268,7 +272,8 @@ settings! {
     http_answer_pause_ms_max: u64 = "30s", "http.answer_pause_ms_max",
         SettingKind::Millis { min: 100, max: 3_600_000 };
     /// The certificate of this node for clients and operators, with its chain, in PEM: both
-    /// listeners speak only HTTPS then. It is read again at SIGHUP. Without it they speak HTTP.
+    /// listeners speak only HTTPS then. A renewed one is read within 5 s, or at SIGHUP. Without
+    /// it they speak HTTP.
     http_tls_cert_file: Option<PathBuf> = "", "http.tls_cert_file", SettingKind::Path;
     /// The private key of that certificate, in PEM. Only this node may read it.
     http_tls_key_file: Option<PathBuf> = "", "http.tls_key_file", SettingKind::Path;
@@ -314,11 +319,27 @@ settings! {
     /// The secret that some issuers want even from programs on people's own machines. A node gives
     /// it to every client that asks how to log in.
     login_client_secret: String = "", "login.client_secret", SettingKind::Text;
-    /// What people may do who log in, by what the issuer says of them. The scopes are those of
-    /// keys: `groups=dba: root; email=ann@example.com: read geo://, feed`.
+    /// The redirect URIs that are registered there for `stemedb login`, comma-separated, like
+    /// `http://127.0.0.1:18184/callback`; it takes the first whose port is free. Without it: any
+    /// port of `http://127.0.0.1/`.
+    login_redirect_uris: String = "", "login.redirect_uris", SettingKind::Redirects;
+    /// The scopes that a login asks the issuer for besides `openid`, comma-separated. Without it:
+    /// `profile`, `email`, and `groups` if the issuer has it.
+    login_scopes: String = "", "login.scopes", SettingKind::Text;
+    /// What people may do who log in, by what the issuer says of them. Rights and limits are those
+    /// of keys: `groups=dba: root; realm_access.roles=sales: read crm://, feed, rate 200`.
     login_grants: String = "", "login.grants", SettingKind::Grants;
     /// For how many hours a login lasts.
     login_hours: u64 = "12", "login.hours", SettingKind::Count { min: 1, max: 720 };
+    /// A second issuer, whose tokens jobs send with `stemedb login --token`, like
+    /// `https://token.actions.githubusercontent.com`; the same on every node.
+    login_job_issuer: String = "", "login.job_issuer", SettingKind::Issuer;
+    /// The audience that the tokens of jobs must be made for.
+    login_job_audience: String = "stemedb", "login.job_audience", SettingKind::Text;
+    /// What jobs may do, in the form of `login.grants`: `repository=acme/maps: write geo://`.
+    login_job_grants: String = "", "login.job_grants", SettingKind::Grants;
+    /// For how many hours the login of a job lasts.
+    login_job_hours: u64 = "1", "login.job_hours", SettingKind::Count { min: 1, max: 720 };
     /// How log lines look: for people or one JSON object a line.
     logging_format: LogFormat = "text", "logging.format", SettingKind::Word(LogFormat::WORDS);
     /// Which log lines are written, as `level` or `target=level`, comma-separated. The library of

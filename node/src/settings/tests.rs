@@ -131,6 +131,7 @@ fn every_setting_can_be_set_by_file_variable_and_flag() {
             SettingKind::Hosts => "db.example.com, db-1".to_owned(),
             SettingKind::Networks => "10.0.0.7, fd00::/8".to_owned(),
             SettingKind::Issuer => "https://login.example.com/realms/db".to_owned(),
+            SettingKind::Redirects => "http://127.0.0.1:18184/callback".to_owned(),
             SettingKind::Grants => "groups=dba: root".to_owned(),
             SettingKind::Cluster => "0123456789abcdef0123456789abcdef".to_owned(),
             SettingKind::Address => "[::1]:9".to_owned(),
@@ -148,6 +149,7 @@ fn every_setting_can_be_set_by_file_variable_and_flag() {
             ("STEMEDB_HTTP_TLS_KEY_FILE", "/pem"),
             ("STEMEDB_LOGIN_ISSUER", "https://login.example.com"),
             ("STEMEDB_LOGIN_GRANTS", "groups=dba: operate"),
+            ("STEMEDB_LOGIN_JOB_GRANTS", "repository=maps: feed"),
         ];
         let variable = setting.variable();
         needs.retain(|(name, _)| *name != variable);

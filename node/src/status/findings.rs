@@ -2,6 +2,7 @@
 //!
 //! It uses this node's own state and the last reports of the others, and makes no calls.
 
+use crate::access::key_findings;
 use crate::status::{StatusReporter, lag_ms_of};
 use ::cluster::control::ClusterMember;
 use ::cluster::findings::{
@@ -113,7 +114,10 @@ impl StatusReporter {
             has_leader: self.consensus.leader().is_some(),
             copies,
         };
-        let (findings, works) = findings::of_cluster(facts);
+        let (mut findings, works) = findings::of_cluster(facts);
+        let keys = self.access.client_keys();
+        findings.extend(key_findings::of_keys(&keys, self.node.clock.wall_ms()));
+        findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
         let works = ServedHomes {
             homes: works.homes,
             reads: works.reads,

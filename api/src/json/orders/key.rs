@@ -1,8 +1,8 @@
 //! Parses requests to create a key,
-//! `{"name":"team","scopes":["read geo://"],"limits":{"requests":200}}`, and to end one,
-//! `{"id":"3b6a27bcceb6a42d"}`.
+//! `{"name":"team","scopes":["read geo://"],"limits":{"requests":200}}`, and to change,
+//! rotate or end one, `{"id":"3b6a27bcceb6a42d"}`.
 
-use crate::access::{KeyId, KeyLimits, KeyScope, LOGIN_NAME, NewKey};
+use crate::access::{KeyId, KeyLimits, KeyScope, KeyUpdate, LOGIN_NAME, LimitKind, NewKey};
 use crate::json::path::JsonPath;
 use crate::json::reader::JsonReader;
 use model::{InputRefusal, RefusalCode};
@@ -14,8 +14,6 @@ const SCOPES_MAX: usize = 32;
 const NAME: &str =
     "a name of 1 to 64 bytes, without control characters, that does not begin with `login:`";
 const SCOPES: &str = "1 to 32 scopes";
-/// The least limit for bytes a second: a stream goes on at that without looking broken.
-const LIMIT_BYTES_MIN: u64 = 64 * 1024;
 const LIMIT: &str = "a whole number, at least 1; at least 65536 for `bytes`";
 const MOMENT: &str = "milliseconds, a whole number";
 const HEX: &str = "the id of a key: 16 lower-case hex digits";
@@ -70,19 +68,86 @@ pub fn parse_ending_key(bytes: &[u8]) -> Result<(KeyId, Option<u64>), InputRefus
     reader.object(JsonPath::Body, |reader, key| {
         let path = JsonPath::Field(key);
         let is_again = match key {
-            "id" => {
-                let read = KeyId::parse(&reader.string(path)?);
-                let read = read.ok_or_else(|| path.refuse(RefusalCode::BadHex, HEX))?;
-                id.replace(read).is_some()
-            }
+            "id" => id.replace(key_id(reader, path)?).is_some(),
             "grace_ms" => grace_ms.replace(millis(reader, path)?).is_some(),
             _ => return Err(path.refuse(RefusalCode::UnknownField, "`id` and `grace_ms`")),
         };
         once(is_again, path)
     })?;
     reader.end()?;
-    let missing = || JsonPath::Field("id").refuse(RefusalCode::MissingField, HEX);
-    Ok((id.ok_or_else(missing)?, grace_ms))
+    Ok((id.ok_or_else(missing_id)?, grace_ms))
+}
+
+/// A key that is to be rotated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct KeyRotation {
+    pub(crate) id: KeyId,
+    /// For how long the earlier secrets still hold.
+    pub(crate) grace_ms: u64,
+    /// The end of the new key, which may be never; `None` keeps that of the old one.
+    pub(crate) expires_at: Option<Option<u64>>,
+}
+
+/// Reads `id`, and `grace_ms` and `expires_at` if they are there.
+pub(crate) fn parse_rotation(bytes: &[u8]) -> Result<KeyRotation, InputRefusal> {
+    let mut id = None;
+    let mut grace_ms = None;
+    let mut expires_at = None;
+    let mut reader = JsonReader::new(bytes)?;
+    reader.object(JsonPath::Body, |reader, key| {
+        let path = JsonPath::Field(key);
+        let is_again = match key {
+            "id" => id.replace(key_id(reader, path)?).is_some(),
+            "grace_ms" => grace_ms.replace(millis(reader, path)?).is_some(),
+            "expires_at" if reader.peek() == Some(b'n') => {
+                reader.skip(path)?;
+                expires_at.replace(None).is_some()
+            }
+            "expires_at" => expires_at.replace(Some(millis(reader, path)?)).is_some(),
+            _ => {
+                let expected = "`id`, `grace_ms` and `expires_at`";
+                return Err(path.refuse(RefusalCode::UnknownField, expected));
+            }
+        };
+        once(is_again, path)
+    })?;
+    reader.end()?;
+    Ok(KeyRotation {
+        id: id.ok_or_else(missing_id)?,
+        grace_ms: grace_ms.unwrap_or(0),
+        expires_at,
+    })
+}
+
+/// Reads `id`, and `scopes` and `limits` if they are to change.
+pub(crate) fn parse_key_update(bytes: &[u8]) -> Result<(KeyId, KeyUpdate), InputRefusal> {
+    let mut id = None;
+    let mut update = KeyUpdate::default();
+    let mut reader = JsonReader::new(bytes)?;
+    reader.object(JsonPath::Body, |reader, key| {
+        let path = JsonPath::Field(key);
+        let is_again = match key {
+            "id" => id.replace(key_id(reader, path)?).is_some(),
+            "scopes" => update.scopes.replace(key_scopes(reader, path)?).is_some(),
+            "limits" => update.limits.replace(key_limits(reader, path)?).is_some(),
+            _ => {
+                let expected = "`id`, `scopes` and `limits`";
+                return Err(path.refuse(RefusalCode::UnknownField, expected));
+            }
+        };
+        once(is_again, path)
+    })?;
+    reader.end()?;
+    Ok((id.ok_or_else(missing_id)?, update))
+}
+
+fn key_id(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<KeyId, InputRefusal> {
+    let id = KeyId::parse(&reader.string(path)?);
+    id.ok_or_else(|| path.refuse(RefusalCode::BadHex, HEX))
+}
+
+fn missing_id() -> InputRefusal {
+    JsonPath::Field("id").refuse(RefusalCode::MissingField, HEX)
 }
 
 fn once(is_again: bool, path: JsonPath<'_>) -> Result<(), InputRefusal> {
@@ -128,24 +193,15 @@ fn key_limits(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<KeyLimi
     let mut limits = KeyLimits::default();
     reader.object(path, |reader, key| {
         let path = JsonPath::Member(&path, key);
-        let (limit, min) = match key {
-            "requests" => (&mut limits.requests, 1),
-            "bytes" => (&mut limits.bytes, LIMIT_BYTES_MIN),
-            "time_ms" => (&mut limits.time_ms, 1),
-            "parallel" => (&mut limits.parallel, 1),
-            "storage_bytes" => (&mut limits.storage_bytes, 1),
-            "agent_records" => (&mut limits.agent_records, 1),
-            "agent_bytes" => (&mut limits.agent_bytes, LIMIT_BYTES_MIN),
-            _ => {
-                let expected = "`requests`, `bytes`, `time_ms`, `parallel`, `storage_bytes`, \
-                                `agent_records` and `agent_bytes`";
-                return Err(path.refuse(RefusalCode::UnknownField, expected));
-            }
+        let Some(kind) = LimitKind::ALL.into_iter().find(|kind| kind.field == key) else {
+            let expected = "`requests`, `bytes`, `time_ms`, `parallel`, `storage_bytes`, \
+                            `agent_records` and `agent_bytes`";
+            return Err(path.refuse(RefusalCode::UnknownField, expected));
         };
         let number = reader.number(path)?.parse().ok();
-        let number = number.filter(|number: &u64| *number >= min);
+        let number = number.filter(|number: &u64| *number >= kind.min);
         let number = number.ok_or_else(|| path.refuse(RefusalCode::OutOfRange, LIMIT))?;
-        once(limit.replace(number).is_some(), path)
+        once((kind.slot)(&mut limits).replace(number).is_some(), path)
     })?;
     Ok(limits)
 }

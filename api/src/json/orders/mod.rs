@@ -13,6 +13,7 @@ mod settings;
 pub use change::parse_change;
 pub use erasure::parse_erasure;
 pub use key::{parse_ending_key, parse_new_key};
+pub(crate) use key::{parse_key_update, parse_rotation};
 pub use learning::parse_learning;
 pub use login::parse_login;
 pub(crate) use question::parse_question;

@@ -1,5 +1,7 @@
-//! Fetches the signing keys of an issuer, and caches them for an hour.
+//! Asks an issuer for its signing keys, which are cached for an hour, and for what it knows of a
+//! person.
 
+use api::access::PersonClaims;
 use api::database::LoginError;
 use jsonwebtoken::jwk::{Jwk, JwkSet};
 use serde::Deserialize;
@@ -15,9 +17,9 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// The longest answer of an issuer, in bytes.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
-/// The keys of one issuer.
+/// A client of one issuer.
 #[derive(Debug)]
-pub(super) struct IssuerKeys {
+pub(super) struct IssuerClient {
     /// Without a slash at the end.
     issuer: String,
     /// Or why there is none: a system without authorities, for one.
@@ -28,6 +30,7 @@ pub(super) struct IssuerKeys {
 #[derive(Debug)]
 struct KnownKeys {
     keys: JwkSet,
+    userinfo_endpoint: Option<String>,
     asked_at: u64,
 }
 
@@ -36,6 +39,7 @@ struct KnownKeys {
 struct IssuerDescription {
     issuer: String,
     jwks_uri: String,
+    userinfo_endpoint: Option<String>,
 }
 
 /// The keys of an issuer, as it says them.
@@ -44,7 +48,7 @@ struct SaidKeys {
     keys: Vec<serde_json::Value>,
 }
 
-impl IssuerKeys {
+impl IssuerClient {
     pub(super) fn of(issuer: &str) -> Self {
         // The client needs a cryptography provider for the whole process; a second call changes
         // nothing.
@@ -66,8 +70,12 @@ impl IssuerKeys {
 
     /// Keys that are known without a question.
     #[cfg(test)]
-    pub(super) fn known(keys: JwkSet, asked_at: u64) -> Self {
-        let known = KnownKeys { keys, asked_at };
+    pub(super) fn known(keys: JwkSet, userinfo_endpoint: Option<String>, asked_at: u64) -> Self {
+        let known = KnownKeys {
+            keys,
+            userinfo_endpoint,
+            asked_at,
+        };
         Self {
             known: Mutex::new(Some(known)),
             ..Self::of("http://127.0.0.1:1")
@@ -92,31 +100,57 @@ impl IssuerKeys {
             .as_ref()
             .is_none_or(|known| age(known) >= ASKED_EVERY_MS)
         {
-            let keys = self.ask().await.map_err(LoginError::Unreachable)?;
-            let asked_at = now_ms;
-            *known = Some(KnownKeys { keys, asked_at });
+            *known = Some(self.ask(now_ms).await.map_err(LoginError::Unreachable)?);
         }
         let found = known.as_ref().and_then(|known| select(&known.keys, name));
         found.ok_or(LoginError::Refused("the issuer has no such key"))
     }
 
-    async fn ask(&self) -> Result<JwkSet, String> {
+    /// What the `UserInfo` endpoint says of the holder of an access token; nothing if the issuer
+    /// named no such endpoint with its keys.
+    ///
+    /// # Errors
+    ///
+    /// Why the issuer did not say.
+    pub(super) async fn user_info(&self, token: &str) -> Result<Option<PersonClaims>, String> {
+        let known = self.known.lock().await;
+        let endpoint = known
+            .as_ref()
+            .and_then(|known| known.userinfo_endpoint.clone());
+        drop(known);
+        let Some(endpoint) = endpoint else {
+            return Ok(None);
+        };
+        Ok(Some(PersonClaims(self.get(&endpoint, Some(token)).await?)))
+    }
+
+    async fn ask(&self, now_ms: u64) -> Result<KnownKeys, String> {
         let about = format!("{}/.well-known/openid-configuration", self.issuer);
-        let about: IssuerDescription = self.get(&about).await?;
+        let about: IssuerDescription = self.get(&about, None).await?;
         if about.issuer.trim_end_matches('/') != self.issuer {
             return Err(format!("{} says that it is {}", self.issuer, about.issuer));
         }
-        let said: SaidKeys = self.get(&about.jwks_uri).await?;
+        let said: SaidKeys = self.get(&about.jwks_uri, None).await?;
         // Skip keys of an unknown kind: this node cannot use them.
         let known = said.keys.into_iter().map(serde_json::from_value);
         let keys = known.filter_map(Result::ok).collect();
-        Ok(JwkSet { keys })
+        Ok(KnownKeys {
+            keys: JwkSet { keys },
+            userinfo_endpoint: about.userinfo_endpoint,
+            asked_at: now_ms,
+        })
     }
 
-    async fn get<T: DeserializeOwned>(&self, url: &str) -> Result<T, String> {
+    async fn get<T: DeserializeOwned>(&self, url: &str, token: Option<&str>) -> Result<T, String> {
+        if self.issuer.starts_with("https://") && !url.starts_with("https://") {
+            return Err(format!("{url} is not reached by HTTPS"));
+        }
         let failed = |error: reqwest::Error| format!("{url}: {}", crate::failure::chain(&error));
         let http = self.http.as_ref().map_err(Clone::clone)?;
-        let mut answer = http.get(url).send().await.map_err(failed)?;
+        let request = token
+            .into_iter()
+            .fold(http.get(url), reqwest::RequestBuilder::bearer_auth);
+        let mut answer = request.send().await.map_err(failed)?;
         if !answer.status().is_success() {
             return Err(format!("{url} answers with status {}", answer.status()));
         }

@@ -1,0 +1,75 @@
+//! The limits of a key by name, and how the limits of two keys compare.
+
+use super::quota::KeyLimits;
+
+/// The lowest limit for bytes a second: a stream goes on at that without looking broken.
+const BYTES_MIN: u64 = 64 * 1024;
+
+/// One limit of a key.
+#[derive(Clone, Copy, Debug)]
+pub struct LimitKind {
+    /// Its name in JSON.
+    pub field: &'static str,
+    /// Its name in grants and as a flag.
+    pub word: &'static str,
+    /// Its lowest value.
+    pub min: u64,
+    /// Whether it counts bytes.
+    pub is_size: bool,
+    /// Its place among the limits of a key.
+    pub slot: fn(&mut KeyLimits) -> &mut Option<u64>,
+}
+
+macro_rules! kinds {
+    ($($field:ident: $word:literal, $min:expr, $is_size:literal;)*) => {
+        [$(LimitKind {
+            field: stringify!($field),
+            word: $word,
+            min: $min,
+            is_size: $is_size,
+            slot: |limits| &mut limits.$field,
+        },)*]
+    };
+}
+
+impl LimitKind {
+    /// All of them.
+    pub const ALL: [Self; 7] = kinds! {
+        requests: "rate", 1, false;
+        bytes: "bytes", BYTES_MIN, true;
+        time_ms: "time", 1, false;
+        parallel: "parallel", 1, false;
+        storage_bytes: "storage", 1, true;
+        agent_records: "agent-rate", 1, false;
+        agent_bytes: "agent-bytes", BYTES_MIN, true;
+    };
+
+    /// The limit with that name in grants and flags.
+    pub fn of_word(word: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.word == word)
+    }
+
+    /// Its value among these limits.
+    pub fn of(self, mut limits: KeyLimits) -> Option<u64> {
+        *(self.slot)(&mut limits)
+    }
+}
+
+impl KeyLimits {
+    /// Of each limit the higher value that either of the two sets.
+    #[must_use]
+    pub(super) fn highest(mut self, other: Self) -> Self {
+        for kind in LimitKind::ALL {
+            let own = (kind.slot)(&mut self);
+            *own = (*own).max(kind.of(other));
+        }
+        self
+    }
+
+    /// Whether these limits allow all that `other` does.
+    pub(super) fn covers(self, other: Self) -> bool {
+        let most = |kind: LimitKind, limits| kind.of(limits).unwrap_or(u64::MAX);
+        let mut kinds = LimitKind::ALL.into_iter();
+        kinds.all(|kind| most(kind, self) >= most(kind, other))
+    }
+}
