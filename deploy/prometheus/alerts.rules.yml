@@ -271,6 +271,18 @@ groups:
           impact: From then on clients refuse to connect.
           runbook: '{{ $externalLabels.runbooks }}/rotate-keys.md'
 
+      # Only nodes that speak HTTPS have this metric. They read a renewed certificate by themselves.
+      - alert: StemeDBNodeCertificateExpires
+        expr: stemedb_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 1h
+        labels:
+          severity: ticket
+        annotations:
+          summary: >-
+            The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
+          impact: From then on clients, commands and Prometheus refuse to connect to this node.
+          runbook: '{{ $externalLabels.runbooks }}/rotate-keys.md'
+
       # There is one every few seconds. A node that has made none since it started has no age.
       - alert: StemeDBBackupOld
         expr: |

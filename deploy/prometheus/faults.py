@@ -250,6 +250,13 @@ def a_certificate_that_expires(world):
     world.balancer.start(days=90)
 
 
+@fault("StemeDBNodeCertificateExpires", "the files of a node get a certificate for 3 days")
+def a_certificate_of_a_node_that_expires(world):
+    world.https_node.renew(days=3)
+    yield
+    world.https_node.renew(days=90)
+
+
 @fault("StemeDBBackupOld", "the folder of the backups is gone, a file in its place")
 def no_place_for_backups(world):
     aside = world.backups.with_suffix(".aside")
@@ -379,7 +386,7 @@ def main():
             "\n".join(
                 what_is_shorter()
                 if options.rules
-                else (f"{name:28}{FAULTS[name][0]}" for name in names())
+                else (f"{name:31}{FAULTS[name][0]}" for name in names())
             )
         )
         return
@@ -484,13 +491,13 @@ def stay_quiet(world, minutes):
 
 
 def as_text(report):
-    lines = [f"{'alert':28}{'fired after':>12}{'quiet after':>12}  held"]
+    lines = [f"{'alert':31}{'fired after':>12}{'quiet after':>12}  held"]
     seconds = lambda value: "-" if value is None else f"{value:.0f} s"
     for found in report:
         held = "; ".join(found["why_not"]) or "yes"
         beside = f", beside it {', '.join(found['beside'])}" if found["beside"] else ""
         lines.append(
-            f"{found['alert']:28}{seconds(found['fired_s']):>12}"
+            f"{found['alert']:31}{seconds(found['fired_s']):>12}"
             f"{seconds(found['quiet_s']):>12}  {held}{beside}"
         )
         lines.append(f"  {found['fault']}")

@@ -35,8 +35,8 @@ scrape_configs:
       - targets: [node-1:18181, node-2:18181, node-3:18181]
 
   # The certificate that clients see is the balancer's: Prometheus' blackbox exporter looks at it,
-  # as blackbox.yml says. Name your balancer here. The nodes' own certificates are pinned by key and
-  # need no watch.
+  # as blackbox.yml says. Name your balancer here. Nodes that speak HTTPS export the end of their
+  # certificate themselves.
   - job_name: certificates
     metrics_path: /probe
     params:

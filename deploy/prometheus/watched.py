@@ -27,6 +27,7 @@ from nodes import (  # it is in the folder above
     fail,
     free_ports,
     get,
+    make_certificate,
     make_envelopes,
     question,
     render,
@@ -106,10 +107,13 @@ class World:
         self.cluster.rest()
         self.balancer = Balancer(processes)
         self.balancer.start(days=90)
+        self.https_node = HttpsNode(program, processes)
         ports = itertools.cycle([ports["BIND"] for ports in self.cluster.ports])
         self.client = Client(lambda: connect(next(ports)), self.requests(), rate)
         stack.enter_context(self.client)
-        self.prometheus = Prometheus(processes, self.cluster, self.balancer, is_short)
+        self.prometheus = Prometheus(
+            processes, self.cluster, self.balancer, self.https_node, is_short
+        )
 
     def requests(self):
         """Writes and reads in turn, without end."""
@@ -219,10 +223,44 @@ class Balancer:
         self.processes.end("balancer", signal.SIGKILL)
 
 
+class HttpsNode:
+    """A node beside the cluster that speaks HTTPS. Prometheus keeps nothing of it but the end of
+    its certificate."""
+
+    def __init__(self, program, processes):
+        self.work = processes.work
+        client, self.port = free_ports(2)
+        certificate, key = self.renew(days=90)
+        settings = {
+            "STEMEDB_DATA_DIR": str(self.work / "https-node"),
+            "STEMEDB_BIND_ADDR": f"{HOST}:{client}",
+            "STEMEDB_ADMIN_ADDR": f"{HOST}:{self.port}",
+            "STEMEDB_HTTP_TLS_CERT_FILE": str(certificate),
+            "STEMEDB_HTTP_TLS_KEY_FILE": str(key),
+        }
+        processes.start("https-node", [program, "serve"], settings)
+
+    def renew(self, days):
+        """Replaces its files with a certificate that is good for so long. It gets no signal."""
+        return make_certificate(self.work, "https-node", f"IP:{HOST}", days)
+
+    def job(self):
+        """Its entry in `scrape_configs`. Each of its certificates vouches only for itself."""
+        keep = {"source_labels": ["__name__"], "regex": "stemedb_certificate_.*", "action": "keep"}
+        job = {
+            "job_name": "https-node",
+            "scheme": "https",
+            "tls_config": {"insecure_skip_verify": True},
+            "static_configs": [{"targets": [f"{HOST}:{self.port}"]}],
+            "metric_relabel_configs": [keep],
+        }
+        return f"  - {json.dumps(job)}\n"
+
+
 class Prometheus:
     """Prometheus, and the blackbox exporter that looks at the certificate."""
 
-    def __init__(self, processes, cluster, balancer, is_short):
+    def __init__(self, processes, cluster, balancer, https_node, is_short):
         work = processes.work / "prometheus"
         work.mkdir()
         self.port, blackbox = free_ports(2)
@@ -245,6 +283,7 @@ class Prometheus:
             }
         config = work / "prometheus.yml"
         render(HERE / "prometheus.yml", changes, config)
+        config.write_text(config.read_text() + https_node.job())
         for name, port, options in (
             ("prometheus-blackbox-exporter", blackbox, [f"--config.file={HERE}/blackbox.yml"]),
             (
@@ -261,7 +300,7 @@ class Prometheus:
         )
         until(
             "it watches everything",
-            lambda: None if self.watches() == NODES + 1 else "not yet",
+            lambda: None if self.watches() == NODES + 2 else "not yet",
             processes,
         )
         until("no alert is active", lambda: set.union(*self.alerts()), processes)

@@ -29,6 +29,27 @@ tests:
               impact: From then on clients refuse to connect.
               runbook: docs/runbooks/rotate-keys.md
 
+  - name: the certificate of one node has 20 days, that of another 10 until it is renewed
+    interval: 1m
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'stemedb_certificate_expiry_timestamp_seconds{instance="node-1"}'
+        values: 864000x150 7776000x50
+      - series: 'stemedb_certificate_expiry_timestamp_seconds{instance="node-2"}'
+        values: 1728000x200
+    alert_rule_test:
+      - alertname: StemeDBNodeCertificateExpires
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: { instance: node-1, severity: ticket }
+            exp_annotations:
+              summary: The certificate of node-1 expires in 9d 22h 0m 0s
+              impact: From then on clients, commands and Prometheus refuse to connect to this node.
+              runbook: docs/runbooks/rotate-keys.md
+      - alertname: StemeDBNodeCertificateExpires
+        eval_time: 3h
+        exp_alerts: []
+
   - name: one of two nodes cannot write its backups any more
     interval: 1m
     external_labels: { runbooks: docs/runbooks }
