@@ -94,6 +94,11 @@ monitoring *args:
 console *args:
     deploy/console/check.py {{args}}
 
+# Needs glewlwyd and openssl.
+# logins at a real issuer, in a browser and with a device code
+logins:
+    deploy/login/check.py
+
 # the systemd units, by systemd's own tool, and what the jobs run
 units:
     deploy/systemd/check.py
