@@ -119,6 +119,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
         freshness_ms: Some(7),
         stable_at: None,
         damaged: Vec::new(),
+        may_be_incomplete: false,
         abridged: Vec::new(),
         names: Vec::new(),
         relayed: None,

@@ -1,10 +1,13 @@
 //! A node whose log lost its segments says so at its next start, and has everything again before
-//! another disk is lost.
+//! another disk is lost. What no node has any more is told until an operator accepts the loss.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key};
 use api::json::envelope_json;
+use model::Home;
 use std::collections::BTreeSet;
+use std::fs::File;
+use std::os::unix::fs::FileExt as _;
 
 /// How many claims are stored: of a third of them the node that loses its log has one of two
 /// copies.
@@ -50,8 +53,8 @@ fn a_node_that_lost_its_segments_is_whole_again_before_another_disk_is_lost() {
     until("every claim is on two disks", || cluster.rested());
     let before = cluster.own_records(2);
 
-    remove_segments(&cluster, 2);
     cluster.terminate(2);
+    remove_segments(&cluster, 2);
     cluster.run(2);
     until("the node says what it lost", || {
         match cluster.said(2).contains("a part of the log is gone") {
@@ -95,8 +98,8 @@ fn a_node_alone_says_that_it_lost_a_part_of_its_log_and_names_the_way_back() {
     cluster.run(0);
     until("the node is ready", || cluster.ready(0));
     store(&cluster);
-    remove_segments(&cluster, 0);
     cluster.terminate(0);
+    remove_segments(&cluster, 0);
     for _ in 0..2 {
         cluster.run(0);
         until("it listens", || cluster.glance(0).map(drop));
@@ -116,4 +119,52 @@ fn a_node_alone_says_that_it_lost_a_part_of_its_log_and_names_the_way_back() {
         );
         cluster.terminate(0);
     }
+}
+
+#[test]
+fn zeros_at_the_end_of_the_log_mark_answers_and_a_deleted_folder_stops_the_node() {
+    let mut cluster = ProcessCluster::prepare(1);
+    cluster.run(0);
+    until("the node is ready", || cluster.ready(0));
+    store(&cluster);
+    cluster.terminate(0);
+    // Without the index, nothing but the tally knows that the log was longer.
+    std::fs::remove_dir_all(cluster.data_dir(0).join("db")).unwrap();
+    let segment = cluster.data_dir(0).join("wal/0000000001-0000.log");
+    let file = File::options().read(true).write(true).open(segment);
+    let file = file.unwrap();
+    let mut log = vec![0; 1 << 20];
+    file.read_exact_at(&mut log, 0).unwrap();
+    let last = log
+        .windows(6)
+        .rposition(|bytes| bytes == b"thing/")
+        .unwrap();
+    file.write_all_at(&[0; 4_096], last as u64).unwrap();
+    cluster.run(0);
+    until("the node is ready", || cluster.ready(0));
+
+    let kept = cluster.own_records(0);
+    let id = |n| claim(&key(1), &format!("thing/{n}"), "is", "there", n).id();
+    let lost = (0..CLAIMS).find(|n| !kept.contains(&id(*n).to_string()));
+    let lost = format!("thing/{}", lost.unwrap());
+    let home = |subject: &str| Home::of_bytes(subject.as_bytes());
+    let elsewhere = ["thing/0", "thing/1"]
+        .into_iter()
+        .find(|other| home(other) != home(&lost));
+    let is_marked = |command: &[&str]| cluster.done(0, command).contains("may be incomplete");
+    assert!(is_marked(&["query", &lost, "is"]));
+    assert!(!is_marked(&["query", elsewhere.unwrap(), "is"]));
+    assert!(is_marked(&["contested"]));
+    assert_eq!(cluster.metric(0, "stemedb_damaged_records"), 1.0);
+    let accepted = cluster.done(0, &["repair", "--accept-loss"]);
+    assert!(accepted.contains("lost at least 1 record"), "{accepted}");
+    assert!(!is_marked(&["query", &lost, "is"]));
+
+    let data_dir = cluster.data_dir(0);
+    std::fs::rename(&data_dir, data_dir.with_extension("gone")).unwrap();
+    let late = envelope_json(claim(&key(1), "thing/late", "is", "there", 1).envelope());
+    let reply = cluster.clients[0].post("/v1/assert", &[], "application/json", &late);
+    assert!(!reply.is_ok_and(|reply| reply.is_success()));
+    let said = cluster.refusal(0);
+    assert!(said.contains("put its data folder back"), "{said}");
 }

@@ -50,6 +50,7 @@ WHOLE_S_MAX = 240
 
 SILENT = "without what is known"  # how `ask_once` calls an answer that leaves something out
 NAMED = b'"damaged":[{'  # an answer that says what it leaves out
+MARKED = b'"may_be_incomplete":true'  # an answer that says that it may leave something out
 HELP = re.compile(r"`[^`]+`|\bstemedb [a-z]+|--[a-z]{3,}")  # a command or a flag
 
 
@@ -396,7 +397,7 @@ class Anywhere:
         as leaving it out."""
         answer = self.connection.getresponse()
         said = answer.read()
-        if NAMED in said:
+        if NAMED in said or (MARKED in said and b'"answers":[]' in said):
             raise http.client.HTTPException("the answer names damage")
         answer.read = lambda: said
         return answer

@@ -24,6 +24,19 @@ groups:
             too.
           runbook: '{{ $externalLabels.runbooks }}/lost-quorum.md'
 
+      # A node raises it after 15 s without a decision. A leader is no proof that any is made.
+      - alert: StemeDBControlStalled
+        expr: |
+          count(stemedb_findings{code="control_stalled"})
+          unless on () ALERTS{alertname="StemeDBNoLeader", alertstate="firing"}
+        for: 2m
+        labels:
+          severity: page
+        annotations:
+          summary: The control plane decides nothing, though most nodes are up
+          impact: A key that is revoked may go on working. Nodes and settings cannot be changed.
+          runbook: '{{ $externalLabels.runbooks }}/lost-quorum.md'
+
       # A restart takes seconds, the reboot of a machine two minutes.
       - alert: StemeDBNodeDown
         expr: |
@@ -64,7 +77,10 @@ groups:
         expr: |
           max by (code, node) (
             max_over_time(
-              stemedb_findings{severity!="note", code!~"node_down|node_unheard|records_damaged"}[2m]
+              stemedb_findings{
+                severity!="note",
+                code!~"node_down|node_unheard|records_damaged|records_lost|control_stalled"
+              }[2m]
             )
           )
           unless on () ALERTS{
@@ -233,9 +249,22 @@ groups:
           impact: None yet. Compaction needs room, and a node that is full refuses writes.
           runbook: '{{ $externalLabels.runbooks }}/disk-full.md'
 
+      # It lasts until the records are back, or an operator accepts the loss.
+      - alert: StemeDBRecordsLost
+        expr: count(stemedb_findings{code="records_lost"})
+        for: 2m
+        labels:
+          severity: page
+        annotations:
+          summary: Records are gone from the logs of {{ $value }} nodes, and no peer sends them
+          impact: Answers may lack acknowledged claims, and say so. A backup may have them.
+          runbook: '{{ $externalLabels.runbooks }}/restore-from-backup.md'
+
       # Others have no whole copy, or the node would have healed them by now.
       - alert: StemeDBDamageNotHealed
-        expr: stemedb_damaged_records > 0
+        expr: |
+          stemedb_damaged_records > 0
+          unless on () ALERTS{alertname="StemeDBRecordsLost"}
         for: 30m
         labels:
           severity: page
@@ -251,6 +280,7 @@ groups:
         expr: |
           (increase(stemedb_healed_records_total[1d]) > 0 or delta(stemedb_scrub_damaged[1d]) > 0)
           unless on (instance) ALERTS{alertname="StemeDBDamageNotHealed", alertstate="firing"}
+          unless on () ALERTS{alertname="StemeDBRecordsLost", alertstate="firing"}
         labels:
           severity: ticket
         annotations:

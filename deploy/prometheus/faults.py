@@ -80,6 +80,16 @@ def most_nodes_killed(world):
         start_again(world, node)
 
 
+@fault("StemeDBControlStalled", "the control logs of both followers hang in their fsync")
+def followers_that_commit_nothing(world):
+    followers = [node for node in range(NODES) if node != world.cluster.leader()]
+    with contextlib.ExitStack() as stack:
+        for node in followers:
+            log = world.cluster.folder(node) / "control/LOG"
+            stack.enter_context(slow_fsync(world, 600_000, node, ("-P", log)))
+        yield
+
+
 @fault("StemeDBNodeDown", "the leader killed")
 def a_node_killed(world):
     leader = world.cluster.leader()
@@ -171,7 +181,12 @@ def a_node_cut_off_at_rest(world):
 # --- clients
 
 
-@fault("StemeDBQueriesSlow", "a node gets a fiftieth of the processor", "StemeDBFsyncSlow")
+@fault(
+    "StemeDBQueriesSlow",
+    "a node gets a fiftieth of the processor",
+    "StemeDBFsyncSlow",
+    "StemeDBFinding",
+)
 def a_node_starved(world):
     with stuttering(
         world.cluster.pid((world.cluster.leader() + 1) % NODES), stands_s=0.7, runs_s=0.015
@@ -220,6 +235,21 @@ def a_disk_in_use(world):
     with ballast(world) as fill:
         fill(0.85)
         yield
+
+
+@fault("StemeDBRecordsLost", "all nodes killed, and the end of each log zeroed", "StemeDBErrors")
+def every_copy_lost(world):
+    world.cluster.kill_all()
+    for node in range(NODES):
+        segment = max((world.cluster.folder(node) / "wal").glob("*.log"))
+        used = len(segment.read_bytes().rstrip(b"\0"))
+        with open(segment, "r+b") as file:
+            file.seek(max(used - 16_384, 64))
+            file.write(bytes(16_384))
+        start_again(world, node)
+    yield
+    admin = f"http://{HOST}:{world.cluster.ports[0]['ADMIN']}"
+    run(world.cluster.program, "repair", "--accept-loss", "--admin-url", admin)
 
 
 @fault("StemeDBDamageNotHealed", "the same record damaged on all nodes", "StemeDBDamageFound")
@@ -278,16 +308,17 @@ def start_again(world, node):
 
 
 @contextlib.contextmanager
-def slow_fsync(world, delay_ms):
-    """Each fsync of a node's log takes longer by so much."""
+def slow_fsync(world, delay_ms, node=1, only=()):
+    """Each fsync of a node's logs takes longer by so much. `only` tells strace of which file."""
     slower = ("-e", "trace=fdatasync", "-e", f"inject=fdatasync:delay_exit={delay_ms * 1000}")
+    name, pid = f"strace-{node + 1}", world.cluster.pid(node)
     world.processes.start(
-        "strace", ("strace", "-f", "-q", "-o", "/dev/null", *slower, "-p", world.cluster.pid(1))
+        name, ("strace", "-f", "-q", "-o", "/dev/null", *only, *slower, "-p", pid)
     )
     try:
         yield
     finally:
-        world.processes.end("strace", signal.SIGTERM)
+        world.processes.end(name, signal.SIGTERM)
 
 
 @contextlib.contextmanager

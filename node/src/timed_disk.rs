@@ -109,6 +109,10 @@ impl DiskFile for TimedFile {
         self.file.length()
     }
 
+    fn is_at(&self, path: &Path) -> io::Result<bool> {
+        self.file.is_at(path)
+    }
+
     fn set_length(&self, length: u64) -> io::Result<()> {
         self.file.set_length(length)
     }

@@ -23,10 +23,10 @@ pub use convert::{
     FetchRequest, FindReply, FindRequest, FollowPage, FollowRequest, FoundRecord, FoundState,
     GreetReply, GreetRequest, GreetedMembership, HeldRecord, HomeHints, HomeMark, HomeShortfall,
     HomeSum, KeyUse, MessageHeader, NodeGreeting, NodeReport, NodeStanding, PeerLag, ProposeReply,
-    ProposeRequest, RaftKind, RaftReply, RaftRequest, ReportRequest, RestingSums, SalvagedRecords,
-    ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, StoreReply, StoreRequest,
-    StoreVerdict, SyncQuestion, SyncReply, SyncRequest, TableReply, TableRequest, UnnamedRecord,
-    ValidMoments, VoteForm, WireAnswer, WireFinding, WirePlace, WireRecord,
+    ProposeRequest, RaftKind, RaftReply, RaftRequest, RecordLoss, ReportRequest, RestingSums,
+    SalvagedRecords, ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, StoreReply,
+    StoreRequest, StoreVerdict, SyncQuestion, SyncReply, SyncRequest, TableReply, TableRequest,
+    UnnamedRecord, ValidMoments, VoteForm, WireAnswer, WireFinding, WirePlace, WireRecord,
 };
 #[cfg(feature = "next")]
 pub use convert::{RaisedReply, RaisedRequest};

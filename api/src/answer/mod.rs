@@ -151,6 +151,7 @@ fn meta(lens: Lens, page: AnswerPage) -> Meta {
         sources: BTreeMap::new(),
         agents: BTreeMap::new(),
         damaged: page.damaged.into_iter().map(unanswered).collect(),
+        may_be_incomplete: page.may_be_incomplete,
         abridged: page.abridged.into_iter().map(abridged).collect(),
         names: page.names.iter().map(ToString::to_string).collect(),
     }

@@ -145,6 +145,11 @@ pub(crate) struct Meta {
     /// Questions of this page that are not answered, because a claim on them is damaged on this
     /// node's disk.
     pub(crate) damaged: Vec<Unanswered>,
+    /// True if a node has lost records that this answer may depend on, until other nodes have sent
+    /// them back or an operator has accepted the loss.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub(crate) may_be_incomplete: bool,
     /// Questions of this page on which more is said than one answer takes: only the newest claims
     /// on them count.
     #[serde(skip_serializing_if = "Vec::is_empty")]

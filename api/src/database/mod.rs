@@ -43,7 +43,7 @@ pub use read::{
     ValidAt, VoteTarget,
 };
 pub use repair::{
-    REPAIR_RATES, RepairPeer, RepairState, RepairStatus, RepairSteering, RepairTotals,
+    AcceptedLoss, REPAIR_RATES, RepairPeer, RepairState, RepairStatus, RepairSteering, RepairTotals,
 };
 pub use search::{CountPlan, SearchPage, SearchPlan};
 pub use status::{CompactionReport, HttpObservation, NodeIdentity, NodeStatus, ReadinessPart};
@@ -269,6 +269,18 @@ pub trait Database: Send + Sync + 'static {
 
     /// Changes something of that, until the node stops. It counts when this returns.
     fn steer_repair(&self, steering: RepairSteering);
+
+    /// Whether a node has lost records that no other has sent back, and no operator has accepted
+    /// that. Cheap.
+    fn has_lost_records(&self) -> bool {
+        false
+    }
+
+    /// Accepts these losses, and returns them. Answers are no longer marked for them: at this node
+    /// when this returns, and at others soon after.
+    fn accept_losses(&self) -> DatabaseFuture<'_, Result<Vec<AcceptedLoss>, ChangeError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
 
     /// Who this node is. Cheap, never fails.
     fn identity(&self) -> NodeIdentity;

@@ -236,6 +236,8 @@ pub struct AnswerPage {
     /// Questions of this page that are not answered, because a claim on them is damaged here: an
     /// answer without it might be another one.
     pub damaged: Vec<DamagedQuestion>,
+    /// Whether a node has lost records of the homes that were read, and has not got them back.
+    pub may_be_incomplete: bool,
     /// Questions of this page on which more is said than one answer takes, so that only the newest
     /// claims on them count.
     pub abridged: Vec<AbridgedQuestion>,
@@ -249,6 +251,7 @@ impl AnswerPage {
     pub(crate) fn and(mut self, other: Self) -> Self {
         self.answers.extend(other.answers);
         self.damaged.extend(other.damaged);
+        self.may_be_incomplete |= other.may_be_incomplete;
         self.abridged.extend(other.abridged);
         let new = |name: &Subject| !self.names.contains(name);
         let names = other.names.into_iter().filter(new).collect::<Vec<_>>();

@@ -78,6 +78,16 @@ pub struct RepairTotals {
     pub damaged_records: u64,
 }
 
+/// Records that a node has lost, and that an operator no longer waits for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub struct AcceptedLoss {
+    /// The node's name.
+    #[schema(examples("3b6a27bcceb6a42d"))]
+    pub node_id: String,
+    /// How many records they are at least. Other nodes may have lost the same ones.
+    pub records: u64,
+}
+
 /// What an operator changes of repair, on one node and until it stops.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RepairSteering {

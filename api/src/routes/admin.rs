@@ -8,7 +8,7 @@ use super::describe::{
 };
 use super::{App, DescribedRoutes};
 use crate::database::{
-    BackupCopies, BackupSummary, ChangeReceipt, ClusterSettings, CompactionReport,
+    AcceptedLoss, BackupCopies, BackupSummary, ChangeReceipt, ClusterSettings, CompactionReport,
     CurrentAuthorities, DatedRuling, ErasureReceipt, NewSettings, NodeJudgement, OperatorRuling,
     RepairStatus,
 };
@@ -33,6 +33,7 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(change))
         .routes(routes!(nodes))
         .routes(routes!(repair, steer_repair))
+        .routes(routes!(accept_loss))
 }
 
 /// Erase the body of a record for ever.
@@ -307,4 +308,27 @@ pub(crate) async fn steer_repair(
     let database = app.database()?.operate()?;
     database.steer_repair(body::order(&app, &headers, body, parse_steering).await?);
     Ok(Json(database.repair()))
+}
+
+/// The losses that were accepted.
+#[derive(serde::Serialize, utoipa::ToSchema)]
+pub(crate) struct AcceptedLosses {
+    /// One for each node that had lost records.
+    accepted: Vec<AcceptedLoss>,
+}
+
+/// Accept that records are lost.
+///
+/// This ends the finding `records_lost` and the mark `may_be_incomplete` on all nodes, for the
+/// losses that this node knows of now. Records that turn up later are still taken.
+#[utoipa::path(
+    post, path = "/v1/admin/repair/accept-loss", tag = "admin",
+    responses(
+        (status = 200, description = "What was accepted.", body = AcceptedLosses),
+        BackupProblems,
+    ),
+)]
+pub(crate) async fn accept_loss(app: App) -> Result<Json<AcceptedLosses>, RequestFault> {
+    let accepted = app.database()?.operate()?.accept_losses().await?;
+    Ok(Json(AcceptedLosses { accepted }))
 }

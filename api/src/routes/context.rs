@@ -142,6 +142,11 @@ impl HandlerState {
         Ok(self.database.log_in(tokens).await?)
     }
 
+    /// As [`Database::has_lost_records`].
+    pub(crate) fn has_lost_records(&self) -> bool {
+        self.database.has_lost_records()
+    }
+
     /// As [`Database::meter`].
     pub(crate) fn meter(&self) -> Arc<QuotaMeter> {
         self.database.meter()

@@ -79,6 +79,11 @@ pub(crate) struct SearchMeta {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false)]
     agents: BTreeMap<String, String>,
+    /// True if a node has lost records that this answer may depend on, until other nodes have sent
+    /// them back or an operator has accepted the loss.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    may_be_incomplete: bool,
     /// Where the next page begins; null on the last.
     cursor: Option<String>,
 }
@@ -161,6 +166,7 @@ pub(crate) async fn search(
         lens: lens.as_str(),
         sources: app.sources_of(&answers).await,
         agents: app.agents_of(&parameters, &answers).await?,
+        may_be_incomplete: app.has_lost_records(),
         cursor,
     };
     let facts = facts.unwrap_or_default();
@@ -298,6 +304,11 @@ pub(crate) struct Terms {
     by: &'static str,
     /// In the order of their bytes.
     terms: Vec<CountedTerm>,
+    /// True if a node has lost records that this answer may depend on, until other nodes have sent
+    /// them back or an operator has accepted the loss.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    may_be_incomplete: bool,
     /// Where the next page begins: the `after` to ask for; null on the last.
     cursor: Option<String>,
 }
@@ -344,6 +355,7 @@ pub(crate) async fn terms(
     Ok(Json(Terms {
         by: by.as_str(),
         terms: terms.collect().await,
+        may_be_incomplete: app.has_lost_records(),
         cursor,
     }))
 }

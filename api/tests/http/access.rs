@@ -188,6 +188,7 @@ async fn each_route_asks_for_the_scope_that_it_needs() {
         ("metrics", false, "/metrics", ""),
         ("operate", true, "/v1/admin/status", ""),
         ("operate", true, "/v1/admin/compact", "{}"),
+        ("operate", true, "/v1/admin/repair/accept-loss", "{}"),
         ("root", true, KEYS, ""),
     ];
     let every = ["read *", "write *", "export", "audit", "metrics", "operate"];

@@ -212,6 +212,7 @@ fn page() -> api::database::AnswerPage {
         freshness_ms: Some(0),
         stable_at: None,
         damaged: Vec::new(),
+        may_be_incomplete: false,
         abridged: Vec::new(),
         names: Vec::new(),
         relayed: None,

@@ -7,7 +7,7 @@ use super::super::failure::CommandFailure;
 use super::super::stop::StopRequest;
 use super::answers::MovesAnswer;
 use super::{WatchOptions, read};
-use crate::text::{grouped, harmless, span};
+use crate::text::{counted, grouped, harmless, span};
 use comfy_table::{Cell, CellAlignment, Color};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use node::clock::{NodeClock as _, SystemClock};
@@ -64,6 +64,10 @@ pub struct RepairCommand {
     /// `repair.bytes_per_second`
     #[arg(long, value_name = "SIZE", value_parser = |text: &str| REPAIR_RATE.number(text))]
     pub limit: Option<u64>,
+    /// Accepts that the records which `status` names as lost are gone, for the whole cluster;
+    /// answers no longer say that they may be incomplete
+    #[arg(long, conflicts_with_all = ["now", "pause", "resume", "limit", "watch"])]
+    pub accept_loss: bool,
     /// Whether to look again.
     #[command(flatten)]
     pub watch: WatchOptions,
@@ -106,6 +110,17 @@ struct RepairTotalsRow {
     damaged_records: u64,
 }
 
+#[derive(Debug, Deserialize)]
+struct AcceptedLossesReply {
+    accepted: Vec<AcceptedLossRow>,
+}
+
+#[derive(Debug, Deserialize)]
+struct AcceptedLossRow {
+    node_id: String,
+    records: u64,
+}
+
 impl RepairCommand {
     /// Changes what is to be changed, waits if that is asked for, and shows how far the node is
     /// then.
@@ -120,6 +135,9 @@ impl RepairCommand {
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
+        if self.accept_loss {
+            return accept_loss(admin, json, console);
+        }
         let changes = self.changes();
         if !changes.is_empty() {
             let body = Value::Object(changes).to_string();
@@ -147,6 +165,43 @@ impl RepairCommand {
             .map(|(name, value)| (name.to_owned(), value))
             .collect()
     }
+}
+
+fn accept_loss(
+    admin: &NodeClient,
+    json: bool,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let path = "/v1/admin/repair/accept-loss";
+    let answer = admin.post(path, &[], "application/json", b"")?.taken()?;
+    if json {
+        return Ok(console.json(&answer)?);
+    }
+    let AcceptedLossesReply { accepted } = read(answer)?;
+    for AcceptedLossRow { node_id, records } in &accepted {
+        console.line(format_args!(
+            "Accepted: node {} lost at least {}.",
+            harmless(node_id),
+            counted(*records, "record")
+        ))?;
+    }
+    if !accepted.is_empty() {
+        return Ok(());
+    }
+    console.line("No node reports lost records.")?;
+    let status = admin.get("/v1/admin/status", &[])?.taken()?;
+    let findings = status.get("findings").and_then(Value::as_array);
+    let mut codes = findings
+        .into_iter()
+        .flatten()
+        .filter_map(|finding| finding.get("code"));
+    if codes.any(|code| code == "records_damaged") {
+        console.line(
+            "Damaged records that an index still names are not given up by this; see \
+             docs/runbooks/restore-from-backup.md.",
+        )?;
+    }
+    Ok(())
 }
 
 fn show(

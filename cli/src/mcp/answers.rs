@@ -257,7 +257,10 @@ impl<'a> AgentReply<'a> {
         let damaged = warning("damaged", "Some is left out, since it is damaged.");
         let abridged = warning("abridged", "Only the newest claims are looked at.");
         let cut = warning("more_claims", "Only the strongest claims are listed.");
-        let lines = [Some(answer), more, damaged, abridged, cut]
+        let lost = meta.get("may_be_incomplete").and_then(Value::as_bool) == Some(true);
+        let lost =
+            lost.then(|| "This may be incomplete: the database has lost records.".to_owned());
+        let lines = [Some(answer), more, lost, damaged, abridged, cut]
             .into_iter()
             .flatten();
         lines.collect::<Vec<_>>().join("\n")

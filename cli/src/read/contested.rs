@@ -80,6 +80,7 @@ struct ContestedPage {
     cursor: Option<String>,
     sources: BTreeMap<String, SourceReply>,
     agents: BTreeMap<String, String>,
+    may_be_incomplete: bool,
 }
 
 /// A question on which sources disagree.
@@ -215,12 +216,17 @@ impl ContestedCommand {
             cursor,
             mut sources,
             agents,
+            may_be_incomplete,
         } = self.page(client, &names)?;
         if json {
             let answers: Vec<_> = top.into_iter().map(|question| question.json).collect();
-            let found = json!({"answers": answers, "contested": count, "cursor": cursor});
+            let mut found = json!({"answers": answers, "contested": count, "cursor": cursor});
+            if let Some(found) = found.as_object_mut().filter(|_| may_be_incomplete) {
+                found.insert("may_be_incomplete".to_owned(), true.into());
+            }
             return Ok(console.json(&found)?);
         }
+        super::show::warn_of_loss(console, may_be_incomplete)?;
         if count == 0 {
             return Ok(console.line(self.total(0))?);
         }
@@ -332,6 +338,7 @@ impl ContestedCommand {
             kept.top.truncate(self.limit);
             kept.sources.extend(meta.sources);
             kept.agents.extend(meta.agents);
+            kept.may_be_incomplete |= meta.may_be_incomplete;
             let Some(next) = meta.cursor else {
                 let last = kept.top.last().filter(|_| has_more);
                 kept.cursor = last.map(|last| last.cursor(meta.as_of));

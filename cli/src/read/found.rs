@@ -1,7 +1,7 @@
 //! Commands that find: `search` and `list`.
 
 use super::shape::{AnswerReply, ClaimReply, OutcomeReply, SourceReply};
-use super::show::{ShowOptions, alignment};
+use super::show::{ShowOptions, alignment, warn_of_loss};
 use super::{ComparisonTerms, understood};
 use crate::client::NodeClient;
 use crate::console::{CommandConsole, TextTone};
@@ -115,6 +115,8 @@ struct HitReply {
 
 #[derive(Deserialize)]
 struct SearchMetaReply {
+    #[serde(default)]
+    may_be_incomplete: bool,
     cursor: Option<String>,
     #[serde(default)]
     sources: BTreeMap<String, SourceReply>,
@@ -151,6 +153,7 @@ impl SearchCommand {
             return Ok(console.json(&answer)?);
         }
         let SearchReply { result, meta } = understood(answer)?;
+        warn_of_loss(console, meta.may_be_incomplete)?;
         if result.hits.is_empty() {
             console.line("There are no claims like that.")?;
         } else {
@@ -280,6 +283,8 @@ pub struct ListCommand {
 #[derive(Deserialize)]
 struct TermsReply {
     terms: Vec<TermReply>,
+    #[serde(default)]
+    may_be_incomplete: bool,
     cursor: Option<String>,
 }
 
@@ -328,6 +333,7 @@ impl ListCommand {
             let page: TermsReply = understood(answer)?;
             terms.extend(page.terms);
             if !self.all || page.cursor.is_none() {
+                warn_of_loss(console, page.may_be_incomplete && !json)?;
                 break page.cursor;
             }
             after = page.cursor;

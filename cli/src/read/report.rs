@@ -92,6 +92,7 @@ impl ReportCommand {
         let mut decisions = None::<BTreeMap<String, DecidedReply>>;
         let mut sections = Vec::new();
         let mut as_of = String::new();
+        let mut caveat = "";
         let names = KeyFolder::new(keys, true).names();
         let mut titles = SourceTitles::default();
         loop {
@@ -105,6 +106,9 @@ impl ReportCommand {
                 };
             }
             let page: QueryReply = understood(page)?;
+            if page.meta.may_be_incomplete {
+                caveat = ". This may be incomplete: the database has lost records";
+            }
             if decisions.is_none() {
                 decisions = Some(self.decisions(client, &parameters, &page.meta.as_of)?);
             }
@@ -124,9 +128,10 @@ impl ReportCommand {
             parameters.push(("cursor", next));
         }
         if sections.is_empty() {
-            let what = format!("there are no claims on {}", self.subject);
+            let what = format!("there are no claims on {}{caveat}", self.subject);
             return Err(CommandFailure::Refused(what));
         }
+        as_of += caveat;
         let is_html = |path: &PathBuf| {
             let ending = path.extension().map(|ending| ending.to_ascii_lowercase());
             ending.is_some_and(|ending| ending == "html" || ending == "htm")

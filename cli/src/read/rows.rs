@@ -239,5 +239,11 @@ fn missing(meta: &AnswerMeta) -> impl Iterator<Item = String> {
     let damaged = warning(meta.damaged.len(), "left out for damaged claims");
     let abridged = warning(meta.abridged.len(), "answered from the newest claims");
     let more = meta.more_claims.iter().map(|more| more.text());
-    [old, damaged, abridged].into_iter().flatten().chain(more)
+    let lost = meta
+        .may_be_incomplete
+        .then(|| super::show::INCOMPLETE.to_owned());
+    [lost, old, damaged, abridged]
+        .into_iter()
+        .flatten()
+        .chain(more)
 }

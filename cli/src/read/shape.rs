@@ -28,6 +28,8 @@ pub(super) struct AnswerMeta {
     #[serde(default)]
     pub(super) damaged: Vec<UnansweredReply>,
     #[serde(default)]
+    pub(super) may_be_incomplete: bool,
+    #[serde(default)]
     pub(super) abridged: Vec<AbridgedReply>,
     #[serde(default)]
     pub(super) more_claims: Vec<MoreClaimsReply>,

@@ -21,6 +21,9 @@ use std::io;
 
 /// The most characters of a text that a person sees in a table.
 const TEXT_CHARS_MAX: usize = 160;
+/// The warning for an answer that is marked `may_be_incomplete`.
+pub(super) const INCOMPLETE: &str =
+    "This may be incomplete: a node has lost records that may belong here; see `stemedb status`.";
 /// How wide the bar of the whole is.
 const BAR_CELLS: u64 = 16;
 
@@ -70,6 +73,14 @@ impl ReadableAnswer for QueryReply {
     }
 }
 
+/// Prints the warning for an answer that may be incomplete.
+pub(super) fn warn_of_loss(console: &mut CommandConsole<'_>, is_marked: bool) -> io::Result<()> {
+    if !is_marked {
+        return Ok(());
+    }
+    console.line(console.paint(TextTone::Bad, INCOMPLETE))
+}
+
 impl<'a, 'c> ShowOptions<'a, 'c> {
     pub(super) fn new(
         console: &'a mut CommandConsole<'c>,
@@ -86,8 +97,9 @@ impl<'a, 'c> ShowOptions<'a, 'c> {
 }
 
 impl ShowOptions<'_, '_> {
-    /// A warning if the age of the answer is unknown.
+    /// Warnings if the answer may be incomplete, or its age is unknown.
     pub(super) fn age(&mut self, meta: &AnswerMeta) -> io::Result<()> {
+        warn_of_loss(self.console, meta.may_be_incomplete)?;
         if meta.freshness_ms.is_some() {
             return Ok(());
         }

@@ -111,6 +111,11 @@ codes! {
         "nothing on this node",
         "`stemedb restore`, since only its backups have what is missing: \
          docs/runbooks/restore-from-backup.md";
+    /// Records are gone with a part of the log, and no other node sends them back.
+    RecordsLost: "records_lost", Log, NeedsAttention,
+        "reads and writes; answers that may lack these records say so",
+        "start the nodes that are down; else import a backup, and `stemedb repair --accept-loss`: \
+         docs/runbooks/restore-from-backup.md";
     /// Records are damaged here, and no other owner has sent an intact copy yet.
     RecordsDamaged: "records_damaged", Log, NeedsAttention,
         "the other owners answer for these records, and send them",
@@ -156,6 +161,11 @@ codes! {
         "everything",
         "give those nodes this node's cluster key and an empty data folder, or stop them: \
          docs/runbooks/one-to-three.md";
+    /// The node sees a quorum, and still applies no decisions of the control plane.
+    ControlStalled: "control_stalled", Cluster, NeedsAttention,
+        "reads and writes; no key is made or revoked, and no node joins or leaves",
+        "look at the round trips between nodes (50 ms at most) and at their disks: \
+         docs/runbooks/lost-quorum.md";
     /// The node was removed from its cluster.
     Removed: "removed", Cluster, RefusesTraffic,
         "the other nodes have its share",
@@ -248,7 +258,7 @@ codes! {
         "the other nodes answer for it, and keep what it misses",
         "open its port for other nodes (`rpc_addr`, 18182) to this one: \
          docs/runbooks/high-replication-lag.md";
-    /// A member answers, but is often late.
+    /// A member is alive, but late with its answers, or its process stands still again and again.
     NodeSlow: "node_slow", Cluster, NeedsAttention,
         "reads and writes; the other nodes do not wait for it",
         "look at its machine (`top`, `iostat -x 1`): docs/runbooks/high-query-latency.md";

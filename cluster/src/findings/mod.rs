@@ -164,6 +164,9 @@ pub enum GossipContact {
     Alive,
     /// Gossip hears the member, and it has just left the last call without an answer.
     Silent,
+    /// The member is alive, by gossip or by its own word of a moment ago that it is slow, and the
+    /// last call ran into its deadline.
+    Late,
     /// Gossip heard the member before, and does not hear it any more.
     Down,
     /// Gossip has not heard the member since the node that checks started.
@@ -251,6 +254,10 @@ fn of_member(node: NodeId, member: &MemberFacts) -> Vec<Finding> {
             let what = format!("node {node} has just stopped answering");
             vec![finding(Code::NodeDown, what)]
         }
+        (None, GossipContact::Late) => {
+            let what = format!("node {node} is slow or paused: it does not answer in time");
+            vec![finding(Code::NodeSlow, what)]
+        }
         (None, GossipContact::Down) => {
             vec![finding(Code::NodeDown, format!("node {node} is down"))]
         }
@@ -268,7 +275,7 @@ fn of_member(node: NodeId, member: &MemberFacts) -> Vec<Finding> {
             .replace("node replace`", &format!("node replace {node} NEW`"));
         finding.remedy = named.into();
     }
-    if member.is_slow {
+    if member.is_slow && !findings.iter().any(|finding| finding.is(Code::NodeSlow)) {
         let what = format!("node {node} answers late, again and again");
         findings.push(finding(Code::NodeSlow, what));
     }

@@ -154,6 +154,16 @@ fn a_node_that_gossips_but_answers_no_call_is_a_finding() {
 }
 
 #[test]
+fn a_node_that_misses_a_deadline_is_named_as_slow_and_only_once() {
+    let (findings, _) = judged(|members| {
+        let member = members.get_mut(&B).unwrap();
+        is_away(member, GossipContact::Late);
+        member.is_slow = true;
+    });
+    assert_eq!(codes(&findings), ["node_slow"]);
+}
+
+#[test]
 fn a_node_that_has_just_stopped_answering_is_down() {
     let silent =
         |members: &mut BTreeMap<_, _>| is_away(members.get_mut(&B).unwrap(), GossipContact::Silent);

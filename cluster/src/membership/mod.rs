@@ -30,6 +30,7 @@ mod reachability;
 mod refused;
 mod seal;
 mod settings;
+mod stalls;
 mod steps;
 mod timers;
 
@@ -41,6 +42,7 @@ pub use reachability::{BlockedPath, Reachability};
 pub use refused::{DropReason, DroppedPackets};
 pub use seal::{ClusterKey, ClusterKeys};
 pub use settings::{PACKET_BYTES_MAX, Settings, SettingsError};
+pub use stalls::{STALL_TICK, StallWatch};
 
 use crate::{ClusterId, Millis, NodeGeneration, NodeId};
 use chance::SeededRng;

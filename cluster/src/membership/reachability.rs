@@ -60,12 +60,15 @@ struct CallHistory {
     /// A bit for each of the last sixteen reports, set if the report was late although the member
     /// answered other calls.
     late: u16,
+    /// Whether the last call ran into its deadline, and was not refused.
+    is_overdue: bool,
 }
 
 impl Reachability {
     /// Records whether a member answered a call.
     pub fn called(&mut self, node: NodeId, answers: bool, now: Millis) {
         let calls = self.0.entry(node).or_default();
+        calls.is_overdue = false;
         if answers {
             // After a stall of this node the time starts again, since no member can have called it
             // meanwhile.
@@ -77,6 +80,25 @@ impl Reachability {
         } else {
             (calls.answered, calls.unanswered) = (None, calls.unanswered.or(Some(now)));
         }
+    }
+
+    /// Records that a call ran into its deadline.
+    pub fn timed_out(&mut self, node: NodeId, now: Millis) {
+        self.called(node, false, now);
+        self.0.entry(node).or_default().is_overdue = true;
+    }
+
+    /// Whether the last call to a member ran into its deadline. The port of a process that has
+    /// ended refuses at once.
+    pub fn is_overdue(&self, node: NodeId) -> bool {
+        self.0.get(&node).is_some_and(|calls| calls.is_overdue)
+    }
+
+    /// Whether a member has called this node within the time that one may take for that before
+    /// `at`, or since. If so, the address that this node advertises is right.
+    pub fn was_reached_around(&self, at: Millis) -> bool {
+        let mut came = self.0.values().filter_map(|calls| calls.came);
+        came.any(|came| at - came < UNCALLED_MAX)
     }
 
     /// Records whether a member that answers calls sent its report in time.
@@ -125,7 +147,7 @@ impl Reachability {
             answered,
             unanswered,
             came,
-            late: _,
+            ..
         } = self.0.get(&node).copied().unwrap_or_default();
         let is_silent = unanswered.is_some_and(|since| now - since >= UNANSWERED_MAX);
         let is_passed_by = answered.is_some_and(|(since, _)| {
@@ -214,6 +236,24 @@ mod tests {
         assert!(reach.is_slow(PEER));
         (0..11).for_each(|_| reach.reported(PEER, false));
         assert!(!reach.is_slow(PEER));
+    }
+
+    #[test]
+    fn a_missed_deadline_is_told_from_a_refusal() {
+        let mut reach = Reachability::default();
+        reach.timed_out(PEER, Millis(0));
+        assert!(reach.is_silent(PEER) && reach.is_overdue(PEER));
+        reach.called(PEER, false, Millis(1_000));
+        assert!(reach.is_silent(PEER) && !reach.is_overdue(PEER));
+    }
+
+    #[test]
+    fn a_recent_call_of_a_member_proves_the_advertised_address() {
+        let mut reach = Reachability::default();
+        assert!(!reach.was_reached_around(Millis(0)));
+        reach.came(PEER, Millis(9_000));
+        let proves = [0, 13_999, 14_000].map(|at| reach.was_reached_around(Millis(at)));
+        assert_eq!(proves, [true, true, false]);
     }
 
     #[test]

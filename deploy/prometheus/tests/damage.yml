@@ -81,3 +81,32 @@ tests:
       - alertname: StemeDBDamageFound
         eval_time: 50m
         exp_alerts: []
+
+  - name: records are lost on all their owners, until an operator accepts that
+    interval: 5m
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'stemedb_findings{code="records_lost", severity="needs_attention", node="a"}'
+        values: _x3 1x12 stale
+      - series: 'stemedb_findings{code="records_lost", severity="needs_attention", node="b"}'
+        values: _x3 1x12 stale
+      - series: 'stemedb_damaged_records{instance="node-1"}'
+        values: 0x2 30x12 0x9
+    alert_rule_test:
+      - alertname: StemeDBRecordsLost
+        eval_time: 10m
+        exp_alerts: []
+      - alertname: StemeDBRecordsLost
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: page }
+            exp_annotations:
+              summary: Records are gone from the logs of 2 nodes, and no peer sends them
+              impact: Answers may lack acknowledged claims, and say so. A backup may have them.
+              runbook: docs/runbooks/restore-from-backup.md
+      - alertname: StemeDBDamageNotHealed
+        eval_time: 70m
+        exp_alerts: []
+      - alertname: StemeDBRecordsLost
+        eval_time: 90m
+        exp_alerts: []

@@ -231,3 +231,37 @@ tests:
       - alertname: StemeDBFinding
         eval_time: 12m
         exp_alerts: []
+
+  - name: a leader stays in office and commits nothing
+    interval: 1m
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'up{job="stemedb", instance="node-1"}'
+        values: 1x30
+      - series: 'stemedb_raft_is_leader{instance="node-1"}'
+        values: 1x30
+      - series: 'stemedb_members{instance="node-1", state="alive"}'
+        values: 2x30
+      - series: 'stemedb_members{instance="node-1", state="down"}'
+        values: 0x30
+      - series: 'stemedb_findings{code="control_stalled", severity="needs_attention", node="a"}'
+        values: _x5 1x12 stale
+    alert_rule_test:
+      - alertname: StemeDBControlStalled
+        eval_time: 6m
+        exp_alerts: []
+      - alertname: StemeDBControlStalled
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: page }
+            exp_annotations:
+              summary: The control plane decides nothing, though most nodes are up
+              impact: >-
+                A key that is revoked may go on working. Nodes and settings cannot be changed.
+              runbook: docs/runbooks/lost-quorum.md
+      - alertname: StemeDBFinding
+        eval_time: 15m
+        exp_alerts: []
+      - alertname: StemeDBControlStalled
+        eval_time: 20m
+        exp_alerts: []

@@ -19,9 +19,10 @@ use ::cluster::control::{
     ClusterMember, ClusterSettings as Founded, CommandOutcome, ControlCommand, ControlState,
     FormatVersion, TimedRuling, VOTERS_MAX, VersionRange,
 };
+use ::cluster::findings::Code;
 use ::cluster::founding::FoundingList;
 use ::cluster::{NodeId, NodeKey};
-use futures_util::future::join3;
+use futures_util::future::join4;
 use model::lens::LensSettings;
 use proto::{CallRefusal, NodeGreeting, RaftKind, RaftReply, RaftRequest};
 use std::collections::{BTreeMap, BTreeSet};
@@ -73,6 +74,7 @@ impl ConsensusMember {
                     lock(&self.control).replace(control.clone());
                     let end = self.take_part_in(&control, founding).await;
                     lock(&self.control).take();
+                    self.node.store.notice(Code::ControlStalled, None);
                     control.shutdown().await;
                     end
                 }
@@ -134,17 +136,18 @@ impl ConsensusMember {
                 "control plane could not be initialized"
             );
         }
-        let duties = join3(
+        let duties = join4(
             self.follow(control),
             self.do_duties(control, founding),
             Box::pin(self.follow_releases()),
+            self.watch_leader(control, founding.map(|(founders, _)| founders)),
         );
         tokio::select! {
             biased;
             failure = control.failed() => failure as ControlPlaneEnd,
             older = self.until_older(control) => end(older),
             sync = control.paced_wrongly() => end(OtherSyncPace(sync)),
-            ((), (), ()) = duties => control.failed().await as ControlPlaneEnd,
+            ((), (), (), ()) = duties => control.failed().await as ControlPlaneEnd,
         }
     }
 
@@ -185,16 +188,15 @@ impl ConsensusMember {
         }
     }
 
-    /// Does the regular duties of this node. It stands for election while it sees a quorum, and
-    /// keeps its own addresses up to date. If it leads, it also founds the cluster, takes the next
-    /// step that members and settings require, and sets time marks.
+    /// Does the regular duties of this node. It keeps its own addresses up to date. If it leads, it
+    /// also founds the cluster, takes the next step that members and settings require, and sets
+    /// time marks.
     async fn do_duties(&self, control: &ControlPlane, founding: Option<Founding<'_>>) {
         let mut next_mark = self.node.now();
         loop {
             let state = self.node.control_state();
             let raft = control.metrics();
             let sees_quorum = self.sees_quorum(&raft, founding.map(|(founders, _)| founders));
-            control.allow_elections(sees_quorum);
             if sees_quorum {
                 self.leader_contact
                     .see_quorum(self.node.now(), raft.is_leader);
@@ -230,7 +232,7 @@ impl ConsensusMember {
     /// Whether enough voters are alive to elect a leader, this node included: more than half of
     /// them, and of both sets during a change of voters. Members without a vote do not count: of
     /// two members, one has the vote and leads alone.
-    fn sees_quorum(&self, raft: &RaftMetrics, founders: Option<&FoundingList>) -> bool {
+    pub(super) fn sees_quorum(&self, raft: &RaftMetrics, founders: Option<&FoundingList>) -> bool {
         let founders = || founders.map(|list| list.nodes().take(VOTERS_MAX).collect());
         let voters = match raft.quorums_of.as_slice() {
             [] => founders().into_iter().collect(),

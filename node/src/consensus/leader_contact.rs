@@ -28,6 +28,11 @@ impl LeaderContact {
         Millis(self.current_at.load(Ordering::Relaxed))
     }
 
+    /// When this node last heard a leader.
+    pub(super) fn leader_at(&self) -> Millis {
+        Millis(self.leader_at.load(Ordering::Relaxed))
+    }
+
     /// Notes that a leader is heard.
     pub(super) fn hear_leader(&self, now: Millis) {
         self.leader_at.store(now.0, Ordering::Relaxed);

@@ -5,10 +5,10 @@
 //! without a leader, reads and writes go on with the last state that each node knew.
 //!
 //! - **Elections** are off until [`ControlPlane::allow_elections`] says that this node sees a
-//!   quorum. openraft 0.9 has no pre-vote. A node that is cut off would stand for election again
-//!   and again, and once the network heals its high term would depose a healthy leader. A cut that
-//!   is too short for membership to notice still costs one such election, about half a second
-//!   without a leader.
+//!   quorum and misses its leader. openraft 0.9 has no pre-vote. A node that is cut off or paused
+//!   would stand for election again and again, and its high term would depose a healthy leader. A
+//!   cut that is too short for membership to notice still costs one such election, about half a
+//!   second without a leader.
 //! - **A leader is identified by its vote**, the pair of term and node. openraft draws the election
 //!   timeout once per process. Two nodes that drew nearly the same one would split the votes for
 //!   ever. So within a term, a candidate with a higher id may still win after another one has. At
@@ -419,8 +419,18 @@ impl ControlPlane {
         self.metrics().leader
     }
 
-    /// Sets whether this node may stand for election: only while it sees a quorum of the members.
-    /// Off at the start.
+    /// The interval of a leader's heartbeats, as it fits the disk.
+    pub fn heartbeat(&self) -> Duration {
+        self.heartbeat * self.slowness
+    }
+
+    /// How long ago a quorum last answered this node; `None` unless it leads and one did.
+    pub fn since_quorum_answered(&self) -> Option<Duration> {
+        let millis = self.raft.metrics().borrow().millis_since_quorum_ack;
+        millis.map(Duration::from_millis)
+    }
+
+    /// Sets whether this node may stand for election. Off at the start.
     pub fn allow_elections(&self, allowed: bool) {
         self.raft.runtime_config().elect(allowed);
     }

@@ -57,6 +57,7 @@ pub(crate) async fn run(this: &Arc<LocalNode>, received: &mut mpsc::Receiver<Rec
 /// greets the address that gossips under this node's id: if a process answers there, it is another
 /// node.
 pub(crate) async fn handshake_all(this: Arc<LocalNode>) {
+    let began = this.now();
     let (addresses, duplicate) = {
         let view = this.view.borrow();
         (
@@ -91,5 +92,11 @@ pub(crate) async fn handshake_all(this: Arc<LocalNode>) {
         CallBack::No(why) => Some(why),
         CallBack::Yes | CallBack::NotAsked => None,
     });
-    this.set_unreachable(no.filter(|_| !yes));
+    // A call back also fails if either node is slow. Then other calls have arrived, or this node
+    // stood still and could take none.
+    if yes || this.reachability().was_reached_around(began) {
+        this.set_unreachable(None);
+    } else if !this.has_stalled_since(began) {
+        this.set_unreachable(no);
+    }
 }

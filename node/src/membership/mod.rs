@@ -9,12 +9,14 @@ pub(crate) mod control_state;
 mod disk_copies;
 pub(crate) mod greeting_rounds;
 pub(crate) mod handshake;
+pub(crate) mod losses;
 mod misconfiguration;
 pub(crate) mod newest_state;
 pub(crate) mod reachability;
 pub(crate) mod readiness;
 pub(crate) mod removal;
 pub(crate) mod reports;
+mod stalls;
 pub(crate) mod versions;
 
 use crate::clock::NodeClock;
@@ -32,7 +34,7 @@ use crate::rpc::{Credentials, RpcPeers};
 use crate::store::local::LocalStore;
 use ::cluster::control::{ControlState, VersionRange};
 use ::cluster::founding::FoundingState;
-use ::cluster::membership::Reachability;
+use ::cluster::membership::{Reachability, StallWatch};
 use ::cluster::{ClusterId, Millis, NodeGeneration, NodeId, NodeKey};
 use model::Stamp;
 use proto::NodeGreeting;
@@ -110,6 +112,10 @@ pub(crate) struct LocalNode {
     version_in_use: AtomicU16,
     /// Which members can be reached, judged by the calls between them and this node.
     reach: watch::Sender<Reachability>,
+    /// When this process stood still.
+    stalls: Mutex<StallWatch>,
+    /// The other member that requests do not wait for.
+    straggler: Mutex<Option<NodeId>>,
     former_place: FormerAddress,
     founding: watch::Sender<FoundingState>,
     received: mpsc::Sender<ReceivedGreeting>,
@@ -161,6 +167,8 @@ impl LocalNode {
             newest: NewestControlState::new(observers),
             version_in_use: AtomicU16::default(),
             reach: watch::Sender::default(),
+            stalls: Mutex::default(),
+            straggler: Mutex::default(),
             former_place: FormerAddress::default(),
             founding: watch::Sender::new(FoundingState::Fresh { expect: 1 }),
             superseded: OnceLock::new(),

@@ -53,6 +53,10 @@ impl LocalNode {
         if node == self.id {
             return 0;
         }
+        // Its calls are given up before they end, so its average stays low.
+        if self.straggler() == Some(node) {
+            return u64::MAX;
+        }
         let latency = self.peers.latency(node).unwrap_or_default();
         u64::try_from(latency.as_micros())
             .unwrap_or(u64::MAX)
@@ -91,7 +95,10 @@ impl LocalNode {
         let members = self.member_ids();
         self.reach.send_modify(|reach| {
             reach.retain(|node| members.contains(&node));
-            reach.called(node, answers, now);
+            match answer {
+                Err(CallError::Deadline) if !answers => reach.timed_out(node, now),
+                Ok(_) | Err(_) => reach.called(node, answers, now),
+            }
             if answers {
                 reach.reported(node, is_late);
             }
@@ -145,6 +152,9 @@ impl LocalNode {
     pub(crate) fn closed_ways(&self) -> Vec<(NodeId, String)> {
         let view = self.view.borrow();
         let problems = view.closed.iter().filter_map(|(node, closed)| {
+            if self.reports.says_it_is_slow(*node, self.now()) {
+                return None; // no firewall is to blame
+            }
             let name = self.called_at(*node);
             let problem = match closed {
                 BlockedPath::Nothing | BlockedPath::Everything => return None,

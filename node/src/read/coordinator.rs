@@ -299,6 +299,7 @@ impl QueryCoordinator {
             freshness_ms: None,
             stable_at: None,
             damaged: Vec::new(),
+            may_be_incomplete: false,
             abridged: Vec::new(),
             names: Vec::new(),
             relayed: None,

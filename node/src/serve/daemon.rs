@@ -224,6 +224,12 @@ pub fn serve_in(settings: Settings, world: World) -> Result<(), CommandFailure> 
     end_at_the_deadline(&settings)?;
     match node.stop() {
         None => Ok(()),
+        // After this exit code a service manager does not start it again, as a new and empty node.
+        Some(why) if !settings.data_dir.join(crate::identity::FILE).exists() => {
+            Err(CommandFailure::Usage(format!(
+                "the node had to stop: {why}; put its data folder back before you start it again"
+            )))
+        }
         Some(why) => Err(CommandFailure::Failed(format!(
             "the node had to stop: {why}"
         ))),

@@ -19,14 +19,15 @@ use api::access::{
     ClientKey, IssuedKey, KeyId, KeyRing, KeyUpdate, LoginTokens, NewKey, QuotaMeter, TokenIssuer,
 };
 use api::database::{
-    AnswerPage, AskedQuestion, AuditPage, AuditPlan, AuditedRequest, BackupCopies, BackupSummary,
-    ChangeError, ChangeReceipt, CompactionReport, CountPlan, CurrentAuthorities, Database,
-    DatabaseFuture, DatedRuling, DefinedPredicate, EraseError, ErasureOrder, ErasureReceipt,
-    ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HttpObservation,
-    LearningOrder, LearningReport, LoginError, MembershipChange, NodeIdentity, NodeJudgement,
-    NodeStatus, NodeView, OperatorRuling, QueryPlan, ReadError, ReadinessPart, RecordError,
-    RecordTrace, RepairStatus, RepairSteering, ReportedFinding, SearchPage, SearchPlan,
-    ServedRequest, Speaks, StoredEnvelope, SubmitError, SubmitTerms, Versions, WriteReceipt,
+    AcceptedLoss, AnswerPage, AskedQuestion, AuditPage, AuditPlan, AuditedRequest, BackupCopies,
+    BackupSummary, ChangeError, ChangeReceipt, CompactionReport, CountPlan, CurrentAuthorities,
+    Database, DatabaseFuture, DatedRuling, DefinedPredicate, EraseError, ErasureOrder,
+    ErasureReceipt, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage,
+    HttpObservation, LearningOrder, LearningReport, LoginError, MembershipChange, NodeIdentity,
+    NodeJudgement, NodeStatus, NodeView, OperatorRuling, QueryPlan, ReadError, ReadinessPart,
+    RecordError, RecordTrace, RepairStatus, RepairSteering, ReportedFinding, SearchPage,
+    SearchPlan, ServedRequest, Speaks, StoredEnvelope, SubmitError, SubmitTerms, Versions,
+    WriteReceipt,
 };
 use model::lens::{Lens, Rule};
 use model::record::{Source, Subject};
@@ -123,7 +124,13 @@ impl Database for SharedDatabase {
 
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>> {
         Box::pin(async move {
-            let page = self.0.services.queries.query(plan).await?;
+            let home = plan.selection.subject.as_ref().map(Home::of);
+            let mut page = self.0.services.queries.query(plan).await?;
+            let reads = |lacking| {
+                home.is_none_or(|home| home == lacking)
+                    || page.names.iter().any(|name| Home::of(name) == lacking)
+            };
+            page.may_be_incomplete = self.0.services.node.may_lack_records(reads);
             match page.damaged.first() {
                 Some(damaged) if page.answers.is_empty() && page.next.is_none() => {
                     Err(ReadError::NotReady {
@@ -434,6 +441,14 @@ impl Database for SharedDatabase {
 
     fn steer_repair(&self, steering: RepairSteering) {
         self.0.services.repair.steer_repair(steering);
+    }
+
+    fn has_lost_records(&self) -> bool {
+        self.0.services.node.may_lack_records(|_| true)
+    }
+
+    fn accept_losses(&self) -> DatabaseFuture<'_, Result<Vec<AcceptedLoss>, ChangeError>> {
+        Box::pin(self.0.services.consensus.accept_losses())
     }
 
     fn identity(&self) -> NodeIdentity {

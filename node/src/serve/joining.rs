@@ -256,6 +256,7 @@ impl ClusterListeners {
         tasks.spawn(watch.watch("calls", calls));
         let members = detect_failures(node(), gossip.view(), publisher);
         tasks.spawn(watch.watch("failure-detector", members));
+        tasks.spawn(watch.watch("stalls", node().watch_for_stalls()));
         tasks.spawn(watch.watch("address", advertiser.follow(advertised, gossip.view())));
         tasks.spawn(watch.watch("version", follow_active_version(node())));
         let erasures = erasure::records::carry_out(Arc::clone(&services.erasures));

@@ -60,6 +60,7 @@ use crate::settings::Settings;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::loops::{start_loops, start_text_index};
 use crate::store::state::{ClockReport, NodeState};
+use crate::store::tally::TallyFile;
 use crate::store::writer::millis;
 use crate::world::{BlockingLoop, BlockingWorkers, World};
 use ::cluster::ClusterId;
@@ -268,14 +269,13 @@ impl RunningNode {
 
         let for_operators = appender.maintenance();
         let for_compactions = appender.maintenance();
-        let damages = report.recovery.damages;
         let (mut loops, local) = start_loops(
             settings,
             &world,
             &state,
             identity.agent(),
-            appender,
-            damages,
+            (appender, TallyFile::open(disk.as_ref(), &settings.data_dir)),
+            report,
         )
         .map_err(system("thread"))?;
         let (audit, audit_writer) = AuditSender::new(
@@ -319,6 +319,8 @@ impl RunningNode {
             Arc::clone(&state),
         );
         tasks.spawn(world.tasks.watch("compaction", compaction));
+        let decisions = Arc::clone(&services.node).follow_loss_decisions();
+        tasks.spawn(world.tasks.watch("losses", decisions));
         warn_if_reachable(settings, &world, &services, &mut tasks);
         keep_renewing(certificate.as_ref(), &world, &state, &mut tasks);
         let similarity = Arc::clone(&services.queries).follow_log();

@@ -28,8 +28,10 @@ use storage::store::{RecordCounts, Store};
 
 /// The files and folders that a node keeps besides its log and its index. Its identity is deleted
 /// last: until then the command can be repeated.
-const KEPT: [&str; 6] = [
+const KEPT: [&str; 8] = [
     "ancestors",
+    crate::store::tally::FILE,
+    crate::store::loss_watch::FILE,
     "audit",
     "rulings",
     CONTROL_FOLDER,

@@ -44,6 +44,14 @@ impl StatusReporter {
         };
         facts.noticed.extend(self.trouble().or_else(missed));
         facts.noticed.extend(self.strangers());
+        let lost = self.node.overdue_loss();
+        facts
+            .noticed
+            .extend(lost.map(|what| (Code::RecordsLost, what)));
+        let slow = self.node.slowness();
+        facts
+            .noticed
+            .extend(slow.map(|what| (Code::NodeSlow, what)));
         findings::of_node(self.node.id, &facts)
     }
 
@@ -130,16 +138,19 @@ impl StatusReporter {
     }
 
     fn contact(&self, node: NodeId) -> GossipContact {
+        let says_it_is_slow = self.node.reports.says_it_is_slow(node, self.node.now());
+        let is_overdue = self.node.reachability().is_overdue(node);
+        let is_silent = self.node.reachability().is_silent(node);
         let view = self.node.view.borrow();
         if node == self.node.id {
             GossipContact::Alive
+        } else if is_overdue && says_it_is_slow {
+            GossipContact::Late
         } else if view.alive.contains_key(&node) {
-            let is_new =
-                self.node.reachability().is_silent(node) && !view.closed.contains_key(&node);
-            if is_new {
-                GossipContact::Silent
-            } else {
-                GossipContact::Alive
+            match is_silent && !view.closed.contains_key(&node) {
+                true if is_overdue => GossipContact::Late,
+                true => GossipContact::Silent,
+                false => GossipContact::Alive,
             }
         } else if view.down.contains(&node) {
             GossipContact::Down

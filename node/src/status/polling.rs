@@ -25,6 +25,7 @@ impl StatusReporter {
             let at = self.node.stamp_now();
             self.note_own_report(at);
             self.ask_others(at).await;
+            self.node.find_straggler();
             tokio::time::sleep(REPORT_EVERY).await;
         }
     }
@@ -51,13 +52,17 @@ impl StatusReporter {
         let members = self.node.member_ids();
         self.access.note_member_count(members.len());
         let others = members.into_iter().filter(|node| *node != self.node.id);
+        let began = self.node.now();
         let ask = others.map(|node| async move {
             let answers = self.node.peers.answers(node);
             let report = self.node.peers.report(node, REPORT_DEADLINE).await;
             (node, report, self.node.peers.answers(node) > answers)
         });
         for (node, report, has_answered) in join_all(ask).await {
-            self.node.note_called(node, &report, has_answered);
+            // A deadline that passed while this node stood still says nothing about the other one.
+            if report.is_ok() || !self.node.has_stalled_since(began) {
+                self.node.note_called(node, &report, has_answered);
+            }
             if let Ok(report) = report {
                 self.replica.note_hints(node, &report.hints, at);
                 self.consensus.progress.note(node, (&report).into());

@@ -64,6 +64,7 @@ impl StatusReporter {
                     .collect(),
             ),
             used: self.access.own_key_use(self.node.now()),
+            loss: self.node.store.damaged().loss().map(|own| own.loss.clone()),
         }
     }
 

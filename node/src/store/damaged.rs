@@ -1,14 +1,16 @@
 //! The data that this node lost and has not got back yet: records that it knows of and cannot read,
-//! and whole segments of its log.
+//! whole segments of its log, and records of which it knows only the number.
 //!
-//! The scrubber finds the records, opening the log finds the segments, and the other nodes restore
-//! both. Records beyond the limit of this list are found again by a later pass.
+//! The scrubber finds the first, opening the log the second, and [`super::loss_watch`] the third.
+//! The other nodes restore all three. Records beyond the limit of this list are found again by a
+//! later pass.
 
 use crate::lock;
+use crate::store::loss_watch::{LossDecisions, OwnLoss};
 use ::cluster::Millis;
 use model::{Home, RecordId};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 use storage::store::OpenReport;
 
 /// The most damaged records in the list.
@@ -22,6 +24,8 @@ const RESTS: (Millis, Millis) = (Millis(1_000), Millis(60_000));
 pub(crate) struct DamagedParts {
     records: Mutex<BTreeMap<RecordId, LostRecords>>,
     segments: Mutex<Option<MissingSegments>>,
+    loss: Mutex<Option<Arc<OwnLoss>>>,
+    decisions: Mutex<Option<LossDecisions>>,
 }
 
 /// Segments of the log that are missing.
@@ -91,6 +95,33 @@ impl DamagedParts {
         *self.segments() = None;
     }
 
+    /// The records that the store once counted and no longer has, if there are any.
+    pub(crate) fn loss(&self) -> Option<Arc<OwnLoss>> {
+        lock(&self.loss).clone()
+    }
+
+    /// Sets them.
+    pub(super) fn set_loss(&self, loss: Option<OwnLoss>) {
+        *lock(&self.loss) = loss.map(Arc::new);
+    }
+
+    /// What the cluster has decided about them; `None` before the node knows its cluster.
+    pub(super) fn decisions(&self) -> Option<LossDecisions> {
+        *lock(&self.decisions)
+    }
+
+    /// Sets that.
+    pub(crate) fn set_decisions(&self, decisions: LossDecisions) {
+        *lock(&self.decisions) = Some(decisions);
+    }
+
+    /// [`DamagedParts::count`] without the records that are overdue: they have a finding of their
+    /// own.
+    pub(crate) fn count_awaited(&self) -> u64 {
+        let overdue = self.loss().filter(|own| own.is_overdue);
+        (self.count() as u64).saturating_sub(overdue.map_or(0, |own| own.loss.records))
+    }
+
     /// How many records are damaged, as far as it is known: at least one for each missing segment.
     pub(crate) fn count(&self) -> usize {
         let at_least = |lost: MissingSegments| {
@@ -98,7 +129,14 @@ impl DamagedParts {
                 .unwrap_or(usize::MAX)
                 .max(lost.missing)
         };
-        self.lock().len().max(self.lost().map_or(0, at_least))
+        let uncounted = self.loss().map_or(0, |own| own.loss.records);
+        let uncounted = usize::try_from(uncounted).unwrap_or(usize::MAX);
+        let named = self.lock().len();
+        // The records of missing segments may be in both numbers.
+        match self.lost() {
+            Some(segments) => named.max(uncounted).max(at_least(segments)),
+            None => named.saturating_add(uncounted),
+        }
     }
 
     /// Up to `limit` records that are due, the longest due first. They are due again after a wait.

@@ -314,6 +314,12 @@ impl LocalStore {
         &self.state.damaged
     }
 
+    /// Has the missing segments of the log forgotten, if the index names no record in them.
+    pub(crate) fn give_up_missing_segments(&self) {
+        self.state.damaged.restored();
+        self.state.compaction_due.notify_one();
+    }
+
     /// The metrics of the node.
     pub(crate) fn metrics(&self) -> &NodeMetrics {
         &self.state.metrics

@@ -5,10 +5,12 @@ use crate::settings::Settings;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::clock_watch::ClockWatch;
 use crate::store::local::LocalStore;
+use crate::store::loss_watch::LossWatch;
 use crate::store::maintenance::MaintenanceWorker;
 use crate::store::rebuild_pace::RebuildPace;
 use crate::store::reserve::DiskReserve;
 use crate::store::state::NodeState;
+use crate::store::tally::TallyFile;
 use crate::store::text_index::{TextIndex, TextIndexWorker};
 use crate::store::verifier::WaitingSubmissions;
 use crate::store::writer::StoreWriterTask;
@@ -16,8 +18,7 @@ use crate::world::{BlockingLoop, BlockingWorkers, World};
 use model::AgentId;
 use std::io;
 use std::sync::Arc;
-use storage::log::LogDamage;
-use storage::store::StoreWriter;
+use storage::store::{OpenReport, StoreWriter};
 use tokio::sync::{Semaphore, mpsc, watch};
 
 /// The most submissions that wait for the verifier; `write.queue_max` bounds their records.
@@ -37,8 +38,8 @@ pub(crate) fn start_loops(
     world: &World,
     state: &Arc<NodeState>,
     eraser: AgentId,
-    appender: StoreWriter,
-    damages: Vec<LogDamage>,
+    (appender, tally): (StoreWriter, TallyFile),
+    report: OpenReport,
 ) -> Result<(Vec<BlockingLoop>, LocalStore), io::Error> {
     let World { disk, workers, .. } = world;
     let wal_dir = settings.wal_folder();
@@ -48,6 +49,12 @@ pub(crate) fn start_loops(
     let (spares, wanted_spares) = mpsc::channel(1);
     let (writer_queue, writer_jobs) = mpsc::channel(WRITER_JOBS_MAX);
     let (verifier_queue, submissions) = mpsc::channel(VERIFIER_JOBS_MAX);
+    let tally = Arc::new(tally);
+    let losses = LossWatch::start(
+        (Arc::clone(&tally), reader.clone(), Arc::clone(state)),
+        (Arc::clone(disk), settings.data_dir.clone()),
+        report.counted_before,
+    );
     let maintenance = MaintenanceWorker {
         maintenance: appender.maintenance(),
         state: Arc::clone(state),
@@ -62,13 +69,15 @@ pub(crate) fn start_loops(
         spare: None,
         compared_at: state.clock.monotonic(),
         healed: std::collections::BTreeSet::new(),
-        found_at_start: damages,
+        found_at_start: report.recovery.damages,
+        losses,
     };
     let writer = StoreWriterTask {
         clock: ClockWatch::default(),
         appender,
         reader: reader.clone(),
         state: Arc::clone(state),
+        tally,
         eraser,
         reserve: DiskReserve::new(
             Arc::clone(disk),

@@ -4,6 +4,7 @@
 //! will.
 
 use crate::open_files;
+use crate::store::loss_watch::LossWatch;
 use crate::store::rebuild_pace::RebuildPace;
 use crate::store::state::NodeState;
 use crate::store::writer::WriterJob;
@@ -61,6 +62,7 @@ pub(crate) struct MaintenanceWorker {
     /// The damage that opening the log found, until it is examined: other nodes are asked at once
     /// for the records there.
     pub(crate) found_at_start: Vec<LogDamage>,
+    pub(crate) losses: LossWatch,
 }
 
 impl MaintenanceWorker {
@@ -124,6 +126,7 @@ impl MaintenanceWorker {
             );
             false
         });
+        self.losses.look();
         if !busy && !self.found_at_start.is_empty() {
             let mut found = std::mem::take(&mut self.found_at_start);
             // Records of missing segments come back by anti-entropy with the other owners, and much
@@ -155,6 +158,8 @@ impl MaintenanceWorker {
             // Full: the writer looks at the clock by itself.
             writer.try_send(WriterJob::CheckClock).ok();
         }
+        self.losses
+            .check_folder(period.is_multiple_of(PERIODS_A_ROUND));
         if period.is_multiple_of(PERIODS_A_ROUND) {
             let now = self.state.clock.monotonic();
             let (left, since) = self.to_scrub;

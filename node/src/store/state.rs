@@ -160,7 +160,7 @@ impl NodeState {
                 .chain(leaving)
                 .chain(ended)
                 .collect(),
-            damaged_records: self.damaged.count() as u64,
+            damaged_records: self.damaged.count_awaited(),
             crashes: crashes.iter().map(|before| *before + runs_for).collect(),
             files: *lock(&self.files),
         }

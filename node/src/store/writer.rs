@@ -8,6 +8,7 @@ use crate::failure::chain;
 use crate::store::clock_watch::ClockWatch;
 use crate::store::reserve::DiskReserve;
 use crate::store::state::{ClockReport, NodeState};
+use crate::store::tally::TallyFile;
 use crate::store::verifier::SubmitResults;
 use crate::world::BlockingWorkers;
 use ::cluster::TableEpoch;
@@ -114,6 +115,7 @@ pub(crate) struct StoreWriterTask {
     pub(crate) appender: StoreWriter,
     pub(crate) reader: StoreReader,
     pub(crate) state: Arc<NodeState>,
+    pub(crate) tally: Arc<TallyFile>,
     /// The results of the clock checks.
     pub(crate) clock: ClockWatch,
     /// The key under which erasures are recorded: the node's own, since its operator asked for
@@ -133,6 +135,8 @@ impl StoreWriterTask {
         while queue.recv_many(&mut jobs, COMMIT_JOBS_MAX).await > 0 {
             self.perform(&mut jobs).await;
             self.state.note_stored(self.reader.applied());
+            self.tally
+                .note(&self.reader, self.appender.greatest_stamp());
             if let Some(job) = self.appender.spare_job() {
                 self.spares.try_send(job).ok(); // full: one is under way already
             }

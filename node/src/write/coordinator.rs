@@ -254,6 +254,9 @@ impl WriteCoordinator {
             self.node.now(),
             &mut out,
         );
+        if let Some(slow) = self.node.straggler() {
+            machine.handle(Input::Slow(slow), self.node.now(), &mut out);
+        }
         let mut calls = FuturesUnordered::new();
         // The epoch for which a node refused the write. If this node cannot fetch that table at
         // once, the control plane or a later fetch brings it.

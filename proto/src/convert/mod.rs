@@ -49,7 +49,7 @@ pub use raised::{RaisedReply, RaisedRequest};
 pub use record::{FoundRecord, FoundState, HeldRecord, WireRecord};
 pub use refusal::CallRefusal;
 pub use report::{
-    HomeHints, HomeShortfall, KeyUse, NodeReport, PeerLag, ReportRequest, WireFinding,
+    HomeHints, HomeShortfall, KeyUse, NodeReport, PeerLag, RecordLoss, ReportRequest, WireFinding,
 };
 pub use scan::{ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, ValidMoments, VoteForm};
 pub use store::{StoreReply, StoreRequest, StoreVerdict};

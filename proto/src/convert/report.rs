@@ -5,7 +5,7 @@ use crate::field::{ascending, clipped, home, node, optional_node, required, text
 use crate::limits::{KEYS_MAX, NAME_BYTES_MAX, NODES_MAX, TEXT_BYTES_MAX, TEXTS_MAX};
 use crate::malformed::{FieldFault, MalformedMessage};
 use crate::{Message, MessageHeader, wire};
-use model::Home;
+use model::{Home, Stamp};
 use std::collections::BTreeSet;
 
 const HOMES_MAX: usize = Home::COUNT as usize;
@@ -62,6 +62,19 @@ pub struct NodeReport {
     /// What clients used of their limits in its last second, by ascending key; at most
     /// [`KEYS_MAX`], more are cut.
     pub used: Vec<KeyUse>,
+    /// The records that it lost and has not got back, if there are any.
+    pub loss: Option<RecordLoss>,
+}
+
+/// Records that a node once held, and that are gone with a part of its log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordLoss {
+    /// A stamp that none of them exceeds. A later loss has a greater one.
+    pub until: Stamp,
+    /// How many they are at least.
+    pub records: u64,
+    /// Their homes.
+    pub homes: BTreeSet<Home>,
 }
 
 /// What the holder of an access key used in a second.
@@ -189,6 +202,7 @@ impl Message for NodeReport {
                 .take(KEYS_MAX)
                 .map(KeyUse::into_wire)
                 .collect(),
+            loss: self.loss.map(RecordLoss::into_wire),
         };
         wire::ReportReply {
             header: header.into_wire(),
@@ -222,7 +236,7 @@ impl Message for NodeReport {
             hints: hints(&wire.hints)?,
             shortfalls: shortfalls(&wire.shortfalls)?,
             lags: lags(&wire.lags)?,
-            taken: taken(&wire.taken)?,
+            taken: home_list(&wire.taken, "report.taken")?,
             homes_stray: homes(wire.homes_stray, "report.homes_stray")?,
             can_leave: wire.can_leave,
             findings: wire
@@ -230,6 +244,26 @@ impl Message for NodeReport {
                 .map(|findings| WireFinding::all(findings.findings))
                 .transpose()?,
             used: KeyUse::all(&wire.used)?,
+            loss: wire.loss.as_ref().map(RecordLoss::from_wire).transpose()?,
+        })
+    }
+}
+
+impl RecordLoss {
+    fn into_wire(self) -> wire::Loss {
+        let homes = self.homes.iter().map(|home| u32::from(home.number()));
+        wire::Loss {
+            until: self.until.to_bits(),
+            records: self.records,
+            homes: homes.collect(),
+        }
+    }
+
+    fn from_wire(wire: &wire::Loss) -> Result<Self, MalformedMessage> {
+        Ok(Self {
+            until: Stamp::from_bits(wire.until),
+            records: wire.records,
+            homes: home_list(&wire.homes, "report.loss.homes")?,
         })
     }
 }
@@ -379,8 +413,7 @@ fn lags(wire: &[wire::PeerLag]) -> Result<Vec<PeerLag>, MalformedMessage> {
         .collect()
 }
 
-fn taken(wire: &[u32]) -> Result<BTreeSet<Home>, MalformedMessage> {
-    let name = "report.taken";
+fn home_list(wire: &[u32], name: &'static str) -> Result<BTreeSet<Home>, MalformedMessage> {
     within(wire.len(), HOMES_MAX, name)?;
     ascending(wire.iter().copied(), name)?;
     wire.iter().map(|number| home(*number, name)).collect()
@@ -466,6 +499,11 @@ mod tests {
                         homes_stray: homes_owned
                             - homes_owned.min(u16::try_from(taken.len()).unwrap()),
                         can_leave: taken.is_empty(),
+                        loss: leader.map(|records| RecordLoss {
+                            until: Stamp::from_bits(numbers[0]),
+                            records,
+                            homes: taken.clone(),
+                        }),
                         taken,
                         findings,
                         used: used
@@ -511,6 +549,7 @@ mod tests {
             can_leave: true,
             findings: Some(vec![WireFinding::default(); TEXTS_MAX + 1]),
             used: Vec::new(),
+            loss: None,
         }
     }
 

@@ -782,6 +782,22 @@ pub struct Report {
     /// used are left out.
     #[prost(message, repeated, tag = "21")]
     pub used: ::prost::alloc::vec::Vec<KeyUse>,
+    /// The records that it lost and has not got back. Left out if there are none.
+    #[prost(message, optional, tag = "45")]
+    pub loss: ::core::option::Option<Loss>,
+}
+/// Records that a node once held, and that are gone with a part of its log.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Loss {
+    /// A stamp that none of them exceeds. A later loss has a greater one.
+    #[prost(fixed64, tag = "1")]
+    pub until: u64,
+    /// How many they are at least.
+    #[prost(uint64, tag = "2")]
+    pub records: u64,
+    /// Their homes, ascending.
+    #[prost(uint32, repeated, tag = "3")]
+    pub homes: ::prost::alloc::vec::Vec<u32>,
 }
 /// What the holder of an access key used in a second.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

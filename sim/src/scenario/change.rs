@@ -59,6 +59,44 @@ pub(super) fn until_found<T>(
     }
 }
 
+/// The findings that a node shows, each with its code and the name of its node.
+pub(super) fn findings_at(
+    run: &mut SimRun,
+    node: usize,
+) -> Result<Vec<(String, String)>, RunFailure> {
+    until_found(run, "a node tells its findings", CHANGE_MAX, |run| {
+        let answer = run.ask_admin(node, HttpRequest::get("/v1/admin/status"))?;
+        let status = answer.map(|answer| answer.json()).unwrap_or_default();
+        let named = |finding: &Value| {
+            let text = |name| {
+                finding
+                    .get(name)
+                    .and_then(Value::as_str)
+                    .unwrap_or_default()
+            };
+            (text("code").to_owned(), text("node_id").to_owned())
+        };
+        let findings = status.get("findings").and_then(Value::as_array);
+        let findings = findings.map(|findings| findings.iter().map(named).collect());
+        Ok(findings.ok_or_else(|| status.to_string()))
+    })
+}
+
+/// Waits until every node shows a finding with this code, or until none does.
+pub(super) fn until_shown(run: &mut SimRun, code: &str, shown: bool) -> Result<(), RunFailure> {
+    let what = format!("{code} is {}", if shown { "shown" } else { "over" });
+    until_found(run, &what, CHANGE_MAX, |run| {
+        for node in run.staying() {
+            let findings = findings_at(run, node)?;
+            if findings.iter().any(|(found, _)| found == code) != shown {
+                run.pass(Duration::from_millis(500))?;
+                return Ok(Err(format!("node {node} shows {findings:?}")));
+            }
+        }
+        Ok(Ok(()))
+    })
+}
+
 /// The active version that a node reports; `None` if it does not answer or has none.
 pub(super) fn version_of(run: &mut SimRun, node: usize) -> Result<Option<u64>, RunFailure> {
     let answer = run.ask(node, HttpRequest::get("/v1/health"))?;

@@ -1,6 +1,7 @@
 //! The list of all scenarios. Each file has one, and says which faults happen to the cluster.
 
 mod a_core_is_left;
+mod a_follower_pauses;
 mod a_key_is_revoked;
 mod a_node_is_drained;
 mod a_node_is_replaced;
@@ -27,6 +28,7 @@ mod disk_lost_while_another_is_away;
 mod disks_rot;
 mod erased_while_an_owner_is_away;
 mod every_change_crossed;
+mod every_copy_is_lost;
 mod every_repair_crossed;
 mod everything_within_two_seconds;
 mod failing_fsync;
@@ -99,6 +101,7 @@ pub struct Scenario {
 /// The scenarios that run unless others are named.
 pub const ALL: &[Scenario] = &[
     a_core_is_left::SCENARIO,
+    a_follower_pauses::SCENARIO,
     a_key_is_revoked::SCENARIO,
     a_node_is_drained::SCENARIO,
     a_node_is_replaced::SCENARIO,
@@ -123,6 +126,7 @@ pub const ALL: &[Scenario] = &[
     disks_rot::SCENARIO,
     erased_while_an_owner_is_away::SCENARIO,
     every_change_crossed::SCENARIO,
+    every_copy_is_lost::SCENARIO,
     every_repair_crossed::SCENARIO,
     everything_within_two_seconds::SCENARIO,
     failing_fsync::SCENARIO,

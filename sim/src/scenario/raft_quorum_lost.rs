@@ -6,7 +6,7 @@
 //! again and again.
 
 use super::Scenario;
-use super::change::{set, until_settled};
+use super::change::{set, until_settled, until_shown};
 use crate::client::{HttpRequest, Workload};
 use crate::cluster::ClusterShape;
 use crate::invariants::{leaders_named, of_a_cluster};
@@ -78,6 +78,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     })?;
     writes_went_on(run, acknowledged)?;
     all_see_each_other_alive(run)?;
+    until_shown(run, "control_stalled", true)?;
     let change = HttpRequest::post(
         "/v1/admin/settings",
         br#"{"replication_factor":3}"#.to_vec(),
@@ -88,6 +89,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     })?;
     run.cluster.lose_calls(&[]);
     until_decided(run, decided)?;
+    until_shown(run, "control_stalled", false)?;
     let nodes = run.staying();
     set(run, &nodes, &json!({"replication_factor": 3}))?;
     until_settled(run, &nodes)

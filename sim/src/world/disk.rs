@@ -127,6 +127,21 @@ impl HostDisk {
         is_changed
     }
 
+    /// Puts zeros over a file from `offset` on, as a disk does that loses blocks.
+    ///
+    /// # Errors
+    ///
+    /// What the disk says.
+    pub fn zero_from(&self, path: &Path, offset: usize) -> io::Result<()> {
+        let mut state = self.state();
+        let file = state.memory.open(path)?;
+        let length = usize::try_from(file.length()?).map_err(io::Error::other)?;
+        file.write_all_at(&vec![0; length.saturating_sub(offset)], offset as u64)?;
+        state.is_rotten = true;
+        state.changes.1 += 1;
+        file.sync_all()
+    }
+
     /// Whether bytes have changed by themselves: then some frames of its log may be damaged.
     pub fn is_rotten(&self) -> bool {
         self.state().is_rotten

@@ -42,6 +42,22 @@ pub fn is_full(error: &(dyn Error + 'static)) -> bool {
     causes.any(|error| error.downcast_ref().is_some_and(of_io))
 }
 
+/// Checks that `path` still names an open file, see [`DiskFile::is_at`].
+///
+/// # Errors
+///
+/// [`io::ErrorKind::NotFound`] if it does not; otherwise what the disk says.
+pub fn must_be_at(file: &dyn DiskFile, path: &Path) -> io::Result<()> {
+    if file.is_at(path)? {
+        return Ok(());
+    }
+    let why = format!(
+        "{} is gone: it or its folder was deleted, moved or unmounted",
+        path.display()
+    );
+    Err(io::Error::new(io::ErrorKind::NotFound, why))
+}
+
 /// What [`Disk::lock`] returns: the lock is given up when this is dropped.
 pub type DiskLock = Box<dyn Any + Send + Sync>;
 
@@ -195,6 +211,17 @@ pub trait DiskFile: Debug + Send + Sync {
     ///
     /// What the disk says.
     fn length(&self) -> io::Result<u64>;
+
+    /// Whether `path` still names this very file. A file that was deleted, moved or unmounted takes
+    /// writes and syncs without an error, and no later start finds them. Always true on a disk
+    /// that no other program changes.
+    ///
+    /// # Errors
+    ///
+    /// What the disk says, unless it says that there is no such file.
+    fn is_at(&self, _path: &Path) -> io::Result<bool> {
+        Ok(true)
+    }
 
     /// Cuts the file to `length` bytes, or extends it with zeros.
     ///

@@ -3,7 +3,7 @@
 //! One batch is in flight at a time: one write and one sync each, so that only the last batch can
 //! ever be torn. Nothing is acknowledged before its sync has returned. After a failed write or sync
 //! nothing is appended any more, because the contents of the disk are unknown; a full disk is no
-//! such failure.
+//! such failure. A segment that is no longer in its folder is one: no start would find the batch.
 
 use super::LogSettings;
 use super::batch::{BATCH_HEADER, BatchHeader};
@@ -19,7 +19,7 @@ use super::report::{LogDamage, LogRecovery};
 use super::segment::{SEGMENT_HEADER, SegmentHeader, file_name};
 use super::shared::{SharedLog, SharedSegment, SpareSegment, failed};
 use super::spare::{NEXT, SPARE, SpareJob, prepare};
-use crate::disk::{Disk, DiskFile, is_full};
+use crate::disk::{Disk, DiskFile, is_full, must_be_at};
 use model::Stamp;
 use std::io;
 use std::path::Path;
@@ -228,6 +228,11 @@ impl LogWriter {
     /// Where the log ends: the frames of the next append will lie above.
     pub fn end(&self) -> LogPosition {
         self.shared.end()
+    }
+
+    /// The greatest stamp of a record in the log.
+    pub fn greatest_stamp(&self) -> Stamp {
+        self.greatest_stamp
     }
 
     /// The longest frame that it takes, in bytes, header included.
@@ -460,6 +465,9 @@ impl LogWriter {
         }
         let synced = make_durable(segment.file.as_ref());
         self.or_stop_hard(synced)?;
+        let name = file_name(segment.number(), segment.generation);
+        let found = must_be_at(segment.file.as_ref(), &self.shared.dir.join(name));
+        self.or_stop_hard(found)?;
         let end = frames_at + header.length;
         segment.set_end(end);
         self.next_number += 1;

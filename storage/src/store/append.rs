@@ -171,6 +171,11 @@ impl StoreWriter {
         StoreReader::new(Arc::clone(&self.shared))
     }
 
+    /// The greatest stamp of a record in the log.
+    pub fn greatest_stamp(&self) -> Stamp {
+        self.log.greatest_stamp()
+    }
+
     /// The clock that gives the stamps, for its health and for accepting a jump.
     pub fn clock(&self) -> MutexGuard<'_, HybridClock> {
         self.shared.clock()

@@ -156,6 +156,9 @@ pub struct OpenReport {
     /// How many records the index knows that were in segments which are missing. An index that is
     /// made anew knows of none.
     pub lost: u64,
+    /// How many records of each home an index counted that was ahead of the log, and was set aside
+    /// for that. Empty otherwise.
+    pub counted_before: Vec<(model::Home, u64)>,
 }
 
 /// Why the index could not be used as it was.

@@ -20,8 +20,8 @@ use super::{OpenReport, RebuildReason, Store, StoreReader, StoreSetup};
 use crate::disk::is_full;
 use crate::index::{Index, IndexError, folder};
 use crate::log::{DamageKind, LogError, LogPosition, LogRecovery, LogWriter};
-use model::Stamp;
 use model::clock::HybridClock;
+use model::{Home, Stamp};
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
@@ -98,7 +98,9 @@ impl Store {
             last,
             clock,
         ));
-        let (rebuilt, lost) = shared.ready_the_index(&mut log, &mut recovery)?;
+        let mut counted_before = Vec::new();
+        let (rebuilt, lost) =
+            shared.ready_the_index(&mut log, &mut recovery, &mut counted_before)?;
         if recovery.missing().next().is_some() {
             shared.forget_what_was_closed();
         }
@@ -119,6 +121,7 @@ impl Store {
             state: shared.state(),
             checking,
             lost,
+            counted_before,
         };
         let reader = StoreReader::new(Arc::clone(&shared));
         Ok((StoreWriter::new(log, shared), reader, report))
@@ -145,12 +148,13 @@ impl SharedStore {
         &self,
         log: &mut LogWriter,
         recovery: &mut LogRecovery,
+        counted_before: &mut Vec<(Home, u64)>,
     ) -> Result<(Option<RebuildReason>, u64), StoreError> {
         let mut writer = self.writer();
         let mut reason = match self.plan()? {
             IndexPlan::Keep { .. } if recovery.created => Some(RebuildReason::AheadOfLog),
             IndexPlan::Keep { number, trusted } => {
-                self.open_kept(&mut writer, number, trusted, recovery)?
+                self.open_kept(&mut writer, number, trusted, recovery, counted_before)?
             }
             IndexPlan::Rebuild(reason) => Some(reason),
         };
@@ -257,6 +261,7 @@ impl SharedStore {
         number: u32,
         trusted: bool,
         recovery: &LogRecovery,
+        counted_before: &mut Vec<(Home, u64)>,
     ) -> Result<Option<RebuildReason>, StoreError> {
         let path = folder::folder(&self.place.db_dir, number);
         let index = match self.place.engine.open(&path, &self.place.settings.index) {
@@ -270,6 +275,8 @@ impl SharedStore {
             Err(error) => return Err(error.into()),
         };
         if summary.ids > known_until(recovery) || summary.postings > summary.ids {
+            let sums = all_sums(index.as_ref()).unwrap_or_default();
+            counted_before.extend(sums.iter().map(|(home, sums)| (*home, sums.total().count)));
             return Ok(Some(RebuildReason::AheadOfLog));
         }
         if let Err(error) = self.load_sums(index.as_ref(), recovery.greatest_stamp) {

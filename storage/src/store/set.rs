@@ -88,9 +88,10 @@ impl StoreReader {
         let totals = self
             .shared
             .index_with(IndexNeeds::Postings, |_, _| Ok(self.shared.sums().totals()))?;
+        let going = self.going();
         Ok(totals
             .into_iter()
-            .filter(|(home, _)| !self.shared.dropped(*home).is_going())
+            .filter(|(home, _)| !going.contains(home))
             .collect())
     }
 

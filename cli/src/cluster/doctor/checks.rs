@@ -33,7 +33,7 @@ pub(super) struct DoctorCheck {
 }
 
 /// Which check a finding belongs to; one that is not here is a check of its own.
-const BELONGS: [(&str, &str); 14] = [
+const BELONGS: [(&str, &str); 15] = [
     ("clock_unconfirmed", "clock"),
     ("clock_wrong", "clock"),
     ("copies_late", "replication"),
@@ -45,6 +45,7 @@ const BELONGS: [(&str, &str); 14] = [
     ("node_unheard", "ready"),
     ("node_unreached", "ready"),
     ("records_damaged", "records"),
+    ("records_lost", "records"),
     ("repair_paused", "repair"),
     ("too_few_nodes", "copies"),
     ("stopping", "ready"),

@@ -50,6 +50,8 @@ pub enum Input {
     Synced(NodeId),
     /// This node will not store the record: it refused, or the call failed.
     Failed(NodeId),
+    /// This node is known to be slow: it counts as late at once, and its answer still counts.
+    Slow(NodeId),
     /// A node refused because there is a newer table.
     StaleEpoch(TableEpoch),
     /// Time has passed.
@@ -184,6 +186,11 @@ impl Write {
                 self.durable.insert(node);
             }
             Input::Failed(node) => drop(self.waiting.remove(&node)),
+            Input::Slow(node) => {
+                if let Some(deadline) = self.waiting.get_mut(&node) {
+                    *deadline = None;
+                }
+            }
             Input::StaleEpoch(epoch) => self.refetch(epoch, out),
             Input::Tick => {}
         }

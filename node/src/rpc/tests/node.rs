@@ -301,6 +301,7 @@ impl RpcService for FakeService {
             can_leave: false,
             findings: None,
             used: Vec::new(),
+            loss: None,
         })
     }
 

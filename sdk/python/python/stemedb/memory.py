@@ -423,6 +423,8 @@ def verify_receipt(receipt: Receipt) -> list[str]:
 
 def _warn_of_parts(reply: dict[str, Any]) -> None:
     """Warn of each answer that does not count, or does not list, all claims."""
+    if reply["meta"].get("may_be_incomplete"):
+        warnings.warn("the answer may be incomplete: a node has lost records", stacklevel=3)
     hits = reply["result"].get("hits", ())
     cut = [hit["answer"] for hit in hits if "claims_from" in hit]
     for one in reply["meta"].get("abridged", ()):

@@ -126,3 +126,27 @@ fn after_a_failed_sync_nothing_is_appended_any_more() {
     let (records, _) = scan(&log);
     assert_eq!(records.len(), 1, "what is not durable is not served");
 }
+
+#[test]
+fn nothing_is_acknowledged_once_the_folder_is_deleted_moved_or_replaced() {
+    let faults: [fn(&Path); 3] = [
+        |dir| std::fs::remove_dir_all(dir).unwrap(),
+        |dir| std::fs::rename(dir, dir.with_extension("moved")).unwrap(),
+        |dir| {
+            let segment = dir.join(segment::file_name(1, 0));
+            std::fs::copy(&segment, dir.join("copy")).unwrap();
+            std::fs::rename(dir.join("copy"), segment).unwrap();
+        },
+    ];
+    for fault in faults {
+        let folder = tempfile::tempdir().unwrap();
+        let dir = folder.path().join("wal");
+        let disk = Arc::new(crate::disk::StdDisk);
+        let (mut log, _) = LogWriter::open(disk, &dir, SMALL, STORE).unwrap();
+        append(&mut log, 0..1).unwrap();
+        fault(&dir);
+        let refused = append(&mut log, 1..2).unwrap_err();
+        assert!(matches!(refused, LogError::Stopped(Some(_))), "{refused}");
+        assert!(log.is_stopped());
+    }
+}

@@ -70,6 +70,13 @@ fn two_of_three() -> WriteStory {
 }
 
 #[test]
+fn a_slow_owner_is_sent_the_record_and_nobody_waits_for_it() {
+    let asked = [Store(A), Store(B), Hint { holder: C }];
+    two_of_three().then(0, Input::Slow(B)).gives(&asked);
+    two_of_three().then(0, Input::Slow(C)).gives(&asked[..2]);
+}
+
+#[test]
 fn no_stand_in_is_asked_if_both_owners_sync() {
     let story = two_of_three()
         .then(3, Input::Synced(A))

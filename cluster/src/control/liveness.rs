@@ -1,0 +1,91 @@
+//! Notices that the control plane decides nothing, although enough voters are alive.
+//!
+//! A leader is no proof of progress: it keeps its office while every one of its messages times
+//! out. So this goes by what is applied.
+
+use crate::id::Millis;
+
+/// After this long without progress the control plane is stalled. An election on the slowest disk
+/// that Raft's timeouts allow for takes less.
+const STALLED_AFTER: Millis = Millis(15_000);
+
+/// What a node sees of Raft at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CommitSample {
+    /// Whether enough voters are alive. If not, other findings name the cause.
+    pub sees_quorum: bool,
+    /// Whether the node hears a leader, or leads and is heard by a quorum.
+    pub is_led: bool,
+    /// The index of the last entry that it applied.
+    pub applied: u64,
+    /// The index of the last entry that it knows of: in its log, or applied by another member.
+    pub known: u64,
+}
+
+/// Since when a node waits for the control plane in vain.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CommitWatch {
+    applied: u64,
+    waits_since: Option<Millis>,
+}
+
+impl CommitWatch {
+    /// Takes the next sample. Returns for how long the control plane has stood still, once that is
+    /// too long.
+    pub fn observe(&mut self, sample: CommitSample, now: Millis) -> Option<Millis> {
+        let has_advanced = sample.applied > self.applied;
+        let is_idle = sample.is_led && sample.applied >= sample.known;
+        let waits = sample.sees_quorum && !has_advanced && !is_idle;
+        self.applied = sample.applied;
+        self.waits_since = waits.then(|| self.waits_since.unwrap_or(now));
+        let waited = now - self.waits_since?;
+        (waited >= STALLED_AFTER).then_some(waited)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const IDLE: CommitSample = CommitSample {
+        sees_quorum: true,
+        is_led: true,
+        applied: 7,
+        known: 7,
+    };
+
+    /// Whether it is stalled after a sample for each of twenty seconds.
+    fn is_stalled(sample: impl Fn(u64) -> CommitSample) -> bool {
+        let mut watch = CommitWatch::default();
+        let seen = (0..=20).map(|second| watch.observe(sample(second), Millis(second * 1_000)));
+        seen.collect::<Vec<_>>().pop().flatten().is_some()
+    }
+
+    #[test]
+    fn an_entry_that_is_never_applied_is_a_stall_and_so_is_a_leader_that_nobody_hears() {
+        assert!(is_stalled(|_| CommitSample { known: 8, ..IDLE }));
+        assert!(is_stalled(|_| CommitSample {
+            is_led: false,
+            ..IDLE
+        }));
+        assert!(is_stalled(|second| CommitSample {
+            is_led: second.is_multiple_of(2),
+            known: 8 + second,
+            ..IDLE
+        }));
+    }
+
+    #[test]
+    fn idleness_slow_progress_and_a_lost_quorum_are_no_stall() {
+        assert!(!is_stalled(|_| IDLE));
+        assert!(!is_stalled(|second| CommitSample {
+            applied: second / 10,
+            ..IDLE
+        }));
+        assert!(!is_stalled(|_| CommitSample {
+            sees_quorum: false,
+            known: 8,
+            ..IDLE
+        }));
+    }
+}

@@ -1,0 +1,35 @@
+//! An operator accepts that records are lost, see [`crate::membership::losses`].
+
+use crate::consensus::ConsensusMember;
+use crate::consensus::entries::EntryChange;
+use crate::membership::losses::entry_name;
+use api::database::{AcceptedLoss, ChangeError};
+
+impl ConsensusMember {
+    /// Accepts the losses that this node knows of, and no later ones. Returns them.
+    ///
+    /// # Errors
+    ///
+    /// [`ChangeError`]. Some may be accepted all the same; asking again is harmless.
+    pub(crate) async fn accept_losses(&self) -> Result<Vec<AcceptedLoss>, ChangeError> {
+        let mut accepted = Vec::new();
+        for (node, loss) in self.node.losses() {
+            let name = entry_name(node);
+            let before = self.node.control_state().entry(&name).map(<[u8]>::to_vec);
+            let until = loss.until.to_bits().to_le_bytes().to_vec();
+            if self.set_entry(name, before, Some(until)).await? == EntryChange::Overtaken {
+                let why = "another operator accepted a loss meanwhile: look at `stemedb status`";
+                return Err(ChangeError::Refused(why.to_owned()));
+            }
+            accepted.push(AcceptedLoss {
+                node_id: node.to_string(),
+                records: loss.records,
+            });
+        }
+        // No other node will ever send what was in its missing segments.
+        if self.node.lost_for_good().is_some() {
+            self.node.store.give_up_missing_segments();
+        }
+        Ok(accepted)
+    }
+}

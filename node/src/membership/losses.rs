@@ -1,0 +1,84 @@
+//! The records that members have lost and not got back, and the answers that may lack them.
+//!
+//! Each member finds its own losses ([`crate::store::loss_watch`]) and reports them. An operator
+//! accepts one by an entry of the control plane: `loss/NODE` holds the stamp of the loss.
+
+use crate::membership::LocalNode;
+use crate::store::loss_watch::LossDecisions;
+use ::cluster::NodeId;
+use ::cluster::control::ControlState;
+use ::cluster::placement::homes;
+use model::{Home, Stamp};
+use proto::RecordLoss;
+use std::sync::Arc;
+
+/// The name of the entry that says which losses of a node are accepted.
+pub(crate) fn entry_name(node: NodeId) -> String {
+    format!("loss/{node}")
+}
+
+impl LocalNode {
+    /// The losses of members that no operator has accepted. That of a member which is down counts
+    /// as it was last reported.
+    pub(crate) fn losses(&self) -> Vec<(NodeId, RecordLoss)> {
+        let mut losses = self.reports.losses();
+        losses.retain(|(node, _)| *node != self.id);
+        let own = self.store.damaged().loss();
+        losses.extend(own.map(|own| (self.id, own.loss.clone())));
+        if !losses.is_empty() {
+            let state = self.control_state();
+            let is_member = |node| state.members().is_some_and(|all| all.contains_key(&node));
+            losses.retain(|(node, loss)| {
+                is_member(*node) && Some(loss.until) > accepted(&state, *node)
+            });
+        }
+        losses
+    }
+
+    /// Whether an answer may lack lost records, if it reads the homes for which `reads` holds.
+    /// Every answer reads the global home.
+    pub(crate) fn may_lack_records(&self, reads: impl Fn(Home) -> bool) -> bool {
+        let losses = self.losses();
+        let mut homes = losses.iter().flat_map(|(_, loss)| &loss.homes);
+        homes.any(|home| *home == Home::GLOBAL || reads(*home))
+    }
+
+    /// The loss of this node in words, once its records are overdue.
+    pub(crate) fn overdue_loss(&self) -> Option<String> {
+        let own = self.store.damaged().loss().filter(|own| own.is_overdue)?;
+        let is_open = Some(own.loss.until) > accepted(&self.control_state(), self.id);
+        is_open.then(|| {
+            format!(
+                "node {} lost at least {} records in {} homes with a part of its log, and no \
+                 other node sends them back",
+                self.id,
+                own.loss.records,
+                own.loss.homes.len()
+            )
+        })
+    }
+
+    /// Tells the store which of its losses no longer count, until the node stops.
+    pub(crate) async fn follow_loss_decisions(self: Arc<Self>) {
+        let mut states = self.control_states();
+        loop {
+            let state = Arc::clone(&states.borrow_and_update());
+            if let Some(table) = state.table() {
+                let is_kept = |home: &Home| *home == Home::GLOBAL || table.holds(self.id, *home);
+                self.store.damaged().set_decisions(LossDecisions {
+                    kept: homes().filter(is_kept).collect(),
+                    accepted: accepted(&state, self.id),
+                });
+            }
+            if states.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+}
+
+/// Up to which stamp the losses of a node are accepted.
+fn accepted(state: &ControlState, node: NodeId) -> Option<Stamp> {
+    let bits = state.entry(&entry_name(node))?.try_into().ok()?;
+    Some(Stamp::from_bits(u64::from_le_bytes(bits)))
+}

@@ -1,0 +1,59 @@
+//! Watches for stalls of this process, by the rules of [`cluster::membership::StallWatch`], and
+//! knows which other member is slow.
+
+use crate::lock;
+use crate::membership::LocalNode;
+use ::cluster::membership::STALL_TICK;
+use ::cluster::{Millis, NodeId};
+use std::sync::Arc;
+use std::time::Duration;
+
+impl LocalNode {
+    /// Ticks until the node stops. It waits for nothing else, so only a stall makes it late.
+    pub(crate) async fn watch_for_stalls(self: Arc<Self>) {
+        loop {
+            lock(&self.stalls).tick(self.now());
+            tokio::time::sleep(Duration::from_millis(STALL_TICK.0)).await;
+        }
+    }
+
+    /// Whether this process stood still at some time since `at`.
+    pub(crate) fn has_stalled_since(&self, at: Millis) -> bool {
+        lock(&self.stalls).has_stalled_since(at, self.now())
+    }
+
+    /// The other member that is slow, if only one is. If several are, the cause is load, and to ask
+    /// more nodes in their place would only add to it.
+    pub(crate) fn straggler(&self) -> Option<NodeId> {
+        *lock(&self.straggler)
+    }
+
+    /// Determines it anew, after a round of reports.
+    pub(crate) fn find_straggler(&self) {
+        let is_slow = |node: &NodeId| {
+            self.reports.says_it_is_slow(*node, self.now())
+                || self.reachability().is_slow(*node)
+                || self.reachability().is_overdue(*node)
+        };
+        let down = self.down();
+        let members = self.member_ids().into_iter();
+        let slow: Vec<_> = members
+            .filter(|node| !down.contains(node))
+            .filter(is_slow)
+            .collect();
+        *lock(&self.straggler) = match slow.as_slice() {
+            [only] if *only != self.id => Some(*only),
+            _ => None,
+        };
+    }
+
+    /// Why this node is slow, if it is.
+    pub(crate) fn slowness(&self) -> Option<String> {
+        let (times, length) = lock(&self.stalls).slowness(self.now())?;
+        Some(format!(
+            "node {} is slow or paused: its process stood still {times} times lately, for {} ms \
+             in all",
+            self.id, length.0
+        ))
+    }
+}

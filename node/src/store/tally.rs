@@ -1,0 +1,173 @@
+//! The tally: how many records of each home the store holds, kept in a file apart from the log.
+//!
+//! A log whose last blocks are zeros looks like a shorter one, and an index that is rebuilt from a
+//! damaged log never learns what it lacks. Sets only grow and stamps only fall, so a store that
+//! has fewer records up to a stamp than it once had has lost some ([`super::loss_watch`]).
+//!
+//! The writer overwrites the file after each commit, and maintenance syncs it once a second. So it
+//! is never ahead of the log, and no acknowledgement waits for it. Its format is in
+//! `docs/formats.md`.
+
+use crate::founding_file;
+use crate::lock;
+use model::{Home, Stamp};
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use storage::disk::{Disk, DiskFile, must_be_at};
+use storage::log::LogPosition;
+use storage::store::StoreReader;
+
+/// The file, below the data folder.
+pub(crate) const FILE: &str = "tally";
+/// The length of an encoded tally: the stamp, and a count for each home.
+pub(super) const TALLY_BYTES: usize = 8 + 8 * Home::COUNT as usize;
+
+/// How many records a store held at one time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct RecordTally {
+    /// No record had a greater stamp.
+    pub(super) until: Stamp,
+    /// By home; homes without records are left out.
+    pub(super) counts: BTreeMap<Home, u64>,
+}
+
+/// The open file, shared by the writer and by maintenance.
+#[derive(Debug)]
+pub(crate) struct TallyFile {
+    path: PathBuf,
+    /// `None` if it could not be made: a node starts on a full disk, too.
+    file: Option<Box<dyn DiskFile>>,
+    written: Mutex<WrittenTally>,
+}
+
+#[derive(Debug, Default)]
+struct WrittenTally {
+    /// Encoded, since it is written often and read seldom.
+    bytes: Vec<u8>,
+    /// The least stamp of the next tally.
+    until: Stamp,
+    /// The number of the index that was compared with the tally. No other may overwrite it.
+    index: Option<u64>,
+    /// How far that index reflected the log when it was counted.
+    applied: Option<LogPosition>,
+    is_unsynced: bool,
+}
+
+impl RecordTally {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let counts = self.counts.iter().map(|(home, count)| (*home, *count));
+        encode(self.until, counts)
+    }
+
+    pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
+        let mut numbers = bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes);
+        let until = Stamp::from_bits(numbers.next().filter(|_| bytes.len() == TALLY_BYTES)?);
+        let counts = ::cluster::placement::homes().zip(numbers);
+        let counts = counts.filter(|(_, count)| *count > 0).collect();
+        Some(Self { until, counts })
+    }
+}
+
+impl TallyFile {
+    /// Opens the file, or makes it. One that is torn counts as empty.
+    pub(crate) fn open(disk: &dyn Disk, data_dir: &Path) -> Self {
+        let path = data_dir.join(FILE);
+        let kept = founding_file::read(disk, data_dir, FILE).ok().flatten();
+        let create = || {
+            let file = disk.create_private(&path)?;
+            disk.sync_dir(data_dir).map(|()| file)
+        };
+        let file = kept.as_ref().map_or_else(create, |_| disk.open(&path));
+        let file = file.inspect_err(|error| {
+            tracing::error!(%error, "no tally is kept, so a loss of records may go unnoticed")
+        });
+        let written = Mutex::new(WrittenTally {
+            bytes: kept.unwrap_or_default(),
+            ..WrittenTally::default()
+        });
+        Self {
+            path,
+            file: file.ok(),
+            written,
+        }
+    }
+
+    /// The last tally, unless the index with this number was compared with it already.
+    pub(super) fn to_compare_with(&self, index: u64) -> Option<RecordTally> {
+        let written = lock(&self.written);
+        (written.index != Some(index))
+            .then(|| RecordTally::decode(&written.bytes).unwrap_or_default())
+    }
+
+    /// Lets the index with this number overwrite the tally, with stamps from `until` on.
+    pub(super) fn resume(&self, index: u64, until: Stamp) {
+        let mut written = lock(&self.written);
+        (written.index, written.applied) = (Some(index), None);
+        written.until = written.until.max(until);
+    }
+
+    /// Counts the records if the store has changed. `newest` is the greatest stamp in its log; only
+    /// the writer calls this, so no greater one comes meanwhile.
+    pub(super) fn note(&self, reader: &StoreReader, newest: Stamp) {
+        let mut written = lock(&self.written);
+        let applied = Some(reader.applied());
+        if written.applied == applied {
+            return;
+        }
+        let Ok(homes) = reader.homes() else { return };
+        // After the count, which may be of an index that was made anew a moment ago.
+        if written.index != Some(reader.index_number()) {
+            return;
+        }
+        written.until = written.until.max(newest);
+        let counts = homes.into_iter().map(|(home, sum)| (home, sum.count));
+        written.bytes = encode(written.until, counts);
+        let sum = blake3::hash(&written.bytes);
+        let sealed = [sum.as_bytes().as_slice(), &written.bytes].concat();
+        // After a failure the next commit tries again. The log has its own errors.
+        if let Some(file) = &self.file
+            && file.write_all_at(&sealed, 0).is_ok()
+        {
+            (written.applied, written.is_unsynced) = (applied, true);
+        }
+    }
+
+    /// Makes the last tally durable.
+    pub(super) fn sync(&self) -> io::Result<()> {
+        let is_due = std::mem::take(&mut lock(&self.written).is_unsynced);
+        let file = self.file.as_ref().filter(|_| is_due);
+        file.map_or(Ok(()), |file| file.sync_data())
+    }
+
+    /// Checks that the data folder is still the one that the node started with.
+    pub(super) fn must_be_in_place(&self) -> io::Result<()> {
+        let file = self.file.as_ref();
+        file.map_or(Ok(()), |file| must_be_at(file.as_ref(), &self.path))
+    }
+}
+
+fn encode(until: Stamp, counts: impl Iterator<Item = (Home, u64)>) -> Vec<u8> {
+    let mut numbers = vec![[0; 8]; TALLY_BYTES / 8];
+    let counts = counts.map(|(home, count)| (1 + usize::from(home.number()), count));
+    for (place, number) in counts.chain([(0, until.to_bits())]) {
+        if let Some(bytes) = numbers.get_mut(place) {
+            *bytes = number.to_le_bytes();
+        }
+    }
+    numbers.into_flattened()
+}
+
+#[test]
+fn a_tally_reads_back_and_has_its_numbers_at_fixed_places() {
+    let tally = RecordTally {
+        until: Stamp::from_bits(0x0102),
+        counts: [(Home::from_number(0).unwrap(), 3), (Home::GLOBAL, 4)].into(),
+    };
+    let bytes = tally.encode();
+    assert_eq!(bytes[..10], [2, 1, 0, 0, 0, 0, 0, 0, 3, 0]);
+    assert_eq!((bytes.len(), bytes[2_056]), (2_064, 4));
+    assert_eq!(RecordTally::decode(&bytes[8..]), None);
+    assert_eq!(RecordTally::decode(&bytes), Some(tally));
+}
