@@ -287,7 +287,9 @@ def a_certificate_of_a_node_that_expires(world):
     world.https_node.renew(days=90)
 
 
-@fault("StemeDBBackupOld", "the folder of the backups is gone, a file in its place")
+@fault(
+    "StemeDBBackupOld", "the folder of the backups is gone, a file in its place", "StemeDBFinding"
+)
 def no_place_for_backups(world):
     aside = world.backups.with_suffix(".aside")
     world.backups.rename(aside)
