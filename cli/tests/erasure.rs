@@ -215,7 +215,15 @@ fn backups_are_rewritten_without_an_erased_record_also_those_of_a_node_that_was_
     let (away, asked, away_name) = holder(&cluster);
     cluster.terminate(away);
 
+    // Only a node that never had the record has made a backup since the order to erase it.
     let id = record.id().to_string();
+    let lacks = |node: &usize| files_with_it(&cluster.data_dir(*node).join("wal")).is_empty();
+    let witness = (0..3).find(lacks).unwrap_or(asked);
+    erase(&cluster.admins[witness], &id);
+    cluster.done(witness, &["backup"]);
+    let statuses = restored(&cluster, &backups, [&before, &record, &after]);
+    assert_eq!(statuses, [200, 410, 200]);
+
     rewrite_all_but(&cluster, asked, &id, &away_name, &backups);
 
     cluster.run(away);

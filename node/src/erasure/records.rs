@@ -333,7 +333,7 @@ fn entry(id: &RecordId) -> String {
 
 /// The orders of a state. An order that cannot be decoded is from a later release, which carries it
 /// out.
-fn orders(state: &ControlState) -> impl Iterator<Item = ErasedRecord> {
+pub(crate) fn orders(state: &ControlState) -> impl Iterator<Item = ErasedRecord> {
     state.entries(ENTRIES).filter_map(|(name, value)| {
         let id = RecordId::from_hex(name.strip_prefix(ENTRIES)?)?;
         decode(id, value)

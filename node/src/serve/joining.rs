@@ -349,6 +349,9 @@ pub(super) async fn alone(
     ));
     let storage = stored_bytes::run(Arc::clone(&services.access));
     tasks.spawn(watch.watch("stored bytes", storage));
+    // A restored node may have inherited orders.
+    let erasures = erasure::records::carry_out(Arc::clone(&services.erasures));
+    tasks.spawn(watch.watch("erasures", erasures));
     let consensus = Arc::clone(&services.consensus);
     let takes_part = async move {
         consensus

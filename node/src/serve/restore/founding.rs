@@ -7,12 +7,15 @@ use super::RestoreFault;
 use crate::backup::ControlCopy;
 use crate::consensus::log_folder::{FOLDER, last_decided};
 use crate::control::{ControlPlane, RaftAnswer, RaftPeers, RaftSettings};
+use crate::erasure;
 use crate::rpc::CallError;
 use crate::world::World;
 use ::cluster::control::{
-    ClusterMember, ClusterSettings, CommandOutcome, ControlCommand, ENTRIES_SINCE, VersionRange,
+    ClusterMember, ClusterSettings, CommandOutcome, ControlCommand, ControlState, ENTRIES_SINCE,
+    VersionRange,
 };
 use ::cluster::{NodeId, NodeKey};
+use model::ErasedRecord;
 use proto::RaftKind;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::num::NonZeroU8;
@@ -22,6 +25,20 @@ use std::time::Duration;
 
 /// How long the election or a command may take; each costs a few syncs.
 const STEP_DEADLINE: Duration = Duration::from_secs(60);
+
+/// The records that the cluster had ordered to erase. The backup of an owner that was down, or was
+/// made a moment earlier, still has them.
+pub(super) fn ordered_erasures(
+    world: &World,
+    key: NodeKey,
+    inherited: &ControlCopy,
+) -> Result<Vec<ErasedRecord>, RestoreFault> {
+    let mut state = ControlState::default();
+    for command in commands(key, world.speaks, inherited)? {
+        state.apply(&command);
+    }
+    Ok(erasure::records::orders(&state).collect())
+}
 
 /// Writes the control log of a cluster whose only member has this key.
 pub(super) async fn found(
@@ -121,7 +138,7 @@ impl RaftPeers for NoPeers {
 
 #[test]
 fn entries_of_any_kind_are_inherited_also_when_they_fill_the_control_plane() {
-    use ::cluster::control::{ControlState, ENTRIES_BYTES_MAX};
+    use ::cluster::control::ENTRIES_BYTES_MAX;
     let founded = |inherited: &ControlCopy| {
         let mut state = ControlState::default();
         for command in commands(NodeKey([1; 32]), VersionRange::SHIPPED, inherited).unwrap() {

@@ -135,14 +135,19 @@ pub fn restore(
     if chosen.cluster.is_none() && order.nodes.is_empty() {
         must_be_kin(&logs.newest, &readers).inspect_err(clear)?;
     }
-    let mut restored = restorer.unite(&copies, readers, order.until, progress)?;
+    let key = restorer.identity.node_key();
+    let erased = founding::ordered_erasures(&world, key, &chosen.control);
+    let erased = erased
+        .map_err(|error| cannot(error.as_ref()))
+        .inspect_err(clear)?;
+    let mut restored = restorer.unite(&copies, readers, &erased, order.until, progress)?;
 
     progress("founding the cluster");
     let mut control = chosen.control;
     control
         .rulings
         .retain(|ruled| order.until.is_none_or(|until| ruled.at <= until));
-    let founded = founding::found(&world, &folder, restorer.identity.node_key(), &control);
+    let founded = founding::found(&world, &folder, key, &control);
     runtime
         .block_on(founded)
         .map_err(|error| cannot(error.as_ref()))?;
@@ -231,7 +236,7 @@ pub fn restore_from(
 ) -> Result<RestoreReport, CommandFailure> {
     let restorer = NodeRestoration::new(settings, world)?;
     let readers = restorer.open_copies(copies, &mut |_| ())?;
-    let restored = restorer.unite(copies, readers, None, &mut |_| ())?;
+    let restored = restorer.unite(copies, readers, &[], None, &mut |_| ())?;
     keep_founder(world.disk.as_ref(), &settings.data_dir, &restorer.identity)
         .map_err(|error| cannot(&error))?;
     Ok(restored)
@@ -318,11 +323,12 @@ impl<'a> NodeRestoration<'a> {
         Ok(readers)
     }
 
-    /// Copies the records of all logs to the node's.
+    /// Copies the records of all logs to the node's, except the `erased` ones.
     fn unite(
         &self,
         copies: &[LogCopy],
         readers: Vec<StoreReader>,
+        erased: &[ErasedRecord],
         until: Option<Stamp>,
         progress: &mut dyn FnMut(&str),
     ) -> Result<RestoreReport, CommandFailure> {
@@ -340,6 +346,11 @@ impl<'a> NodeRestoration<'a> {
                 ..RestoreReport::default()
             },
         };
+        for some in erased.chunks(PAGE) {
+            appender
+                .take_erasures(some)
+                .map_err(|error| cannot(&error))?;
+        }
         for reader in &readers {
             union
                 .erase(reader, &mut appender)
