@@ -237,7 +237,12 @@ def a_disk_in_use(world):
         yield
 
 
-@fault("StemeDBRecordsLost", "all nodes killed, and the end of each log zeroed", "StemeDBErrors")
+@fault(
+    "StemeDBRecordsLost",
+    "all nodes killed, and the end of each log zeroed",
+    "StemeDBErrors",
+    "StemeDBDamageFound",
+)
 def every_copy_lost(world):
     world.cluster.kill_all()
     for node in range(NODES):
