@@ -3,7 +3,7 @@
 //! Nothing here opens an engine. The index of a store is in `index-N` below the folder it was
 //! given; a rebuild takes the next N, so that an engine which still holds the old files open is
 //! never in the way. The newest abandoned folder is kept as `set-aside-N`, so that operators can
-//! examine it.
+//! examine it, until the next erasure.
 
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
@@ -55,6 +55,37 @@ pub fn set_aside_all(dir: &Path) -> io::Result<u32> {
         remove_if_there(&dir.join(format!("{SET_ASIDE}{number}")))?;
     }
     Ok(last + 1)
+}
+
+/// Makes an empty folder below `dir` for an index that is to follow number `current`, and returns
+/// its number. One that an earlier call made, and that never came into use, is removed.
+///
+/// # Errors
+///
+/// What the file system says.
+pub fn make_next(dir: &Path, current: u32) -> io::Result<u32> {
+    let used = numbers(dir, INDEX)?;
+    for unfinished in used.iter().filter(|number| **number > current) {
+        remove_if_there(&folder(dir, *unfinished))?;
+    }
+    let aside = numbers(dir, SET_ASIDE)?;
+    let next = used.into_iter().chain(aside).fold(current, u32::max) + 1;
+    std::fs::create_dir(folder(dir, next))?;
+    Ok(next)
+}
+
+/// Removes every index below `dir` with a smaller number, set aside or not, durably.
+///
+/// # Errors
+///
+/// What the file system says.
+pub fn remove_before(dir: &Path, current: u32) -> io::Result<()> {
+    for name in [INDEX, SET_ASIDE] {
+        for number in numbers(dir, name)?.into_iter().filter(|it| *it < current) {
+            remove_if_there(&dir.join(format!("{name}{number}")))?;
+        }
+    }
+    std::fs::File::open(dir)?.sync_all()
 }
 
 /// Removes what a process left below `dir` that was killed while it looked for room.

@@ -13,6 +13,7 @@ mod fjall;
 pub mod folder;
 mod guard;
 mod memory;
+pub(crate) mod mirror;
 mod sled;
 
 #[cfg(test)]

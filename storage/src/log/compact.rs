@@ -92,6 +92,17 @@ impl LogCompactor {
         Ok(!self.shared.copies(segment)?.is_empty())
     }
 
+    /// The paths of all copies in `damaged/`.
+    ///
+    /// # Errors
+    ///
+    /// What the disk says.
+    pub fn all_copies(&self) -> io::Result<Vec<std::path::PathBuf>> {
+        let dir = self.shared.dir.join(super::shared::DAMAGED);
+        let names = self.shared.disk.list(&dir)?;
+        Ok(names.into_iter().map(|name| dir.join(name)).collect())
+    }
+
     /// Rewrites a sealed segment with the frames for which `keep` says true; it is asked for all
     /// but seals and tables.
     ///

@@ -1,8 +1,10 @@
 //! Erasing: the body of a record goes, its id stays taken for ever.
 //!
-//! Nothing here removes a byte: compaction does, once the index counts the body as erased.
+//! Nothing here removes a byte: compaction does, once the index counts the body as erased, and
+//! [a purge](super::purge).
 
 use super::append::StoreWriter;
+use super::dropped::DroppedHome;
 use super::elements::UNREADABLE;
 use super::error::{AppendError, EraseError, ReadError};
 use super::read::{IdLookup, StoreReader};
@@ -90,6 +92,29 @@ impl StoreReader {
             Ok(found)
         })
     }
+
+    /// The remains of the erased records of a home. Cost: a look at each of its elements.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError`] if the index cannot tell now.
+    pub fn erased_in(&self, home: Home) -> Result<Vec<ErasedRecord>, ReadError> {
+        const PAGE: usize = 1_024;
+        let mut erased = Vec::new();
+        let mut after = None;
+        loop {
+            let page = self.elements(home, after, Stamp::MAX, PAGE)?;
+            for element in page.iter().filter(|element| element.erased) {
+                if let IdLookup::Erased(remains) = self.get(&element.id)? {
+                    erased.push(remains);
+                }
+            }
+            match page.last().filter(|_| page.len() == PAGE) {
+                Some(last) => after = Some((last.stamp, last.id)),
+                None => return Ok(erased),
+            }
+        }
+    }
 }
 
 impl StoreWriter {
@@ -135,7 +160,8 @@ impl StoreWriter {
 
     /// Carries out erasures that were ordered for all stores of a cluster. Every copy of a record
     /// in this store goes, and the remnant is the same in all of them. Of a record that is not
-    /// known here the id is taken if it is `owned`. Cost: two syncs for each that is new.
+    /// known here the id is taken if it is `owned`, or if its home moved away: files of the index
+    /// may still name its subject. Cost: two syncs for each that is new.
     ///
     /// # Errors
     ///
@@ -148,11 +174,12 @@ impl StoreWriter {
         let mut writer = shared.writer();
         shared.must_be_ready()?;
         for (erasure, is_owned) in erasures {
+            let was_owned = shared.dropped(erasure.home) != DroppedHome::NONE;
             let lost = match shared.remains(&erasure.id) {
                 // One whose both copies are damaged stays erased as well.
                 Ok(KnownRemains::Erased(_)) | Err(EraseError::Damaged(_)) => continue,
                 Ok(KnownRemains::Body(remains)) => remains.lost,
-                Err(EraseError::NotFound) if *is_owned => None,
+                Err(EraseError::NotFound) if *is_owned || was_owned => None,
                 Err(EraseError::NotFound) => continue,
                 Err(EraseError::Append(error)) => return Err(error),
             };

@@ -225,6 +225,18 @@ impl StoreMaintenance {
         Ok(None)
     }
 
+    /// Removes what erasures have left outside the log, if anything: subjects and predicates in the
+    /// files of the index, and copies of damaged bytes. Reads and appends go on; `rest` is called
+    /// every few milliseconds. Returns whether there was something to do. Cost: a copy of the whole
+    /// index, for all erasures so far together.
+    ///
+    /// # Errors
+    ///
+    /// [`StoreError`]; the store works as before, and the purge is still due.
+    pub fn purge(&mut self, rest: &mut dyn FnMut()) -> Result<bool, StoreError> {
+        self.shared.purge(rest)
+    }
+
     /// Reads on in the log for about `bytes_max` bytes, checking every checksum, and every id once
     /// in the life of the store: a record with an unchanged checksum has the content that was
     /// hashed then.

@@ -37,6 +37,7 @@ mod note;
 mod open;
 mod plan;
 mod postings;
+mod purge;
 mod questions;
 mod raise_version;
 mod read;

@@ -7,7 +7,7 @@
 
 use super::StoreSettings;
 use super::check::CheckProgress;
-use super::error::{ReadError, RebuildProgress};
+use super::error::{ReadError, RebuildProgress, StoreError};
 use super::named::NamedRecords;
 use super::note::{IndexCondition, IndexNote};
 use super::read_timestamp::ReadTimestamp;
@@ -15,6 +15,7 @@ use super::summary::{IndexSummary, RecordCounts};
 use super::sums::SetSums;
 use super::watch::WatchList;
 use crate::disk::Disk;
+use crate::index::mirror::IndexMirror;
 use crate::index::{Index, IndexEngine, IndexError};
 use crate::log::{LogCompactor, LogPosition, LogReader};
 use model::Stamp;
@@ -117,6 +118,10 @@ pub(super) struct SharedStore {
     pub(super) compactor: LogCompactor,
     writer: Mutex<IndexWriter>,
     slot: RwLock<IndexSlot>,
+    /// The copy of the index that a purge is making.
+    pub(super) mirror: IndexMirror,
+    /// Held during a purge, and taken before all other locks.
+    pub(super) purging: Mutex<()>,
     /// An engine found no room on its disk; changed by those who hold the writer, but set by
     /// anybody.
     no_room: AtomicBool,
@@ -191,6 +196,8 @@ impl SharedStore {
             compactor,
             writer: Mutex::new(IndexWriter::new()),
             slot: RwLock::new(IndexSlot::Broken),
+            mirror: IndexMirror::default(),
+            purging: Mutex::default(),
             no_room: AtomicBool::new(false),
             seconds_left: AtomicU64::new(0),
             generation: AtomicU64::new(0),
@@ -253,7 +260,7 @@ impl SharedStore {
         let result = match &*slot {
             IndexSlot::Open(index) => self
                 .must_have(needs)
-                .and_then(|()| work(index.as_ref(), generation)),
+                .and_then(|()| work(&self.mirror.over(index.as_ref()), generation)),
             IndexSlot::Broken => Err(ReadError::Rebuilding(self.progress())),
             IndexSlot::Closed => Err(ReadError::Closed),
         };
@@ -340,6 +347,20 @@ impl SharedStore {
         let mut slot = self.slot.write().unwrap_or_else(PoisonError::into_inner);
         self.generation.fetch_add(1, Ordering::Relaxed);
         *slot = IndexSlot::Open(index);
+    }
+
+    /// Puts an index with the same entries in the place of the one in use, and returns that. No
+    /// reader notices. Nobody uses the index while `equal` runs.
+    pub(super) fn exchange(
+        &self,
+        equal: impl FnOnce() -> Result<Box<dyn Index>, StoreError>,
+    ) -> Result<Box<dyn Index>, StoreError> {
+        let mut slot = self.slot.write().unwrap_or_else(PoisonError::into_inner);
+        match &mut *slot {
+            IndexSlot::Open(index) => Ok(std::mem::replace(index, equal()?)),
+            IndexSlot::Broken => Err(ReadError::Rebuilding(self.progress()).into()),
+            IndexSlot::Closed => Err(ReadError::Closed.into()),
+        }
     }
 
     /// Takes the index out of use for good; waits for those who use it at the moment.

@@ -14,6 +14,7 @@ mod last_words;
 mod log_tail;
 mod merges;
 mod missing;
+mod purge;
 mod queries;
 mod records;
 mod room;
