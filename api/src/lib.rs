@@ -30,6 +30,8 @@ pub use database::{AckLevel, Database, HttpObservation};
 #[cfg(feature = "http")]
 pub use proxies::ProxyNetworks;
 #[cfg(feature = "http")]
+pub use query::{HIDDEN, named_subjects, without_words};
+#[cfg(feature = "http")]
 pub use routes::{openapi, routers};
 #[cfg(feature = "http")]
 pub use settings::ApiSettings;

@@ -10,6 +10,7 @@ use super::cluster::{
 };
 use super::decide::DecideCommand;
 use super::demo::DemoCommand;
+use super::erase::EraseCommand;
 use super::export::ExportCommand;
 use super::feed::FeedCommand;
 use super::gold::GoldCommand;
@@ -17,7 +18,7 @@ use super::import::{ImportCommand, ImportsCommand};
 use super::learn::LearnCommand;
 use super::login::LoginCommand;
 use super::mcp::McpCommand;
-use super::operate::{EraseCommand, InitCommand, VerifyCommand};
+use super::operate::{InitCommand, VerifyCommand};
 use super::own_keys::KeysCommand;
 use super::predicate::PredicateCommand;
 use super::quarantine::QuarantineCommand;
@@ -251,7 +252,7 @@ pub enum CliCommand {
     Sizing(SizingCommand),
     /// Checks a data folder that no node has open, or backups where they are
     Verify(VerifyCommand),
-    /// Removes the body of a record for ever, on the admin listener
+    /// Erases a record for ever, or all that is said about a subject, on the admin listener
     Erase(EraseCommand),
     /// Prints a completion script for a shell
     Completions {

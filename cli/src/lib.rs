@@ -20,6 +20,7 @@ mod audit;
 mod backup;
 mod bench;
 mod decide;
+mod erase;
 mod export;
 mod feed;
 mod feed_stream;

@@ -1,23 +1,15 @@
-//! Commands for the operator of a node: `verify`, `erase`, `completions`.
+//! Commands for the operator of a node: `init`, `verify`, `completions`.
 
 use super::arguments::CliArguments;
-use super::backup::time;
-use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
-use super::text::{grouped, harmless};
-use super::write::record_id;
+use super::text::grouped;
 use clap::CommandFactory as _;
 use clap_complete::Shell;
-use model::RecordId;
 use node::serve::VerifyReport;
 use node::settings::{GivenFlags, Settings};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-
-/// How often the progress of an erasure is asked for.
-const PROGRESS_EVERY: Duration = Duration::from_secs(1);
 
 /// Makes the first node of a cluster.
 #[derive(Clone, Debug, clap::Args)]
@@ -70,119 +62,6 @@ impl InitCommand {
             "{name} is the first node of its cluster: start it, and let others join"
         ))?)
     }
-}
-
-/// Removes the body of a record for ever.
-#[derive(Clone, Debug, clap::Args)]
-pub struct EraseCommand {
-    /// The id of the record
-    #[arg(value_name = "ID", value_parser = record_id)]
-    pub id: RecordId,
-    /// Says that you mean it: nothing brings an erased record back
-    #[arg(long)]
-    pub yes: bool,
-    /// Returns once it is decided. Nodes that are down erase the record when they return
-    #[arg(long)]
-    pub no_wait: bool,
-    /// Has every node rewrite its backups without the record. Otherwise they hold it until they
-    /// expire
-    #[arg(long)]
-    pub backups: bool,
-}
-
-impl EraseCommand {
-    /// Erases, through the admin listener.
-    ///
-    /// # Errors
-    ///
-    /// [`CommandFailure::Usage`] without `--yes`; [`CommandFailure`] if the node refuses or does
-    /// not answer.
-    pub fn run(
-        &self,
-        client: &NodeClient,
-        json: bool,
-        console: &mut CommandConsole<'_>,
-    ) -> Result<(), CommandFailure> {
-        if !self.yes {
-            return Err(CommandFailure::Usage(
-                "an erased record never comes back, on any node: add --yes if you mean it"
-                    .to_owned(),
-            ));
-        }
-        let id = self.id.to_string();
-        // A node of an earlier release knows `id` alone.
-        let body = match self.backups {
-            true => json!({"id": id, "backups": true}).to_string(),
-            false => json!({"id": id}).to_string(),
-        };
-        let ask = || {
-            client
-                .post("/v1/admin/erase", &[], "application/json", body.as_bytes())?
-                .taken()
-        };
-        let bar = console.progress.then(indicatif::ProgressBar::new_spinner);
-        let mut answer = ask()?;
-        let mut reported = Vec::new();
-        loop {
-            let left = left_at(&answer);
-            if left.is_empty() || self.no_wait {
-                break;
-            }
-            if left != reported {
-                match &bar {
-                    Some(bar) => bar.set_message(left.join("; ")),
-                    None => left.iter().for_each(|line| console.note(line)),
-                }
-                reported = left;
-            }
-            bar.iter().for_each(indicatif::ProgressBar::tick);
-            std::thread::park_timeout(PROGRESS_EVERY);
-            answer = ask()?;
-        }
-        bar.iter()
-            .for_each(indicatif::ProgressBar::finish_and_clear);
-        if json {
-            return Ok(console.json(&answer)?);
-        }
-        let status = answer
-            .get("status")
-            .and_then(Value::as_str)
-            .unwrap_or("erased")
-            .replace('_', " ");
-        console.line(format_args!("{}  {status}", self.id))?;
-        for line in left_at(&answer) {
-            console.line(line)?;
-        }
-        match answer.get("in_backups_until_ms").and_then(Value::as_u64) {
-            Some(until_ms) => {
-                let until = time(until_ms.next_multiple_of(60_000));
-                let line = format!(
-                    "backups may hold it until {until}; to rewrite them now, add --backups"
-                );
-                Ok(console.line(line)?)
-            }
-            None if self.backups && left_at(&answer).is_empty() => {
-                Ok(console.line("the backups of all nodes are rewritten: none holds it")?)
-            }
-            None => Ok(()),
-        }
-    }
-}
-
-/// Where a record may still be, a line each for nodes and their backups.
-fn left_at(answer: &Value) -> Vec<String> {
-    let places = [("still_at", "on"), ("in_backups_of", "in the backups of")];
-    let lines = places.into_iter().filter_map(|(field, place)| {
-        let nodes = answer.get(field)?.as_array()?;
-        let nodes: Vec<_> = nodes
-            .iter()
-            .filter_map(Value::as_str)
-            .map(harmless)
-            .collect();
-        let line = format!("it may still be {place} {}", nodes.join(", "));
-        (!nodes.is_empty()).then_some(line)
-    });
-    lines.collect()
 }
 
 /// How many digits of a node's key are its id.

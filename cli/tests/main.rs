@@ -21,6 +21,7 @@ mod commands;
 mod crash;
 mod decisions;
 mod demo;
+mod erased_bytes;
 mod erasure;
 mod evidence;
 mod faults;

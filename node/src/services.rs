@@ -2,6 +2,7 @@
 
 use crate::access::{AccessState, ClientAccess};
 use crate::anti_entropy::AntiEntropy;
+use crate::audit::AuditSender;
 use crate::consensus::ConsensusMember;
 use crate::erasure::Erasures;
 use crate::identity::NodeSecret;
@@ -36,6 +37,7 @@ impl NodeServices {
     /// Builds the services, each after those that it uses.
     pub(crate) fn new(
         components: NodeComponents,
+        audit: AuditSender,
         secret: &NodeSecret,
         settings: &Settings,
     ) -> Self {
@@ -83,6 +85,8 @@ impl NodeServices {
             erasures: Arc::new(Erasures::new(
                 Arc::clone(&node),
                 Arc::clone(&consensus),
+                Arc::clone(&queries),
+                audit,
                 secret.agent(),
             )),
             repair: Arc::new(AntiEntropy::new(

@@ -27,6 +27,8 @@ pub struct AskedQuestion {
     pub subject: Option<String>,
     /// The lens.
     pub lens: &'static str,
+    /// The version of its rules; none for a search that found nothing.
+    pub lens_version: Option<u32>,
     /// Up to when accepted records were seen.
     pub as_of: Stamp,
     /// The claims in the answer, the first [`AUDITED_IDS_MAX`] of them.
@@ -84,6 +86,11 @@ impl PrintedIds {
         )
     }
 
+    /// Each in hex.
+    pub fn printed(&self) -> Vec<String> {
+        serde_json::from_str(self.0.get()).unwrap_or_default()
+    }
+
     /// Whether this one is among them.
     pub fn contains(&self, id: &RecordId) -> bool {
         self.0.get().contains(&id.to_string())
@@ -119,7 +126,8 @@ pub struct AuditedAnswer {
     #[schema(nullable = false)]
     pub key: Option<String>,
     /// Path and parameters, sorted, with what the node filled in. Asked again like this, the answer
-    /// has the same digest if `as_of` is at or before its `stable_at`.
+    /// has the same digest if `as_of` is at or before its `stable_at`. `*` stands for what is not
+    /// kept: searched words, and all parameters of a question about an erased subject.
     #[schema(examples(
         "/v1/query?as_of=1785000000000.0&lens=authority&limit=100&subject=Tesla_Inc"
     ))]
@@ -141,6 +149,11 @@ pub struct AuditedAnswer {
     pub ids: PrintedIds,
     /// The BLAKE3 of `result`, byte for byte as it was sent, in hex.
     pub digest: String,
+    /// The version of the rules and fields of the answer; none if an earlier release gave it. Under
+    /// another version the same claims have another digest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, examples(5))]
+    pub lens_version: Option<u32>,
 }
 
 /// A request that was answered and is no question: a write, an export, a feed, a record by its id,
@@ -159,6 +172,10 @@ pub struct ServedRequest {
     pub body: Option<String>,
     /// The status of the answer.
     pub status: u16,
+    /// 1, or 0 where this only names more records of a request.
+    pub count: u64,
+    /// The records that it sent or erased.
+    pub records: Vec<RecordId>,
 }
 
 /// Such a request, as it is kept. Requests of the same second that are alike are one.
@@ -189,11 +206,16 @@ pub struct AuditedRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub body: Option<String>,
-    /// The status of the answer.
+    /// The status of the answer; 499 if the client left before it.
     #[schema(examples(200))]
     pub status: u16,
-    /// How many there were.
+    /// How many there were; 0 in an entry that only names more of their records.
     pub count: u64,
+    /// The ids of the records that they sent and that may be stored, or that they erased with a
+    /// subject. When the audit is full, the oldest ids go before their entries do.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub records: Vec<String>,
 }
 
 /// Which questions or other requests somebody wants to see.
@@ -209,7 +231,7 @@ pub struct AuditPlan {
     pub agent: Option<String>,
     /// With the key of this name.
     pub key: Option<String>,
-    /// With this claim in the answer.
+    /// With this claim in the answer, or with this record in the request.
     pub id: Option<RecordId>,
     /// The most to return.
     pub limit: usize,

@@ -43,6 +43,11 @@ pub trait Feed: fmt::Debug + Send {
     /// What comes next. Waits for it; an empty list says only that the node is still there. `None`
     /// at the end: a subscriber can resume at this node or another one, from the last cursor.
     fn next(&mut self) -> DatabaseFuture<'_, Option<Vec<FeedItem>>>;
+
+    /// Whether it ended because everything was told, and did not break off.
+    fn is_complete(&self) -> bool {
+        false
+    }
 }
 
 /// Something that a subscriber is told.

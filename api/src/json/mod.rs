@@ -19,7 +19,7 @@ pub use envelope::{parse_envelope, submit_path};
 #[cfg(feature = "http")]
 pub use orders::{
     parse_change, parse_ending_key, parse_erasure, parse_learning, parse_login, parse_new_key,
-    parse_ruling, parse_settings, parse_steering,
+    parse_ruling, parse_settings, parse_steering, parse_subject_erasure,
 };
 #[cfg(feature = "http")]
 pub(crate) use orders::{parse_key_update, parse_question, parse_rotation};

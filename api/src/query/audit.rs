@@ -47,6 +47,9 @@ pub(crate) struct AuditedRequestsQuery {
     agent: Option<String>,
     /// Only with the key of that name.
     key: Option<String>,
+    /// Only requests that sent this record.
+    #[param(pattern = "^[0-9a-f]{64}$")]
+    id: Option<String>,
     /// The most requests on a page; 100 if not given.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<u32>,
@@ -59,7 +62,7 @@ pub(crate) fn audited_requests(
     query: Option<&str>,
     settings: &ApiSettings,
 ) -> Result<AuditPlan, RequestFault> {
-    let names = ["since", "until", "agent", "key", "limit", "cursor"];
+    let names = ["since", "until", "agent", "key", "id", "limit", "cursor"];
     plan(query, settings, &names)
 }
 
@@ -105,7 +108,7 @@ fn plan(
 }
 
 /// A question as anybody can ask it again, for the same answer: parameters sorted, and with what
-/// the node filled in.
+/// the node filled in. Searched words are left out.
 pub(crate) fn asked_again(
     route: &str,
     parameters: &QueryParameters,
@@ -128,7 +131,7 @@ pub(crate) fn asked_again(
         .iter()
         .map(|(name, value)| format!("{name}={}", encoded(value)))
         .collect();
-    format!("{route}?{}", pairs.join("&"))
+    super::without_words(&format!("{route}?{}", pairs.join("&"))).into_owned()
 }
 
 /// Percent-encodes everything that has a meaning in a query string.

@@ -43,6 +43,14 @@ impl QueryCursor {
         String::from_utf8(text).unwrap_or_default()
     }
 
+    /// The subject in the text of a cursor, whichever query it was printed for.
+    pub(super) fn subject_in(text: &str) -> Option<String> {
+        // Behind the version and `as_of`, in hex.
+        let digest = QueryDigest(hex::parse(text.get(18..34)?)?);
+        let cursor = Self::parse(text, &digest)?;
+        Some(cursor.after.subject.as_str().to_owned())
+    }
+
     /// Reads the text; `None` unless it was printed for a query with this digest.
     pub(crate) fn parse(text: &str, digest: &QueryDigest) -> Option<Self> {
         let (pairs, rest) = text.as_bytes().as_chunks::<2>();

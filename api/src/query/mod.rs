@@ -10,6 +10,7 @@ mod describe;
 mod feed;
 mod gold;
 mod parameters;
+mod redaction;
 mod search;
 pub(crate) mod time;
 
@@ -24,6 +25,7 @@ pub(crate) use describe::{
 pub(crate) use feed::{FeedQuery, feed};
 pub(crate) use gold::{GoldQuery, gold};
 pub(crate) use parameters::{QueryParameters, refuse};
+pub use redaction::{HIDDEN, named_subjects, without_words};
 pub(crate) use search::{SearchRequest, count, search};
 
 use crate::access::SubjectScope;

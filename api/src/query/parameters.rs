@@ -133,7 +133,7 @@ pub(crate) fn refuse(code: RefusalCode, name: &str, expected: &'static str) -> R
 }
 
 /// Undoes the percent-encoding; `None` for a broken escape and for what is not UTF-8.
-fn decoded(text: &str) -> Option<String> {
+pub(super) fn decoded(text: &str) -> Option<String> {
     let mut bytes = text.bytes();
     let mut out = Vec::with_capacity(text.len());
     while let Some(byte) = bytes.next() {

@@ -9,8 +9,8 @@ use super::describe::{
 use super::{App, DescribedRoutes};
 use crate::database::{
     AcceptedLoss, BackupCopies, BackupSummary, ChangeReceipt, ClusterSettings, CompactionReport,
-    CurrentAuthorities, DatedRuling, ErasureReceipt, NewSettings, NodeJudgement, OperatorRuling,
-    RepairStatus,
+    CurrentAuthorities, DatedRuling, ErasureReceipt, FileCopies, NewSettings, NodeJudgement,
+    OperatorRuling, RepairStatus,
 };
 use crate::json::{parse_change, parse_erasure, parse_ruling, parse_settings, parse_steering};
 use crate::problem::RequestFault;
@@ -38,10 +38,10 @@ pub(super) fn routes() -> DescribedRoutes {
 
 /// Erase the body of a record for ever.
 ///
-/// Its id and stamp remain, so that it never comes back. Compaction removes the bytes from the log.
-/// Nodes that are down follow when they return: until then the status is `under_way`, and asking
-/// again lists the nodes that are left. Backups hold the record until they expire, unless `backups`
-/// has them rewritten.
+/// Its id and stamp remain, so that it never comes back. Each node then purges its files, and is
+/// listed in `in_files_of` until it has. Nodes that are down follow when they return: until then
+/// the status is `under_way`, and asking again lists the nodes that are left. Backups hold the
+/// record until they expire, unless `backups` has them rewritten.
 #[utoipa::path(
     post, path = "/v1/admin/erase", tag = "admin", request_body = Naming,
     responses((status = 200, description = "The record is erased.", body = Erased), EraseProblems),
@@ -53,6 +53,7 @@ pub(crate) async fn erase(
 ) -> Result<Json<Erased>, RequestFault> {
     let database = app.database()?.operate()?;
     let order = body::order(&app, &headers, body, parse_erasure).await?;
+    let learned_records = database.erase_in_models(order.id).await?;
     let (status, still_at) = match database.erase(order.id).await? {
         ErasureReceipt::Erased => ("erased", Vec::new()),
         ErasureReceipt::AlreadyErased => ("already_erased", Vec::new()),
@@ -64,16 +65,25 @@ pub(crate) async fn erase(
     } else {
         BackupCopies::default()
     };
+    let files = match still_at.is_empty() {
+        true => database.erase_in_files().await,
+        false => FileCopies::default(),
+    };
     Ok(Json(Erased {
         id: order.id.to_string(),
         status,
         still_at,
+        learned_records: Some(learned_records).filter(|count| *count > 0),
+        in_files_of: files.nodes,
+        not_purged_at: files.earlier_release,
         in_backups_of: copies.nodes,
         in_backups_until_ms: copies.until_ms,
     }))
 }
 
 /// Rewrite sealed segments of the log without what is no longer needed.
+///
+/// After an erasure the index is rewritten, too.
 #[utoipa::path(
     post, path = "/v1/admin/compact", tag = "admin",
     responses(

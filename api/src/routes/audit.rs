@@ -32,6 +32,7 @@ use utoipa_axum::routes;
 #[derive(Debug, Default)]
 pub(crate) struct AnswerFacts {
     as_of: model::Stamp,
+    lens_version: Option<u32>,
     ids: Vec<RecordId>,
     claims: u64,
     /// Of the result, if others may have been sent the same.
@@ -45,6 +46,7 @@ impl AnswerFacts {
         self.ids.truncate(AUDITED_IDS_MAX);
         Self {
             as_of: self.as_of.max(other.as_of),
+            lens_version: self.lens_version,
             ids: self.ids,
             claims: self.claims.saturating_add(other.claims),
             digest: ResultDigest::default(),
@@ -53,9 +55,11 @@ impl AnswerFacts {
 
     /// Of a page.
     pub(crate) fn of(page: &AnswerPage) -> Self {
+        let lens_version = Some(page.lenses.version.number());
         if let Some(RelayedAnswer { ids, claims, .. }) = &page.relayed {
             return Self {
                 as_of: page.as_of,
+                lens_version,
                 ids: ids.clone(),
                 claims: *claims,
                 digest: ResultDigest::default(),
@@ -69,6 +73,7 @@ impl AnswerFacts {
         let claims = u64::try_from(claims().count()).unwrap_or(u64::MAX);
         Self {
             as_of: page.as_of,
+            lens_version,
             ids,
             claims,
             digest: ResultDigest::default(),
@@ -109,6 +114,7 @@ pub(crate) fn noted(
         .collect();
     let AnswerFacts {
         as_of,
+        lens_version,
         ids,
         claims,
         digest,
@@ -125,6 +131,7 @@ pub(crate) fn noted(
         ),
         subject: question.subject.map(|subject| subject.as_str().to_owned()),
         lens: question.lens.as_str(),
+        lens_version,
         as_of,
         ids,
         claims,
@@ -205,7 +212,8 @@ pub(crate) struct AuditedRequests {
 /// Who did what else at this node.
 ///
 /// Writes, exports, feeds, records by id, changes by operators, and whatever was refused for who
-/// sent it; the last first. Otherwise like `/v1/audit`. A key needs `audit` and `read *`.
+/// sent it; the last first. Writes name their records. Otherwise like `/v1/audit`. A key needs
+/// `audit` and `read *`.
 #[utoipa::path(
     get, path = "/v1/audit/requests", tag = "read", params(AuditedRequestsQuery),
     responses(

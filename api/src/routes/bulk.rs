@@ -135,11 +135,9 @@ impl LineBatch {
 
 /// Submits a batch and prints its results.
 async fn submit(app: App, batch: LineBatch, terms: SubmitTerms) -> LineResults {
-    let answers = match app.database() {
-        Ok(database) if !batch.envelopes.is_empty() => {
-            database.submit(batch.envelopes, terms).await
-        }
-        Ok(_) | Err(_) => Vec::new(),
+    let answers = match batch.envelopes.is_empty() {
+        true => Vec::new(),
+        false => app.submit(batch.envelopes, terms).await.unwrap_or_default(),
     };
     let mut answers = answers.into_iter();
     let mut results = LineResults::default();

@@ -2,12 +2,15 @@
 //! request's rights.
 
 use super::agent_names::KnownAgents;
-use super::served::OperatorOrder;
+use super::served::NotedRequest;
 use super::source_names::{KnownSources, NamedSource};
 use crate::access::{
     Access, AccessDenied, GuardedDatabase, IssuedKey, LoginTokens, QuotaMeter, TokenIssuer,
 };
-use crate::database::{Database, HttpObservation, NodeIdentity, ServedRequest, Versions};
+use crate::database::{
+    Database, HttpObservation, NodeIdentity, ServedRequest, SubmitError, SubmitTerms, Versions,
+    WriteReceipt,
+};
 use crate::places::SharedPlaces;
 use crate::problem::RequestFault;
 use crate::query::QueryParameters;
@@ -15,8 +18,8 @@ use crate::settings::ApiSettings;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
-use model::RecordId;
 use model::record::Source;
+use model::{Envelope, RecordId};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -49,8 +52,8 @@ pub(crate) type SharedState = Arc<HandlerState>;
 pub(crate) struct App {
     shared: SharedState,
     access: Result<Access, AccessDenied>,
-    /// Where to note what an operator sends.
-    order: Option<OperatorOrder>,
+    /// Its entry in the audit, unless it only reads.
+    noted: Option<Arc<NotedRequest>>,
 }
 
 /// What [`HandlerState::admit`] found, for the handler.
@@ -201,9 +204,32 @@ impl App {
 
     /// Has the audit keep the body of a request, if an operator sent it.
     pub(crate) fn note_body(&self, body: &[u8]) {
-        if let Some(order) = &self.order {
-            order.set(body);
+        if let Some(noted) = &self.noted {
+            noted.set_body(body);
         }
+    }
+
+    /// Has the audit name these records in the entry of the request.
+    pub(crate) fn note_records(&self, ids: Vec<RecordId>) {
+        if let Some(noted) = &self.noted {
+            noted.add_records(ids);
+        }
+    }
+
+    /// As [`GuardedDatabase::submit`], and has the audit note who sent the records.
+    pub(crate) async fn submit(
+        &self,
+        batch: Vec<Envelope>,
+        terms: SubmitTerms,
+    ) -> Result<Vec<Result<WriteReceipt, SubmitError>>, RequestFault> {
+        let database = self.database()?;
+        let noted = self.noted.as_ref().filter(|_| !terms.dry_run);
+        let sent = noted.map(|noted| noted.sends(&batch));
+        let outcomes = database.submit(batch, terms).await;
+        if let Some(sent) = sent {
+            sent.end(&outcomes);
+        }
+        Ok(outcomes)
     }
 
     /// Has the audit note who was answered what.
@@ -236,7 +262,7 @@ impl FromRequestParts<SharedState> for App {
         Ok(Self {
             shared: Arc::clone(shared),
             access,
-            order: parts.extensions.get().cloned(),
+            noted: parts.extensions.get().cloned(),
         })
     }
 }

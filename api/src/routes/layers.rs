@@ -5,7 +5,7 @@ use super::context::{AdmittedAccess, SharedState};
 use super::cors;
 use super::date::date;
 use super::metering::RequestMeter;
-use super::served::{NotedRequest, OperatorOrder};
+use super::served::NotedRequest;
 use crate::database::{HttpObservation, SubmitError};
 use crate::places::{ClientNetwork, HeldPlace, SharedPlaces};
 use crate::problem::{PROBLEM_JSON, RequestFault};
@@ -64,17 +64,17 @@ pub(crate) async fn front(
         None => {
             unmask(&app, &mut request);
             let admitted = app.admit(request.headers());
-            let order = (admission == RequestAdmission::Operators).then(OperatorOrder::default);
-            let noted = NotedRequest::of(&request, &admitted, order.clone());
-            if let Some(order) = order {
-                request.extensions_mut().insert(order);
+            let is_operators = admission == RequestAdmission::Operators;
+            let noted = NotedRequest::of(&app, &request, &admitted, is_operators);
+            if request.method() != Method::GET {
+                request.extensions_mut().insert(Arc::clone(&noted));
             }
             request.extensions_mut().insert(admitted.clone());
             let answer = admit(&app, admission, (admitted, before), request, next);
             let answer = AssertUnwindSafe(answer).catch_unwind().await;
             let answer = answer.unwrap_or_else(|payload| panicked(payload.as_ref()));
             let answer = as_problem(answer);
-            noted.end(&app, matched.as_ref(), answer.status().as_u16());
+            noted.end(matched.as_ref(), answer.status().as_u16());
             answer
         }
     };

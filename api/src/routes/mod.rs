@@ -15,6 +15,7 @@ mod cors;
 mod date;
 mod describe;
 mod effect;
+mod erasure;
 mod export;
 mod feed;
 mod keys;
@@ -151,6 +152,7 @@ fn endless() -> DescribedRoutes {
 
 fn administration() -> DescribedRoutes {
     admin::routes()
+        .routes(routes!(erasure::erase_subject))
         .merge(keys::routes())
         .routes(routes!(learning::learn))
 }

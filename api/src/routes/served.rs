@@ -3,18 +3,24 @@
 
 use super::context::{AdmittedAccess, SharedState};
 use crate::access::Access;
-use crate::database::ServedRequest;
+use crate::database::{ServedRequest, SubmitError, WriteReceipt};
+use crate::query::without_words;
 use axum::extract::{ConnectInfo, FromRequestParts, MatchedPath, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, Uri, header};
+use model::{Envelope, RecordId, canonical};
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// The longest name of a client that is kept, in bytes.
 const AGENT_BYTES_MAX: usize = 256;
 /// The longest path with parameters, and the longest body of an operator, in bytes.
 const TEXT_BYTES_MAX: usize = 1024;
+/// So many records of an upload are noted before its answer begins.
+const RECORDS_WAITING_MAX: usize = 1024;
+/// The status of a request whose client left before the answer, as nginx has it.
+const ABANDONED: u16 = 499;
 /// Routes that are audited with their answer, or not at all.
 const ELSEWHERE: &[&str] = &[
     "/v1/query",
@@ -35,26 +41,28 @@ pub(crate) struct Requester {
     pub(crate) agent: Option<String>,
 }
 
-/// What an operator sent, for the audit.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct OperatorOrder(Arc<OnceLock<String>>);
-
-/// A request, as far as it may be noted once there is an answer.
-pub(super) struct NotedRequest {
+/// A request, as far as it may be noted. A change is noted even if its client does not wait for
+/// the answer, since it may be made all the same.
+pub(crate) struct NotedRequest {
+    app: SharedState,
     method: Method,
     uri: Uri,
     address: Option<IpAddr>,
     agent: Option<HeaderValue>,
     access: Option<Access>,
-    order: Option<OperatorOrder>,
+    /// Whether it came to a route for operators, whose bodies are kept.
+    is_operators: bool,
+    body: OnceLock<String>,
+    /// Set when the answer begins.
+    status: OnceLock<u16>,
+    /// Those that are not noted yet.
+    records: Mutex<Vec<RecordId>>,
 }
 
-impl OperatorOrder {
-    /// Keeps a body.
-    pub(crate) fn set(&self, body: &[u8]) {
-        let text = String::from_utf8_lossy(body).into_owned();
-        drop(self.0.set(cut(text, TEXT_BYTES_MAX)));
-    }
+/// The records of a batch on its way to the disks. They are noted when this is dropped.
+pub(super) struct SentRecords<'a> {
+    request: &'a NotedRequest,
+    ids: Vec<RecordId>,
 }
 
 impl<S: Sync> FromRequestParts<S> for Requester {
@@ -73,38 +81,114 @@ impl<S: Sync> FromRequestParts<S> for Requester {
 impl NotedRequest {
     /// What is known before there is an answer.
     pub(super) fn of(
+        app: &SharedState,
         request: &Request,
         AdmittedAccess(access): &AdmittedAccess,
-        order: Option<OperatorOrder>,
-    ) -> Self {
+        is_operators: bool,
+    ) -> Arc<Self> {
         let address = request.extensions().get::<ConnectInfo<SocketAddr>>();
-        Self {
+        Arc::new(Self {
+            app: Arc::clone(app),
             method: request.method().clone(),
             uri: request.uri().clone(),
             address: address.map(|ConnectInfo(from)| from.ip()),
             agent: agent(request.headers()).cloned(),
             access: access.as_ref().ok().cloned(),
-            order,
+            is_operators,
+            body: OnceLock::new(),
+            status: OnceLock::new(),
+            records: Mutex::default(),
+        })
+    }
+
+    /// Keeps its body, if an operator sent it.
+    pub(super) fn set_body(&self, body: &[u8]) {
+        if self.is_operators {
+            let text = String::from_utf8_lossy(body).into_owned();
+            drop(self.body.set(cut(text, TEXT_BYTES_MAX)));
+        }
+    }
+
+    /// Takes the ids of a batch before it is submitted.
+    pub(super) fn sends(&self, batch: &[Envelope]) -> SentRecords<'_> {
+        let id =
+            |envelope: &Envelope| canonical::id_of(&canonical::canonical_bytes(envelope.body()));
+        SentRecords {
+            request: self,
+            ids: batch.iter().map(id).collect(),
+        }
+    }
+
+    /// Names records in its entry. An upload goes on after its answer has begun.
+    pub(super) fn add_records(&self, ids: Vec<RecordId>) {
+        let mut records = self.records();
+        records.extend(ids);
+        let status = self.status.get().copied();
+        if records.len() >= RECORDS_WAITING_MAX || (status.is_some() && !records.is_empty()) {
+            self.note(status.unwrap_or(200), 0, std::mem::take(&mut records));
         }
     }
 
     /// Notes it with the status of its answer, if nothing else does.
-    pub(super) fn end(self, app: &SharedState, matched: Option<&MatchedPath>, status: u16) {
+    pub(super) fn end(&self, matched: Option<&MatchedPath>, status: u16) {
+        self.status.get_or_init(|| status);
         let route = matched.map_or("", MatchedPath::as_str);
         let is_refused = [401, 403, 429].contains(&status);
         let only_looks = route.starts_with("/v1/admin") && self.method == Method::GET;
         let is_elsewhere = !route.starts_with("/v1/") || ELSEWHERE.contains(&route);
-        if !is_refused && (is_elsewhere || only_looks) {
-            return;
+        if is_refused || !(is_elsewhere || only_looks) {
+            self.note(status, 1, std::mem::take(&mut self.records()));
         }
-        app.note_request(ServedRequest {
+    }
+
+    fn note(&self, status: u16, count: u64, records: Vec<RecordId>) {
+        let request = format!("{} {}", self.method, self.uri);
+        self.app.note_request(ServedRequest {
             address: self.address,
             agent: self.agent.as_ref().map(name),
             key: self.access.as_ref().and_then(Access::key_name),
-            request: cut(format!("{} {}", self.method, self.uri), TEXT_BYTES_MAX),
-            body: self.order.and_then(|order| order.0.get().cloned()),
+            request: cut(without_words(&request).into_owned(), TEXT_BYTES_MAX),
+            body: self.body.get().cloned(),
             status,
+            count,
+            records,
         });
+    }
+
+    fn records(&self) -> MutexGuard<'_, Vec<RecordId>> {
+        self.records.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for NotedRequest {
+    fn drop(&mut self) {
+        if self.status.get().is_some() {
+            return;
+        }
+        let records = std::mem::take(&mut *self.records());
+        let is_change = self.is_operators && self.method != Method::GET && self.access.is_some();
+        if is_change || !records.is_empty() {
+            self.note(ABANDONED, 1, records);
+        }
+    }
+}
+
+impl SentRecords<'_> {
+    /// Leaves out the records that are certainly not stored.
+    pub(super) fn end(mut self, outcomes: &[Result<WriteReceipt, SubmitError>]) {
+        let mut outcomes = outcomes.iter();
+        self.ids.retain(|_| {
+            matches!(
+                outcomes.next(),
+                None | Some(Ok(_) | Err(SubmitError::Unavailable { .. } | SubmitError::Fault))
+            )
+        });
+    }
+}
+
+impl Drop for SentRecords<'_> {
+    fn drop(&mut self) {
+        self.request.add_records(std::mem::take(&mut self.ids));
     }
 }
 

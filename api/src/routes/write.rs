@@ -288,7 +288,6 @@ async fn take(
     let asked = tells_effect.then(|| envelope.clone());
     let home = envelope.body().home();
     let results = app
-        .database()?
         .submit(
             vec![envelope],
             SubmitTerms {
@@ -296,7 +295,7 @@ async fn take(
                 dry_run: false,
             },
         )
-        .await;
+        .await?;
     let receipt = results
         .into_iter()
         .next()

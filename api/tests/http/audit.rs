@@ -115,8 +115,18 @@ async fn all_else_that_is_done_is_noted_with_its_status() {
     }
     let keys = Request::get("/v1/admin/keys").body(Body::empty()).unwrap();
     assert_eq!(http.send(&http.admin, keys).await.status, 403);
+    http.get("/v1/terms?q=secret").await;
+    let line = [crate::envelope_of("assertion").into(), b"\n{}\n".to_vec()];
+    let upload = Request::post("/v1/records").body(Body::from(line.concat()));
+    http.send(&http.client, upload.unwrap()).await;
     let served = http.fake.served.lock().unwrap();
-    let entries = served.iter().map(|served| {
+    let sent = served.iter().filter(|served| !served.records.is_empty());
+    let sent: Vec<_> = sent.map(|it| (it.request.as_str(), &it.records)).collect();
+    assert_eq!(sent[0].1.len(), 1);
+    let both = ["POST /v1/assert", "POST /v1/records"];
+    assert_eq!(sent, both.map(|request| (request, sent[0].1)));
+    let served = served.iter().filter(|served| served.count > 0);
+    let entries = served.map(|served| {
         let body = served.body.as_deref().unwrap_or("-");
         let agent = served.agent.as_deref().unwrap_or("-");
         format!("{} {} {agent} {body}", served.request, served.status)
@@ -128,6 +138,8 @@ async fn all_else_that_is_done_is_noted_with_its_status() {
             "POST /v1/assert 201 - -",
             r#"POST /v1/admin/settings 200 ann {"replication_factor":3}"#,
             "GET /v1/admin/keys 403 - -",
+            "GET /v1/terms?q=* 200 - -",
+            "POST /v1/records 200 - -",
         ]
     );
 }

@@ -177,6 +177,8 @@ def operate(generated: GeneratedClient) -> None:
         told(name)
     record = json.loads(Path(VECTORS).read_text())[0]
     assert told("erase", body=models.Naming(id=record["id"]))["status"] == "erased"
+    preview = models.SubjectErasureRequest(subject="nobody", dry_run=True)
+    assert told("erase_subject", body=preview)["status"] == "preview"
     assert told("settings", body=models.SettingsChange(agents_open=True))["agents_open"]
     assert told(
         "rule",

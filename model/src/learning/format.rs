@@ -29,6 +29,13 @@ impl ReliabilityModel {
         out.0
     }
 
+    /// The bytes that stand for the name of a predicate, or for a label, in an encoded model.
+    pub fn encode_text(text: &str) -> Vec<u8> {
+        let mut out = ModelWriter(Vec::new());
+        out.text(text);
+        out.0
+    }
+
     /// Reads what [`Self::encode`] wrote, and nothing else.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let mut input = ModelReader(bytes.strip_prefix(&[VERSION])?);

@@ -60,6 +60,13 @@ impl ReliabilityModel {
         self.authors.iter().map(|author| (author.id, author.record))
     }
 
+    /// The [comparison keys](crate::comparison::comparison_key) of the values that it holds of a
+    /// predicate; `None` if it does not name the predicate.
+    pub fn labels(&self, predicate: &str) -> Option<&[String]> {
+        let tables = &self.predicates.get(predicate)?.tables;
+        Some(tables.as_ref().map_or(&[], |tables| &tables.labels))
+    }
+
     /// The author that leads the bloc of this one, if it copies or is copied.
     pub fn bloc(&self, author: &AgentId) -> Option<AgentId> {
         let leader = self.find(author)?.1.bloc.checked_sub(1)?;

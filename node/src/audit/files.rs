@@ -1,4 +1,5 @@
-//! The files of the audit log: lines of JSON. A file is only appended to, until room is made in it.
+//! The files of the audit log: lines of JSON. A file is only appended to, until room is made in it
+//! or an erasure changes it.
 //!
 //! `audit/NNNNNNNNNN-MMMMMMMMMMMMM.ndjson`: the number of the file, from 1, and when it was begun,
 //! in milliseconds since the Unix epoch. Each start of a node begins a new one, so no file ever
@@ -109,7 +110,22 @@ impl AuditFiles {
     /// # Errors
     ///
     /// The error of the disk; the next write then begins a new file.
-    pub(crate) fn write(&mut self, lines: &[u8], now_ms: u64) -> io::Result<()> {
+    pub(crate) fn write(&mut self, mut lines: &[u8], now_ms: u64) -> io::Result<()> {
+        // Room for more than a file would be taken from every share.
+        let length_max = usize::try_from(self.file_bytes_max()).unwrap_or(usize::MAX);
+        while !lines.is_empty() {
+            let is_end = |byte: &u8| *byte == b'\n';
+            let fitting = lines.get(..length_max).unwrap_or(lines);
+            let end = fitting.iter().rposition(is_end);
+            let end = end.or_else(|| lines.iter().position(is_end));
+            let (some, rest) = lines.split_at(end.map_or(lines.len(), |end| end + 1));
+            self.append(some, now_ms)?;
+            lines = rest;
+        }
+        Ok(())
+    }
+
+    fn append(&mut self, lines: &[u8], now_ms: u64) -> io::Result<()> {
         let length_max = self.file_bytes_max();
         let span_ms = self.keep_ms() / FILES;
         let is_done = |open: &OpenAuditFile| {
@@ -140,7 +156,44 @@ impl AuditFiles {
         made.inspect_err(|_| self.shares.clear())
     }
 
-    fn file_bytes_max(&self) -> u64 {
+    /// The files for [`AuditFiles::rewrite`], the newest first: room may be made meanwhile, and
+    /// that moves lines only into earlier files. Removes what a crash has left beside them.
+    ///
+    /// # Errors
+    ///
+    /// The error of the disk.
+    pub(super) fn to_rewrite(&self) -> io::Result<Vec<AuditFile>> {
+        match self.disk.remove(&self.folder.join(UNFINISHED)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            Ok(()) | Err(_) => {}
+        }
+        let sheets = sheets(self.disk.as_ref(), &self.folder)?;
+        Ok(sheets.into_iter().rev().collect())
+    }
+
+    /// Replaces the lines of a file, durably, if `change` makes others of them.
+    ///
+    /// # Errors
+    ///
+    /// The error of the disk.
+    pub(super) fn rewrite(
+        &mut self,
+        sheet: AuditFile,
+        change: impl FnOnce(&[u8]) -> Option<Vec<u8>>,
+    ) -> io::Result<()> {
+        let lines = match contents(self.disk.as_ref(), &sheet.path(&self.folder)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            lines => lines?,
+        };
+        let Some(changed) = change(&lines) else {
+            return Ok(());
+        };
+        self.open.take_if(|open| open.sheet == sheet);
+        self.replace(sheet, changed, None)?;
+        self.disk.sync_dir(&self.folder)
+    }
+
+    pub(super) fn file_bytes_max(&self) -> u64 {
         FILE_BYTES_MAX.min(self.limits.bytes_max / FILES)
     }
 

@@ -1,15 +1,19 @@
 //! The audit log: which client sent which query to this node, and which answer it got. Other
 //! requests go to separate files, where alike requests of one second share an entry. The keys of
-//! clients [share](shares) the space.
+//! clients [share](shares) the space. An erasure [scrubs](scrub) the entries.
 //!
-//! No answer waits for it: entries that do not fit in its queue are counted and dropped. It is not
-//! part of the claim log and is never synced explicitly. A power failure loses the entries that the
-//! system had not written yet; the others stay readable.
+//! No answer waits for it: entries that do not fit in its queue are counted and dropped, questions
+//! and refusals first, and changes by operators last. It is not part of the claim log and is never
+//! synced explicitly. A power failure loses the entries that the system had not written yet; the
+//! others stay readable.
 
+mod scrub;
 mod search;
 mod shares;
 
 use crate::audit::files::AuditFiles;
+use crate::audit::scrub::{ScrubbedEntry, scrubbed};
+use crate::audit::shares::EntryKind;
 use crate::clock::NodeClock;
 use crate::metrics::NodeMetrics;
 use crate::settings::Settings;
@@ -18,19 +22,24 @@ use api::database::{
     AskedQuestion, AuditedAnswer, AuditedRequest, DigestedResult, PrintedIds, ServedRequest,
 };
 use axum::body::Bytes;
+use model::RecordId;
 use prometheus::IntCounterVec;
+pub(crate) use scrub::{ErasedSubjects, SubjectDigest};
 pub(crate) use search::{AuditEntry, search};
 use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use storage::disk::Disk;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
-/// The most entries that wait to be written.
+/// The most questions and refusals that wait to be written. Other requests have twice as many.
 const WAITING_MAX: usize = 1_024;
-/// The most bytes of answers whose digest is not computed yet.
+/// The places beyond those, which only changes by operators take.
+const CHANGES_WAITING_MAX: usize = 256;
+/// The most bytes of answers whose digest is not computed yet. Ids of records have as many more.
 const WAITING_BYTES_MAX: usize = 32 << 20;
 /// The most entries in one write.
 const WRITTEN_AT_ONCE: usize = 256;
@@ -49,12 +58,31 @@ const REQUESTS_PART: u64 = 4;
 const COUNTED_FOR: Duration = Duration::from_secs(1);
 /// The most that are counted at once; the next ones are written first.
 const COUNTED_MAX: usize = 1_024;
+/// The most ids of records that wait with them, likewise.
+const COUNTED_RECORDS_MAX: usize = 16_384;
+/// The most ids of records in one entry; fewer where that would take more than half a file.
+const ENTRY_RECORDS_MAX: usize = 256;
+/// What an id takes in a file, in bytes.
+const PRINTED_ID_BYTES: u64 = 67;
 
 /// What happened, and when.
 #[derive(Debug)]
 enum AuditEvent {
     Question(u64, AskedQuestion),
     Request(u64, ServedRequest),
+    Scrub(ScrubOrder),
+}
+
+/// The subjects whose names are to go, and where to say that they have.
+type ScrubOrder = (ErasedSubjects, oneshot::Sender<()>);
+
+/// Requests that are alike, and not written yet.
+#[derive(Debug)]
+struct CountedRequests {
+    /// When the first came.
+    at: u64,
+    count: u64,
+    records: Vec<RecordId>,
 }
 
 /// The limits of the audit log.
@@ -80,7 +108,8 @@ impl AuditLimits {
 /// Sends entries to the audit log. Clones share its queue.
 #[derive(Clone, Debug)]
 pub(crate) struct AuditSender {
-    queue: Option<mpsc::Sender<AuditEvent>>,
+    queue: mpsc::Sender<AuditEvent>,
+    is_on: bool,
     waiting_bytes: Arc<AtomicUsize>,
     counted: IntCounterVec,
     pub(crate) disk: Arc<dyn Disk>,
@@ -97,14 +126,22 @@ pub(crate) struct AuditWriter {
     workers: BlockingWorkers,
     audit_files: AuditFiles,
     request_files: AuditFiles,
-    /// Requests that are not written yet: when the first came, and how many there were.
-    requests: BTreeMap<ServedRequest, (u64, u64)>,
+    is_on: bool,
+    /// Requests that are not written yet, without their counts and records.
+    requests: BTreeMap<ServedRequest, CountedRequests>,
+    /// How many ids of records they have.
+    counted_records: usize,
     /// Since when there are some.
     requests_since: Duration,
+    /// The orders that wait for the one that is being carried out.
+    scrubs: Vec<ScrubOrder>,
+    /// Whether files of an earlier release may hold searched words: until the first scrub.
+    may_have_words: bool,
 }
 
 impl AuditSender {
-    /// An audit log below `data_dir`, and its writer; no writer if the log is switched off.
+    /// An audit log below `data_dir`, and its writer. If the log is switched off, that only scrubs
+    /// the files from before.
     pub(crate) fn new(
         World {
             disk,
@@ -115,13 +152,13 @@ impl AuditSender {
         data_dir: &Path,
         limits: AuditLimits,
         metrics: &NodeMetrics,
-    ) -> (Self, Option<AuditWriter>) {
-        let (queue, waiting) = mpsc::channel(WAITING_MAX);
+    ) -> (Self, AuditWriter) {
+        let (queue, waiting) = mpsc::channel(2 * WAITING_MAX + CHANGES_WAITING_MAX);
         let folder = data_dir.join(FOLDER);
         let waiting_bytes = Arc::default();
         let counted = metrics.readers.audit.clone();
         let is_on = limits.bytes_max > 0;
-        let audit_writer = is_on.then(|| AuditWriter {
+        let audit_writer = AuditWriter {
             queue: waiting,
             waiting_bytes: Arc::clone(&waiting_bytes),
             counted: counted.clone(),
@@ -136,12 +173,17 @@ impl AuditSender {
                     ..limits
                 },
             ),
+            is_on,
             requests: BTreeMap::new(),
+            counted_records: 0,
             requests_since: Duration::ZERO,
-        });
+            scrubs: Vec::new(),
+            may_have_words: true,
+        };
         (
             Self {
-                queue: is_on.then_some(queue),
+                queue,
+                is_on,
                 waiting_bytes,
                 counted,
                 disk: Arc::clone(disk),
@@ -153,28 +195,43 @@ impl AuditSender {
 
     /// Adds an entry for a query that was answered at `wall_ms`; never waits.
     pub(crate) fn note(&self, asked: AskedQuestion, wall_ms: u64) {
-        let Some(queue) = &self.queue else { return };
-        let bytes = length(&asked);
-        let waiting = self.waiting_bytes.fetch_add(bytes, Ordering::Relaxed);
-        if waiting + bytes > WAITING_BYTES_MAX
-            || queue
-                .try_send(AuditEvent::Question(wall_ms, asked))
-                .is_err()
+        let bytes = (length(&asked), WAITING_BYTES_MAX);
+        self.send(AuditEvent::Question(wall_ms, asked), WAITING_MAX, bytes);
+    }
+
+    /// Adds another request that was answered at `wall_ms`; never waits.
+    pub(crate) fn note_request(&self, served: ServedRequest, wall_ms: u64) {
+        let (waiting_max, bytes_max) = match EntryKind::of(&served.request, served.status) {
+            EntryKind::Refusal => (WAITING_MAX, 2 * WAITING_BYTES_MAX),
+            EntryKind::Records | EntryKind::Other => (2 * WAITING_MAX, 2 * WAITING_BYTES_MAX),
+            EntryKind::Change => (usize::MAX, usize::MAX),
+        };
+        let bytes = (size_of_val(served.records.as_slice()), bytes_max);
+        self.send(AuditEvent::Request(wall_ms, served), waiting_max, bytes);
+    }
+
+    /// Queues an event, unless so many entries or bytes wait already.
+    fn send(&self, event: AuditEvent, waiting_max: usize, (bytes, bytes_max): (usize, usize)) {
+        if !self.is_on {
+            return;
+        }
+        let waiting = self.queue.max_capacity() - self.queue.capacity();
+        let waiting_bytes = self.waiting_bytes.fetch_add(bytes, Ordering::Relaxed);
+        if waiting >= waiting_max
+            || waiting_bytes + bytes > bytes_max
+            || self.queue.try_send(event).is_err()
         {
             self.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
             self.counted.with_label_values(&["dropped"]).inc();
         }
     }
 
-    /// Adds another request that was answered at `wall_ms`; never waits.
-    pub(crate) fn note_request(&self, served: ServedRequest, wall_ms: u64) {
-        let Some(queue) = &self.queue else { return };
-        if queue
-            .try_send(AuditEvent::Request(wall_ms, served))
-            .is_err()
-        {
-            self.counted.with_label_values(&["dropped"]).inc();
-        }
+    /// Takes searched words, and the names of these subjects, from all entries so far. Returns
+    /// whether they are gone. Cost: reads all files; without subjects only once after a start.
+    pub(crate) async fn scrub(&self, subjects: ErasedSubjects) -> bool {
+        let (reply, done) = oneshot::channel();
+        let sent = self.queue.send(AuditEvent::Scrub((subjects, reply))).await;
+        sent.is_ok() && done.await.is_ok()
     }
 
     /// The folder of the other requests.
@@ -201,6 +258,7 @@ impl AuditWriter {
                     self.workers.settle().await;
                     continue;
                 }
+                Err(_elapsed) if !self.is_on => continue,
                 Err(_elapsed) => {
                     let now = self.clock.wall_ms();
                     for files in [&mut self.audit_files, &mut self.request_files] {
@@ -212,58 +270,118 @@ impl AuditWriter {
                     continue;
                 }
             }
-            let mut count = 0;
-            let mut lines = Vec::new();
-            for event in noted.drain(..) {
-                let (at, asked) = match event {
-                    AuditEvent::Question(at, asked) => (at, asked),
-                    AuditEvent::Request(at, served) => {
-                        self.count(at, served);
-                        continue;
-                    }
-                };
-                count += 1;
-                self.waiting_bytes
-                    .fetch_sub(length(&asked), Ordering::Relaxed);
-                // Plain values can always be serialised.
-                if serde_json::to_writer(&mut lines, &audited(at, asked)).is_ok() {
-                    lines.push(b'\n');
+            self.take(noted.drain(..));
+            while let Some((subjects, reply)) = self.scrubs.pop() {
+                match self.scrub(&subjects) {
+                    Ok(()) => reply.send(()).unwrap_or_default(), // the caller may have left
+                    Err(error) => tracing::warn!(%error, "cannot scrub the audit files"),
                 }
             }
-            let written = write(&mut self.audit_files, &lines, self.clock.wall_ms());
-            if self.clock.monotonic() >= self.requests_since + COUNTED_FOR {
-                self.write_requests();
-            }
             self.workers.settle().await;
-            self.counted
-                .with_label_values(&[if written { "written" } else { "dropped" }])
-                .inc_by(count);
             tokio::time::sleep(GATHERED).await;
         }
     }
 
-    fn count(&mut self, at: u64, served: ServedRequest) {
-        if self.requests.len() >= COUNTED_MAX && !self.requests.contains_key(&served) {
+    /// Writes questions, and counts other requests.
+    fn take(&mut self, events: impl IntoIterator<Item = AuditEvent>) {
+        let mut count = 0;
+        let mut lines = Vec::new();
+        for event in events {
+            match event {
+                AuditEvent::Question(at, asked) => {
+                    count += 1;
+                    self.waiting_bytes
+                        .fetch_sub(length(&asked), Ordering::Relaxed);
+                    push_line(&mut lines, &audited(at, asked));
+                }
+                AuditEvent::Request(at, served) => self.count(at, served),
+                AuditEvent::Scrub(order) => self.scrubs.push(order),
+            }
+        }
+        let written = write(&mut self.audit_files, &lines, self.clock.wall_ms());
+        if self.clock.monotonic() >= self.requests_since + COUNTED_FOR {
+            self.write_requests();
+        }
+        self.counted
+            .with_label_values(&[if written { "written" } else { "dropped" }])
+            .inc_by(count);
+    }
+
+    fn scrub(&mut self, subjects: &ErasedSubjects) -> io::Result<()> {
+        if subjects.is_empty() && !self.may_have_words {
+            return Ok(());
+        }
+        self.write_requests();
+        self.scrub_files::<AuditedAnswer>(|this| &mut this.audit_files, subjects)?;
+        self.scrub_files::<AuditedRequest>(|this| &mut this.request_files, subjects)?;
+        self.may_have_words = false;
+        Ok(())
+    }
+
+    fn scrub_files<Entry: ScrubbedEntry>(
+        &mut self,
+        files: fn(&mut Self) -> &mut AuditFiles,
+        subjects: &ErasedSubjects,
+    ) -> io::Result<()> {
+        for sheet in files(self).to_rewrite()? {
+            files(self).rewrite(sheet, |lines| scrubbed::<Entry>(lines, subjects))?;
+            // The queue must not run over meanwhile.
+            let waiting = (0..self.queue.len()).map_while(|_| self.queue.try_recv().ok());
+            let waiting: Vec<_> = waiting.collect();
+            self.take(waiting);
+        }
+        Ok(())
+    }
+
+    fn count(&mut self, at: u64, mut served: ServedRequest) {
+        let count = std::mem::take(&mut served.count);
+        let records = std::mem::take(&mut served.records);
+        self.waiting_bytes
+            .fetch_sub(size_of_val(records.as_slice()), Ordering::Relaxed);
+        let has_room = self.requests.len() < COUNTED_MAX || self.requests.contains_key(&served);
+        if !has_room || self.counted_records >= COUNTED_RECORDS_MAX {
             self.write_requests();
         }
         if self.requests.is_empty() {
             self.requests_since = self.clock.monotonic();
         }
-        let (_, count) = self.requests.entry(served).or_insert((at, 0));
-        *count += 1;
+        self.counted_records += records.len();
+        let counted = self.requests.entry(served).or_insert(CountedRequests {
+            at,
+            count: 0,
+            records: Vec::new(),
+        });
+        counted.count += count;
+        counted.records.extend(records);
     }
 
     /// Writes the requests that were counted.
     fn write_requests(&mut self) {
         let mut requests: Vec<_> = std::mem::take(&mut self.requests).into_iter().collect();
-        requests.sort_by_key(|(_, (at, _))| *at);
+        self.counted_records = 0;
+        requests.sort_by_key(|(_, counted)| counted.at);
+        let fitting = self.request_files.file_bytes_max() / 2 / PRINTED_ID_BYTES;
+        let fitting = usize::try_from(fitting).unwrap_or(usize::MAX);
         let mut lines = Vec::new();
-        for (served, (at, count)) in requests {
-            if serde_json::to_writer(&mut lines, &audited_request(at, count, served)).is_ok() {
-                lines.push(b'\n');
+        for (served, CountedRequests { at, count, records }) in requests {
+            let mut entry = audited_request(at, count, served);
+            if records.is_empty() {
+                push_line(&mut lines, &entry);
+            }
+            for some in records.chunks(fitting.clamp(1, ENTRY_RECORDS_MAX)) {
+                entry.records = some.iter().map(ToString::to_string).collect();
+                push_line(&mut lines, &entry);
+                entry.count = 0;
             }
         }
         write(&mut self.request_files, &lines, self.clock.wall_ms());
+    }
+}
+
+fn push_line(lines: &mut Vec<u8>, entry: &impl serde::Serialize) {
+    // Plain values can always be serialised.
+    if serde_json::to_writer(&mut *lines, entry).is_ok() {
+        lines.push(b'\n');
     }
 }
 
@@ -287,6 +405,7 @@ fn audited_request(at: u64, count: u64, served: ServedRequest) -> AuditedRequest
         request,
         body,
         status,
+        ..
     } = served;
     AuditedRequest {
         at,
@@ -297,6 +416,7 @@ fn audited_request(at: u64, count: u64, served: ServedRequest) -> AuditedRequest
         body,
         status,
         count,
+        records: Vec::new(),
     }
 }
 
@@ -313,6 +433,7 @@ fn audited(at: u64, asked: AskedQuestion) -> AuditedAnswer {
         question,
         subject,
         lens,
+        lens_version,
         as_of,
         ids,
         claims,
@@ -341,6 +462,7 @@ fn audited(at: u64, asked: AskedQuestion) -> AuditedAnswer {
         claims,
         ids: digested.ids.clone(),
         digest: digested.hash.clone(),
+        lens_version,
     }
 }
 

@@ -116,6 +116,9 @@ impl AuditEntry for AuditedAnswer {
 impl AuditEntry for AuditedRequest {
     fn is_wanted(&self, plan: &AuditPlan) -> bool {
         is_among(plan, self.at, (&self.agent, &self.key))
+            && plan
+                .id
+                .is_none_or(|id| self.records.contains(&id.to_string()))
     }
 }
 

@@ -1,25 +1,104 @@
-//! Divides the space of the audit log among keys: each key gets an equal share, and the others may
-//! use its unused part. This module only decides; [`super::files`] removes the entries.
+//! Divides the space of the audit log among keys: each key gets an equal share for each
+//! [kind of entry](EntryKind), and the others may use its unused part. So no flood of one kind
+//! takes entries of another, even where nobody has a key. This module only decides;
+//! [`super::files`] removes the entries.
 
 use serde::Deserialize;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// Bytes of entries by the name of the key; those without one are together.
-pub(super) type KeyBytes = BTreeMap<Option<String>, u64>;
+/// With what the last member of a request's entry begins. No text holds it, for its quotes.
+const RECORDS: &[u8] = b",\"records\":[";
+/// With what every line ends.
+const END: &[u8] = b"}\n";
+
+/// Who has a share: a key by its name, or all without one, for one kind of entry.
+pub(super) type ShareHolder = (Option<String>, EntryKind);
+/// Bytes of entries.
+pub(super) type KeyBytes = BTreeMap<ShareHolder, u64>;
+
+/// What is kept apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum EntryKind {
+    /// A change by an operator.
+    Change,
+    /// A request that was refused, which anybody can cause.
+    Refusal,
+    /// The ids of records in entries of other kinds. An entry can stay without them.
+    Records,
+    /// All else.
+    Other,
+}
 
 /// What is read of an entry.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 struct EntryKey<'a> {
     #[serde(borrow, default)]
     key: Option<Cow<'a, str>>,
+    #[serde(borrow, default)]
+    request: Cow<'a, str>,
+    #[serde(default)]
+    status: u16,
+    #[serde(default)]
+    count: Option<u64>,
+}
+
+/// Whose the bytes of a line are.
+struct LineShares<'a> {
+    holder: ShareHolder,
+    /// The line up to its ids of records, if it has some and can stay without them.
+    head: Option<&'a [u8]>,
+    /// How many bytes these ids take.
+    record_bytes: u64,
+    other_bytes: u64,
+}
+
+impl EntryKind {
+    /// Of a request, by its method and path.
+    pub(super) fn of(request: &str, status: u16) -> Self {
+        match status {
+            400..499 => Self::Refusal,
+            _ if request.starts_with("POST /v1/admin/") => Self::Change,
+            _ => Self::Other,
+        }
+    }
+}
+
+impl<'a> LineShares<'a> {
+    fn of(line: &'a [u8]) -> Self {
+        let entry: EntryKey<'_> = serde_json::from_slice(line).unwrap_or_default();
+        let (kind, head) = match entry.count {
+            Some(0) => (EntryKind::Records, None),
+            Some(_) => {
+                let at = line.windows(RECORDS.len()).position(|it| it == RECORDS);
+                let kind = EntryKind::of(&entry.request, entry.status);
+                (kind, at.and_then(|at| line.get(..at)))
+            }
+            None => (EntryKind::Other, None),
+        };
+        let other_bytes = head.map_or(line.len(), |head| head.len() + END.len());
+        Self {
+            holder: (entry.key.map(Cow::into_owned), kind),
+            head,
+            record_bytes: (line.len() - other_bytes) as u64,
+            other_bytes: other_bytes as u64,
+        }
+    }
+
+    fn holder_of_records(&self) -> ShareHolder {
+        (self.holder.0.clone(), EntryKind::Records)
+    }
 }
 
 /// How much of these lines each key has.
 pub(super) fn bytes_by_key(lines: &[u8]) -> KeyBytes {
     let mut bytes = KeyBytes::new();
     for line in lines.split_inclusive(|byte| *byte == b'\n') {
-        *bytes.entry(key_of(line)).or_default() += line.len() as u64;
+        let shares = LineShares::of(line);
+        if shares.head.is_some() {
+            *bytes.entry(shares.holder_of_records()).or_default() += shares.record_bytes;
+        }
+        *bytes.entry(shares.holder).or_default() += shares.other_bytes;
     }
     bytes
 }
@@ -60,21 +139,31 @@ fn fair_share(mut wanted: Vec<u64>, mut room: u64) -> u64 {
 pub(super) fn thinned(lines: &[u8], excess: &mut KeyBytes) -> Vec<u8> {
     let mut left = Vec::new();
     for line in lines.split_inclusive(|byte| *byte == b'\n') {
-        let key = key_of(line);
-        match excess.get_mut(&key) {
-            Some(bytes) if *bytes > line.len() as u64 => *bytes -= line.len() as u64,
-            Some(_) => drop(excess.remove(&key)),
-            // A line that a crash has cut off would spoil the next line.
-            None if line.ends_with(b"\n") => left.extend_from_slice(line),
-            None => {}
+        let shares = LineShares::of(line);
+        let goes = gives_up(excess, &shares.holder, shares.other_bytes);
+        let head = shares
+            .head
+            .filter(|_| gives_up(excess, &shares.holder_of_records(), shares.record_bytes));
+        // A line that a crash has cut off would spoil the next line.
+        if goes || !line.ends_with(b"\n") {
+            continue;
+        }
+        match head {
+            Some(head) => left.extend([head, END].concat()),
+            None => left.extend_from_slice(line),
         }
     }
     left
 }
 
-fn key_of(line: &[u8]) -> Option<String> {
-    let entry: EntryKey<'_> = serde_json::from_slice(line).ok()?;
-    entry.key.map(Cow::into_owned)
+/// Whether a holder has too much; then it has so many bytes less.
+fn gives_up(excess: &mut KeyBytes, holder: &ShareHolder, bytes: u64) -> bool {
+    match excess.get_mut(holder) {
+        Some(left) if *left > bytes => *left -= bytes,
+        Some(_) => drop(excess.remove(holder)),
+        None => return false,
+    }
+    true
 }
 
 #[test]
@@ -93,9 +182,10 @@ fn only_the_oldest_lines_of_a_key_over_its_share_are_removed() {
     let lines = format!("{}{}{{\"at\":1", own("a"), line("b", 9));
     let length = line("a", 0).len() as u64;
     let mut used = bytes_by_key(lines.as_bytes());
-    assert_eq!(used.remove(&None), Some(7));
+    assert_eq!(used.remove(&(None, EntryKind::Other)), Some(7));
     let mut excess = excess(used, 3 * length);
-    assert_eq!(excess, [(Some("a".to_owned()), 2 * length)].into());
+    let holder = (Some("a".to_owned()), EntryKind::Other);
+    assert_eq!(excess, [(holder, 2 * length)].into());
     let left = thinned(lines.as_bytes(), &mut excess);
     let expected = [line("a", 2), line("a", 3), line("b", 9)].concat();
     assert_eq!(

@@ -1,7 +1,7 @@
 //! The audit log on a disk that crashes and fails: its entries stay readable, and never exceed the
 //! limits.
 
-use super::{AuditLimits, AuditSender, audited, search};
+use super::{AuditLimits, AuditSender, AuditWriter, SubjectDigest, WAITING_MAX, audited, search};
 use crate::audit::files::{AuditFiles, sheets};
 use crate::metrics::NodeMetrics;
 use crate::world::World;
@@ -33,6 +33,7 @@ fn asked(number: u64) -> AskedQuestion {
         question: format!("/v1/query?subject={number}"),
         subject: Some(number.to_string()),
         lens: "authority",
+        lens_version: Some(5),
         as_of: Stamp::new(START_MS, 0).unwrap(),
         ids: vec![id],
         claims: 1,
@@ -232,14 +233,14 @@ async fn entries_beyond_the_queue_are_dropped_and_counted() {
             START_MS,
         );
     }
-    for number in 0..super::WAITING_MAX as u64 {
+    for number in 0..WAITING_MAX as u64 {
         audit.note(asked(number), START_MS);
     }
     let counted = |outcome| metrics.readers.audit.with_label_values(&[outcome]).get();
     assert_eq!((counted("dropped"), counted("written")), (1 + 2, 0));
     drop(audit);
-    audit_writer.unwrap().work().await;
-    assert_eq!(counted("written"), super::WAITING_MAX as u64);
+    audit_writer.work().await;
+    assert_eq!(counted("written"), WAITING_MAX as u64);
 }
 
 #[tokio::test(start_paused = true)]
@@ -258,6 +259,8 @@ async fn alike_requests_of_one_second_share_an_entry() {
         request: request.to_owned(),
         body: None,
         status,
+        count: 1,
+        records: Vec::new(),
     };
     for at in 0..100 {
         audit.note_request(served("POST /v1/assert", 201), START_MS + at);
@@ -265,7 +268,7 @@ async fn alike_requests_of_one_second_share_an_entry() {
     audit.note_request(served("GET /v1/records", 200), START_MS + 7);
     let folder = audit.request_folder();
     drop(audit);
-    audit_writer.unwrap().work().await;
+    audit_writer.work().await;
     let plan = |key: &str| AuditPlan {
         limit: 10,
         key: Some(key.to_owned()),
@@ -326,4 +329,130 @@ fn a_busy_key_does_not_push_out_the_entries_of_other_keys() {
     assert!(loud.len() > 30, "{} of what is free", loud.len());
     let files = sheets(&disk, Path::new(FOLDER)).unwrap().len();
     assert!(files <= 12, "{files} files");
+}
+
+fn audit_on(disk: &MemoryDisk, limits: AuditLimits) -> (AuditSender, AuditWriter) {
+    let world = World {
+        disk: Arc::new(disk.clone()),
+        ..World::machine()
+    };
+    let metrics = NodeMetrics::new().unwrap();
+    AuditSender::new(&world, Path::new("/data"), limits, &metrics)
+}
+
+/// A request without a key.
+fn request(request: &str, status: u16, records: Vec<RecordId>) -> ServedRequest {
+    ServedRequest {
+        address: None,
+        agent: None,
+        key: None,
+        request: request.to_owned(),
+        body: None,
+        status,
+        count: 1,
+        records,
+    }
+}
+
+fn requests(disk: &MemoryDisk, id: Option<RecordId>) -> Vec<AuditedRequest> {
+    let plan = AuditPlan {
+        limit: 1_000,
+        id,
+        ..AuditPlan::default()
+    };
+    let folder = Path::new(FOLDER).join("requests");
+    search(disk, &folder, &plan).unwrap().entries
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_flood_pushes_an_operators_entry_out_of_the_queue_or_the_files() {
+    const CHANGE: &str = "POST /v1/admin/erase";
+    for status in [200, 401] {
+        let disk = MemoryDisk::new();
+        let (audit, writer) = audit_on(&disk, LIMITS);
+        audit.note_request(request(CHANGE, 200, Vec::new()), START_MS);
+        for number in 0..3 * WAITING_MAX {
+            let flood = format!("GET /v1/records/{number}");
+            audit.note_request(request(&flood, status, Vec::new()), START_MS + 1);
+        }
+        audit.note_request(request(CHANGE, 503, Vec::new()), START_MS + 2);
+        drop(audit);
+        writer.work().await;
+        let kept = requests(&disk, None);
+        let changes = kept.iter().filter(|entry| entry.request == CHANGE);
+        let statuses: Vec<_> = changes.map(|entry| entry.status).collect();
+        assert_eq!(statuses, [503, 200]);
+        assert!(disk.used_bytes(Path::new(FOLDER)).unwrap() <= LIMITS.bytes_max / 4);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_is_found_by_its_record_and_outlasts_the_ids_of_its_records() {
+    let disk = MemoryDisk::new();
+    let (audit, writer) = audit_on(&disk, LIMITS);
+    let ids: Vec<_> = (0..1_000).map(|number| asked(number).ids[0]).collect();
+    audit.note_request(request("POST /v1/assert", 201, vec![ids[0]]), START_MS);
+    audit.note_request(
+        request("POST /v1/records", 200, ids[1..].into()),
+        START_MS + 1,
+    );
+    drop(audit);
+    writer.work().await;
+    let sent = requests(&disk, Some(ids[999]));
+    let sent: Vec<_> = sent.iter().map(|entry| entry.request.as_str()).collect();
+    assert_eq!(sent, ["POST /v1/records"]);
+    assert_eq!(requests(&disk, Some(ids[0])), []);
+    let counted = requests(&disk, None).into_iter().filter(|it| it.count > 0);
+    let counted: Vec<_> = counted.map(|it| (it.status, it.count)).collect();
+    assert_eq!(counted, [(200, 1), (201, 1)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_erasure_takes_words_and_names_from_old_files_even_if_the_audit_is_off() {
+    let disk = MemoryDisk::new();
+    let search = AskedQuestion {
+        question: "/v1/search?limit=10&q=marzipan".to_owned(),
+        subject: None,
+        ..asked(0)
+    };
+    let lines = [
+        serde_json::to_vec(&audited(START_MS, search)).unwrap(),
+        b"\n".to_vec(),
+        line(71, START_MS),
+        line(72, START_MS),
+        b"{\"at\":1,\"question\":\"/v1/search?q=marzi".to_vec(),
+    ];
+    audit_files(&disk).write(&lines.concat(), START_MS).unwrap();
+    let off = AuditLimits {
+        bytes_max: 0,
+        ..LIMITS
+    };
+    let (audit, writer) = audit_on(&disk, off);
+    let scrubbed = async move { audit.scrub([SubjectDigest::of("71")].into()).await };
+    assert!(tokio::join!(scrubbed, writer.work()).0);
+    disk.crash(DiskCrash::DropUnsynced);
+    let all = AuditPlan {
+        limit: 10,
+        ..AuditPlan::default()
+    };
+    let left = found(&disk, &all);
+    let told = left
+        .iter()
+        .map(|it| (it.question.as_str(), it.subject.as_deref()));
+    let expected = [
+        ("/v1/query?subject=72", Some("72")),
+        ("/v1/query?*", None),
+        ("/v1/search?limit=10&q=*", None),
+    ];
+    assert_eq!(told.collect::<Vec<_>>(), expected);
+    assert!(left[1].ids.contains(&asked(71).ids[0]));
+    let length = left
+        .iter()
+        .map(|it| serde_json::to_vec(it).unwrap().len() as u64 + 1);
+    let used = disk.used_bytes(Path::new(FOLDER)).unwrap();
+    assert_eq!(
+        used,
+        length.sum::<u64>(),
+        "the line that was cut off is gone"
+    );
 }

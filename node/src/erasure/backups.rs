@@ -17,10 +17,11 @@ use crate::erasure::records::{
 use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
 use api::database::EraseError;
-use model::{ErasedRecord, RecordId};
+use model::{ErasedRecord, Home, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+use storage::store::StoreReader;
 use tokio::sync::{mpsc, oneshot};
 
 /// What the names of their entries begin with.
@@ -57,8 +58,25 @@ impl Erasures {
     /// [`EraseError::NotFound`] if no node knows the record.
     pub(crate) async fn erase_in_backups(&self, id: RecordId) -> Result<Vec<String>, EraseError> {
         let name = entry(&id);
+        self.order_in_backups(id).await?;
+        let until = self.node.now() + OPERATOR_TIMEOUT.into();
+        loop {
+            let state = self.node.control_state();
+            let order = state.entry(&name);
+            let order = order.and_then(|value| BackupErasureOrder::decode(id, value));
+            let left = order.map(|order| order.left).unwrap_or_default();
+            if left.is_empty() || self.node.now() >= until {
+                return Ok(left.iter().map(ToString::to_string).collect());
+            }
+            tokio::time::sleep(PROGRESS_EVERY).await;
+        }
+    }
+
+    /// Gives the order for a record, unless it stands.
+    pub(super) async fn order_in_backups(&self, id: RecordId) -> Result<(), EraseError> {
+        let name = entry(&id);
         if self.node.control_state().entry(&name).is_none() {
-            let known = self.holders(id).await;
+            let known = self.holders(id, false).await;
             let Some(erasure) = known.remains else {
                 return Err(match known.silent.is_empty() {
                     true => EraseError::NotFound,
@@ -79,17 +97,23 @@ impl Erasures {
                 .set_entry(name.clone(), None, Some(order.encode()));
             ordered.await.map_err(not_decided)?;
         }
-        let until = self.node.now() + OPERATOR_TIMEOUT.into();
-        loop {
-            let state = self.node.control_state();
-            let order = state.entry(&name);
-            let order = order.and_then(|value| BackupErasureOrder::decode(id, value));
-            let left = order.map(|order| order.left).unwrap_or_default();
-            if left.is_empty() || self.node.now() >= until {
-                return Ok(left.iter().map(ToString::to_string).collect());
-            }
-            tokio::time::sleep(PROGRESS_EVERY).await;
-        }
+        Ok(())
+    }
+
+    /// How many orders stand.
+    pub(super) fn standing_backup_orders(&self) -> usize {
+        self.node.control_state().entries(ENTRIES).count()
+    }
+
+    /// The nodes that have yet to carry out any order.
+    pub(super) fn backups_left(&self) -> BTreeSet<NodeId> {
+        let state = self.node.control_state();
+        orders(&state).flat_map(|order| order.left).collect()
+    }
+
+    /// Until when backups that are kept for so many days may hold what is erased now.
+    pub(crate) fn backups_expire_ms(&self, keep_days: u64) -> u64 {
+        self.node.clock.wall_ms() + kept_for_ms(keep_days) + LATE_MS
     }
 
     /// Until when backups that are kept for so many days may hold the body of an erased record, in
@@ -97,7 +121,7 @@ impl Erasures {
     pub(crate) async fn in_backups_until(&self, id: RecordId, keep_days: u64) -> Option<u64> {
         let state = self.node.control_state();
         let now_ms = self.node.clock.wall_ms();
-        let erased = self.holders(id).await.remains;
+        let erased = self.holders(id, false).await.remains;
         let gone_ms = match last_gone(&state) {
             _ if self.is_being_erased(&id) => now_ms,
             Some(gone_ms) => gone_ms,
@@ -109,31 +133,49 @@ impl Erasures {
         (until > now_ms).then_some(until)
     }
 
-    /// Does what `orders` ask of the backups of `node`. Returns whether it is done: it has to wait
-    /// as long as this node's log holds erased bodies.
+    /// Rewrites this node's backups without all that it knows to be erased in a home. Returns
+    /// whether that is done.
+    pub(super) async fn rewrite_own_backups(
+        &self,
+        home: Home,
+        backups: &mpsc::Sender<BackupOrder>,
+    ) -> Result<bool, String> {
+        let erased = self.read(move |reader| reader.erased_in(home)).await;
+        let erased = erased.map_err(|error| error.to_string())?;
+        self.rewrite_backups(self.node.id, erased, backups).await
+    }
+
+    /// Rewrites the backups of `node` without these records, and without the erased ones of the
+    /// global home: learned models go with a claim. Returns whether it is done: it has to wait as
+    /// long as this node's log holds erased bodies.
     async fn rewrite_backups(
         &self,
         node: NodeId,
-        orders: &[BackupErasureOrder],
+        mut erased: Vec<ErasedRecord>,
         backups: &mpsc::Sender<BackupOrder>,
     ) -> Result<bool, String> {
+        if self
+            .carry_out_orders(&self.node.control_state())
+            .await
+            .is_none()
+        {
+            return Ok(false);
+        }
         if node == self.node.id {
-            let erasures = orders.iter().map(|order| order.erasure);
-            let erasures = erasures.map(|erasure| (erasure, self.node.keeps(erasure.home)));
+            let erasures = erased
+                .iter()
+                .map(|erasure| (*erasure, self.node.keeps(erasure.home)));
             let carried_out = self.node.store.carry_out_erasures(erasures.collect()).await;
             carried_out.map_err(|error| error.to_string())?;
-            let holds_some = self
-                .node
-                .store
-                .read(|reader| reader.has_erased_bodies())
-                .await;
-            let holds_some = holds_some.map_err(|error| error.to_string())?;
+            let holds_some = self.read(StoreReader::has_erased_bodies).await;
             if holds_some.map_err(|error| error.to_string())? {
                 self.node.store.state.compaction_due.notify_one();
                 return Ok(false);
             }
         }
-        let erased = orders.iter().map(|order| &order.erasure);
+        let global = self.read(|reader| reader.erased_in(Home::GLOBAL)).await;
+        erased.extend(global.map_err(|error| error.to_string())?);
+        let erased = erased.iter();
         let erased = erased.map(|erasure| (erasure.id, storage::log::Frame::from(erasure)));
         let (reply, done) = oneshot::channel();
         let order = BackupOrder::Erase {
@@ -212,7 +254,10 @@ pub(crate) async fn carry_out(this: Arc<Erasures>, backups: Option<mpsc::Sender<
         let mut pause = LOOK_EVERY;
         for (node, orders) in this.due_here(&state) {
             let rewritten = match &backups {
-                Some(backups) => this.rewrite_backups(node, &orders, backups).await,
+                Some(backups) => {
+                    let erased = orders.iter().map(|order| order.erasure).collect();
+                    this.rewrite_backups(node, erased, backups).await
+                }
                 None => Ok(true),
             };
             match rewritten {
@@ -290,7 +335,7 @@ fn orders(state: &ControlState) -> impl Iterator<Item = BackupErasureOrder> {
 fn an_order_reads_back() {
     let erasure = ErasedRecord {
         id: RecordId([1; 32]),
-        home: model::Home::GLOBAL,
+        home: Home::GLOBAL,
         stamp: model::Stamp::from_bits(7),
         signatures: [2; 32],
         eraser: model::AgentId([3; 32]),

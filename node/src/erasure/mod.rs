@@ -1,20 +1,31 @@
-//! Erases records on every node of the cluster, and in the backups of every node.
+//! Erases records on every node of the cluster: in its store, its other files and its backups.
 //!
 //! Orders to erase are entries of the control plane, so a node that is down follows them later.
 
 pub(crate) mod backups;
+mod files;
+mod models;
 pub(crate) mod records;
+pub(crate) mod subject;
+pub(crate) mod subject_orders;
 
+use crate::audit::AuditSender;
 use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
+use crate::read::QueryCoordinator;
+use api::database::EraseError;
 use model::AgentId;
+use records::not_ready;
 use std::sync::Arc;
+use storage::store::{ReadError, StoreReader};
 
 /// Gives orders to erase, and carries out those of all nodes.
 #[derive(Debug)]
 pub(crate) struct Erasures {
     node: Arc<LocalNode>,
     consensus: Arc<ConsensusMember>,
+    queries: Arc<QueryCoordinator>,
+    audit: AuditSender,
     /// This node's public key, which its orders name as the eraser.
     agent: AgentId,
 }
@@ -24,12 +35,26 @@ impl Erasures {
     pub(crate) fn new(
         node: Arc<LocalNode>,
         consensus: Arc<ConsensusMember>,
+        queries: Arc<QueryCoordinator>,
+        audit: AuditSender,
         agent: AgentId,
     ) -> Self {
         Self {
             node,
             consensus,
+            queries,
+            audit,
             agent,
         }
+    }
+
+    /// Reads this node's store.
+    async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&StoreReader) -> Result<T, ReadError> + Send + 'static,
+    ) -> Result<T, EraseError> {
+        let read = self.node.store.read(read).await;
+        let read = read.map_err(|error| not_ready(format!("erasure: {error}")))?;
+        read.map_err(|error| not_ready(format!("erasure: {error}")))
     }
 }

@@ -7,6 +7,7 @@
 //!
 //! The remains of a record are the same on all its owners, so that their sets remain equal.
 
+use crate::audit::ErasedSubjects;
 use crate::erasure::Erasures;
 use crate::rpc::encoding;
 use ::cluster::control::ControlState;
@@ -64,27 +65,12 @@ impl Erasures {
         &self,
         id: RecordId,
     ) -> Result<ErasureReceipt, EraseError> {
-        let name = entry(&id);
-        if self.node.control_state().entry(&name).is_none() {
-            let known = self.holders(id).await;
-            let Some(remains) = known.remains else {
-                let silent = names(&known.silent);
-                return match known.silent.is_empty() {
-                    true => Err(EraseError::NotFound),
-                    false => Err(not_ready(format!(
-                        "erasure: no node that answers has the record, and it may be on {silent}"
-                    ))),
-                };
-            };
-            if known.is_erased && known.have.is_empty() && known.silent.is_empty() {
-                return Ok(ErasureReceipt::AlreadyErased);
-            }
-            let ordered = self.consensus.set_entry(name, None, Some(encode(&remains)));
-            ordered.await.map_err(not_decided)?;
+        if let Some(receipt) = self.order(id).await? {
+            return Ok(receipt);
         }
         let until = self.node.now() + OPERATOR_TIMEOUT.into();
         loop {
-            let known = self.holders(id).await;
+            let known = self.holders(id, true).await;
             let still_at: BTreeSet<_> = known.have.union(&known.silent).copied().collect();
             if still_at.is_empty() {
                 return Ok(ErasureReceipt::Erased);
@@ -98,15 +84,83 @@ impl Erasures {
         }
     }
 
+    /// Orders that a record is erased everywhere, unless that order stands. Returns the outcome if
+    /// there is nothing to wait for: a single node needs no order.
+    pub(super) async fn order(&self, id: RecordId) -> Result<Option<ErasureReceipt>, EraseError> {
+        if self.node.is_alone() {
+            return self.node.store.erase(id).await.map(Some);
+        }
+        if self.is_being_erased(&id) {
+            return Ok(None);
+        }
+        let known = self.holders(id, false).await;
+        let Some(remains) = known.remains else {
+            let silent = names(&known.silent);
+            return match known.silent.is_empty() {
+                true => Err(EraseError::NotFound),
+                false => Err(not_ready(format!(
+                    "erasure: no node that answers has the record, and it may be on {silent}"
+                ))),
+            };
+        };
+        if known.is_erased && known.have.is_empty() && known.silent.is_empty() {
+            return Ok(Some(ErasureReceipt::AlreadyErased));
+        }
+        let ordered = self
+            .consensus
+            .set_entry(entry(&id), None, Some(encode(&remains)));
+        ordered.await.map_err(not_decided)?;
+        Ok(None)
+    }
+
+    /// How many orders stand.
+    pub(super) fn standing_orders(&self) -> usize {
+        self.node.control_state().entries(ENTRIES).count()
+    }
+
+    /// The members that may still have a body of any record that is ordered to go.
+    pub(super) async fn holders_of_ordered(&self) -> BTreeSet<NodeId> {
+        let state = self.node.control_state();
+        let ids: Vec<_> = orders(&state).map(|order| order.id).collect();
+        let mut holders = BTreeSet::new();
+        for ids in ids.chunks(FETCH_IDS_MAX) {
+            for (node, held) in self.ask_all_for(ids.to_vec(), false).await {
+                let is_gone =
+                    |held: &HeldBody| matches!(held, HeldBody::None | HeldBody::Erased(_));
+                if !held.is_some_and(|held| held.iter().all(is_gone)) {
+                    holders.insert(node);
+                }
+            }
+        }
+        holders
+    }
+
+    /// Carries out the orders of a state on this node; `None` if some are left.
+    pub(super) async fn carry_out_orders(&self, state: &ControlState) -> Option<()> {
+        let orders: Vec<_> = orders(state)
+            .map(|order| (order, self.node.keeps(order.home)))
+            .collect();
+        let mut done = Some(());
+        // Each costs syncs, and writes wait meanwhile.
+        for some in orders.chunks(ORDERS_AT_ONCE) {
+            if let Err(error) = self.node.store.carry_out_erasures(some.to_vec()).await {
+                tracing::warn!(?error, "an erasure is not carried out yet");
+                done = None;
+            }
+        }
+        done
+    }
+
     /// Whether the order to erase a record stands, because some nodes may still have its body, or
     /// had it until just now.
     pub(super) fn is_being_erased(&self, id: &RecordId) -> bool {
         self.node.control_state().entry(&entry(id)).is_some()
     }
 
-    /// Asks every member for a record.
-    pub(super) async fn holders(&self, id: RecordId) -> KnownHolders {
-        let found = self.ask_all_for(vec![id]).await;
+    /// Asks every member for a record. One whose text index may still have it counts as a holder
+    /// if `is_swept`, and does not tell its remains then.
+    pub(super) async fn holders(&self, id: RecordId, is_swept: bool) -> KnownHolders {
+        let found = self.ask_all_for(vec![id], is_swept).await;
         let mut known = KnownHolders::default();
         let mut best = None;
         for (node, found) in found {
@@ -141,17 +195,22 @@ impl Erasures {
     }
 
     /// What each member has of these ids, in their order; `None` for one that does not answer.
-    async fn ask_all_for(&self, ids: Vec<RecordId>) -> Vec<(NodeId, Option<Vec<HeldBody>>)> {
+    async fn ask_all_for(
+        &self,
+        ids: Vec<RecordId>,
+        is_swept: bool,
+    ) -> Vec<(NodeId, Option<Vec<HeldBody>>)> {
         let ask = |node| {
             let ids = ids.clone();
             async move {
                 if node == self.node.id {
-                    return (node, self.held_here(ids).await);
+                    return (node, self.held_here(ids, is_swept).await);
                 }
                 let request = FetchRequest {
                     ids: ids.clone(),
                     hints: true,
-                    is_swept: true,
+                    is_swept,
+                    purge: false,
                 };
                 let deadline = self.node.settings.read_deadline;
                 let reply = self.node.peers.fetch(node, request, deadline).await;
@@ -169,9 +228,8 @@ impl Erasures {
         join_all(self.node.member_ids().into_iter().map(ask)).await
     }
 
-    async fn held_here(&self, ids: Vec<RecordId>) -> Option<Vec<HeldBody>> {
+    async fn held_here(&self, ids: Vec<RecordId>, is_swept: bool) -> Option<Vec<HeldBody>> {
         let by = self.eraser();
-        let applied = self.node.store.reader().applied();
         let read = self.node.store.read(move |reader| {
             let held = |id: &RecordId| {
                 Some(match reader.get(id).ok()? {
@@ -187,10 +245,16 @@ impl Erasures {
             ids.iter().map(held).collect::<Option<Vec<_>>>()
         });
         let mut held = read.await.ok()??;
-        if held
-            .iter()
-            .any(|state| matches!(state, HeldBody::Erased(_)))
-            && !self.node.store.text.has_swept(applied).await
+        if is_swept
+            && held
+                .iter()
+                .any(|state| matches!(state, HeldBody::Erased(_)))
+            && !self
+                .node
+                .store
+                .text
+                .has_swept(self.node.store.reader())
+                .await
         {
             held.iter_mut()
                 .filter(|state| matches!(state, HeldBody::Erased(_)))
@@ -223,7 +287,7 @@ impl Erasures {
         let orders: Vec<_> = orders(state).map(|order| order.id).collect();
         gone.retain(|id, _| orders.contains(id));
         for ids in orders.chunks(FETCH_IDS_MAX) {
-            let held = self.ask_all_for(ids.to_vec()).await;
+            let held = self.ask_all_for(ids.to_vec(), true).await;
             for (at, id) in ids.iter().enumerate() {
                 let is_gone = held.iter().all(|(_, states)| {
                     let state = states.as_ref().and_then(|states| states.get(at));
@@ -290,24 +354,17 @@ pub(crate) async fn carry_out(this: Arc<Erasures>) {
     let mut gone = BTreeMap::new();
     loop {
         let state = Arc::clone(&newest.borrow_and_update());
-        let orders: Vec<_> = orders(&state)
-            .map(|order| (order, this.node.keeps(order.home)))
-            .collect();
-        if orders.is_empty() {
+        if orders(&state).next().is_none() {
             gone.clear();
             // Time marks come every second: only a new order matters.
-            let any = newest.wait_for(|state| self::orders(state).next().is_some());
+            let any = newest.wait_for(|state| orders(state).next().is_some());
             if any.await.is_err() {
                 return;
             }
             continue;
         }
-        // Each costs syncs, and writes wait meanwhile.
-        for some in orders.chunks(ORDERS_AT_ONCE) {
-            if let Err(error) = this.node.store.carry_out_erasures(some.to_vec()).await {
-                tracing::warn!(?error, "an erasure is not carried out yet");
-            }
-        }
+        this.carry_out_orders(&state).await;
+        this.audit.scrub(ErasedSubjects::new()).await;
         if this.consensus.leader() == Some(this.node.id) {
             this.withdraw(&state, &mut gone).await;
         }

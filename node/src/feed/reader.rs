@@ -37,6 +37,8 @@ pub(super) struct FeedReader {
     /// How many homes had no answering owner, as last reported to it.
     waiting: u16,
     is_over: bool,
+    /// Whether it has ended with everything that there was.
+    is_complete: bool,
     stop: watch::Receiver<bool>,
     slot: SubscriberSlot,
 }
@@ -70,6 +72,7 @@ impl FeedReader {
             sent_cursor: None,
             waiting: 0,
             is_over: false,
+            is_complete: false,
             stop,
             slot,
         }
@@ -96,7 +99,10 @@ impl FeedReader {
                     tokio::task::yield_now().await;
                     continue;
                 }
-                WindowLook::Taken { is_level: true } if !self.plan.follow => return None,
+                WindowLook::Taken { is_level: true } if !self.plan.follow => {
+                    self.is_complete = true;
+                    return None;
+                }
                 WindowLook::Taken { .. } => {
                     tokio::select! {
                         biased;
@@ -222,6 +228,10 @@ impl FeedReader {
 impl Feed for FeedReader {
     fn next(&mut self) -> DatabaseFuture<'_, Option<Vec<FeedItem>>> {
         Box::pin(self.more())
+    }
+
+    fn is_complete(&self) -> bool {
+        self.is_complete
     }
 }
 

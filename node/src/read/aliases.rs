@@ -31,7 +31,7 @@ pub(crate) fn has_other_names(selection: &QuestionSelection) -> bool {
 }
 
 /// The subject with its letters composed, as commands sign it, if it is another one then.
-fn composed_name(subject: &Subject) -> Option<Subject> {
+pub(crate) fn composed_name(subject: &Subject) -> Option<Subject> {
     let composed = Some(subject.as_str())
         .filter(|name| !name.is_ascii())
         .map(composed)?;

@@ -195,6 +195,7 @@ impl QueryCoordinator {
             ids: vec![id],
             hints: true,
             is_swept: false,
+            purge: false,
         };
         let reply = self
             .node

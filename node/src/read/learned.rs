@@ -25,7 +25,7 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{IdLookup, ReadWatch, StoreReader};
 use storage::stored::StoredRecord;
 
-const ALL_RUNS: ReferenceAnchor = ReferenceAnchor::list(LearnedRun::LIST.unwrap());
+pub(crate) const ALL_RUNS: ReferenceAnchor = ReferenceAnchor::list(LearnedRun::LIST.unwrap());
 /// The most curators whose runs are kept, and the most models.
 const KEPT_MAX: NonZeroUsize = NonZeroUsize::new(1_024).expect("it is not zero");
 /// The most bytes of the kept models as they are encoded; the last one used is kept in any case.

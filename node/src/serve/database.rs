@@ -3,6 +3,7 @@
 
 use crate::audit::{AuditEntry, AuditSender, search};
 use crate::backup::BackupOrder;
+use crate::erasure::subject::feed_plans;
 use crate::feed::FeedRelays;
 use crate::lock;
 use crate::login::ClientLogins;
@@ -10,7 +11,6 @@ use crate::read::error::to_client_error;
 use crate::services::NodeServices;
 use crate::status::findings::finding;
 use crate::store::blocking_pool::BlockingPool;
-use crate::store::local::stopping;
 use crate::store::state::NodeState;
 use crate::store::writer::{WriterJob, WriterQueue};
 use crate::world::Entropy;
@@ -22,12 +22,12 @@ use api::database::{
     AcceptedLoss, AnswerPage, AskedQuestion, AuditPage, AuditPlan, AuditedRequest, BackupCopies,
     BackupSummary, ChangeError, ChangeReceipt, CompactionReport, CountPlan, CurrentAuthorities,
     Database, DatabaseFuture, DatedRuling, DefinedPredicate, EraseError, ErasureOrder,
-    ErasureReceipt, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage,
+    ErasureReceipt, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, FileCopies, GoldPage,
     HttpObservation, LearningOrder, LearningReport, LoginError, MembershipChange, NodeIdentity,
     NodeJudgement, NodeStatus, NodeView, OperatorRuling, QueryPlan, ReadError, ReadinessPart,
     RecordError, RecordTrace, RepairStatus, RepairSteering, ReportedFinding, SearchPage,
-    SearchPlan, ServedRequest, Speaks, StoredEnvelope, SubmitError, SubmitTerms, Versions,
-    WriteReceipt,
+    SearchPlan, ServedRequest, Speaks, StoredEnvelope, SubjectErasure, SubjectErasureOrder,
+    SubmitError, SubmitTerms, Versions, WriteReceipt,
 };
 use model::lens::{Lens, Rule};
 use model::record::{Source, Subject};
@@ -226,18 +226,35 @@ impl Database for SharedDatabase {
     }
 
     fn erase(&self, id: RecordId) -> DatabaseFuture<'_, Result<ErasureReceipt, EraseError>> {
+        Box::pin(self.0.services.erasures.erase_everywhere(id))
+    }
+
+    fn erase_in_models(&self, id: RecordId) -> DatabaseFuture<'_, Result<usize, EraseError>> {
+        Box::pin(self.0.services.erasures.erase_in_models(id))
+    }
+
+    fn erase_in_files(&self) -> DatabaseFuture<'_, FileCopies> {
+        Box::pin(self.0.services.erasures.purge_everywhere())
+    }
+
+    fn erase_subject(
+        &self,
+        order: SubjectErasureOrder,
+    ) -> DatabaseFuture<'_, Result<SubjectErasure, EraseError>> {
         Box::pin(async move {
-            if !self.0.services.node.is_alone() {
-                return self.0.services.erasures.erase_everywhere(id).await;
+            let mut feeds = Vec::new();
+            for plan in feed_plans(&order.subject) {
+                let feed = self.0.relays.subscribe(plan).await;
+                feeds.push(feed.map_err(|error| SubmitError::NotReady {
+                    what: format!("erasure: the feed: {error}"),
+                })?);
             }
-            let (reply, answer) = oneshot::channel();
-            let stopping = |_| EraseError::Submit(stopping());
-            self.0
-                .writer
-                .send(WriterJob::Erase { id, reply })
-                .await
-                .map_err(|error| stopping(error.to_string()))?;
-            answer.await.map_err(|error| stopping(error.to_string()))?
+            let erasures = &self.0.services.erasures;
+            let mut erasure = erasures.erase_subject(&order, feeds).await?;
+            let left_alone = self.0.backups.as_ref().filter(|_| !order.backups);
+            erasure.in_backups_until_ms =
+                left_alone.map(|backups| erasures.backups_expire_ms(backups.keep_days));
+            Ok(erasure)
         })
     }
 
@@ -594,7 +611,7 @@ impl SharedDatabase {
 }
 
 impl NodeDatabase {
-    /// Compacts until no segment is due.
+    /// Compacts until no segment is due, and purges the store.
     fn compact(&self) -> Result<CompactionReport, ReadError> {
         let mut maintenance = lock(&self.maintenance);
         let mut done = CompactionReport {
@@ -603,7 +620,11 @@ impl NodeDatabase {
             bytes_after: 0,
         };
         loop {
-            match maintenance.compact() {
+            let compacted = maintenance.compact().and_then(|compacted| match compacted {
+                None => maintenance.purge(&mut || {}).map(|_| None),
+                some @ Some(_) => Ok(some),
+            });
+            match compacted {
                 Ok(Some(compacted)) => {
                     done.segments += 1;
                     done.bytes_before += compacted.bytes_before;

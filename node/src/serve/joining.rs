@@ -8,6 +8,7 @@ use super::StartError;
 use crate::access::stored_bytes;
 use crate::advertise::{AdvertisedAddresses, Advertiser};
 use crate::anti_entropy::{corruption_repair, handover, hint_delivery, salvage, sessions};
+use crate::audit::AuditSender;
 use crate::cluster_key::ClusterKeyFile;
 use crate::consensus::founder::{self, ClusterBelonging};
 use crate::erasure;
@@ -81,6 +82,7 @@ pub(super) struct NodeParts<'a> {
     pub(super) world: &'a World,
     pub(super) identity: &'a NodeSecret,
     pub(super) local: LocalStore,
+    pub(super) audit: AuditSender,
 }
 
 impl ClusterIdentity {
@@ -178,6 +180,7 @@ impl ClusterListeners {
             world,
             identity,
             local,
+            audit,
         } = parts;
         let me = identity.node_key().node();
         let founded = kept.cluster();
@@ -201,6 +204,7 @@ impl ClusterListeners {
                 world,
                 identity,
                 local,
+                audit,
             },
             info,
             (peers, credentials),
@@ -384,6 +388,7 @@ fn assemble(
         world,
         identity,
         local,
+        audit,
     }: NodeParts<'_>,
     info: NodeInfo,
     (peers, credentials): (RpcPeers, Arc<Credentials>),
@@ -410,7 +415,7 @@ fn assemble(
         info,
         received,
     };
-    NodeServices::new(components, identity, settings)
+    NodeServices::new(components, audit, identity, settings)
 }
 
 /// Random numbers up to a limit, good enough to keep nodes out of step. Only the seed comes from

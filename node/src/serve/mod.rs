@@ -284,13 +284,10 @@ impl RunningNode {
             audit::AuditLimits::of(settings),
             &state.metrics,
         );
-        if let Some(audit_writer) = audit_writer {
-            let work = world.tasks.watch("audit", audit_writer.work());
-            let panicked =
-                || tracing::error!("the audit log has stopped; queries are still answered");
-            let started = workers.start("audit", work, panicked);
-            loops.push(started.map_err(system("thread"))?);
-        }
+        let work = world.tasks.watch("audit", audit_writer.work());
+        let panicked = || tracing::error!("the audit log has stopped; queries are still answered");
+        let started = workers.start("audit", work, panicked);
+        loops.push(started.map_err(system("thread"))?);
         let (stopping, stop) = watch::channel(false);
         let text_index = start_text_index(settings, &world, &local, stop.clone());
         loops.extend(text_index.map_err(system("thread"))?);
@@ -299,6 +296,7 @@ impl RunningNode {
             world: &world,
             identity: &identity,
             local: local.clone(),
+            audit: audit.clone(),
         };
         let ClusterHandle {
             services,
@@ -313,7 +311,7 @@ impl RunningNode {
         let backups = keep_backups(backup_terms, &world, &identity, &services, &mut tasks);
         let compactions = BlockingPool::new(1, workers.clone());
         let compaction = crate::store::compaction::run(
-            for_compactions,
+            (for_compactions, reader.clone()),
             compactions.clone(),
             workers.clone(),
             Arc::clone(&state),
@@ -570,6 +568,10 @@ fn keep_backups(
     let erasures = erasure::backups::carry_out(Arc::clone(&services.erasures), backups.clone());
     let erasures = joining::member_only(Arc::clone(&services.node), erasures);
     tasks.spawn(world.tasks.watch("erasures in backups", erasures));
+    let subjects =
+        erasure::subject_orders::carry_out(Arc::clone(&services.erasures), backups.clone());
+    let subjects = joining::member_only(Arc::clone(&services.node), subjects);
+    tasks.spawn(world.tasks.watch("erasures of subjects", subjects));
     Some(KeptBackups {
         orders: backups?,
         keep_days: keep_days?,

@@ -168,8 +168,11 @@ impl RpcService for PeerService {
         request: FetchRequest,
     ) -> Result<FetchReply, CallRefusal> {
         let store = &self.0.node.store;
-        let applied = store.reader().applied();
         let is_swept = request.is_swept;
+        let is_purged = match request.purge {
+            true => Some(self.0.erasures.purge_here().await),
+            false => None,
+        };
         let found = self.0.replica.read(move |reader| {
             let mut found = Vec::new();
             let mut bytes = 0;
@@ -188,11 +191,11 @@ impl RpcService for PeerService {
         });
         let mut found = found.await?;
         let is_erased = |found: &FoundRecord| matches!(found.state, FoundState::Erased(_));
-        if is_swept && found.iter().any(is_erased) && !store.text.has_swept(applied).await {
+        if is_swept && found.iter().any(is_erased) && !store.text.has_swept(store.reader()).await {
             let erased = found.iter_mut().filter(|found| is_erased(found));
             erased.for_each(|found| found.state = FoundState::Damaged);
         }
-        Ok(FetchReply { found })
+        Ok(FetchReply { found, is_purged })
     }
 
     async fn answer(

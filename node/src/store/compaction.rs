@@ -1,4 +1,5 @@
-//! Compacts the log in the background: a small step, then a pause, so that clients hardly notice.
+//! Compacts the log in the background, and purges the store after erasures: a small step, then a
+//! pause, so that clients hardly notice.
 
 use crate::clock::NodeClock;
 use crate::store::blocking_pool::BlockingPool;
@@ -9,14 +10,14 @@ use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use storage::store::StoreMaintenance;
+use storage::store::{StoreError, StoreMaintenance, StoreReader};
 
 /// How often to check whether a segment is due, unless somebody waits for it.
 const EVERY: Duration = Duration::from_secs(15);
 
 /// Compacts until the node stops.
 pub(crate) async fn run(
-    mut maintenance: StoreMaintenance,
+    (mut maintenance, reader): (StoreMaintenance, StoreReader),
     blocking_pool: BlockingPool,
     workers: BlockingWorkers,
     state: Arc<NodeState>,
@@ -26,11 +27,18 @@ pub(crate) async fn run(
         due.await.ok();
         let workers = workers.clone();
         let state = Arc::clone(&state);
+        let reader = reader.clone();
         let compacted = blocking_pool.run(move |abandoned| {
             if state.damaged.may_close_gaps() {
                 close_gaps(&mut maintenance, &state);
             }
-            compact(&mut maintenance, abandoned, &workers, state.clock.as_ref());
+            let mut rest = rests(abandoned, &workers, state.clock.as_ref());
+            let has_compacted = compact(&mut maintenance, &mut rest);
+            if has_compacted && reader.has_erased_bodies().is_ok_and(|has| has) {
+                state.compaction_due.notify_one();
+            } else {
+                purge(&mut maintenance, &mut rest);
+            }
             maintenance
         });
         match compacted.await {
@@ -55,23 +63,34 @@ fn close_gaps(maintenance: &mut StoreMaintenance, state: &NodeState) {
     }
 }
 
-/// Compacts the segment that gains most from it, if one is due. It does not pause once it is
-/// abandoned: then the node is stopping.
-fn compact(
-    maintenance: &mut StoreMaintenance,
-    abandoned: &AtomicBool,
-    workers: &BlockingWorkers,
-    clock: &dyn NodeClock,
-) {
+/// Pauses for a multiple of the time since the last pause; not once the work is abandoned, for then
+/// the node is stopping.
+fn rests(abandoned: &AtomicBool, workers: &BlockingWorkers, clock: &dyn NodeClock) -> impl FnMut() {
     let mut began = clock.monotonic();
-    let compacted = maintenance.compact_gently(&mut || {
+    move || {
         if !abandoned.load(Ordering::Relaxed) {
             let took = clock.monotonic().saturating_sub(began);
             workers.rest(BackgroundWork::Compaction.rest_after(took));
         }
         began = clock.monotonic();
-    });
-    match compacted {
+    }
+}
+
+fn purge(maintenance: &mut StoreMaintenance, rest: &mut dyn FnMut()) {
+    match maintenance.purge(rest) {
+        Ok(true) => tracing::info!("the index is purged of erased records"),
+        Ok(false) | Err(StoreError::Read(_)) => {} // it is being rebuilt, or closed
+        Err(error) => tracing::warn!(
+            error = &error as &dyn Error,
+            "files of the index still name erased records"
+        ),
+    }
+}
+
+/// Compacts the segment that gains most from it, if one is due. Returns whether it did.
+fn compact(maintenance: &mut StoreMaintenance, rest: &mut dyn FnMut()) -> bool {
+    let compacted = maintenance.compact_gently(rest);
+    match &compacted {
         Ok(Some(compacted)) => {
             tracing::info!(
                 before = compacted.bytes_before,
@@ -86,6 +105,7 @@ fn compact(
             }
         }
         Ok(None) => {}
-        Err(error) => tracing::warn!(error = &error as &dyn Error, "cannot compact a segment now"),
+        Err(error) => tracing::warn!(error = error as &dyn Error, "cannot compact a segment now"),
     }
+    matches!(compacted, Ok(Some(_)))
 }

@@ -16,7 +16,7 @@ use crate::store::writer::{WriterJob, WriterQueue};
 use crate::world::BrokenWork;
 use ::cluster::findings::{Code, NodeFacts};
 use ::cluster::{TableEpoch, control};
-use api::database::{SubmitError, SubmitTerms};
+use api::database::{EraseError, ErasureReceipt, SubmitError, SubmitTerms};
 use model::set::SetSum;
 use model::{Envelope, ErasedRecord, Home, RecordId, Stamp};
 use std::sync::Arc;
@@ -100,6 +100,13 @@ impl LocalStore {
         let (reply, merged) = oneshot::channel();
         self.send(WriterJob::Merge { incoming, reply }).await?;
         merged.await.or(Err(stopping()))?
+    }
+
+    /// Erases a record on this node alone.
+    pub(crate) async fn erase(&self, id: RecordId) -> Result<ErasureReceipt, EraseError> {
+        let (reply, done) = oneshot::channel();
+        self.send(WriterJob::Erase { id, reply }).await?;
+        done.await.or(Err(stopping()))?
     }
 
     /// Takes over what is left of records that were erased elsewhere, if this node has nothing of

@@ -11,7 +11,7 @@ use crate::store::rebuild_pace::RebuildPace;
 use crate::store::reserve::DiskReserve;
 use crate::store::state::NodeState;
 use crate::store::tally::TallyFile;
-use crate::store::text_index::{TextIndex, TextIndexWorker};
+use crate::store::text_index::{TextIndex, TextIndexWorker, remove_indexes};
 use crate::store::verifier::WaitingSubmissions;
 use crate::store::writer::StoreWriterTask;
 use crate::world::{BlockingLoop, BlockingWorkers, World};
@@ -129,14 +129,28 @@ pub(crate) fn start_text_index(
     local: &LocalStore,
     stop: watch::Receiver<bool>,
 ) -> Result<Option<BlockingLoop>, io::Error> {
+    let folder = settings.data_dir.join(TEXT_INDEX_FOLDER);
     if !has_text_index(settings, &world.workers) {
+        // No erasure would reach the files of an earlier start.
+        let removed = match world.workers {
+            BlockingWorkers::Threads => remove_indexes(&folder, None),
+            BlockingWorkers::Inline(_) => Ok(()),
+        };
+        match removed {
+            Ok(()) => local.text.note_no_files(),
+            Err(error) => tracing::error!(
+                %error,
+                folder = %folder.display(),
+                "cannot remove the old text index, so no erasure ends; remove it and restart"
+            ),
+        }
         return Ok(None);
     }
     let worker = TextIndexWorker {
         index: Arc::clone(&local.text),
         reader: local.reader.clone(),
         clock: Arc::clone(&world.clock),
-        folder: settings.data_dir.join(TEXT_INDEX_FOLDER),
+        folder,
         stored: local.state.watch_stored(),
         stop,
     };

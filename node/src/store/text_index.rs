@@ -2,7 +2,8 @@
 //! behind, and is made anew at each start.
 //!
 //! Nothing else depends on it: while it is being made, or if it fails, only searches are refused.
-//! Erased records leave it, too, and [`TextIndex::has_swept`] says when.
+//! Erased records leave it, too, and [`TextIndex::has_swept`] says when: its folder then holds no
+//! other index than the one that answers.
 
 use crate::clock::NodeClock;
 use crate::lock;
@@ -11,8 +12,9 @@ use api::database::ReadError as ClientError;
 use model::RecordId;
 use model::record::ArchivedObject;
 use search::{ClaimFinder, ClaimIndex, ClaimText, SearchError, SourceText, TextValue};
+use std::io;
 use std::ops::ControlFlow;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use storage::log::LogPosition;
@@ -40,8 +42,8 @@ const NICENESS: i32 = 19;
 #[derive(Debug)]
 pub(crate) struct TextIndex {
     state: Mutex<TextIndexState>,
-    /// Up to where nothing is left in the index of what was erased.
-    swept: watch::Sender<LogPosition>,
+    /// Of how many of the store's erased records nothing is left in its folder.
+    swept: watch::Sender<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -74,6 +76,8 @@ struct FollowedIndexes {
     next: Option<FollowingIndex>,
     /// How many there were.
     made: u64,
+    /// Whether the files of all before them are removed.
+    is_tidy: bool,
 }
 
 /// An index, and how far it is.
@@ -84,8 +88,8 @@ struct FollowingIndex {
     tail: StoreTail,
     /// While it is being filled: where to read on.
     filling: Option<LogPosition>,
-    /// Up to where it has followed the log.
-    read_to: LogPosition,
+    /// Whether it has followed the log at all.
+    has_followed: bool,
     records: u64,
 }
 
@@ -114,7 +118,7 @@ impl TextIndex {
         };
         Self {
             state: Mutex::new(state),
-            swept: watch::channel(LogPosition::START).0,
+            swept: watch::channel(0).0,
         }
     }
 
@@ -138,14 +142,17 @@ impl TextIndex {
         Err(ClientError::NotReady { what })
     }
 
-    /// Waits until nothing is left in the index of what was erased up to a position of the log.
-    /// Returns whether that is so in time.
-    pub(crate) async fn has_swept(&self, position: LogPosition) -> bool {
-        if matches!(*self.state(), TextIndexState::Off) {
-            return true;
-        }
+    /// Notes that the node has no files of a text index, and will make none.
+    pub(crate) fn note_no_files(&self) {
+        self.swept.send_replace(u64::MAX);
+    }
+
+    /// Waits until nothing is left in the index of what a store has erased so far. Returns whether
+    /// that is so in time.
+    pub(crate) async fn has_swept(&self, store: &StoreReader) -> bool {
+        let erased = store.counts().erased;
         let mut swept = self.swept.subscribe();
-        let waited = swept.wait_for(|swept| *swept >= position);
+        let waited = swept.wait_for(|swept| *swept >= erased);
         matches!(timeout(SWEPT_AFTER_MAX, waited).await, Ok(Ok(_)))
     }
 }
@@ -156,7 +163,6 @@ impl TextIndexWorker {
         if let Err(error) = rustix::process::setpriority_process(None, NICENESS) {
             tracing::debug!(%error, "cannot lower the priority of the text index thread");
         }
-        std::fs::remove_dir_all(&self.folder).ok(); // that of the last start, if there is one
         let mut indexes = FollowedIndexes::default();
         while !*self.stop.borrow() {
             self.stored.borrow_and_update();
@@ -165,10 +171,12 @@ impl TextIndexWorker {
                 Err(IndexFailure::Tail(TailError::Read(ReadError::Closed))) => return,
                 Err(error) => {
                     *self.index.state() = TextIndexState::Filling(0);
+                    self.index.swept.send_replace(0); // a rebuilt store counts anew
                     indexes = FollowedIndexes {
                         made: indexes.made,
                         ..FollowedIndexes::default()
                     };
+                    remove_indexes(&self.folder, None).ok(); // else the next index waits for it
                     Some(report(&error))
                 }
             };
@@ -193,9 +201,22 @@ impl TextIndexWorker {
 
     /// Brings the indexes a step on. Returns how long to pause, or nothing to wait for news.
     fn step(&self, indexes: &mut FollowedIndexes) -> Result<Option<Duration>, IndexFailure> {
+        let erased = self.reader.counts().erased;
         let mut is_swept = true;
         if let Some(whole) = &mut indexes.whole {
             is_swept = self.follow(whole)?;
+        }
+        // The next index learns of erasures only once it is filled.
+        if indexes.next.is_none() {
+            let whole = indexes.whole.as_ref();
+            let kept = whole.map(|whole| whole.folder.as_path());
+            if !indexes.is_tidy {
+                remove_indexes(&self.folder, kept).map_err(SearchError::from)?;
+                indexes.is_tidy = true;
+            }
+            if is_swept {
+                self.index.swept.send_replace(erased);
+            }
         }
         // Claims of a home that was handed over stay in an index.
         let is_current = |whole: &FollowingIndex| whole.tail.vouch(&|_| true).is_ok();
@@ -219,12 +240,8 @@ impl TextIndexWorker {
         }
         self.follow(&mut next)?;
         tracing::info!(records = next.records, "the text index is whole");
-        if let Some(before) = indexes.whole.replace(next) {
-            let folder = before.folder.clone();
-            drop(before);
-            std::fs::remove_dir_all(folder).ok(); // else the next start does it
-        }
-        Ok(Some(COMMIT_EVERY))
+        (indexes.whole, indexes.is_tidy) = (Some(next), false);
+        Ok(Some(Duration::ZERO))
     }
 
     /// Has searches find what is new in the log. Returns whether nothing is left of what was
@@ -233,12 +250,25 @@ impl TextIndexWorker {
         if whole.follow()? {
             *self.index.state() = TextIndexState::Whole(whole.index.commit()?);
         }
-        let is_swept = whole.index.sweep()?;
-        if is_swept {
-            self.index.swept.send_replace(whole.read_to);
-        }
-        Ok(is_swept)
+        Ok(whole.index.sweep()?)
     }
+}
+
+/// Removes the indexes in the folder of them all, but for one: those of the last start, and those
+/// that failed or were replaced.
+pub(crate) fn remove_indexes(folder: &Path, kept: Option<&Path>) -> io::Result<()> {
+    let entries = match std::fs::read_dir(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        entries => entries?,
+    };
+    for entry in entries {
+        let entry = entry?;
+        let path = entry.path();
+        if entry.file_type()?.is_dir() && Some(path.as_path()) != kept {
+            std::fs::remove_dir_all(path)?;
+        }
+    }
+    Ok(())
 }
 
 /// Reports why an index is made anew, and returns how long to wait before that.
@@ -264,7 +294,7 @@ impl FollowingIndex {
             folder,
             tail,
             filling: Some(LogPosition::START),
-            read_to: LogPosition::START,
+            has_followed: false,
             records: 0,
         })
     }
@@ -304,8 +334,7 @@ impl FollowingIndex {
                 }
             }
         }
-        let is_first = self.read_to == LogPosition::START;
-        self.read_to = end;
+        let is_first = !std::mem::replace(&mut self.has_followed, true);
         Ok(is_changed || is_first)
     }
 

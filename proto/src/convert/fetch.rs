@@ -18,6 +18,8 @@ pub struct FetchRequest {
     /// A record counts as erased only once the text index has nothing of it; until then it is
     /// damaged.
     pub is_swept: bool,
+    /// Has the receiver purge its files of all that was erased, and say whether it has.
+    pub purge: bool,
 }
 
 /// What is known of the first of the ids.
@@ -25,6 +27,8 @@ pub struct FetchRequest {
 pub struct FetchReply {
     /// In the order asked for: as many as fit in a message, at least one. Ask again for the rest.
     pub found: Vec<FoundRecord>,
+    /// Whether its files are purged; `None` unless that was asked for, and from earlier releases.
+    pub is_purged: Option<bool>,
 }
 
 impl Message for FetchRequest {
@@ -36,6 +40,7 @@ impl Message for FetchRequest {
             ids: put_ids(&self.ids),
             hints: self.hints,
             swept: self.is_swept,
+            purge: self.purge,
         }
     }
 
@@ -44,6 +49,7 @@ impl Message for FetchRequest {
             ids: ids(&wire.ids, FETCH_IDS_MAX, "ids")?,
             hints: wire.hints,
             is_swept: wire.swept,
+            purge: wire.purge,
         })
     }
 }
@@ -55,6 +61,7 @@ impl Message for FetchReply {
         wire::FetchReply {
             header: header.into_wire(),
             found: self.found.into_iter().map(FoundRecord::into_wire).collect(),
+            purged: self.is_purged,
         }
     }
 
@@ -69,6 +76,7 @@ impl Message for FetchReply {
                 .into_iter()
                 .map(FoundRecord::from_wire)
                 .collect::<Result<_, _>>()?,
+            is_purged: wire.purged,
         })
     }
 }
@@ -82,18 +90,25 @@ mod tests {
 
     #[test]
     fn the_laws_hold() {
-        let requests = (vec(laws::ids(), 1..20), any::<[bool; 2]>());
-        laws::holds(requests.prop_map(|(ids, [hints, is_swept])| FetchRequest {
-            ids,
-            hints,
-            is_swept,
-        }));
-        laws::holds(vec(laws::found(), 1..5).prop_map(|found| FetchReply { found }));
+        let requests = (vec(laws::ids(), 1..20), any::<[bool; 3]>());
+        laws::holds(
+            requests.prop_map(|(ids, [hints, is_swept, purge])| FetchRequest {
+                ids,
+                hints,
+                is_swept,
+                purge,
+            }),
+        );
+        let replies = (vec(laws::found(), 1..5), any::<Option<bool>>());
+        laws::holds(replies.prop_map(|(found, is_purged)| FetchReply { found, is_purged }));
     }
 
     #[test]
     fn an_answer_says_something_of_the_first_id() {
-        let wire = sealed(FetchReply { found: Vec::new() });
+        let wire = sealed(FetchReply {
+            found: Vec::new(),
+            is_purged: None,
+        });
         assert_eq!(
             refusal::<FetchReply>(wire),
             FieldFault::Length(0).of("found")

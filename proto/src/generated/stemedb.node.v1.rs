@@ -1643,6 +1643,9 @@ pub struct FetchRequest {
     /// A record counts as erased only once the text index has nothing of it; until then it is damaged.
     #[prost(bool, tag = "4")]
     pub swept: bool,
+    /// Has the receiver purge its files of all that was erased, and say whether it has.
+    #[prost(bool, tag = "50")]
+    pub purge: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FetchReply {
@@ -1651,6 +1654,9 @@ pub struct FetchReply {
     /// For the first of the ids asked for, in their order: as many as fit in a message, at least one.
     #[prost(message, repeated, tag = "2")]
     pub found: ::prost::alloc::vec::Vec<Found>,
+    /// Whether its files are purged. Not set unless that was asked for, nor by earlier releases.
+    #[prost(bool, optional, tag = "50")]
+    pub purged: ::core::option::Option<bool>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AnswerRequest {

@@ -1,6 +1,7 @@
-//! From `{"id":"0f…"}` to the record that is to be erased.
+//! From `{"id":"0f…"}` to the record that is to be erased, and likewise to a subject.
 
-use crate::database::ErasureOrder;
+use crate::database::{ErasureOrder, SubjectErasureOrder};
+use crate::json::envelope::{once, subject};
 use crate::json::path::JsonPath;
 use crate::json::reader::JsonReader;
 use model::{InputRefusal, RecordId, RefusalCode};
@@ -38,6 +39,51 @@ pub fn parse_erasure(bytes: &[u8]) -> Result<ErasureOrder, InputRefusal> {
         id: id.ok_or_else(missing)?,
         backups: backups.unwrap_or(false),
     })
+}
+
+/// Reads an object with a `subject`, and `dry_run` or `backups` if they are wanted.
+///
+/// # Errors
+///
+/// A [`InputRefusal`] that names the first rule broken and the field.
+pub fn parse_subject_erasure(bytes: &[u8]) -> Result<SubjectErasureOrder, InputRefusal> {
+    let mut named = None;
+    let mut dry_run = None;
+    let mut backups = None;
+    let mut reader = JsonReader::new(bytes)?;
+    reader.object(JsonPath::Body, |reader, key| {
+        let path = JsonPath::Field(key);
+        match key {
+            "subject" => once(&mut named, path, || subject(reader, path)),
+            "dry_run" => once(&mut dry_run, path, || reader.boolean(path)),
+            "backups" => once(&mut backups, path, || reader.boolean(path)),
+            _ => Err(path.refuse(
+                RefusalCode::UnknownField,
+                "`subject`, `dry_run` or `backups`",
+            )),
+        }
+    })?;
+    reader.end()?;
+    let missing = || JsonPath::Field("subject").refuse(RefusalCode::MissingField, "a subject");
+    Ok(SubjectErasureOrder {
+        subject: named.ok_or_else(missing)?,
+        dry_run: dry_run.unwrap_or(false),
+        backups: backups.unwrap_or(false),
+    })
+}
+
+#[test]
+fn a_misspelt_preview_erases_no_subject() {
+    let parse = |text: &str| parse_subject_erasure(text.as_bytes());
+    assert!(parse(r#"{"subject":"a","dry_run":true}"#).unwrap().dry_run);
+    for (text, field) in [
+        (r#"{"subject":"a","dryrun":true}"#, "dryrun"),
+        (r#"{"subject":"a","dry_run":"true"}"#, "dry_run"),
+        (r#"{"subject":""}"#, "subject"),
+        ("{}", "subject"),
+    ] {
+        assert_eq!(parse(text).unwrap_err().field, field, "{text}");
+    }
 }
 
 #[test]

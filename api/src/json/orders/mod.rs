@@ -11,7 +11,7 @@ mod ruling;
 mod settings;
 
 pub use change::parse_change;
-pub use erasure::parse_erasure;
+pub use erasure::{parse_erasure, parse_subject_erasure};
 pub use key::{parse_ending_key, parse_new_key};
 pub(crate) use key::{parse_key_update, parse_rotation};
 pub use learning::parse_learning;

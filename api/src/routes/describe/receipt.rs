@@ -206,6 +206,20 @@ pub(crate) struct Erased {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) still_at: Vec<String>,
+    /// How many records of learned models this request erased with it, since they held what no
+    /// other claim says. Learn again then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) learned_records: Option<usize>,
+    /// Once no node has it: the nodes whose log, indexes or audit may still hold something of it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub(crate) in_files_of: Vec<String>,
+    /// The nodes of an earlier release, whose index and audit keep words of it. Ask again once they
+    /// are upgraded.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub(crate) not_purged_at: Vec<String>,
     /// The nodes whose backups are to be rewritten and may still hold it. To ask again tells how
     /// far they are.
     #[serde(skip_serializing_if = "Vec::is_empty")]

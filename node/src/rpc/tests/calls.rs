@@ -69,6 +69,7 @@ async fn every_call_arrives_and_is_answered() {
                     ids,
                     hints: true,
                     is_swept: false,
+                    purge: false,
                 },
                 SOON,
             )

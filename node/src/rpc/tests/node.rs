@@ -380,6 +380,7 @@ impl RpcService for FakeService {
         };
         Ok(FetchReply {
             found: request.ids.iter().map(found).collect(),
+            is_purged: None,
         })
     }
 

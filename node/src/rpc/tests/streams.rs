@@ -82,6 +82,7 @@ async fn unread_streams_delay_no_call_and_their_number_is_limited() {
         ids: vec![super::node::record(1).id],
         hints: false,
         is_swept: false,
+        purge: false,
     };
     assert!(nodes[0].peers.fetch(nodes[1].id, fetch, SOON).await.is_ok());
     let one_more = nodes[0].peers.scan(nodes[1].id, MANY, AWHILE).await;

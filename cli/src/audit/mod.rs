@@ -1,16 +1,18 @@
 //! `stemedb audit`: shows the questions that clients asked at every node, the claims they were
 //! shown, and their other actions.
 
+mod check;
+
 use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
-use super::text::{ago, grouped, harmless};
+use super::text::{ago, counted, grouped, harmless};
 use api::database::{AuditedAnswer, AuditedRequest};
+use check::{AuditVerdict, ask_again};
 use comfy_table::{Cell, CellAlignment};
 use model::Timestamp;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::value::RawValue;
 
 /// How many pages are asked of one node in a row that find nothing: the audit trail may be long.
 const PAGES_MAX: usize = 64;
@@ -28,10 +30,10 @@ pub struct AuditCommand {
     pub key: Option<String>,
     /// Shows all other actions: writes, exports, feeds, records by id, changes by operators, and
     /// requests refused because of their sender
-    #[arg(long, conflicts_with_all = ["subject", "id", "check"])]
+    #[arg(long, conflicts_with_all = ["subject", "check"])]
     pub requests: bool,
-    /// Only where this claim was in the answer
-    #[arg(long, value_name = "CLAIM")]
+    /// Only where this claim was in the answer; with --requests, who sent this record
+    #[arg(long, value_name = "ID")]
     pub id: Option<String>,
     /// Only questions asked at that time or later
     #[arg(long, value_name = "TIME")]
@@ -53,13 +55,6 @@ struct AuditedPage<Entry> {
     #[serde(alias = "questions", alias = "requests")]
     entries: Vec<Entry>,
     cursor: Option<String>,
-}
-
-/// An answer, of which only the very bytes of the result count.
-#[derive(Deserialize)]
-struct AuditedResult<'a> {
-    #[serde(borrow)]
-    result: &'a RawValue,
 }
 
 impl AuditCommand {
@@ -89,13 +84,11 @@ impl AuditCommand {
             self.entries(&nodes, "/v1/audit", |question: &AuditedAnswer| question.at)?;
         let mut shown = Vec::with_capacity(questions.len());
         for question in questions {
-            // The ranks of a search depend on all claims of today, so its answer does not stay.
-            let is_same = if self.check && !question.question.starts_with("/v1/search") {
-                Some(is_same(client, &question)?)
-            } else {
-                None
+            let verdict = match self.check {
+                true => ask_again(client, &question)?,
+                false => None,
             };
-            shown.push((question, is_same));
+            shown.push((question, verdict));
         }
         if json {
             Ok(print(&shown, console)?)
@@ -159,30 +152,20 @@ impl AuditCommand {
     }
 }
 
-/// Whether a question, asked again, is answered as it was.
-fn is_same(client: &NodeClient, question: &AuditedAnswer) -> Result<bool, CommandFailure> {
-    let reply = client.get(&question.question, &[])?;
-    if !reply.is_success() {
-        return Err(reply.refusal());
-    }
-    let answered: AuditedResult<'_> = serde_json::from_slice(&reply.body).map_err(|error| {
-        CommandFailure::Failed(format!("the answer is not understood ({error})"))
-    })?;
-    Ok(blake3::hash(answered.result.get().as_bytes())
-        .to_hex()
-        .as_str()
-        == question.digest)
-}
-
 /// An object a line, for programs.
 fn print(
-    shown: &[(AuditedAnswer, Option<bool>)],
+    shown: &[(AuditedAnswer, Option<AuditVerdict>)],
     console: &mut CommandConsole<'_>,
 ) -> std::io::Result<()> {
-    for (question, is_same) in shown {
+    for (question, verdict) in shown {
         let mut value = serde_json::to_value(question)?;
-        if let (Some(object), Some(is_same)) = (value.as_object_mut(), is_same) {
-            object.insert("is_same".to_owned(), (*is_same).into());
+        if let (Some(object), Some(verdict)) = (value.as_object_mut(), verdict) {
+            let is_same = match verdict {
+                AuditVerdict::Same => Some(true),
+                AuditVerdict::OtherRules => None,
+                AuditVerdict::Different => Some(false),
+            };
+            object.insert("is_same".to_owned(), is_same.into());
         }
         console.line(value)?;
     }
@@ -202,7 +185,9 @@ fn show_requests(
     if requests.is_empty() {
         return console.line("No such request was made, or it is not kept any more.");
     }
-    let mut table = console.table(&["When", "Key", "Who", "Request", "Status", "Times"]);
+    let mut table = console.table(&[
+        "When", "Key", "Who", "Request", "Status", "Times", "Records",
+    ]);
     for request in requests {
         let when =
             Timestamp::from_ms(request.at).map_or_else(String::new, |at| ago(at, console.now));
@@ -212,6 +197,11 @@ fn show_requests(
             .flatten()
             .map(|text| harmless(text))
             .collect();
+        let records = match request.records.as_slice() {
+            [] => String::new(),
+            [id] => console.id(&harmless(id)),
+            ids => counted(ids.len() as u64, "record"),
+        };
         table.add_row([
             Cell::new(when),
             Cell::new(request.key.as_deref().map(harmless).unwrap_or_default()),
@@ -219,6 +209,7 @@ fn show_requests(
             Cell::new(done.join(" ")),
             Cell::new(request.status),
             Cell::new(grouped(request.count)).set_alignment(CellAlignment::Right),
+            Cell::new(records),
         ]);
     }
     console.line(table.trim_fmt())
@@ -232,24 +223,27 @@ fn who(agent: &Option<String>, address: &Option<String>) -> String {
 }
 
 fn show(
-    shown: &[(AuditedAnswer, Option<bool>)],
+    shown: &[(AuditedAnswer, Option<AuditVerdict>)],
     console: &mut CommandConsole<'_>,
 ) -> std::io::Result<()> {
     if shown.is_empty() {
         return console.line("No such question was asked, or it is not kept any more.");
     }
     let mut table = console.table(&["When", "Key", "Who", "Question", "Claims", ""]);
-    for (question, is_same) in shown {
+    for (question, verdict) in shown {
         let when =
             Timestamp::from_ms(question.at).map_or_else(String::new, |at| ago(at, console.now));
-        let verdict = match is_same {
+        let verdict = match verdict {
             None => String::new(),
-            Some(true) => console.paint(TextTone::Good, "same answer"),
-            Some(false) if question.key.is_some() => console.paint(
+            Some(AuditVerdict::OtherRules) => {
+                "same claims, by the rules of another release".to_owned()
+            }
+            Some(AuditVerdict::Same) => console.paint(TextTone::Good, "same answer"),
+            Some(AuditVerdict::Different) if question.key.is_some() => console.paint(
                 TextTone::Warning,
                 "another answer, or your key reads others",
             ),
-            Some(false) => console.paint(TextTone::Warning, "another answer"),
+            Some(AuditVerdict::Different) => console.paint(TextTone::Warning, "another answer"),
         };
         table.add_row([
             Cell::new(when),

@@ -1,0 +1,85 @@
+//! Types of the erasure of a subject, and of what erasures leave in files.
+
+use model::RecordId;
+use model::record::Subject;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use utoipa::ToSchema;
+
+/// The nodes whose files may still hold something of erased records, by their names.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FileCopies {
+    /// Those that have yet to purge theirs, or do not answer.
+    pub nodes: Vec<String>,
+    /// Those of an earlier release, which does not purge.
+    pub earlier_release: Vec<String>,
+}
+
+/// All that is said about a subject is to be erased.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SubjectErasureOrder {
+    /// That very subject, and none below it.
+    pub subject: Subject,
+    /// Only tells what would be erased.
+    pub dry_run: bool,
+    /// Whether backups are rewritten without the records.
+    pub backups: bool,
+}
+
+/// How far the erasure of a subject is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum SubjectErasureStatus {
+    /// Nothing was changed.
+    #[default]
+    Preview,
+    /// Ask again: each request erases some of the records.
+    UnderWay,
+    /// Nothing is left on any node.
+    Erased,
+}
+
+/// What was found about a subject when the request began, and where something may be left.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+pub struct SubjectErasure {
+    /// How far it is.
+    pub status: SubjectErasureStatus,
+    /// How many records are about the subject.
+    pub records: u64,
+    /// The same by kind.
+    pub kinds: BTreeMap<String, u64>,
+    /// Its claims and gold standards by predicate, for the first 1,000 predicates.
+    pub predicates: BTreeMap<String, u64>,
+    /// The ids of the first 1,000 records.
+    pub ids: Vec<String>,
+    /// How many records of learned models go with them, since they hold what no other claim says.
+    pub learned_records: usize,
+    /// The ids of damaged records that may be about the subject. Erase them by id.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub unreadable: Vec<String>,
+    /// The nodes that may still have records.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub still_at: Vec<String>,
+    /// The nodes whose log, indexes or audit may still hold something of them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub in_files_of: Vec<String>,
+    /// The nodes of an earlier release, whose index and audit keep names until they are upgraded.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub not_purged_at: Vec<String>,
+    /// The nodes whose backups are to be rewritten and may still hold records.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub in_backups_of: Vec<String>,
+    /// When the last backup that may hold them expires, in milliseconds since the Unix epoch. Not
+    /// there without backups, or if `backups` asked to rewrite them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub in_backups_until_ms: Option<u64>,
+    /// The records that this request erased, for the audit.
+    #[serde(skip)]
+    pub ordered: Vec<RecordId>,
+}

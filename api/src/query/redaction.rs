@@ -1,0 +1,95 @@
+//! What the audit keeps of the parameters of a request, which is written as `PATH?PARAMETERS`.
+//!
+//! Searched words are values of claims, and any claim may have to be erased. No node could tell
+//! then which words to remove, so they are never kept.
+
+use super::cursor::QueryCursor;
+use super::parameters::decoded;
+use std::borrow::Cow;
+
+/// Stands for what is not kept.
+pub const HIDDEN: &str = "*";
+/// The routes that take words.
+const SEARCHES: [&str; 2] = ["/v1/search", "/v1/terms"];
+/// Their parameters that hold no value of a claim. One that is not listed is hidden.
+const KEPT: [&str; 14] = [
+    "agent",
+    "as_of",
+    "by",
+    "consistency",
+    "detail",
+    "id",
+    "lens",
+    "limit",
+    "names",
+    "predicate",
+    "prefix",
+    "since",
+    "source",
+    "subject",
+];
+
+/// A request without the words and values that it searched for.
+pub fn without_words(request: &str) -> Cow<'_, str> {
+    let is_search = |path: &str| SEARCHES.iter().any(|search| path.ends_with(search));
+    let Some((path, query)) = request.split_once('?').filter(|(path, _)| is_search(path)) else {
+        return Cow::Borrowed(request);
+    };
+    let kept = |pair: &str| match pair.split_once('=') {
+        Some((name, _)) if KEPT.contains(&name) => pair.to_owned(),
+        Some((name, _)) => format!("{name}={HIDDEN}"),
+        None => HIDDEN.to_owned(),
+    };
+    let pairs: Vec<_> = query.split('&').map(kept).collect();
+    Cow::Owned(format!("{path}?{}", pairs.join("&")))
+}
+
+/// All that may be a subject in a request: the values of its parameters, and the subject at which
+/// its cursor stands.
+pub fn named_subjects(request: &str) -> Vec<String> {
+    let (_, query) = request.split_once('?').unwrap_or_default();
+    let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
+    let named = pairs.filter_map(|(name, value)| match name {
+        "cursor" => QueryCursor::subject_in(value),
+        _ => decoded(value),
+    });
+    named.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::query::QueryDigest;
+    use model::record::{Predicate, Subject};
+    use model::{Question, Stamp};
+
+    #[test]
+    fn only_searches_lose_parameters_and_only_those_that_may_hold_values() {
+        for (request, kept) in [
+            (
+                "GET /v1/search?q=ada&min=7&subject=s&%71=ada&ada&cursor=61",
+                "GET /v1/search?q=*&min=*&subject=s&%71=*&*&cursor=*",
+            ),
+            (
+                "/v1/terms?by=subject&after=a",
+                "/v1/terms?by=subject&after=*",
+            ),
+            ("/v1/query?cursor=61", "/v1/query?cursor=61"),
+        ] {
+            assert_eq!(without_words(request), kept);
+            assert_eq!(without_words(kept), kept);
+        }
+    }
+
+    #[test]
+    fn a_subject_is_found_in_any_spelling_and_in_a_cursor() {
+        let after = Question {
+            subject: Subject::new("hr://c").unwrap(),
+            predicate: Predicate::new("p").unwrap(),
+        };
+        let as_of = Stamp::ZERO;
+        let cursor = QueryCursor { as_of, after }.print(&QueryDigest::of("query", &[]));
+        let request = format!("GET /v1/feed?subject=hr%3A%2F%2Fa+b&prefix=hr://b&cursor={cursor}");
+        assert_eq!(named_subjects(&request), ["hr://a b", "hr://b", "hr://c"]);
+    }
+}

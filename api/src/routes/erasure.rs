@@ -1,0 +1,60 @@
+//! The route by which operators erase all that is said about a subject.
+
+use super::describe::EraseProblems;
+use super::{App, body};
+use crate::access::KeyScope;
+use crate::database::SubjectErasure;
+use crate::json::parse_subject_erasure;
+use crate::problem::RequestFault;
+use crate::query::HIDDEN;
+use axum::Json;
+use axum::body::Body;
+use axum::http::HeaderMap;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+/// Names the subject to erase.
+#[derive(Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SubjectErasureRequest {
+    /// That very subject, and none below it.
+    #[schema(min_length = 1, examples("hr://team-a/ada"))]
+    subject: String,
+    /// Only tells what would be erased.
+    #[schema(nullable = false)]
+    dry_run: Option<bool>,
+    /// Whether every node rewrites its backups without the records.
+    #[schema(nullable = false)]
+    backups: Option<bool>,
+}
+
+/// Erase all that is said about a subject, or preview that.
+///
+/// Its claims, votes, retractions, gold standards and aliases are erased, and the audit forgets its
+/// name. Each request erases some of them: ask again until the status is `erased`. A key needs
+/// `operate` and `read *`.
+#[utoipa::path(
+    post, path = "/v1/admin/erase/subject", tag = "admin", request_body = SubjectErasureRequest,
+    responses(
+        (status = 200, description = "What was found, and what is left.", body = SubjectErasure),
+        EraseProblems,
+    ),
+)]
+pub(crate) async fn erase_subject(
+    app: App,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<SubjectErasure>, RequestFault> {
+    let database = app.database()?.uncut(&KeyScope::Operate)?;
+    body::check_media_type(&headers, body::JSON)?;
+    let bytes = body::read(&app, app.settings.body_bytes_max, &headers, body).await?;
+    let order = parse_subject_erasure(&bytes).map_err(RequestFault::Body)?;
+    let noted = format!(
+        r#"{{"subject":"{HIDDEN}","dry_run":{},"backups":{}}}"#,
+        order.dry_run, order.backups
+    );
+    app.note_body(noted.as_bytes());
+    let erasure = database.erase_subject(order).await?;
+    app.note_records(erasure.ordered.clone());
+    Ok(Json(erasure))
+}

@@ -1,0 +1,142 @@
+//! Erased means gone: once `stemedb erase` has ended, no byte of any folder or backup holds a
+//! marked string, on either engine, on one node and on three.
+
+use crate::support::cluster::{ProcessCluster, until};
+use crate::support::{alias, claim, key, vote};
+use api::json::envelope_json;
+use model::Record;
+use serde_json::{Value, json};
+use std::path::Path;
+
+/// Stands in all that is erased, and nowhere else.
+const MARK: &str = "quillfeather";
+const SUBJECT: &str = "hr://quillfeather";
+
+/// The files below a folder that hold the mark, also in hex, as models and cursors have it.
+fn marked_files(folder: &Path) -> Vec<String> {
+    let hex: String = MARK.bytes().map(|byte| format!("{byte:02x}")).collect();
+    let mut found = Vec::new();
+    // Nodes remove files meanwhile.
+    for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+        let path = entry.path();
+        if path.is_dir() {
+            found.extend(marked_files(&path));
+        } else if let Ok(bytes) = std::fs::read(&path) {
+            let text = String::from_utf8_lossy(&bytes);
+            if text.contains(MARK) || text.contains(&hex) {
+                found.push(path.display().to_string());
+            }
+        }
+    }
+    found
+}
+
+/// Claims that stay. They have few values, so a learned model holds those.
+fn witnesses() -> Vec<Record> {
+    let by_all = |number: usize| {
+        let value = ["well", "ill"][number % 2];
+        (1..=3).map(move |agent| claim(&key(agent), &format!("hr://{number}"), "is", value, 1))
+    };
+    (0..48).flat_map(by_all).collect()
+}
+
+fn erase_and_search(nodes: usize, engine: &str) {
+    let mut cluster = ProcessCluster::prepare(nodes);
+    let backups = cluster.folder().join("backups");
+    for node in 0..nodes {
+        cluster.set(node, "STEMEDB_INDEX_ENGINE", engine);
+        cluster.set(node, "STEMEDB_LOG_SEGMENT_BYTES_MAX", "4MiB");
+        cluster.set(node, "STEMEDB_BACKUP_ADDRESS", backups.to_str().unwrap());
+        cluster.set(node, "STEMEDB_BACKUP_EVERY_MS", "86400000");
+        cluster.run(node);
+    }
+    until("the nodes are ready", || {
+        (0..nodes).try_for_each(|node| cluster.ready(node))
+    });
+    let json = |arguments: &[&str]| -> Value {
+        serde_json::from_str(&cluster.done(0, &[arguments, &["--json"]].concat())).unwrap()
+    };
+
+    // One claim is erased by its id, the others with their subject.
+    let by_id = claim(&key(1), "hr://0", "quillfeather_of", "quillfeather lane", 1);
+    let first = claim(&key(1), SUBJECT, "is", MARK, 1);
+    let mut records = vec![
+        claim(&key(2), SUBJECT, "is", MARK, 1),
+        claim(&key(1), SUBJECT, "quillfeather_at", "home", 1),
+        vote(&key(2), SUBJECT, first.id()),
+        alias(&key(1), "hr://other", SUBJECT),
+        first,
+        by_id.clone(),
+    ];
+    records.extend(witnesses());
+    let lines = records
+        .iter()
+        .map(|record| envelope_json(record.envelope()));
+    let lines = lines.collect::<Vec<_>>().join(&b'\n');
+    until("all are stored", || {
+        let all = [("ack", "all".to_owned())];
+        let stored = cluster.clients[0].post("/v1/records", &all, "application/x-ndjson", &lines);
+        let said = String::from_utf8(stored.unwrap().body).unwrap();
+        let taken = said.matches("\"created\"").count() + said.matches("\"exists\"").count();
+        (taken == records.len()).then_some(()).ok_or(said)
+    });
+    until("a model is stored", || {
+        let learned = cluster.command(0, &["learn"]);
+        let said = String::from_utf8(learned.stderr).unwrap();
+        learned.status.success().then_some(()).ok_or(said)
+    });
+    for node in 0..nodes {
+        until("a search finds the subject", || {
+            let found = cluster.clients[node].get("/v1/search", &[("q", MARK.to_owned())]);
+            let found = String::from_utf8(found.unwrap().body).unwrap();
+            found.contains(SUBJECT).then_some(()).ok_or(found)
+        });
+        cluster.done(node, &["query", SUBJECT, "quillfeather_at"]);
+        cluster.done(node, &["backup"]);
+    }
+    until("every kind of file holds the mark", || {
+        let files = marked_files(cluster.folder());
+        let has = |part: &str| files.iter().any(|file| file.contains(part));
+        let parts = ["/wal/", "/db/", "/search/", "/audit/", "/backups/"];
+        parts
+            .into_iter()
+            .all(has)
+            .then_some(())
+            .ok_or(format!("{files:?}"))
+    });
+
+    let preview = json(&["erase", "--subject", SUBJECT]);
+    let kinds = json!({"alias": 1, "assertion": 3, "vote": 1});
+    assert_eq!(
+        (&preview["status"], &preview["kinds"]),
+        (&json!("preview"), &kinds)
+    );
+    assert_eq!(preview["learned_records"], 1, "{preview}");
+    let id = by_id.id().to_string();
+    cluster.done(0, &["erase", &id, "--yes", "--backups"]);
+    let erased = json(&["erase", "--subject", SUBJECT, "--yes", "--backups"]);
+    assert_eq!(
+        (&erased["status"], &erased["ids"]),
+        (&json!("erased"), &preview["ids"])
+    );
+    assert_eq!(marked_files(cluster.folder()), [""; 0]);
+
+    let status = |record: &Record| {
+        let found = cluster.clients[nodes - 1].get(&format!("/v1/records/{}", record.id()), &[]);
+        found.unwrap().status
+    };
+    let statuses: Vec<_> = records[..8].iter().map(status).collect();
+    assert_eq!(statuses, [410, 410, 410, 410, 410, 410, 200, 200]);
+    let sent = json(&["audit", "--requests", "--limit", "1", "--id", &id]);
+    assert_eq!(sent["request"], "POST /v1/records?ack=all");
+    cluster.done(0, &["verify", "--backup", backups.to_str().unwrap()]);
+}
+
+#[test]
+fn no_byte_of_any_folder_or_backup_holds_an_erased_string() {
+    std::thread::scope(|scope| {
+        for (nodes, engine) in [(1, "sled"), (1, "fjall"), (3, "sled"), (3, "fjall")] {
+            scope.spawn(move || erase_and_search(nodes, engine));
+        }
+    });
+}

@@ -1,0 +1,93 @@
+//! Decides what an erasure takes from the entries of the audit log; [`super::files`] rewrites them.
+//!
+//! No entry is removed: who asked, when, and the ids in the answer stay.
+
+use api::database::{AuditedAnswer, AuditedRequest};
+use api::{HIDDEN, named_subjects, without_words};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+/// The context for deriving the digest of a subject.
+const DIGEST_CONTEXT: &str = "stemedb-v1 a subject that is to be erased";
+
+/// Stands for a subject where its name must not be kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct SubjectDigest(pub(crate) [u8; 32]);
+
+/// The subjects whose names have to go.
+pub(crate) type ErasedSubjects = BTreeSet<SubjectDigest>;
+
+/// An entry that an erasure may change.
+pub(super) trait ScrubbedEntry: Serialize + DeserializeOwned {
+    /// Takes out searched words, and the names of these subjects. Returns whether there were any.
+    fn scrub(&mut self, subjects: &ErasedSubjects) -> bool;
+}
+
+impl SubjectDigest {
+    pub(crate) fn of(subject: &str) -> Self {
+        Self(blake3::derive_key(DIGEST_CONTEXT, subject.as_bytes()))
+    }
+}
+
+/// The lines of a file after an erasure; `None` if they stay as they are. A line that a crash has
+/// cut off goes, since nobody can tell what it names.
+pub(super) fn scrubbed<Entry: ScrubbedEntry>(
+    lines: &[u8],
+    subjects: &ErasedSubjects,
+) -> Option<Vec<u8>> {
+    let mut left = Vec::with_capacity(lines.len());
+    for line in lines.split_inclusive(|byte| *byte == b'\n') {
+        let Ok(mut entry) = serde_json::from_slice::<Entry>(line) else {
+            continue;
+        };
+        if !entry.scrub(subjects) {
+            left.extend_from_slice(line);
+        } else if serde_json::to_writer(&mut left, &entry).is_ok() {
+            left.push(b'\n');
+        }
+    }
+    (left != lines).then_some(left)
+}
+
+impl ScrubbedEntry for AuditedAnswer {
+    fn scrub(&mut self, subjects: &ErasedSubjects) -> bool {
+        let named = self.subject.take_if(|name| is_among(name, subjects));
+        scrub_request(&mut self.question, subjects) || named.is_some()
+    }
+}
+
+impl ScrubbedEntry for AuditedRequest {
+    fn scrub(&mut self, subjects: &ErasedSubjects) -> bool {
+        let names_one = |body: &mut String| {
+            let body: Value = serde_json::from_str(body).unwrap_or_default();
+            let members = body.as_object().into_iter().flat_map(|body| body.values());
+            let mut texts = members.filter_map(Value::as_str);
+            texts.any(|text| is_among(text, subjects))
+        };
+        let named = self.body.take_if(names_one);
+        scrub_request(&mut self.request, subjects) || named.is_some()
+    }
+}
+
+/// A request about an erased subject loses all its parameters: they hold its predicates, too.
+fn scrub_request(request: &mut String, subjects: &ErasedSubjects) -> bool {
+    let is_named = !subjects.is_empty()
+        && named_subjects(request)
+            .iter()
+            .any(|name| is_among(name, subjects));
+    let left = match request.split_once('?') {
+        Some((path, _)) if is_named => format!("{path}?{HIDDEN}"),
+        Some(_) | None => match without_words(request) {
+            Cow::Owned(left) => left,
+            Cow::Borrowed(_) => return false,
+        },
+    };
+    std::mem::replace(request, left) != *request
+}
+
+fn is_among(name: &str, subjects: &ErasedSubjects) -> bool {
+    !subjects.is_empty() && subjects.contains(&SubjectDigest::of(name))
+}

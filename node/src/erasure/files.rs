@@ -1,0 +1,67 @@
+//! What an erasure leaves in the files of a node: bodies in the log, keys in the index, words in
+//! the text index and in the audit.
+//!
+//! Each node purges its files by itself. Asking only hurries that, and tells how far it is.
+
+use crate::audit::ErasedSubjects;
+use crate::erasure::Erasures;
+use ::cluster::NodeId;
+use api::database::FileCopies;
+use futures_util::future::join_all;
+use model::RecordId;
+use proto::FetchRequest;
+use std::time::Duration;
+use storage::store::StoreReader;
+use tokio::time::timeout;
+
+/// How long a node works on its answer; then it says that it is not done.
+const PURGED_AFTER_MAX: Duration = Duration::from_secs(1);
+
+impl Erasures {
+    /// Has every member purge its files, and tells which have yet to.
+    pub(crate) async fn purge_everywhere(&self) -> FileCopies {
+        let ask = |node| async move { (node, self.purge_at(node).await) };
+        let mut copies = FileCopies::default();
+        for (node, is_purged) in join_all(self.node.member_ids().into_iter().map(ask)).await {
+            match is_purged {
+                Some(true) => {}
+                Some(false) => copies.nodes.push(node.to_string()),
+                None => copies.earlier_release.push(node.to_string()),
+            }
+        }
+        copies
+    }
+
+    /// Hurries the purge of this node's files. Returns whether they hold nothing of the records
+    /// that were erased here, or are to be by the orders that it knows.
+    pub(crate) async fn purge_here(&self) -> bool {
+        let store = &self.node.store;
+        let purged = async {
+            self.carry_out_orders(&self.node.control_state()).await?;
+            let read = self.read(StoreReader::is_purged);
+            let mut is_purged = read.await.unwrap_or(false);
+            if !is_purged {
+                store.state.compaction_due.notify_one();
+            }
+            is_purged &= self.audit.scrub(ErasedSubjects::new()).await;
+            Some(is_purged && store.text.has_swept(store.reader()).await)
+        };
+        timeout(PURGED_AFTER_MAX, purged).await == Ok(Some(true))
+    }
+
+    /// `None` from a node of an earlier release.
+    async fn purge_at(&self, node: NodeId) -> Option<bool> {
+        if node == self.node.id {
+            return Some(self.purge_here().await);
+        }
+        let request = FetchRequest {
+            ids: vec![RecordId([0; RecordId::LENGTH])], // it has to name one
+            hints: false,
+            is_swept: false,
+            purge: true,
+        };
+        let deadline = self.node.settings.read_deadline + PURGED_AFTER_MAX;
+        let reply = self.node.peers.fetch(node, request, deadline).await;
+        reply.map_or(Some(false), |reply| reply.is_purged)
+    }
+}

@@ -1,0 +1,250 @@
+//! Finds the records of learned models that have to go with erased claims.
+//!
+//! A model names predicates, and holds the values of those that have few. Such a text is erased
+//! once no other claim has it. Only the parts that hold it go: a later run may need the others
+//! again. A run without one of its parts no longer counts.
+
+use crate::erasure::Erasures;
+use crate::erasure::records::not_ready;
+use crate::read::learned::ALL_RUNS;
+use api::database::{ClaimView, EraseError, QueryPlan, ValidAt};
+use model::comparison::comparison_key;
+use model::learning::ReliabilityModel;
+use model::lens::Rule;
+use model::record::{LearnedPart, LearnedRun, Object, Predicate, Subject};
+use model::{RecordBody, RecordId, Stamp};
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
+use storage::log::LogPosition;
+use storage::reference::ReferenceKind;
+use storage::store::{IdLookup, ReadError, StoreReader};
+
+/// How many questions are read at a time, in search of another claim.
+const QUESTIONS_AT_ONCE: NonZeroUsize = NonZeroUsize::new(256).unwrap();
+
+/// What a model may hold of a claim: its predicate, or with that the comparison key of its value.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ModelText {
+    predicate: Predicate,
+    label: Option<String>,
+}
+
+/// The records that are about to be erased.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum ErasedClaims<'a> {
+    One(RecordId),
+    About(&'a [Subject]),
+}
+
+/// The parts of a run that can be read, in their order.
+type ModelParts = Vec<(RecordId, Vec<u8>)>;
+
+impl ModelText {
+    /// Those of a claim or a gold standard.
+    pub(super) fn of(body: &RecordBody) -> Vec<Self> {
+        let Some((predicate, object)) = statement(body) else {
+            return Vec::new();
+        };
+        let text = |label| Self {
+            predicate: predicate.clone(),
+            label,
+        };
+        vec![text(None), text(Some(label(object)))]
+    }
+
+    fn is_in_model(&self, model: &ReliabilityModel) -> bool {
+        let labels = model.labels(self.predicate.as_str());
+        labels.is_some_and(|labels| self.label.iter().all(|label| labels.contains(label)))
+    }
+
+    fn bytes(&self) -> Vec<u8> {
+        ReliabilityModel::encode_text(self.label.as_deref().unwrap_or(self.predicate.as_str()))
+    }
+}
+
+impl ErasedClaims<'_> {
+    fn include(self, claim: &ClaimView) -> bool {
+        match self {
+            Self::One(id) => claim.id == id,
+            Self::About(names) => names.contains(&claim.assertion.subject),
+        }
+    }
+}
+
+impl Erasures {
+    /// Erases what models hold of a record and of no other claim. Returns how many records that is.
+    ///
+    /// # Errors
+    ///
+    /// [`EraseError`] if that cannot be told or ordered now.
+    pub(crate) async fn erase_in_models(&self, id: RecordId) -> Result<usize, EraseError> {
+        if self.learned_runs().await?.is_empty() {
+            return Ok(0);
+        }
+        // If it cannot be read, its erasure says why.
+        let Ok(record) = self.queries.record(id, None).await else {
+            return Ok(0);
+        };
+        let texts = ModelText::of(record.envelope.body()).into_iter().collect();
+        let learned = self.learned_from(texts, ErasedClaims::One(id)).await?;
+        for id in &learned {
+            self.order(*id).await?;
+        }
+        Ok(learned.len())
+    }
+
+    /// The parts that hold one of these texts which only the erased claims have, and the runs whose
+    /// prefix is an erased subject.
+    pub(super) async fn learned_from(
+        &self,
+        texts: BTreeSet<ModelText>,
+        erased: ErasedClaims<'_>,
+    ) -> Result<BTreeSet<RecordId>, EraseError> {
+        let runs = self.learned_runs().await?;
+        let mut learned = BTreeSet::new();
+        if let ErasedClaims::About(names) = erased {
+            let is_named = |run: &LearnedRun| run.prefix.iter().any(|it| names.contains(it));
+            learned.extend(
+                runs.iter()
+                    .filter(|(_, run)| is_named(run))
+                    .map(|(id, _)| id),
+            );
+        }
+        let held = self.read(move |reader| {
+            let mut held = BTreeMap::<_, BTreeSet<_>>::new();
+            for run in runs.values().filter(|_| !texts.is_empty()) {
+                for (text, parts) in held_by(&parts_of(reader, run)?, &texts) {
+                    held.entry(text.clone()).or_default().extend(parts);
+                }
+            }
+            Ok(held)
+        });
+        for (text, parts) in held.await? {
+            if !Box::pin(self.is_said_elsewhere(&text, erased)).await? {
+                learned.extend(parts);
+            }
+        }
+        Ok(learned)
+    }
+
+    /// All runs, whether they count or not.
+    async fn learned_runs(&self) -> Result<BTreeMap<RecordId, LearnedRun>, EraseError> {
+        let runs = self.read(|reader| {
+            let mut runs = BTreeMap::new();
+            reader.visit_referring(
+                ALL_RUNS,
+                ReferenceKind::Opaque,
+                LogPosition::START,
+                Stamp::MAX,
+                &mut |record| runs.extend(record.view::<LearnedRun>().map(|it| (record.id(), it))),
+            )?;
+            Ok(runs)
+        });
+        runs.await
+    }
+
+    /// Whether a claim that stays has the text, be it replaced or retracted.
+    async fn is_said_elsewhere(
+        &self,
+        text: &ModelText,
+        erased: ErasedClaims<'_>,
+    ) -> Result<bool, EraseError> {
+        let mut plan = QueryPlan {
+            valid_at: ValidAt::Any,
+            limit: QUESTIONS_AT_ONCE,
+            ..QueryPlan::every(Rule::None.into())
+        };
+        plan.selection.predicate = Some(text.predicate.clone());
+        let says_it = |claim: &ClaimView| {
+            let is_its = |wanted: &String| *wanted == label(&claim.assertion.object);
+            !erased.include(claim) && text.label.iter().all(is_its)
+        };
+        loop {
+            let page = self.queries.query(plan.clone()).await;
+            let page = page.map_err(|error| not_ready(format!("erasure: {error}")))?;
+            let mut claims = page.answers.iter().flat_map(|answer| &answer.claims);
+            let is_said = claims.any(says_it);
+            if is_said || page.next.is_none() {
+                return Ok(is_said);
+            }
+            plan.after = page.next;
+        }
+    }
+}
+
+/// The predicate and the value of a claim or a gold standard.
+pub(super) fn statement(body: &RecordBody) -> Option<(&Predicate, &Object)> {
+    if let RecordBody::GoldStandard(gold) = body {
+        return Some((&gold.predicate, &gold.object));
+    }
+    let claim = body.assertion()?;
+    Some((&claim.predicate, &claim.object))
+}
+
+fn label(object: &Object) -> String {
+    comparison_key(object.into())
+}
+
+fn parts_of(reader: &StoreReader, run: &LearnedRun) -> Result<ModelParts, ReadError> {
+    let mut parts = Vec::new();
+    for id in &run.parts {
+        if let IdLookup::Found(record) = reader.get(id)? {
+            parts.extend(record.view::<LearnedPart>().map(|part| (*id, part.data)));
+        }
+    }
+    Ok(parts)
+}
+
+/// Which of the texts a model holds, each with the parts in which it stands. Of a model that lacks
+/// a part, only the bytes can tell.
+fn held_by<'t>(
+    parts: &ModelParts,
+    texts: &'t BTreeSet<ModelText>,
+) -> Vec<(&'t ModelText, BTreeSet<RecordId>)> {
+    let encoded: Vec<u8> = parts.iter().flat_map(|(_, data)| data).copied().collect();
+    let model = ReliabilityModel::decode(&encoded);
+    let mut held = Vec::new();
+    for text in texts {
+        if model.as_ref().is_some_and(|model| !text.is_in_model(model)) {
+            continue;
+        }
+        let bytes = text.bytes();
+        let places = encoded.windows(bytes.len()).enumerate();
+        let places = places.filter_map(|(at, found)| (found == bytes).then_some(at));
+        let places: Vec<_> = places.collect();
+        let mut holders = BTreeSet::new();
+        let mut begin = 0;
+        for (id, data) in parts {
+            let end = begin + data.len();
+            if places
+                .iter()
+                .any(|at| *at < end && begin < at + bytes.len())
+            {
+                holders.insert(*id);
+            }
+            begin = end;
+        }
+        if !holders.is_empty() {
+            held.push((text, holders));
+        }
+    }
+    held
+}
+
+#[test]
+fn a_text_is_held_by_every_part_that_has_a_piece_of_it() {
+    let text = |label: &str| ModelText {
+        predicate: Predicate::new("p").unwrap(),
+        label: Some(label.to_owned()),
+    };
+    let data: [&[u8]; 4] = [b"\x04t:no", b"\x06t:ra", b"re", b"\x07t:rarer"];
+    let parts = (0..)
+        .zip(data)
+        .map(|(n, data)| (RecordId([n; 32]), data.to_vec()));
+    let texts = [text("t:rare"), text("t:yes")].into();
+    let holders = [RecordId([1; 32]), RecordId([2; 32])].into();
+    assert_eq!(
+        held_by(&parts.collect(), &texts),
+        [(&text("t:rare"), holders)]
+    );
+}

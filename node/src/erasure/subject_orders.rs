@@ -1,0 +1,219 @@
+//! Has every node forget an erased subject: in its audit, and on request in its backups.
+//!
+//! An **order** is an entry of the control plane, named by a digest of the subject, since the
+//! control log would keep the name. It lists the nodes that have yet to carry it out, and each
+//! takes itself off. The leader withdraws it some time after the last member has.
+
+use crate::audit::SubjectDigest;
+use crate::backup::BackupOrder;
+use crate::consensus::entries::EntryChange;
+use crate::erasure::Erasures;
+use crate::erasure::records::{PROGRESS_EVERY, not_decided, not_ready};
+use ::cluster::control::ControlState;
+use ::cluster::{Millis, NodeId};
+use api::database::EraseError;
+use model::record::Subject;
+use model::{Home, RecordId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::mpsc;
+
+/// What the names of their entries begin with.
+const ENTRIES: &str = "subject-erasure/";
+const ORDER_VERSION: u8 = 1;
+/// How often a node looks whether it can go on.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How long it waits after a failure.
+const RETRY_AFTER: Duration = Duration::from_secs(10);
+/// How long an order stands after all have done it: long enough for a caller that polls.
+const DONE_FOR: Millis = Millis(30_000);
+/// How often a node tries to change an order while others do the same.
+const ATTEMPTS: usize = 16;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct SubjectOrder {
+    home: Home,
+    /// Whether backups are rewritten without all that was erased in the home.
+    backups: bool,
+    /// Rises when it is given anew: work from before does not count.
+    round: u32,
+    left: BTreeSet<NodeId>,
+}
+
+impl Erasures {
+    /// Orders that no node keeps the name of a subject, unless such an order stands and nothing
+    /// `is_changed` since. Returns the members that have yet to carry it out.
+    pub(super) async fn forget_subject(
+        &self,
+        subject: &Subject,
+        backups: bool,
+        is_changed: bool,
+    ) -> Result<BTreeSet<NodeId>, EraseError> {
+        let digest = SubjectDigest::of(subject.as_str());
+        // An entry would keep a single node from going back to a release without them.
+        if self.node.is_alone() && !backups {
+            let is_done = self.audit.scrub([digest].into()).await;
+            return Ok((!is_done).then_some(self.node.id).into_iter().collect());
+        }
+        let members = self.node.member_ids();
+        let changed = self.change_order(digest, |standing| match standing {
+            Some(order) if !is_changed && (order.backups || !backups) => Some(order),
+            standing => Some(SubjectOrder {
+                home: Home::of(subject),
+                backups: backups || standing.as_ref().is_some_and(|order| order.backups),
+                round: standing.map_or(0, |order| order.round.wrapping_add(1)),
+                left: members.clone(),
+            }),
+        });
+        let left = changed.await?.map(|order| order.left).unwrap_or_default();
+        Ok(&left & &members)
+    }
+
+    /// Changes an order, and returns what it is then; `None` stands for no order.
+    async fn change_order(
+        &self,
+        digest: SubjectDigest,
+        change: impl Fn(Option<SubjectOrder>) -> Option<SubjectOrder>,
+    ) -> Result<Option<SubjectOrder>, EraseError> {
+        let name = format!("{ENTRIES}{}", RecordId(digest.0));
+        for _ in 0..ATTEMPTS {
+            let before = self.node.control_state().entry(&name).map(<[u8]>::to_vec);
+            let order = change(before.as_deref().and_then(SubjectOrder::decode));
+            let after = order.as_ref().map(SubjectOrder::encode);
+            if after == before {
+                return Ok(order);
+            }
+            let changed = self.consensus.set_entry(name.clone(), before, after);
+            match changed.await.map_err(not_decided)? {
+                EntryChange::Made => return Ok(order),
+                EntryChange::Overtaken => tokio::time::sleep(PROGRESS_EVERY).await,
+            }
+        }
+        Err(not_ready(
+            "erasure: other nodes keep changing the order".to_owned(),
+        ))
+    }
+
+    /// Does this node's part of an order, as far as it can now.
+    async fn follow_order(
+        &self,
+        (digest, order): (SubjectDigest, &SubjectOrder),
+        backups: Option<&mpsc::Sender<BackupOrder>>,
+    ) -> Result<(), String> {
+        if let Some(backups) = backups.filter(|_| order.backups)
+            && !self.rewrite_own_backups(order.home, backups).await?
+        {
+            return Ok(());
+        }
+        if !self.audit.scrub([digest].into()).await {
+            return Err("the audit cannot be scrubbed".to_owned());
+        }
+        let struck = self.change_order(digest, |mut standing| {
+            if let Some(standing) = standing.as_mut().filter(|it| it.round == order.round) {
+                standing.left.remove(&self.node.id);
+            }
+            standing
+        });
+        struck.await.map(drop).map_err(|error| error.to_string())
+    }
+
+    /// Withdraws the orders that all members have done for long enough.
+    async fn withdraw_followed(
+        &self,
+        state: &ControlState,
+        done: &mut BTreeMap<(SubjectDigest, u32), Millis>,
+    ) {
+        let now = self.node.now();
+        let members = self.node.member_ids();
+        let before = std::mem::take(done);
+        let followed = orders(state).filter(|(_, order)| order.left.is_disjoint(&members));
+        for (digest, order) in followed.collect::<Vec<_>>() {
+            let since = before.get(&(digest, order.round)).copied().unwrap_or(now);
+            done.insert((digest, order.round), since);
+            if now < since + DONE_FOR {
+                continue;
+            }
+            let withdrawn =
+                self.change_order(digest, |standing| standing.filter(|it| *it != order));
+            if let Err(error) = withdrawn.await {
+                tracing::debug!(%error, "the order for a subject is not withdrawn yet");
+            }
+        }
+    }
+}
+
+/// Carries out the orders that this node knows, until it stops. Without `backups` it keeps none.
+pub(crate) async fn carry_out(this: Arc<Erasures>, backups: Option<mpsc::Sender<BackupOrder>>) {
+    let mut newest = this.node.control_states();
+    let mut done = BTreeMap::new();
+    loop {
+        let any = newest.wait_for(|state| orders(state).next().is_some());
+        if any.await.is_err() {
+            return;
+        }
+        let state = this.node.control_state();
+        let mut pause = LOOK_EVERY;
+        let due = orders(&state).filter(|(_, order)| order.left.contains(&this.node.id));
+        for (digest, order) in due.collect::<Vec<_>>() {
+            if let Err(why) = this.follow_order((digest, &order), backups.as_ref()).await {
+                tracing::warn!(why, "files still name an erased subject; trying again");
+                pause = RETRY_AFTER;
+            }
+        }
+        if this.consensus.leader() == Some(this.node.id) {
+            this.withdraw_followed(&state, &mut done).await;
+        }
+        tokio::time::sleep(pause).await;
+    }
+}
+
+impl SubjectOrder {
+    /// ```text
+    /// version 1 | backups 1 | home 2 | round 4 | nodes, 8 each; little-endian
+    /// ```
+    fn encode(&self) -> Vec<u8> {
+        let mut bytes = vec![ORDER_VERSION, u8::from(self.backups)];
+        bytes.extend(self.home.number().to_le_bytes());
+        bytes.extend(self.round.to_le_bytes());
+        bytes.extend(self.left.iter().flat_map(|node| node.0.to_le_bytes()));
+        bytes
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let (&[version, backups], bytes) = bytes.split_first_chunk::<2>()?;
+        let (home, bytes) = bytes.split_first_chunk::<2>()?;
+        let (round, bytes) = bytes.split_first_chunk::<4>()?;
+        let (nodes, rest) = bytes.as_chunks::<8>();
+        (version == ORDER_VERSION && rest.is_empty()).then_some(())?;
+        let left = nodes.iter().map(|node| NodeId(u64::from_le_bytes(*node)));
+        Some(Self {
+            home: Home::from_number(u16::from_le_bytes(*home))?,
+            backups: backups != 0,
+            round: u32::from_le_bytes(*round),
+            left: left.collect(),
+        })
+    }
+}
+
+/// The orders of a state. One that cannot be decoded is from a later release, which carries it out.
+fn orders(state: &ControlState) -> impl Iterator<Item = (SubjectDigest, SubjectOrder)> {
+    state.entries(ENTRIES).filter_map(|(name, value)| {
+        let digest = RecordId::from_hex(name.strip_prefix(ENTRIES)?)?;
+        Some((SubjectDigest(digest.0), SubjectOrder::decode(value)?))
+    })
+}
+
+#[test]
+fn an_order_reads_back() {
+    let order = SubjectOrder {
+        home: Home::GLOBAL,
+        backups: true,
+        round: 3,
+        left: [NodeId(4)].into(),
+    };
+    let bytes = order.encode();
+    assert_eq!(bytes, [1, 1, 0, 1, 3, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0]);
+    assert_eq!(SubjectOrder::decode(&bytes), Some(order));
+    assert_eq!(SubjectOrder::decode(&bytes[..15]), None);
+}
