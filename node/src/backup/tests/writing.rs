@@ -62,7 +62,9 @@ async fn every_object_that_is_deleted_or_changed_is_noticed_and_copied_again() {
     append(&mut log, 1..16);
     let mut writer = start(folder.path(), &[1], &log).await.unwrap();
     back_up(&mut writer, &log).await;
-    for (number, object) in objects(folder.path()).iter().enumerate() {
+    let mut pieces = objects(folder.path());
+    pieces.pop(); // the snapshot
+    for (number, object) in pieces.iter().enumerate() {
         let mut changed = fs::read(object).unwrap();
         changed[10] ^= 1;
         fs::remove_file(object).unwrap();
@@ -72,20 +74,15 @@ async fn every_object_that_is_deleted_or_changed_is_noticed_and_copied_again() {
             _ => writer = start(folder.path(), &[1], &log).await.unwrap(),
         }
         writer.check().await.unwrap();
-        let is_snapshot = object.extension().is_some_and(|ending| ending == "json");
-        assert!(
-            writer.lost() == 1 || is_snapshot && number % 3 == 2,
-            "{object:?}"
-        );
+        assert_eq!(writer.lost(), 1, "{object:?}");
         back_up(&mut writer, &log).await;
         writer.check().await.unwrap();
         assert_eq!(writer.lost(), 0, "{object:?}");
     }
-    let first = folder
-        .path()
-        .join(snapshots(NODE))
-        .join("000000000000000.json");
-    fs::remove_file(first).ok();
+    fs::remove_file(objects(folder.path()).pop().unwrap()).unwrap();
+    writer.check().await.unwrap();
+    assert_eq!(writer.lost(), 1, "the newest snapshot");
+    back_up(&mut writer, &log).await;
     assert!(counts(folder.path()).await.iter().all(|count| *count == 15));
     fs::remove_dir_all(folder.path()).unwrap();
     writer.check().await.unwrap();
