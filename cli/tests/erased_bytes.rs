@@ -11,6 +11,7 @@ use std::path::Path;
 /// Stands in all that is erased, and nowhere else.
 const MARK: &str = "quillfeather";
 const SUBJECT: &str = "hr://quillfeather";
+const ZEROS: &[u8] = &[0; 4096];
 
 /// The files below a folder that hold the mark, also in hex, as models and cursors have it.
 fn marked_files(folder: &Path) -> Vec<String> {
@@ -22,6 +23,10 @@ fn marked_files(folder: &Path) -> Vec<String> {
         if path.is_dir() {
             found.extend(marked_files(&path));
         } else if let Ok(bytes) = std::fs::read(&path) {
+            // Segments and journals end in megabytes of zeros, which are slow to search.
+            let blocks = bytes.chunks(ZEROS.len());
+            let blocks: Vec<_> = blocks.filter(|block| *block != ZEROS).collect();
+            let bytes = blocks.concat();
             let text = String::from_utf8_lossy(&bytes);
             if text.contains(MARK) || text.contains(&hex) {
                 found.push(path.display().to_string());
@@ -129,6 +134,8 @@ fn erase_and_search(nodes: usize, engine: &str) {
     assert_eq!(statuses, [410, 410, 410, 410, 410, 410, 200, 200]);
     let sent = json(&["audit", "--requests", "--limit", "1", "--id", &id]);
     assert_eq!(sent["request"], "POST /v1/records?ack=all");
+    let checked = cluster.done(0, &["audit", "--check"]);
+    assert!(checked.contains("/v1/query?subject=*"), "{checked}");
     cluster.done(0, &["verify", "--backup", backups.to_str().unwrap()]);
 }
 

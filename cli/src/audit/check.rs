@@ -43,8 +43,12 @@ pub(super) fn ask_again(
     audited: &AuditedAnswer,
 ) -> Result<Option<AuditVerdict>, CommandFailure> {
     let (path, parameters) = audited.question.split_once('?').unwrap_or_default();
+    // Any other question has `as_of` or a cursor besides.
+    let is_erased = parameters
+        .split_once('=')
+        .is_some_and(|(_, value)| value == HIDDEN);
     // The ranks of a search depend on all claims of today, so its answer does not stay.
-    if path == "/v1/search" || parameters == HIDDEN {
+    if path == "/v1/search" || is_erased {
         return Ok(None);
     }
     let reply = client.get(&audited.question, &[])?;

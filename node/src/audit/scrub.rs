@@ -72,14 +72,16 @@ impl ScrubbedEntry for AuditedRequest {
     }
 }
 
-/// A request about an erased subject loses all its parameters: they hold its predicates, too.
+/// A request about an erased subject loses all its parameters: they hold its predicates, too. It
+/// stays a valid request, for programs that repeat every question.
 fn scrub_request(request: &mut String, subjects: &ErasedSubjects) -> bool {
     let is_named = !subjects.is_empty()
         && named_subjects(request)
             .iter()
             .any(|name| is_among(name, subjects));
     let left = match request.split_once('?') {
-        Some((path, _)) if is_named => format!("{path}?{HIDDEN}"),
+        Some((path @ "/v1/constraints", _)) if is_named => format!("{path}?context={HIDDEN}"),
+        Some((path, _)) if is_named => format!("{path}?subject={HIDDEN}"),
         Some(_) | None => match without_words(request) {
             Cow::Owned(left) => left,
             Cow::Borrowed(_) => return false,

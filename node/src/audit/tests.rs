@@ -441,7 +441,7 @@ async fn an_erasure_takes_words_and_names_from_old_files_even_if_the_audit_is_of
         .map(|it| (it.question.as_str(), it.subject.as_deref()));
     let expected = [
         ("/v1/query?subject=72", Some("72")),
-        ("/v1/query?*", None),
+        ("/v1/query?subject=*", None),
         ("/v1/search?limit=10&q=*", None),
     ];
     assert_eq!(told.collect::<Vec<_>>(), expected);
