@@ -106,6 +106,10 @@ fn a_claim_set_aside_by_a_curator_waits_for_a_person_on_every_node() {
         "{error_text}"
     );
 
+    let refused = review("add", &cluster.key("ann"), &[]);
+    let error_text = String::from_utf8(refused.stderr).unwrap();
+    assert!(error_text.contains("is your own claim"), "{error_text}");
+
     cluster.appoint("cat");
     cluster.appoint("dan");
     assert!(

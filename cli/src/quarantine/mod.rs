@@ -78,9 +78,7 @@ impl QuarantineCommand {
         match self {
             Self::List(list) => list.run(client, keys, json, console),
             Self::Watch(watch) => watch.run((client, admin), keys, json, console),
-            Self::Add(claims) => claims.each(client, keys, ("set aside", json), console, |one| {
-                one.curator.set_aside(&one.mark())
-            }),
+            Self::Add(claims) => claims.each(client, keys, ("set aside", json), console, set_aside),
             Self::Reject(claims) => claims.each(client, keys, ("rejected", json), console, |one| {
                 one.curator.take_back(&one.mark())
             }),
@@ -141,6 +139,26 @@ impl ReviewedClaims {
         }
         Ok(())
     }
+}
+
+/// Sets a claim aside, unless it is the signer's own: by an author the mark would take it back.
+fn set_aside(claim: &ReviewedClaim<'_>) -> Result<(), CommandFailure> {
+    let id = claim.id;
+    let subject = [("subject", claim.subject.clone())];
+    let record = claim
+        .curator
+        .client
+        .get(&format!("/v1/records/{id}"), &subject)?;
+    let record = record.taken()?;
+    let authors = record.get("authors").and_then(Value::as_array);
+    let signer = claim.curator.key.agent_id().to_string();
+    if authors.into_iter().flatten().any(|one| *one == *signer) {
+        return Err(CommandFailure::Refused(format!(
+            "{id} is your own claim, which only another curator can set aside: name that key with \
+             --key, or take the claim back with `stemedb retract {id}`"
+        )));
+    }
+    claim.curator.set_aside(&claim.mark())
 }
 
 /// Takes back every retraction that only sets the claim aside.

@@ -60,6 +60,7 @@ impl WatchCommand {
         };
         let key = (!self.dry_run).then(|| signing.key(keys)).transpose()?;
         let curator = key.as_ref().map(|key| Curator { client, key });
+        let signer = key.as_ref().map(|key| key.agent_id().to_string());
         let month = console.now.ms().saturating_sub(DAYS_DEFAULT * DAY_MS);
         let since = self.since.map_or(month, Timestamp::ms);
         let from = || format!("{since}.0");
@@ -96,7 +97,9 @@ impl WatchCommand {
             };
             let copy = rules.take_overtaken().map(|copy| (copy, OddClaim::Copy));
             for (claim, odd) in copy.into_iter().chain(odd.map(|odd| (claim, odd))) {
-                if marked.contains(&claim.id) {
+                // The mark of an author would take the claim back.
+                let is_own = signer.as_ref().is_some_and(|id| claim.authors.contains(id));
+                if is_own || marked.contains(&claim.id) {
                     continue;
                 }
                 if let Some(curator) = &curator {
