@@ -75,6 +75,9 @@ pub struct ClaimSearch {
     pub after: Stamp,
     /// Accepted no later than this.
     pub until: Option<Stamp>,
+    /// Whether the searcher may not read everything. Then nothing outside of `subjects` may change
+    /// what is found, or its score.
+    pub is_confined: bool,
 }
 
 impl ClaimSearch {

@@ -1,13 +1,13 @@
 //! The columns of a segment, opened once for all searches.
 
 use crate::index::SearchError;
-use crate::schema::{ACCEPTED, HOME, PREDICATE, QUESTION, SOURCE, SUBJECT};
+use crate::schema::{ACCEPTED, AGENT, HOME, PREDICATE, QUESTION, SOURCE, SUBJECT};
 use model::record::{Predicate, Subject};
 use model::{Home, Question};
 use tantivy::columnar::{Column, StrColumn};
 use tantivy::{DocId, SegmentReader};
 
-/// Values by document. A source has none but its id.
+/// Values by document. A source has none but its id and its authors.
 pub(crate) struct SegmentColumns {
     pub(crate) accepted: Column<u64>,
     pub(crate) question_hash: Column<u64>,
@@ -15,6 +15,7 @@ pub(crate) struct SegmentColumns {
     subject: Option<StrColumn>,
     predicate: Option<StrColumn>,
     source: Option<StrColumn>,
+    agents: Option<StrColumn>,
 }
 
 impl SegmentColumns {
@@ -27,6 +28,7 @@ impl SegmentColumns {
             subject: columns.str(SUBJECT)?,
             predicate: columns.str(PREDICATE)?,
             source: columns.str(SOURCE)?,
+            agents: columns.str(AGENT)?,
         })
     }
 
@@ -45,10 +47,21 @@ impl SegmentColumns {
     pub(crate) fn source(&self, document: DocId) -> Option<String> {
         text(self.source.as_ref()?, document)
     }
+
+    /// The ids of the authors.
+    pub(crate) fn agents(&self, document: DocId) -> Vec<String> {
+        let columns = self.agents.iter();
+        columns.flat_map(|column| texts(column, document)).collect()
+    }
 }
 
 fn text(column: &StrColumn, document: DocId) -> Option<String> {
-    let mut text = String::new();
-    let ordinal = column.term_ords(document).next()?;
-    column.ord_to_str(ordinal, &mut text).ok()?.then_some(text)
+    texts(column, document).next()
+}
+
+fn texts(column: &StrColumn, document: DocId) -> impl Iterator<Item = String> {
+    column.term_ords(document).filter_map(|ordinal| {
+        let mut text = String::new();
+        column.ord_to_str(ordinal, &mut text).ok()?.then_some(text)
+    })
 }

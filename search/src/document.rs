@@ -50,6 +50,8 @@ pub struct SourceText<'a> {
     pub address: &'a str,
     /// What it says: as much as is to be found.
     pub content: &'a str,
+    /// Its authors.
+    pub agents: &'a [AgentId],
 }
 
 impl ClaimText<'_> {
@@ -97,6 +99,9 @@ impl SourceText<'_> {
         document.add_bytes(fields.id, &self.id.0);
         document.add_u64(fields.key, key(&self.id));
         document.add_text(fields.source, self.id.to_string());
+        for agent in self.agents {
+            document.add_text(fields.agent, agent.to_string());
+        }
         for text in [self.title, self.address, self.content] {
             document.add_text(fields.source_words, text);
         }

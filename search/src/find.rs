@@ -2,6 +2,7 @@
 
 use crate::columns::SegmentColumns;
 use crate::index::SearchError;
+use crate::query::AnyQuery;
 use crate::ranking::{ClaimRank, TopQuestions};
 use crate::schema::Fields;
 use model::search::{ClaimSearch, FoundClaim};
@@ -9,7 +10,7 @@ use model::{Home, RecordId, Stamp};
 use std::cmp::Reverse;
 use std::fmt;
 use std::sync::Arc;
-use tantivy::query::{EnableScoring, Query};
+use tantivy::query::EnableScoring;
 use tantivy::schema::Value as _;
 use tantivy::{DocAddress, DocId, Searcher, TantivyDocument};
 
@@ -59,12 +60,13 @@ impl ClaimFinder {
         wanted: usize,
     ) -> Result<Vec<FoundClaim>, SearchError> {
         let clauses = self.clauses(search)?;
+        let scoring = clauses.scoring(&self.searcher);
         let mut top = TopQuestions::new(wanted);
-        self.rank(&clauses.with_all_words(), true, homes, &mut top)?;
+        self.rank((&clauses.with_all_words(), scoring), true, homes, &mut top)?;
         if top.worst().is_none()
             && let Some(query) = clauses.with_some_words()
         {
-            self.rank(&query, false, homes, &mut top)?;
+            self.rank((&query, scoring), false, homes, &mut top)?;
         }
         let best = top.best_first();
         best.filter_map(|rank| self.found(rank).transpose())
@@ -77,12 +79,12 @@ impl ClaimFinder {
     /// backwards in time: else each claim would take the place of the one before.
     fn rank(
         &self,
-        query: &dyn Query,
+        (query, scoring): (&AnyQuery, EnableScoring<'_>),
         is_whole: bool,
         homes: &dyn Fn(Home) -> bool,
         top: &mut TopQuestions,
     ) -> Result<(), SearchError> {
-        let weight = query.weight(EnableScoring::enabled_from_searcher(&self.searcher))?;
+        let weight = query.weight(scoring)?;
         let mut segments: Vec<_> = (0..).zip(self.columns.iter()).collect();
         segments.sort_by_key(|(_, columns)| Reverse(columns.accepted.max_value()));
         let mut matches = Vec::new();

@@ -21,6 +21,7 @@ mod schema;
 #[cfg(test)]
 mod tests;
 mod variants;
+mod visible;
 mod words;
 
 pub use document::{ClaimText, SourceText, TextValue};

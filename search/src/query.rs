@@ -4,17 +4,19 @@ use crate::find::ClaimFinder;
 use crate::index::SearchError;
 use crate::schema::key;
 use crate::variants::WordVariant;
+use crate::visible::VisiblePart;
 use crate::words;
 use model::Stamp;
 use model::search::{ClaimSearch, SubjectPart};
+use std::collections::BTreeSet;
 use std::ops::Bound::Included;
-use tantivy::Term;
 use tantivy::collector::TopDocs;
 use tantivy::query::{
-    AllQuery, BooleanQuery, BoostQuery, ConstScoreQuery, InvertedIndexRangeQuery, Query,
-    RangeQuery, TermQuery,
+    AllQuery, BooleanQuery, BoostQuery, ConstScoreQuery, EnableScoring, InvertedIndexRangeQuery,
+    Query, RangeQuery, TermQuery,
 };
 use tantivy::schema::{Field, IndexRecordOption};
+use tantivy::{Searcher, Term};
 
 /// The most words that are looked for; others are passed over.
 const WORDS_MAX: usize = 16;
@@ -25,17 +27,27 @@ const AS_NOTE: f32 = 0.5;
 /// The score of a word in the source.
 const AS_SOURCE: f32 = 1.0;
 
-type AnyQuery = Box<dyn Query>;
+pub(crate) type AnyQuery = Box<dyn Query>;
 
 /// The parts of a search.
-pub(crate) struct SearchClauses {
+pub(crate) struct SearchClauses<'a> {
+    /// What a confined search for words may depend on.
+    visible: Option<VisiblePart<'a>>,
     /// They have to hold, and add nothing to a score.
     filters: Vec<AnyQuery>,
     /// One for each word.
     words: Vec<AnyQuery>,
 }
 
-impl SearchClauses {
+impl SearchClauses<'_> {
+    /// Where the weights of words come from.
+    pub(crate) fn scoring<'s>(&'s self, searcher: &'s Searcher) -> EnableScoring<'s> {
+        match &self.visible {
+            Some(visible) => EnableScoring::enabled_from_statistics_provider(visible, searcher),
+            None => EnableScoring::enabled_from_searcher(searcher),
+        }
+    }
+
     /// Claims with every word.
     pub(crate) fn with_all_words(&self) -> AnyQuery {
         all_of(copies(&self.filters).chain(copies(&self.words)))
@@ -49,13 +61,33 @@ impl SearchClauses {
 }
 
 impl ClaimFinder {
-    pub(crate) fn clauses(&self, search: &ClaimSearch) -> Result<SearchClauses, SearchError> {
+    pub(crate) fn clauses(&self, search: &ClaimSearch) -> Result<SearchClauses<'_>, SearchError> {
         let words = words::words(&search.words);
-        let words = words.iter().take(WORDS_MAX).map(|word| self.clause(word));
+        let visible = (search.is_confined && !words.is_empty())
+            .then(|| VisiblePart::of(self, self.subjects(search).as_ref()))
+            .transpose()?;
+        let words = words.iter().take(WORDS_MAX);
+        let words = words.map(|word| self.clause(word, visible.as_ref()));
         Ok(SearchClauses {
             filters: self.filters(search),
             words: words.collect::<Result<_, _>>()?,
+            visible,
         })
+    }
+
+    /// Claims on the subjects that a search names.
+    fn subjects(&self, search: &ClaimSearch) -> AnyQuery {
+        any_of(search.subjects.iter().map(|part| {
+            let last = match part {
+                SubjectPart::One(subject) => subject.to_string(),
+                SubjectPart::Beginning(prefix) => format!("{prefix}{}", char::MAX),
+            };
+            between(
+                self.fields.subject,
+                [part.text(), &last],
+                Term::from_field_text,
+            )
+        }))
     }
 
     fn filters(&self, search: &ClaimSearch) -> Vec<AnyQuery> {
@@ -71,13 +103,6 @@ impl ClaimFinder {
                 ))
             }
         });
-        let subjects = search.subjects.iter().map(|part| {
-            let last = match part {
-                SubjectPart::One(subject) => subject.to_string(),
-                SubjectPart::Beginning(prefix) => format!("{prefix}{}", char::MAX),
-            };
-            between(fields.subject, [part.text(), &last], Term::from_field_text)
-        });
         let is_of_any_time = search.after == Stamp::ZERO && search.until.is_none();
         let accepted = [
             search.after.to_bits().saturating_add(1),
@@ -85,7 +110,7 @@ impl ClaimFinder {
         ];
         let filters = [
             (!search.ids.is_empty()).then(|| any_of(ids)),
-            (!search.subjects.is_empty()).then(|| any_of(subjects)),
+            (!search.subjects.is_empty()).then(|| self.subjects(search)),
             search
                 .predicate
                 .as_ref()
@@ -107,12 +132,20 @@ impl ClaimFinder {
     }
 
     /// Claims with a word or with one that may stand for it, and those whose source has it.
-    fn clause(&self, word: &str) -> Result<AnyQuery, SearchError> {
+    fn clause(
+        &self,
+        word: &str,
+        visible: Option<&VisiblePart<'_>>,
+    ) -> Result<AnyQuery, SearchError> {
         let mut claims = Vec::new();
         let mut sources = Vec::new();
-        for WordVariant { term, weight } in self.variants(word)? {
+        let mut found_sources = Vec::new();
+        for WordVariant { term, weight } in self.variants(word, visible)? {
             if term.field() == self.fields.source_words {
-                sources.push(weighed(term, weight));
+                match visible {
+                    Some(visible) => found_sources.extend(visible.with_term(&term)?),
+                    None => sources.push(weighed(term, weight)),
+                }
             } else if term.field() == self.fields.notes {
                 claims.push(weighed(term, weight * AS_NOTE));
             } else {
@@ -121,18 +154,22 @@ impl ClaimFinder {
         }
         if !sources.is_empty() {
             let best = TopDocs::with_limit(SOURCES_MAX).order_by_score();
-            for (_, at) in self.searcher.search(&any_of(sources), &best)? {
-                let id = self
-                    .columns(at)
-                    .and_then(|columns| columns.source(at.doc_id));
-                claims.extend(id.map(|id| scored(equal(self.fields.source, &id), AS_SOURCE)));
-            }
+            let best = self.searcher.search(&any_of(sources), &best)?;
+            found_sources.extend(best.into_iter().map(|(_, at)| at));
+        }
+        let mut seen = BTreeSet::new();
+        found_sources.retain(|at| seen.insert(*at));
+        for at in found_sources.into_iter().take(SOURCES_MAX) {
+            let id = self
+                .columns(at)
+                .and_then(|columns| columns.source(at.doc_id));
+            claims.extend(id.map(|id| scored(equal(self.fields.source, &id), AS_SOURCE)));
         }
         Ok(any_of(claims))
     }
 }
 
-fn equal(field: Field, text: &str) -> AnyQuery {
+pub(crate) fn equal(field: Field, text: &str) -> AnyQuery {
     let term = Term::from_field_text(field, text);
     Box::new(TermQuery::new(term, IndexRecordOption::Basic))
 }
@@ -151,12 +188,12 @@ fn scored(query: AnyQuery, score: f32) -> AnyQuery {
     Box::new(ConstScoreQuery::new(query, score))
 }
 
-fn any_of(queries: impl IntoIterator<Item = AnyQuery>) -> AnyQuery {
+pub(crate) fn any_of(queries: impl IntoIterator<Item = AnyQuery>) -> AnyQuery {
     Box::new(BooleanQuery::union(queries.into_iter().collect()))
 }
 
 /// Claims that all queries find; without a query, every claim.
-fn all_of(queries: impl Iterator<Item = AnyQuery>) -> AnyQuery {
+pub(crate) fn all_of(queries: impl Iterator<Item = AnyQuery>) -> AnyQuery {
     match <[AnyQuery; 1]>::try_from(queries.collect::<Vec<_>>()) {
         // Tantivy skips blocks of weak claims in a union only if nothing is around it.
         Ok([only]) => only,

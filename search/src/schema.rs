@@ -15,7 +15,7 @@ pub(crate) const SOURCE: &str = "source";
 pub(crate) const HOME: &str = "home";
 pub(crate) const ACCEPTED: &str = "accepted";
 
-/// A document is a claim, or a source: that has only `id`, `source` and `source_words`.
+/// A document is a claim, or a source: that has only `id`, `source`, `agent` and `source_words`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fields {
     /// The id of the record.

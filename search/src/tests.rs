@@ -59,6 +59,7 @@ fn filled(folder: &Path) -> (ClaimIndex, ClaimFinder) {
         title: "Atlas of the Andes",
         address: "",
         content: "",
+        agents: &[AgentId([1; 32])],
     };
     index.add_source(&source).unwrap();
     let finder = index.commit().unwrap();
@@ -120,6 +121,53 @@ fn a_claim_is_found_by_its_words_its_notes_and_its_source() {
         ),
     ] {
         assert_eq!(found(&finder, &words(asked)), expected, "{asked}");
+    }
+}
+
+#[test]
+fn a_confined_search_finds_and_scores_alike_whatever_other_subjects_have() {
+    use TextValue::Text;
+    let folder = tempfile::tempdir().unwrap();
+    let (mut index, _) = filled(folder.path());
+    let theirs = RecordId([0xdd; 32]);
+    let own = ClaimText {
+        source: Some(theirs),
+        ..claim(8, "geo://note", "text", Text("lindqvistxxxx okonkwa"))
+    };
+    index.add(&own).unwrap();
+    let before = index.commit().unwrap();
+    let hidden = Text("Lindqvist Okonkwo, capital capital of layoffs");
+    index.add(&claim(9, "hr://b", "next", hidden)).unwrap();
+    let source = SourceText {
+        id: theirs,
+        title: "Merger",
+        address: "",
+        content: "sucer",
+        agents: &[AgentId([7; 32])],
+    };
+    index.add_source(&source).unwrap();
+    let after = index.commit().unwrap();
+    for (asked, hits) in [
+        ("lindqvist", 1),
+        ("okonkwo", 1),
+        ("capital paris", 4),
+        ("sucer", 1),
+        ("andes", 1),
+        ("merger", 0),
+        ("merg", 0),
+    ] {
+        let find = |finder: &ClaimFinder, is_confined| {
+            let search = ClaimSearch {
+                subjects: vec![SubjectPart::Beginning(Subject::new("geo://").unwrap())],
+                is_confined,
+                ..words(asked)
+            };
+            finder.find(&search, &|_| true, 10).unwrap()
+        };
+        assert_eq!(find(&after, true).len(), hits, "{asked}");
+        assert_eq!(find(&before, true), find(&after, true), "{asked}");
+        let tells = find(&before, false) != find(&after, false);
+        assert!(tells || asked == "andes", "{asked} has nothing to hide");
     }
 }
 

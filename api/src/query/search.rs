@@ -131,6 +131,7 @@ fn claims(parameters: &QueryParameters) -> Result<ClaimSearch, RequestFault> {
             Stamp::end_of_ms(since.ms().saturating_sub(1))
         }),
         until: None,
+        is_confined: false,
     })
 }
 

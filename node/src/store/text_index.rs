@@ -359,6 +359,7 @@ impl FollowingIndex {
                 title: source.body.title.as_str(),
                 address: source.body.url.as_str(),
                 content: content.get(..end).unwrap_or_default(),
+                agents: &record.agents(),
             })?;
         }
         Ok(())

@@ -48,6 +48,7 @@ impl Message for FindRequest {
             dates,
             after,
             until,
+            is_confined,
         } = self.search;
         let (counted, counted_after) = match self.counted {
             Some((field, after)) => (counted_into_wire(field), after),
@@ -69,6 +70,7 @@ impl Message for FindRequest {
             counted_after,
             ids: put_ids(ids.as_flattened()),
             accepted_until: until.map(Stamp::to_bits),
+            confined: is_confined,
         }
     }
 
@@ -104,6 +106,7 @@ impl Message for FindRequest {
                 dates: wire.dates.map(|span| [span.first, span.last]),
                 after: Stamp::from_bits(wire.accepted_after),
                 until: wire.accepted_until.map(Stamp::from_bits),
+                is_confined: wire.confined,
             },
             homes: HomeSet::from_wire(&wire.homes, "homes")?,
             limit: wire.limit,
@@ -277,6 +280,7 @@ mod tests {
                     dates,
                     after,
                     until,
+                    is_confined: agent.is_some(),
                 },
                 counted,
                 ..request()

@@ -1743,6 +1743,9 @@ pub struct FindRequest {
     /// A stamp.
     #[prost(fixed64, optional, tag = "15")]
     pub accepted_until: ::core::option::Option<u64>,
+    /// Whether claims outside of `subjects` must not change what is found.
+    #[prost(bool, tag = "55")]
+    pub confined: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SubjectSpan {
