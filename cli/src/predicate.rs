@@ -8,7 +8,7 @@ use super::write::{SigningOptions, send};
 use model::comparison::{Tolerance, ValueComparison};
 use model::lens::{Cardinality, Lens, PredicatePolicy, Rule};
 use model::record::{Brief, ObjectType, OpaqueKind as _, Predicate, PredicateDefinition};
-use model::{InputRefusal, RecordBody, RecordKind};
+use model::{AgentId, InputRefusal, RecordBody, RecordKind};
 use node::text_input::composed;
 use serde_json::Value;
 use std::path::Path;
@@ -19,7 +19,11 @@ pub enum PredicateCommand {
     /// Signs the definition of a predicate; it counts if a curator signs it
     Set(Box<SetPredicate>),
     /// Lists the curators' definitions
-    List,
+    List {
+        /// Those that count on this subject and below it [default: wherever the access key writes]
+        #[arg(long)]
+        prefix: Option<String>,
+    },
 }
 
 /// The definition of a predicate; parts that are not given stay as they are.
@@ -75,7 +79,7 @@ impl PredicateCommand {
     ) -> Result<(), CommandFailure> {
         match self {
             Self::Set(set) => set.run(client, keys, json, console),
-            Self::List => list(client, json, console),
+            Self::List { prefix } => list(client, prefix.as_deref(), json, console),
         }
     }
 }
@@ -89,7 +93,7 @@ impl SetPredicate {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let key = self.signing.key(keys)?;
-        let defined = client.get("/v1/predicates", &[])?.taken()?;
+        let defined = get_for_curator(client, "/v1/predicates", &[], Some(key.agent_id()))?;
         let name = composed(&self.predicate);
         let defined = defined
             .get("predicates")
@@ -156,6 +160,22 @@ impl SetPredicate {
     }
 }
 
+/// Asks for what counts on the subjects of a curator. A node of an earlier release has no curators
+/// with prefixes, and refuses to be told one.
+pub(super) fn get_for_curator(
+    client: &NodeClient,
+    path: &str,
+    terms: &[(&str, String)],
+    curator: Option<AgentId>,
+) -> Result<Value, CommandFailure> {
+    let mut named = terms.to_vec();
+    named.extend(curator.map(|curator| ("curator", curator.to_string())));
+    match client.get(path, &named)? {
+        reply if reply.refuses("curator") => client.get(path, terms)?.taken(),
+        reply => reply.taken(),
+    }
+}
+
 /// What keeps the median of a definition from ever being taken, and the flag that removes it.
 fn median_obstacle(definition: &PredicateDefinition) -> Option<(&'static str, &'static str)> {
     let PredicatePolicy {
@@ -187,10 +207,12 @@ fn tolerance(word: &str) -> Result<String, &'static str> {
 
 fn list(
     client: &NodeClient,
+    prefix: Option<&str>,
     json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let answer = client.get("/v1/predicates", &[])?.taken()?;
+    let terms = Vec::from_iter(prefix.map(|prefix| ("prefix", composed(prefix))));
+    let answer = client.get("/v1/predicates", &terms)?.taken()?;
     if json {
         return Ok(console.json(&answer)?);
     }

@@ -52,5 +52,6 @@ mod source_names;
 mod supervisor;
 mod support;
 mod tables;
+mod teams;
 #[cfg(feature = "next")]
 mod upgrade;

@@ -15,6 +15,7 @@ pub mod id;
 pub mod learning;
 pub mod lens;
 pub mod near;
+mod prefix;
 mod question;
 pub mod receipt;
 pub mod record;
@@ -28,6 +29,7 @@ pub mod tree;
 
 pub use home::{Home, HomeRange};
 pub use id::{AgentId, RecordId, Signature};
+pub use prefix::SubjectPrefix;
 pub use question::{Question, QuestionSelector};
 pub use receipt::StorageProof;
 pub use record::{Alias, Assertion, Envelope, Record, RecordBody, RecordKind, Vote};

@@ -1,26 +1,24 @@
 //! The guard between handlers and the database: it restricts every call to the request's rights.
 //!
-//! Two lookups in `routes/context.rs` read records without the guard: the sources and the agents'
-//! names of claims that the request was already shown.
+//! One lookup in `routes/context.rs` reads records without the guard: the names of the agents whose
+//! claims the request was already shown.
 //!
 //! A subject or record outside a key's prefixes is answered as if it did not exist.
 
 use super::key::ClientKey;
-use super::ring::{Access, KeyGrant, KeySigners};
+use super::ring::{Access, AccessDenied, KeyGrant, KeySigners};
 use super::scope::{KeyScope, SubjectScope};
 use super::write_limits::{in_order, unrefused};
 use crate::database::{
-    AnswerPage, AuditPage, AuditPlan, ClaimFilter, CountPlan, Database, DatabaseFuture,
-    DefinedPredicate, ExportPage, ExportPosition, Feed, FeedItem, FeedPlan, GoldPage,
-    HiddenAncestors, QueryPlan, QuestionSelection, ReadError, RecordTrace, SearchPage, SearchPlan,
-    StoredEnvelope, SubmitError, SubmitTerms, ValidAt, WriteReceipt,
+    AnswerPage, AuditPage, AuditPlan, CountPlan, Database, DatabaseFuture, ExportPage,
+    ExportPosition, Feed, FeedItem, FeedPlan, HiddenAncestors, QueryPlan, ReadError, RecordTrace,
+    SearchPage, SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WriteReceipt,
 };
 use crate::problem::RequestFault;
 use model::acceptance::accept;
-use model::lens::Rule;
 use model::record::Subject;
 use model::search::{ClaimSearch, SubjectPart};
-use model::{AgentId, Envelope, Home, RecordBody, RecordId, Stamp, StorageProof};
+use model::{AgentId, Envelope, Home, RecordBody, RecordId, StorageProof};
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::pin::pin;
@@ -32,8 +30,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// "No such record" is told at multiples of this, so that the time does not tell whether there is
 /// one that the key may not see.
 const ABSENCE_EVERY: Duration = Duration::from_millis(50);
-/// How many pages of claims on a source are gone through for one that the key may see.
-const SOURCE_PAGES_MAX: usize = 16;
+/// Why a node that may have missed the first key serves nothing.
+const MAY_BE_CLOSED: &str = "it serves nothing without a key until it knows that the cluster is \
+                             still open: ask another node, or on its own machine";
 /// A subject that no claim is about: a character that text never has.
 const NOBODY: &str = "\u{10ffff}";
 
@@ -41,7 +40,7 @@ const NOBODY: &str = "\u{10ffff}";
 #[derive(Clone, Copy)]
 pub(crate) struct GuardedDatabase<'a> {
     pub(super) database: &'a Arc<dyn Database>,
-    access: &'a Access,
+    pub(super) access: &'a Access,
 }
 
 /// A feed that ends with the right to follow it.
@@ -52,8 +51,26 @@ struct GuardedFeed {
 }
 
 impl<'a> GuardedDatabase<'a> {
-    pub(crate) fn new(database: &'a Arc<dyn Database>, access: &'a Access) -> Self {
-        Self { database, access }
+    /// Refuses a request without a key, unless the cluster is known to be open still.
+    pub(crate) fn new(
+        database: &'a Arc<dyn Database>,
+        access: &'a Access,
+    ) -> Result<Self, RequestFault> {
+        if access.is_anybody() {
+            if database.may_miss_keys() {
+                // What keeps it from hearing the others is no secret: `/v1/ready` tells it.
+                let failing = database.readiness().into_iter().filter(|part| !part.ok);
+                let mut what: Vec<_> = failing.map(|part| part.detail).collect();
+                what.push(MAY_BE_CLOSED.to_owned());
+                let what = what.join("; ");
+                return Err(RequestFault::Read(ReadError::NotReady { what }));
+            }
+            // The node may have heard of the first key since the request came.
+            if !database.key_ring().is_open() {
+                return Err(AccessDenied::Missing.into());
+            }
+        }
+        Ok(Self { database, access })
     }
 
     /// The whole database, for operators who only look.
@@ -158,7 +175,8 @@ impl<'a> GuardedDatabase<'a> {
             let is_taken = is_known && grant.write.takes(envelope.body());
             (!is_taken).then(|| SubmitError::Forbidden(why.to_owned()))
         };
-        let refusals: Vec<_> = batch.iter().map(refusal).collect();
+        let mut refusals: Vec<_> = batch.iter().map(refusal).collect();
+        self.refuse_overreach(&batch, &mut refusals).await;
         let batch = unrefused(batch, &refusals);
         in_order(
             refusals,
@@ -259,6 +277,7 @@ impl<'a> GuardedDatabase<'a> {
     /// Cuts a search to what the key may read. Returns whether nothing is left.
     fn narrows_to_nothing(self, search: &mut ClaimSearch) -> Result<bool, RequestFault> {
         let scope = self.reads()?;
+        search.is_confined = *scope != SubjectScope::Every;
         let asked = match search.subjects.as_slice() {
             [SubjectPart::One(subject)] => return Ok(!scope.contains(subject)),
             [SubjectPart::Beginning(prefix)] => Some(prefix),
@@ -364,10 +383,12 @@ impl<'a> GuardedDatabase<'a> {
             .seen(id, found, |trace: &RecordTrace| &trace.record.envelope)
             .await?;
         let scope = self.reads()?;
-        let hidden = trace
-            .ancestry
-            .iter()
-            .position(|claim| !scope.takes(claim.envelope.body()));
+        // An author may name any record as a parent, a source or an epoch.
+        let is_seen = |stored: &StoredEnvelope| {
+            let body = stored.envelope.body();
+            scope.lists(body) || (scope.takes(body) && !matches!(body, RecordBody::Source(_)))
+        };
+        let hidden = trace.ancestry.iter().position(|claim| !is_seen(claim));
         if let Some(hidden) = hidden {
             let child = match hidden.checked_sub(1) {
                 Some(before) => trace.ancestry.get(before),
@@ -379,10 +400,23 @@ impl<'a> GuardedDatabase<'a> {
             trace.beyond = parent.map_or(HiddenAncestors::Nothing, HiddenAncestors::Unknown);
             trace.ancestry.truncate(hidden);
         }
-        // An author may name any record as a source or an epoch, and retract one under any subject.
-        let is_seen = |stored: &StoredEnvelope| scope.takes(stored.envelope.body());
-        for evidence in [&mut trace.source, &mut trace.epoch].into_iter().flatten() {
-            evidence.record.take_if(|record| !is_seen(record));
+        let citing = trace.record.envelope.body().authors().as_slice();
+        for (evidence, citing) in [(&mut trace.source, citing), (&mut trace.epoch, &[])] {
+            let Some(evidence) = evidence else { continue };
+            match evidence
+                .record
+                .as_ref()
+                .map(|record| record.envelope.body())
+            {
+                Some(RecordBody::Source(source)) => {
+                    let source = (evidence.id, source.authors.as_slice());
+                    if !self.may_read_source(source, citing).await? {
+                        evidence.record = None;
+                        evidence.judgements.clear();
+                    }
+                }
+                Some(_) | None => drop(evidence.record.take_if(|record| !is_seen(record))),
+            }
             evidence.judgements.retain(|said| is_seen(&said.record));
         }
         trace.retractions.retain(|said| is_seen(&said.record));
@@ -405,8 +439,10 @@ impl<'a> GuardedDatabase<'a> {
         let begun = self.database.monotonic();
         match found.await {
             Ok(found) if scope.takes(envelope(&found).body()) => {
-                let is_source = matches!(envelope(&found).body(), RecordBody::Source(_));
-                if !is_source || self.rests_on(id, scope).await? {
+                let body = envelope(&found).body();
+                let is_source = matches!(body, RecordBody::Source(_));
+                let authors = body.authors().as_slice().to_vec();
+                if !is_source || self.may_read_source((id, &authors), &[]).await? {
                     return Ok(found);
                 }
             }
@@ -420,68 +456,9 @@ impl<'a> GuardedDatabase<'a> {
         Err(RequestFault::NotFound("no record of that id is known"))
     }
 
-    /// Whether a claim that the key may see rests on a source: then the source is no secret either.
-    async fn rests_on(self, source: RecordId, scope: &SubjectScope) -> Result<bool, RequestFault> {
-        let mut after = None;
-        for _ in 0..SOURCE_PAGES_MAX {
-            let plan = QueryPlan {
-                selection: QuestionSelection {
-                    within: scope.clone(),
-                    ..QuestionSelection::default()
-                },
-                filter: ClaimFilter {
-                    source: Some(source),
-                    ..ClaimFilter::default()
-                },
-                valid_at: ValidAt::Any,
-                after,
-                ..QueryPlan::every(Rule::None.into())
-            };
-            let page = self.database.query(plan).await?;
-            if !page.answers.is_empty() {
-                return Ok(true);
-            }
-            after = page.next;
-            if after.is_none() {
-                break;
-            }
-        }
-        Ok(false)
-    }
-
-    /// As [`Database::gold_standards`].
-    pub(crate) async fn gold_standards(
-        self,
-        after: Stamp,
-        limit: usize,
-    ) -> Result<GoldPage, RequestFault> {
-        let scope = self.reads()?;
-        let mut page = self.database.gold_standards(after, limit).await?;
-        page.gold_standards
-            .retain(|gold| scope.lists(gold.envelope.body()));
-        Ok(page)
-    }
-
-    /// As [`Database::predicates`]: words are everybody's.
-    pub(crate) async fn predicates(self) -> Result<Vec<DefinedPredicate>, RequestFault> {
-        self.reads()?;
-        Ok(self.database.predicates().await?)
-    }
-
     /// Whether the key may read what a record is about.
     pub(crate) fn may_read(self, body: &RecordBody) -> bool {
         self.reads().is_ok_and(|scope| scope.takes(body))
-    }
-
-    /// Whether one of these agents is a curator.
-    pub(crate) fn has_curator(self, agents: &[AgentId]) -> bool {
-        let curators = self.database.authorities().curators;
-        agents.iter().any(|agent| {
-            let name = agent.to_string();
-            let is =
-                |curator: &crate::database::DatedRuling| curator.agent_id.as_ref() == Some(&name);
-            curators.iter().any(is)
-        })
     }
 
     /// Why nothing counts that these agents sign together now, if that is so.
@@ -556,7 +533,7 @@ impl<'a> GuardedDatabase<'a> {
     }
 
     /// Which subjects it may read about.
-    fn reads(self) -> Result<&'a SubjectScope, RequestFault> {
+    pub(super) fn reads(self) -> Result<&'a SubjectScope, RequestFault> {
         match self.access.grant() {
             None => Ok(&SubjectScope::Every),
             Some(grant) if grant.read.is_empty() => Err(self.lacks("read PREFIX")),

@@ -6,9 +6,10 @@
 //! usage.
 //!
 //! Handlers read and write through `GuardedDatabase`, which restricts every call to the key's
-//! rights. Two lookups in `routes/context.rs` read records without it: the sources and the agents'
-//! names of claims that the request was already shown.
+//! rights. One lookup in `routes/context.rs` reads records without it: the names of the agents
+//! whose claims the request was already shown.
 
+mod curators;
 mod guard;
 mod key;
 mod limits;
@@ -16,6 +17,7 @@ mod person;
 mod quota;
 mod ring;
 mod scope;
+mod sources;
 mod storage;
 mod write_limits;
 
@@ -24,9 +26,10 @@ pub use key::{
     AccessToken, ClientKey, IssuedKey, KEY_WARNING_MS, KeyId, KeyUpdate, MachineToken, NewKey,
 };
 pub use limits::LimitKind;
+pub use model::SubjectPrefix;
 pub use person::{JOB_NAME, LOGIN_NAME, LoginTokens, PersonClaims, PersonGrants, TokenIssuer};
 pub use quota::{KeyLimits, KeyTotals, QuotaExceeded, QuotaMeter, QuotaUse};
 pub(crate) use quota::{QuotaHolder, QuotaLimit, QuotaPass, QuotaStanding};
 pub use ring::{Access, AccessDenied, KeyRing};
-pub use scope::{KeyScope, SubjectPrefix, SubjectScope};
+pub use scope::{KeyScope, SubjectScope};
 pub use storage::{StorageMeter, StoredBytes, add, retraction_account};

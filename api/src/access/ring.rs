@@ -253,8 +253,8 @@ impl KeyGrant {
             return true;
         }
         let allows = |scope: &KeyScope| match scope {
-            KeyScope::Read(prefix) => self.read.includes(prefix),
-            KeyScope::Write(prefix) => self.write.includes(prefix),
+            KeyScope::Read(prefix) => self.read.includes(&SubjectScope::of([prefix])),
+            KeyScope::Write(prefix) => self.write.includes(&SubjectScope::of([prefix])),
             KeyScope::Sign(_) | KeyScope::Enrol(_) => true, // they restrict: see below
             KeyScope::Feed
             | KeyScope::Export

@@ -2,41 +2,9 @@
 
 use model::record::{KnownKind, Subject};
 use model::search::SubjectPart;
-use model::{AgentId, RecordBody};
+use model::{AgentId, RecordBody, SubjectPrefix};
 use std::fmt;
 use std::sync::Arc;
-
-/// A subject and all subjects below it: `hr://team-a` covers `hr://team-a/ada`, and not
-/// `hr://team-ab`. It may end with a slash. Empty, it covers every subject.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct SubjectPrefix(String);
-
-/// What stands for every subject.
-const EVERY: &str = "*";
-
-impl SubjectPrefix {
-    /// Reads a subject, or `*` for all of them.
-    pub fn parse(text: &str) -> Option<Self> {
-        if text == EVERY {
-            return Some(Self(String::new()));
-        }
-        let subject = Subject::new(text).ok()?;
-        Some(Self(subject.as_str().to_owned()))
-    }
-
-    fn covers(&self, subject: &str) -> bool {
-        let Some(rest) = subject.strip_prefix(&self.0) else {
-            return false;
-        };
-        rest.is_empty() || rest.starts_with('/') || self.0.is_empty() || self.0.ends_with('/')
-    }
-}
-
-impl fmt::Display for SubjectPrefix {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(if self.0.is_empty() { EVERY } else { &self.0 })
-    }
-}
 
 /// One thing that a key allows.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -137,11 +105,11 @@ impl SubjectScope {
         let mut parts: Vec<SubjectPrefix> = Vec::new();
         for prefix in sorted {
             // A prefix that covers it is shorter, and so came before.
-            if !parts.iter().any(|part| part.covers(&prefix.0)) {
+            if !parts.iter().any(|part| part.covers(prefix.as_str())) {
                 parts.push(prefix);
             }
         }
-        if parts.iter().any(|part| part.0.is_empty()) {
+        if parts.iter().any(|part| part.as_str().is_empty()) {
             Self::Every
         } else {
             Self::Below(parts.into())
@@ -153,19 +121,28 @@ impl SubjectScope {
         matches!(self, Self::Below(parts) if parts.is_empty())
     }
 
+    /// Its prefixes; `None` if it has every subject.
+    pub fn prefixes(&self) -> Option<&[SubjectPrefix]> {
+        match self {
+            Self::Every => None,
+            Self::Below(prefixes) => Some(prefixes),
+        }
+    }
+
+    /// Whether all subjects of another scope belong to it.
+    pub fn includes(&self, other: &Self) -> bool {
+        let Some(own) = self.prefixes() else {
+            return true;
+        };
+        let is_covered = |inner: &SubjectPrefix| own.iter().any(|one| one.covers(inner.as_str()));
+        (other.prefixes()).is_some_and(|inner| inner.iter().all(is_covered))
+    }
+
     /// Whether a subject belongs to it.
     pub fn contains(&self, subject: &Subject) -> bool {
         match self {
             Self::Every => true,
             Self::Below(parts) => parts.iter().any(|part| part.covers(subject.as_str())),
-        }
-    }
-
-    /// Whether all subjects under a prefix belong to it.
-    pub(super) fn includes(&self, prefix: &SubjectPrefix) -> bool {
-        match self {
-            Self::Every => true,
-            Self::Below(parts) => parts.iter().any(|part| part.covers(&prefix.0)),
         }
     }
 
@@ -196,12 +173,12 @@ impl SubjectScope {
         };
         let wanted = prefix.map_or("", Subject::as_str);
         let mut parts: Vec<(String, bool)> = Vec::new();
-        for SubjectPrefix(own) in prefixes.iter() {
+        for own in prefixes.iter().map(SubjectPrefix::as_str) {
             let below = if own.ends_with('/') {
-                own.clone()
+                own.to_owned()
             } else {
                 if own.starts_with(wanted) {
-                    parts.push((own.clone(), true));
+                    parts.push((own.to_owned(), true));
                 }
                 format!("{own}/")
             };
@@ -226,27 +203,18 @@ impl SubjectScope {
 }
 
 fn about(body: &RecordBody) -> AboutSubjects<'_> {
-    AboutSubjects::These(match body {
-        RecordBody::Assertion(claim) => [Some(&claim.subject), None],
-        RecordBody::GoldStandard(gold) => [Some(&gold.subject), None],
-        RecordBody::Vote(vote) => [Some(&vote.subject), None],
-        RecordBody::Alias(alias) => [Some(alias.pair.from()), Some(alias.pair.to())],
-        RecordBody::Retraction(retraction) => match &retraction.subject {
-            Some(subject) => [Some(subject), None],
-            None => return AboutSubjects::Global,
-        },
-        RecordBody::Source(_) | RecordBody::Epoch(_) | RecordBody::Outcome(_) => {
-            return AboutSubjects::Global;
-        }
-        RecordBody::Opaque(body) => {
-            return match KnownKind::read(&body.canonical) {
-                Some((_, topic)) => topic
-                    .subject
-                    .map_or(AboutSubjects::Global, AboutSubjects::One),
-                None => AboutSubjects::Unknown,
-            };
-        }
-    })
+    if let RecordBody::Opaque(body) = body {
+        return match KnownKind::read(&body.canonical) {
+            Some((_, topic)) => topic
+                .subject
+                .map_or(AboutSubjects::Global, AboutSubjects::One),
+            None => AboutSubjects::Unknown,
+        };
+    }
+    match body.subjects() {
+        [None, None] => AboutSubjects::Global,
+        subjects => AboutSubjects::These(subjects),
+    }
 }
 
 #[cfg(test)]
@@ -272,6 +240,11 @@ mod tests {
         assert!(!hidden.iter().any(|text| own.contains(&subject(text))));
         assert!(scope(&["*"]).contains(&subject("x")) && scope(&["a", "*"]) == SubjectScope::Every);
         assert!(scope(&[]).is_empty());
+        assert!(own.includes(&scope(&["hr://team-a/", "geo://BO"])) && own.includes(&own));
+        for wider in ["*", "hr://", "hr://team-ab"] {
+            assert!(!own.includes(&scope(&["geo://", wider])), "{wider}");
+        }
+        assert!(!scope(&["a/"]).includes(&scope(&["a"])));
     }
 
     #[test]

@@ -1,17 +1,20 @@
 //! The authorities that operators appoint: curators, and the tiers granted to agents.
 
 use model::record::SourceClass;
-use model::{AgentId, Stamp};
+use model::{AgentId, Stamp, SubjectPrefix};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 /// A decision of operators on whose word counts for more. Asking for one that holds already is
 /// harmless.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OperatorRuling {
-    /// Makes an agent a curator: it may retract what others claim, and judge their claims.
+    /// Makes an agent a curator of all subjects: it may retract what others claim, and judge their
+    /// claims.
     Appoint(AgentId),
-    /// Makes it one no longer.
+    /// Makes it a curator of the subjects under these prefixes, one at least, and of no others.
+    AppointFor(AgentId, Vec<SubjectPrefix>),
+    /// Makes it a curator of no subject.
     Dismiss(AgentId),
     /// Lets an agent's claims have this tier, and no stronger one.
     Grant(AgentId, SourceClass),
@@ -69,6 +72,10 @@ pub struct DatedRuling {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, pattern = "^[0-9a-f]{64}$")]
     pub agent_id: Option<String>,
+    /// The prefixes of a curator; left out of one of all subjects.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub prefixes: Vec<String>,
     /// The tier that was granted.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("clinical"))]
@@ -82,7 +89,12 @@ pub struct DatedRuling {
 impl DatedRuling {
     /// A ruling that counts since a time; none: since ever.
     pub fn new(since: Option<Stamp>, ruling: OperatorRuling) -> Self {
+        let mut prefixes = Vec::new();
         let (word, agent, tier) = match ruling {
+            OperatorRuling::AppointFor(agent, ref reach) => {
+                prefixes.extend(reach.iter().map(ToString::to_string));
+                ("appoint", Some(agent), None)
+            }
             OperatorRuling::Appoint(agent) => ("appoint", Some(agent), None),
             OperatorRuling::Dismiss(agent) => ("dismiss", Some(agent), None),
             OperatorRuling::Grant(agent, tier) => ("grant", Some(agent), Some(tier.as_str())),
@@ -99,6 +111,7 @@ impl DatedRuling {
         let blocked_after = match ruling {
             OperatorRuling::Block(_, after) => after.or(since).map(|after| after.to_string()),
             OperatorRuling::Appoint(_)
+            | OperatorRuling::AppointFor(..)
             | OperatorRuling::Dismiss(_)
             | OperatorRuling::Grant(..)
             | OperatorRuling::Revoke(_)
@@ -112,6 +125,7 @@ impl DatedRuling {
             since: since.map(|since| since.to_string()),
             ruling: word,
             agent_id: agent.map(|agent| agent.to_string()),
+            prefixes,
             tier,
             blocked_after,
         }

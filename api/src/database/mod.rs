@@ -131,8 +131,12 @@ pub trait Database: Send + Sync + 'static {
         limit: usize,
     ) -> DatabaseFuture<'_, Result<GoldPage, ReadError>>;
 
-    /// The definitions of predicates that count, in the order of the predicates.
-    fn predicates(&self) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>>;
+    /// The definitions of predicates that count on all subjects of a scope, in the order of the
+    /// predicates.
+    fn predicates(
+        &self,
+        on: crate::access::SubjectScope,
+    ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>>;
 
     /// Follows what is accepted anywhere in the cluster. Returns once every record accepted from
     /// then on will be delivered.
@@ -239,6 +243,11 @@ pub trait Database: Send + Sync + 'static {
 
     /// Whether this node knows if there are keys at all.
     fn knows_keys(&self) -> bool;
+
+    /// Whether this node knows no key, but was away and may have missed the first one. Cheap.
+    fn may_miss_keys(&self) -> bool {
+        false
+    }
 
     /// All keys, ascending by id.
     fn keys(&self) -> Vec<ClientKey>;

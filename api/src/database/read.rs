@@ -299,7 +299,7 @@ pub struct ResolvedQuestion {
     pub resolution: Resolution,
     /// What the retractions say that took claims back or set them aside, by their ids.
     pub retraction_reasons: BTreeMap<RecordId, String>,
-    /// The title of the source that the winner rests on.
+    /// The title of the source that the winner rests on, if one of its authors signed that.
     pub winning_source: Option<String>,
     /// The same as clients are told it.
     pub printed: PrintedAnswer,
@@ -407,11 +407,11 @@ pub struct StoredEnvelope {
 /// What is known of the target of a vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VoteTarget {
-    /// It is here, in the vote's home.
+    /// It is here, under the vote's subject.
     Known,
     /// It is not here; it may come later.
     Unknown,
-    /// It is in another home than the vote, which therefore never counts.
+    /// It is under another subject than the vote, which therefore never counts.
     Misrouted,
     /// It was erased.
     Erased,

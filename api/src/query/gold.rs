@@ -3,7 +3,7 @@
 use super::{QueryParameters, limit, time};
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
-use model::{RefusalCode, Stamp};
+use model::{AgentId, RefusalCode, Stamp};
 use utoipa::IntoParams;
 
 /// The parameters of `GET /v1/gold`.
@@ -16,22 +16,30 @@ pub(crate) struct GoldQuery {
     limit: Option<u32>,
     /// The `cursor` of the page before.
     cursor: Option<String>,
+    /// Only those by which this curator may judge authors: their signers are curators of all its
+    /// subjects.
+    #[param(pattern = "^[0-9a-f]{64}$")]
+    curator: Option<String>,
 }
 
-/// Reads them: after when, and how many.
+/// Reads them: after when and how many, and for which curator.
 pub(crate) fn gold(
     query: Option<&str>,
     settings: &ApiSettings,
-) -> Result<(Stamp, usize), RequestFault> {
-    let parameters = QueryParameters::parse(query, &["limit", "cursor"])?;
+) -> Result<((Stamp, usize), Option<AgentId>), RequestFault> {
+    let parameters = QueryParameters::parse(query, &["limit", "cursor", "curator"])?;
     let after = parameters.get(
         "cursor",
         RefusalCode::UnknownValue,
         "the `cursor` of the page before",
         time::as_of,
     )?;
-    Ok((
-        after.unwrap_or(Stamp::ZERO),
-        limit(&parameters, settings)?.get(),
-    ))
+    let limit = limit(&parameters, settings)?.get();
+    Ok(((after.unwrap_or(Stamp::ZERO), limit), curator(&parameters)?))
+}
+
+/// Reads the parameter `curator`.
+pub(crate) fn curator(parameters: &QueryParameters) -> Result<Option<AgentId>, RequestFault> {
+    let expected = "64 lower-case hex digits";
+    parameters.get("curator", RefusalCode::BadHex, expected, AgentId::from_hex)
 }

@@ -23,7 +23,7 @@ pub(crate) use describe::{
     ConstraintsQuery, CountQuery, LensedQuery, Query, QueryBody, SearchQuery, SkepticQuery,
 };
 pub(crate) use feed::{FeedQuery, feed};
-pub(crate) use gold::{GoldQuery, gold};
+pub(crate) use gold::{GoldQuery, curator, gold};
 pub(crate) use parameters::{QueryParameters, refuse};
 pub use redaction::{HIDDEN, named_subjects, without_words};
 pub(crate) use search::{SearchRequest, count, search};

@@ -219,9 +219,9 @@ pub(crate) async fn authorities(app: App) -> Result<Json<CurrentAuthorities>, Re
 
 /// Appoint or dismiss a curator, grant an agent a tier, admit or block one, or take that back.
 ///
-/// Curators may retract what others claim, and judge their claims. An agent's claims have no
-/// stronger tier than the one that it was granted. A ruling counts from now on: answers as of an
-/// earlier time stay as they are. To ask again is harmless.
+/// Curators may retract what others claim, and judge their claims, on all subjects or under their
+/// `prefixes`. An agent's claims have no stronger tier than the one that it was granted. A ruling
+/// counts from now on: answers as of an earlier time stay as they are. To ask again is harmless.
 #[utoipa::path(
     post, path = "/v1/admin/authorities", tag = "admin", request_body = RulingShape,
     responses(

@@ -18,7 +18,6 @@ use crate::settings::ApiSettings;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
-use model::record::Source;
 use model::{Envelope, RecordId};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -26,6 +25,10 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
+
+/// How often a request looks whether the node knows by now if there are keys, and how many times.
+const KEYS_LOOK_EVERY: Duration = Duration::from_millis(10);
+const KEYS_LOOKS_MAX: u32 = 100;
 
 /// What all requests share.
 pub(crate) struct HandlerState {
@@ -81,20 +84,6 @@ impl HandlerState {
         }
     }
 
-    /// The sources on which the claims of these answers rest, by their ids.
-    pub(crate) async fn sources_of(
-        &self,
-        answers: &[Arc<RawValue>],
-    ) -> BTreeMap<String, Arc<NamedSource>> {
-        self.sources.of(self.database.as_ref(), answers).await
-    }
-
-    /// As [`Database::source`], for a claim that the request may see: the source of such a claim is
-    /// no secret.
-    pub(crate) async fn source_of_a_claim(&self, id: RecordId) -> Option<Source> {
-        self.database.source(id).await
-    }
-
     /// What the authors of these answers call themselves, by their ids, if the request asks for it.
     pub(crate) async fn agents_of(
         &self,
@@ -110,6 +99,17 @@ impl HandlerState {
     /// Whether so many requests are under way that clients get no more than their share.
     pub(crate) fn places_are_scarce(&self) -> bool {
         self.inflight.are_scarce() || self.streams.are_scarce()
+    }
+
+    /// Waits a moment for a node that may have missed the first key: mostly the others answer it
+    /// at once.
+    pub(crate) async fn until_keys_are_known(&self) {
+        for _ in 0..KEYS_LOOKS_MAX {
+            if !self.database.may_miss_keys() {
+                return;
+            }
+            tokio::time::sleep(KEYS_LOOK_EVERY).await;
+        }
     }
 
     /// What a request with these headers may do.
@@ -199,7 +199,23 @@ impl App {
     /// The database, cut to what this request may do.
     pub(crate) fn database(&self) -> Result<GuardedDatabase<'_>, RequestFault> {
         let access = self.access.as_ref().map_err(|denied| *denied)?;
-        Ok(GuardedDatabase::new(&self.shared.database, access))
+        GuardedDatabase::new(&self.shared.database, access)
+    }
+
+    /// The sources on which the claims of these answers rest, by their ids, as far as the request
+    /// may read them.
+    pub(crate) async fn sources_of(
+        &self,
+        answers: &[Arc<RawValue>],
+    ) -> Result<BTreeMap<String, Arc<NamedSource>>, RequestFault> {
+        let databases = (self.shared.database.as_ref(), self.database()?);
+        Ok(self.shared.sources.of(databases, answers).await)
+    }
+
+    /// One source, if the request may read it.
+    pub(crate) async fn source(&self, id: RecordId) -> Option<Arc<NamedSource>> {
+        let databases = (self.shared.database.as_ref(), self.database().ok()?);
+        self.shared.sources.one(databases, id, Vec::new).await
     }
 
     /// Has the audit keep the body of a request, if an operator sent it.

@@ -4,11 +4,12 @@
 //! Finding the effect costs a read of the record's target, so it is reported only on request.
 
 use super::App;
-use crate::database::{ClaimView, QueryPlan, ResolvedQuestion, SubmitError};
+use crate::access::{GuardedDatabase, SubjectScope};
+use crate::database::{ClaimView, QueryPlan, RecordTrace, ResolvedQuestion, SubmitError};
 use crate::problem::RequestFault;
 use model::lens::{DECISION_META_KEY, ExclusionReason, LensOutcome, Rule};
 use model::record::{Object, Retraction};
-use model::{AgentId, Envelope, Question, RecordBody, RecordId};
+use model::{AgentId, Envelope, Home, Question, RecordBody, RecordId, Vote};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -83,7 +84,7 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
             let database = app.database().ok()?;
             let is_decision = claim.meta.pairs().any(|(key, _)| key == DECISION_META_KEY);
             page.answers.first().map(|answer| WriteEffect {
-                by_curator: is_decision.then(|| database.has_curator(authors)),
+                by_curator: is_decision.then(|| is_curated(database, envelope.body())),
                 ..of_claim(id, answer)
             })
         }
@@ -92,7 +93,7 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 .database()
                 .ok()?
                 .record(vote.target, Some(vote.subject.clone()));
-            of_vote(authors, target.await.map(|target| target.envelope))
+            of_vote(vote, target.await.map(|target| target.envelope))
         }
         RecordBody::Retraction(retraction) => {
             let traced = app
@@ -100,26 +101,10 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 .ok()?
                 .trace(retraction.target, retraction.subject.clone())
                 .await;
-            let judged = match traced {
-                Err(error) => return unknown_target(&error),
-                Ok(traced) => traced.retractions,
-            };
-            let is_ours = |record: &Envelope| record.body() == envelope.body();
-            let counts = judged
-                .iter()
-                .any(|judged| judged.counts && is_ours(&judged.record.envelope));
-            Some(
-                if counts && Retraction::quarantined(retraction.reason.as_str()).is_some() {
-                    WriteEffect::of(
-                        true,
-                        "It sets its target aside, until a curator releases it.",
-                    )
-                } else if counts {
-                    WriteEffect::of(true, "It takes its target back.")
-                } else {
-                    WriteEffect::none("you are neither its author nor a curator")
-                },
-            )
+            match traced {
+                Err(error) => unknown_target(&error),
+                Ok(traced) => Some(of_retraction(app.database().ok()?, retraction, &traced)),
+            }
         }
         RecordBody::Source(_) => Some(WriteEffect::of(true, "Claims can rest on it.")),
         RecordBody::Epoch(epoch) if epoch.succession.is_none() => {
@@ -129,15 +114,79 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
         | RecordBody::Epoch(_)
         | RecordBody::GoldStandard(_)
         | RecordBody::Outcome(_)
-        | RecordBody::Opaque(_) => Some(if app.database().ok()?.has_curator(authors) {
-            WriteEffect::of(true, "It counts, as a curator signed it.")
-        } else {
-            WriteEffect::none(format_args!(
-                "only a curator's record of this kind counts. Sign it with a curator's key, or \
-                 have an operator run `stemedb curator add {}`",
-                authors.first()?
-            ))
-        }),
+        | RecordBody::Opaque(_) => of_curated(app.database().ok()?, envelope.body()),
+    }
+}
+
+/// Whether a curator of all subjects that a record names signed it.
+fn is_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> bool {
+    let curators = database.curators();
+    let mut reaches = curators.of(body.authors().as_slice());
+    reaches.any(|reach| reach.takes(body))
+}
+
+/// The prefixes under which a record about no subject counts, if it is so by curators who have
+/// prefixes alone.
+fn confined_to(database: GuardedDatabase<'_>, signers: &[AgentId]) -> Option<String> {
+    let curators = database.curators();
+    let reaches = curators.of(signers).map(SubjectScope::prefixes);
+    let prefixes = reaches.collect::<Option<Vec<_>>>()?.concat();
+    let prefixes: Vec<_> = prefixes.iter().map(ToString::to_string).collect();
+    (!prefixes.is_empty()).then(|| prefixes.join(", "))
+}
+
+/// What came of a record of a kind that counts only if a curator signed it.
+fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteEffect> {
+    let signers = body.authors().as_slice();
+    if !is_curated(database, body) {
+        let prefixes = database.writes().prefixes().unwrap_or_default().iter();
+        let flags: Vec<_> = prefixes.map(|one| format!(" --prefix {one}")).collect();
+        return Some(WriteEffect::none(format_args!(
+            "only a curator's record of this kind counts. Sign it with a curator's key, or have an \
+             operator run `stemedb curator add {}{}`",
+            signers.first()?,
+            flags.concat()
+        )));
+    }
+    let explanation = match confined_to(database, signers) {
+        Some(prefixes) => format!("It counts under {prefixes}, as their curator signed it."),
+        None => "It counts, as a curator signed it.".to_owned(),
+    };
+    Some(WriteEffect::of(true, explanation))
+}
+
+/// What came of a retraction, by the trace of its target.
+fn of_retraction(
+    database: GuardedDatabase<'_>,
+    retraction: &Retraction,
+    traced: &RecordTrace,
+) -> WriteEffect {
+    let target = traced.record.envelope.body();
+    let signers = retraction.authors.as_slice();
+    let is_ours =
+        |body: &RecordBody| matches!(body, RecordBody::Retraction(it) if **it == *retraction);
+    let mut judged = traced.retractions.iter();
+    if judged.any(|judged| judged.counts && is_ours(judged.record.envelope.body())) {
+        let is_by_author = (target.authors().as_slice().iter()).any(|one| signers.contains(one));
+        let sets_aside = Retraction::quarantined(retraction.reason.as_str()).is_some();
+        return WriteEffect::of(
+            true,
+            match sets_aside && !is_by_author {
+                true => "It sets its target aside, until a curator releases it.",
+                false => "It takes its target back.",
+            },
+        );
+    }
+    let [subject, _] = target.subjects();
+    let subject = subject.filter(|_| target.home() != Home::GLOBAL);
+    if retraction.subject.as_ref() != subject {
+        return WriteEffect::none("it names another subject than its target has");
+    }
+    match confined_to(database, signers).filter(|_| target.subjects() == [None, None]) {
+        Some(prefixes) => {
+            WriteEffect::of(true, format!("It takes its target back under {prefixes}."))
+        }
+        None => WriteEffect::none("you are neither its author nor a curator"),
     }
 }
 
@@ -157,14 +206,18 @@ fn unknown_target(fault: &RequestFault) -> Option<WriteEffect> {
     }
 }
 
-fn of_vote(voters: &[AgentId], target: Result<Envelope, RequestFault>) -> Option<WriteEffect> {
+fn of_vote(vote: &Vote, target: Result<Envelope, RequestFault>) -> Option<WriteEffect> {
     let target = match target {
         Err(error) => return unknown_target(&error),
         Ok(target) => target,
     };
     let authors = target.body().authors().as_slice();
-    Some(if target.body().assertion().is_none() {
-        WriteEffect::none("its target is no claim")
+    let voters = vote.authors.as_slice();
+    let Some(claim) = target.body().assertion() else {
+        return Some(WriteEffect::none("its target is no claim"));
+    };
+    Some(if claim.subject != vote.subject {
+        WriteEffect::none("it names another subject than its target has")
     } else if voters.iter().all(|voter| authors.contains(voter)) {
         WriteEffect::none("an author cannot vote on its own claim")
     } else {

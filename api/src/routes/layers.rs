@@ -5,6 +5,7 @@ use super::context::{AdmittedAccess, SharedState};
 use super::cors;
 use super::date::date;
 use super::metering::RequestMeter;
+use super::probe;
 use super::served::NotedRequest;
 use crate::database::{HttpObservation, SubmitError};
 use crate::places::{ClientNetwork, HeldPlace, SharedPlaces};
@@ -63,6 +64,10 @@ pub(crate) async fn front(
         Some(allowed) => allowed,
         None => {
             unmask(&app, &mut request);
+            // Probes are answered at once.
+            if !probe::is_probe(request.uri().path()) {
+                app.until_keys_are_known().await;
+            }
             let admitted = app.admit(request.headers());
             let is_operators = admission == RequestAdmission::Operators;
             let noted = NotedRequest::of(&app, &request, &admitted, is_operators);

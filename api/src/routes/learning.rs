@@ -36,7 +36,7 @@ pub(crate) struct LearningRequest {
 /// The node reads all questions as of now, and stores the result as records that it signs with a
 /// key of its own. It appoints that key as a curator. The lens `evidence` goes by the result from
 /// then on; answers as of an earlier time stay as they are. The answer comes when the run is done,
-/// and a node makes one run at a time.
+/// and a node makes one run at a time. A key with prefixes learns for one of them alone.
 #[utoipa::path(
     post, path = "/v1/admin/learn", tag = "admin", request_body = LearningRequest,
     responses(
@@ -51,6 +51,7 @@ pub(crate) async fn learn(
 ) -> Result<Json<LearningReport>, RequestFault> {
     let database = app.database()?.operate()?;
     let order = body::order(&app, &headers, body, parse_learning).await?;
+    let order = app.database()?.confine(order)?;
     let mut report = database.learn(order).await?;
     let last = report.authors.len().saturating_sub(NAMED_MAX);
     for (place, author) in report.authors.iter_mut().enumerate() {

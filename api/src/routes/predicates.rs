@@ -2,11 +2,13 @@
 
 use super::App;
 use super::describe::QueryProblems;
+use crate::access::{SubjectPrefix, SubjectScope};
 use crate::database::DefinedPredicate;
 use crate::problem::RequestFault;
-use crate::query::QueryParameters;
+use crate::query::{self, QueryParameters};
 use axum::Json;
 use axum::extract::RawQuery;
+use model::record::Subject;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -64,9 +66,25 @@ pub(crate) struct PredicateShape {
 /// The predicates that curators defined: the words in use.
 ///
 /// Anybody may sign a definition; it counts if a curator did, until it is retracted or a newer one
-/// takes its place.
+/// takes its place. That of a curator with prefixes counts under them alone. Without parameters the
+/// definitions are those on all subjects that the key writes or, if there are none, reads.
 #[utoipa::path(
     get, path = "/v1/predicates", tag = "read",
+    params(
+        (
+            "prefix" = Option<String>,
+            Query,
+            description = "The definitions on this subject and those below it.",
+            min_length = 1,
+            max_length = 1024
+        ),
+        (
+            "curator" = Option<String>,
+            Query,
+            description = "Without `prefix`: the definitions on the subjects of this curator.",
+            pattern = "^[0-9a-f]{64}$"
+        ),
+    ),
     responses(
         (status = 200, description = "Every definition that counts.", body = Predicates),
         QueryProblems,
@@ -76,8 +94,14 @@ pub(crate) async fn predicates(
     app: App,
     RawQuery(query): RawQuery,
 ) -> Result<Json<Predicates>, RequestFault> {
-    QueryParameters::parse(query.as_deref(), &[])?;
-    let defined = app.database()?.predicates().await?;
+    let parameters = QueryParameters::parse(query.as_deref(), &["prefix", "curator"])?;
+    let prefix = parameters.field("prefix", |text| Subject::new(text))?;
+    let prefix = prefix.and_then(|prefix| SubjectPrefix::parse(prefix.as_str()));
+    let curator = query::curator(&parameters)?;
+    let database = app.database()?;
+    let of_curator = || database.curators().of(&[curator?]).next().cloned();
+    let asked = prefix.map(|prefix| SubjectScope::of([&prefix]));
+    let defined = database.predicates(asked.or_else(of_curator)).await?;
     Ok(Json(Predicates {
         predicates: defined.into_iter().map(shape).collect(),
     }))

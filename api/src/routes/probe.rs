@@ -17,6 +17,11 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(openapi))
 }
 
+/// Whether a load balancer asks for this path, and waits only briefly.
+pub(super) fn is_probe(path: &str) -> bool {
+    matches!(path, "/v1/health" | "/v1/ready")
+}
+
 /// Whether the node is alive. It never says whether the node can serve.
 #[utoipa::path(
     get, path = "/v1/health", tag = "probe",

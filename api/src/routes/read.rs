@@ -239,7 +239,7 @@ pub(crate) async fn resolve(
     if let Some(digest) = digest.filter(|_| is_whole) {
         facts.digest = digest;
     }
-    answer.meta.sources = app.sources_of(&answer.result.answers).await;
+    answer.meta.sources = app.sources_of(&answer.result.answers).await?;
     let agents = app.agents_of(&request.parameters, &answer.result.answers);
     answer.meta.agents = agents.await?;
     let query::QueryRequest {
@@ -337,8 +337,8 @@ pub(super) async fn ask(app: &App, plan: QueryPlan) -> Result<AnswerPage, Reques
 /// One record as it was signed, verifiable offline.
 ///
 /// The header `stemedb-received-at` says when a node accepted it; of a vote, `stemedb-target` says
-/// whether its target is `known` here, `unknown` (it may come later), `misrouted` (in another home:
-/// the vote never counts) or `erased`.
+/// whether its target is `known` here, `unknown` (it may come later), `misrouted` (under another
+/// subject: the vote never counts) or `erased`.
 #[utoipa::path(
     get, path = "/v1/records/{id}", tag = "read",
     params(

@@ -164,7 +164,7 @@ pub(crate) async fn search(
         .collect();
     let meta = SearchMeta {
         lens: lens.as_str(),
-        sources: app.sources_of(&answers).await,
+        sources: app.sources_of(&answers).await?,
         agents: app.agents_of(&parameters, &answers).await?,
         may_be_incomplete: app.has_lost_records(),
         cursor,
@@ -363,7 +363,7 @@ pub(crate) async fn terms(
 async fn term(app: &App, by: CountedField, (name, claims): (String, u64)) -> CountedTerm {
     let source = RecordId::from_hex(&name).filter(|_| by == CountedField::Source);
     let source = match source {
-        Some(id) => app.source_of_a_claim(id).await,
+        Some(id) => app.source(id).await,
         None => None,
     };
     let term = CountedTerm {
@@ -380,7 +380,7 @@ async fn term(app: &App, by: CountedField, (name, claims): (String, u64)) -> Cou
     CountedTerm {
         title: text(source.title.as_str()),
         url: text(source.url.as_str()),
-        source_class: Some(source.source_class.as_str()),
+        source_class: Some(source.source_class),
         ..term
     }
 }

@@ -4,12 +4,14 @@
 //! stand beside it, and are kept for some seconds: a source may be erased.
 
 use super::looked_up::LookedUp;
+use crate::access::{GuardedDatabase, KeyId};
 use crate::database::Database;
-use model::RecordId;
+use model::{AgentId, RecordId};
 use serde::Serialize;
+use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use utoipa::ToSchema;
 
 /// The most sources that are named beside one answer.
@@ -26,40 +28,96 @@ const ID_CHARS: usize = 64;
 #[schema(as = Source)]
 pub(crate) struct NamedSource {
     /// Its title.
-    title: String,
+    pub(super) title: String,
     /// Where it was found.
     #[serde(skip_serializing_if = "String::is_empty")]
     #[schema(required = false)]
-    url: String,
+    pub(super) url: String,
     /// What kind of source it is: no claim that rests on it weighs more.
     #[schema(value_type = String, examples("expert"))]
-    source_class: &'static str,
+    pub(super) source_class: &'static str,
+    #[serde(skip)]
+    authors: Vec<AgentId>,
 }
 
-/// The titles that were looked up last.
+/// What was looked up last.
 #[derive(Debug, Default)]
-pub(crate) struct KnownSources(LookedUp<RecordId, NamedSource>);
+pub(crate) struct KnownSources {
+    named: LookedUp<RecordId, NamedSource>,
+    /// Whether a key with prefixes may read a source.
+    readable: LookedUp<(KeyId, RecordId), ()>,
+}
+
+/// The whole database, and the same as a request may use it.
+type Databases<'a> = (&'a dyn Database, GuardedDatabase<'a>);
 
 impl KnownSources {
-    /// The sources on which the claims of these answers rest, by their ids. A client that was shown
-    /// a claim may also see its source.
+    /// The sources on which the claims of these answers rest, by their ids, as far as the request
+    /// may read them.
     pub(crate) async fn of(
         &self,
-        database: &dyn Database,
+        databases: Databases<'_>,
         answers: &[Arc<RawValue>],
     ) -> BTreeMap<String, Arc<NamedSource>> {
         let ids: BTreeSet<_> = answers
             .iter()
             .flat_map(|answer| ids(answer.get()))
             .collect();
+        let citations = OnceLock::new();
         let mut named = BTreeMap::new();
         for id in ids.into_iter().take(NAMED_MAX) {
-            let now = database.monotonic();
-            let source = self.0.get(id, now, look_up(database, id)).await;
+            let citing = || {
+                let citations = citations.get_or_init(|| authors_by_source(answers));
+                Vec::from_iter(citations.get(&id).into_iter().flatten().copied())
+            };
+            let source = self.one(databases, id, citing).await;
             named.extend(source.map(|source| (id.to_string(), source)));
         }
         named
     }
+
+    /// One source, if the request may read it. `citing` gives authors of claims that rest on it and
+    /// that the request was shown.
+    pub(crate) async fn one(
+        &self,
+        (database, guarded): Databases<'_>,
+        id: RecordId,
+        citing: impl FnOnce() -> Vec<AgentId>,
+    ) -> Option<Arc<NamedSource>> {
+        let now = database.monotonic();
+        let source = self.named.get(id, now, look_up(database, id)).await?;
+        if let Some(key) = guarded.confined_key() {
+            let readable = async {
+                let citing = citing();
+                let may = guarded.may_read_source((id, &source.authors), &citing);
+                Box::pin(may).await.ok()?.then_some(())
+            };
+            self.readable.get((key, id), now, readable).await?;
+        }
+        Some(source)
+    }
+}
+
+/// The authors of the claims in these answers, by the source that they rest on.
+fn authors_by_source(answers: &[Arc<RawValue>]) -> BTreeMap<RecordId, BTreeSet<AgentId>> {
+    let short = answers.iter().map(|answer| answer.get());
+    let short = short.filter(|answer| answer.len() <= LOOKED_AT_MAX);
+    let mut left: Vec<Value> = short.flat_map(serde_json::from_str).collect();
+    let mut found = BTreeMap::<_, BTreeSet<_>>::new();
+    while let Some(value) = left.pop() {
+        let source = value.get("source_hash").and_then(Value::as_str);
+        let authors = value.get("authors").and_then(Value::as_array);
+        if let Some((source, authors)) = source.and_then(RecordId::from_hex).zip(authors) {
+            let authors = authors.iter().filter_map(Value::as_str);
+            let known = found.entry(source).or_default();
+            known.extend(authors.filter_map(AgentId::from_hex));
+        } else if let Value::Array(items) = value {
+            left.extend(items);
+        } else if let Value::Object(fields) = value {
+            left.extend(fields.into_iter().map(|(_, field)| field));
+        }
+    }
+    found
 }
 
 fn ids(answer: &str) -> impl Iterator<Item = RecordId> {
@@ -77,6 +135,7 @@ async fn look_up(database: &dyn Database, id: RecordId) -> Option<NamedSource> {
         title: source.title.to_string(),
         url: source.url.to_string(),
         source_class: source.source_class.as_str(),
+        authors: source.authors.as_slice().to_vec(),
     })
 }
 

@@ -149,8 +149,8 @@ pub(crate) async fn gold_standards(
     app: App,
     RawQuery(query): RawQuery,
 ) -> Result<Json<GoldStandards>, RequestFault> {
-    let (after, limit) = query::gold(query.as_deref(), &app.settings)?;
-    let page = app.database()?.gold_standards(after, limit).await?;
+    let (page, curator) = query::gold(query.as_deref(), &app.settings)?;
+    let page = app.database()?.gold_standards(page, curator).await?;
     let cursor = page.next.map(|next| next.to_string());
     Ok(Json(GoldStandards {
         gold_standards: page

@@ -268,7 +268,10 @@ impl Database for FakeDatabase {
         Box::pin(async move { Ok(counts) })
     }
 
-    fn predicates(&self) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
+    fn predicates(
+        &self,
+        _: api::access::SubjectScope,
+    ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
         let records = self.records.lock().unwrap();
         let defined = records.iter().filter_map(|(id, envelope)| {
             let canonical = canonical_bytes(envelope.body());
@@ -468,7 +471,8 @@ impl Database for FakeDatabase {
 
     fn authorities(&self) -> CurrentAuthorities {
         let rulings = self.rulings.lock().unwrap();
-        let ruled = |ruling: &OperatorRuling| DatedRuling::new(Stamp::new(RECEIVED_AT, 0), *ruling);
+        let ruled =
+            |ruling: &OperatorRuling| DatedRuling::new(Stamp::new(RECEIVED_AT, 0), ruling.clone());
         let tiers_open = self.cluster.lock().unwrap().settings.tiers_open;
         CurrentAuthorities {
             tiers_open,
@@ -487,7 +491,7 @@ impl Database for FakeDatabase {
                     "there are too many rulings".to_owned(),
                 ));
             }
-            self.rulings.lock().unwrap().push(ruling);
+            self.rulings.lock().unwrap().push(ruling.clone());
             Ok(DatedRuling::new(Stamp::new(RECEIVED_AT, 0), ruling))
         })
     }

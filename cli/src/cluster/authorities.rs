@@ -14,6 +14,7 @@ use super::read;
 use comfy_table::ColumnConstraint;
 use model::record::SourceClass;
 use model::{AgentId, Stamp};
+use node::text_input::composed;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -24,8 +25,8 @@ const PATH: &str = "/v1/admin/authorities";
 /// Commands for curators.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum CuratorCommand {
-    /// Makes an agent a curator, from now on
-    Add(AgentArgument),
+    /// Makes an agent a curator, of all subjects or of some, from now on
+    Add(CuratorAppointment),
     /// Ends an agent's role as curator; its earlier acts stay as of the time of each
     Remove(AgentArgument),
     /// Lists the curators
@@ -80,6 +81,18 @@ pub struct AgentArgument {
     pub agent: String,
 }
 
+/// An agent and its subjects.
+#[derive(Clone, Debug, clap::Args)]
+pub struct CuratorAppointment {
+    /// The agent.
+    #[command(flatten)]
+    pub agent: AgentArgument,
+    /// Only for this subject and all below it, like hr://team-a; may be given several times, and
+    /// replaces what the agent was a curator of [default: all subjects]
+    #[arg(long = "prefix", value_name = "PREFIX")]
+    pub prefixes: Vec<String>,
+}
+
 /// An agent and its tier.
 #[derive(Clone, Debug, clap::Args)]
 pub struct TierGrant {
@@ -116,7 +129,14 @@ impl CuratorCommand {
     ) -> Result<(), CommandFailure> {
         let keys = KeyFolder::new(keys, true);
         let (ruling, agent, is) = match self {
-            Self::Add(agent) => ("appoint", agent, "is a curator"),
+            Self::Add(CuratorAppointment { agent, prefixes }) if !prefixes.is_empty() => {
+                let agent = agent.id(&keys)?.to_string();
+                let prefixes: Vec<_> = prefixes.iter().map(|prefix| composed(prefix)).collect();
+                let body = json!({"ruling": "appoint", "agent_id": agent, "prefixes": prefixes});
+                let holds = format!("{agent} is a curator of {}", harmless(&prefixes.join(", ")));
+                return rule(admin, &body, &holds, json, console);
+            }
+            Self::Add(of_all) => ("appoint", &of_all.agent, "is a curator"),
             Self::Remove(agent) => ("dismiss", agent, "is no curator"),
             Self::List(shown) => {
                 let rulings = ShownRulings(&["appoint", "dismiss"], |all| all.curators);
@@ -258,6 +278,8 @@ struct RulingAnswer {
     since: Option<String>,
     ruling: String,
     agent_id: Option<String>,
+    #[serde(default)]
+    prefixes: Vec<String>,
     tier: Option<String>,
     blocked_after: Option<String>,
 }
@@ -332,10 +354,14 @@ fn print(
         let agent = ruled.agent_id.as_deref().unwrap_or("all others");
         let name = names.get(agent).map_or("", String::as_str);
         let since = ruled.since().map(moment).unwrap_or_default();
+        let is = match ruled.prefixes.as_slice() {
+            [] => ruled.is().to_owned(),
+            prefixes => format!("{} of {}", ruled.is(), prefixes.join(", ")),
+        };
         table.add_row([
             harmless(agent),
             harmless(name),
-            harmless(ruled.is()),
+            harmless(&is),
             harmless(&since),
         ]);
     }

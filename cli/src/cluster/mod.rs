@@ -18,8 +18,8 @@ mod watch;
 mod tests;
 
 pub use authorities::{
-    AgentArgument, AgentCommand, BlockedAgent, CuratorCommand, HistoryArguments, TierCommand,
-    TierGrant,
+    AgentArgument, AgentCommand, BlockedAgent, CuratorAppointment, CuratorCommand,
+    HistoryArguments, TierCommand, TierGrant,
 };
 pub use change::{ActivateVersion, ChangeOptions, OneNode, Removal, TwoNodes};
 pub use doctor::DoctorCommand;

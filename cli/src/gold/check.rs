@@ -53,9 +53,10 @@ impl CheckGold {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let key = self.sign.then(|| self.signing.key(keys)).transpose()?;
-        let rules = rules_by_predicate(client)?;
+        let judge = key.as_ref().map(NamedKey::agent_id);
+        let rules = rules_by_predicate(client, judge)?;
         let mut measured = Vec::new();
-        for (question, gold) in gold_by_question(client)? {
+        for (question, gold) in gold_by_question(client, judge)? {
             let rules = rules.get(&question.1).copied().unwrap_or_default();
             let claims = claims_on(client, &question)?;
             measured.extend(measure(&question, &claims, &gold, rules.comparison));

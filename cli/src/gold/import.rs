@@ -144,8 +144,8 @@ impl ImportGold {
         key: &NamedKey,
         questions: BTreeMap<QuestionName, Vec<GoldRow>>,
     ) -> Result<GoldChanges, CommandFailure> {
-        let rules = rules_by_predicate(client)?;
-        let mut known = gold_by_question(client)?;
+        let rules = rules_by_predicate(client, Some(key.agent_id()))?;
+        let mut known = gold_by_question(client, None)?;
         let mut changes = GoldChanges::default();
         for (question, mut rows) in questions {
             let rules = rules.get(&question.1).copied().unwrap_or_default();

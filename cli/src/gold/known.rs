@@ -2,6 +2,7 @@
 
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
+use crate::predicate::get_for_curator;
 use model::comparison::{Tolerance, ValueComparison};
 use model::lens::ClaimValue;
 use model::{AgentId, RecordId, Timestamp};
@@ -58,9 +59,10 @@ pub(super) struct ValueRules {
 /// The gold standards of each question, oldest first.
 pub(super) fn gold_by_question(
     client: &NodeClient,
+    judge: Option<AgentId>,
 ) -> Result<BTreeMap<QuestionName, Vec<ListedStatement>>, CommandFailure> {
     let mut questions = BTreeMap::<_, Vec<_>>::new();
-    for gold in super::all(client)? {
+    for gold in super::all(client, judge)? {
         let envelope = gold.get("envelope").ok_or_else(strange)?;
         let text = |name| Some(envelope.get(name)?.as_str()?.to_owned());
         let question = text("subject").zip(text("predicate")).ok_or_else(strange)?;
@@ -70,11 +72,12 @@ pub(super) fn gold_by_question(
     Ok(questions)
 }
 
-/// The rules of the predicates that are defined.
+/// The rules of the predicates that are defined on the subjects of a curator.
 pub(super) fn rules_by_predicate(
     client: &NodeClient,
+    curator: Option<AgentId>,
 ) -> Result<BTreeMap<String, ValueRules>, CommandFailure> {
-    let answer = client.get("/v1/predicates", &[])?.taken()?;
+    let answer = get_for_curator(client, "/v1/predicates", &[], curator)?;
     let definitions = answer.get("predicates").and_then(Value::as_array);
     let rules = definitions.into_iter().flatten().filter_map(|definition| {
         let text = |name: &str| definition.get(name).and_then(Value::as_str);

@@ -10,6 +10,7 @@ use super::failure::CommandFailure;
 use super::signing::{refused, sole_author};
 use super::text::short;
 use super::write::{SigningOptions, object, send};
+use crate::predicate::get_for_curator;
 use check::CheckGold;
 use import::ImportGold;
 use model::record::{GoldStandard, Predicate, Subject};
@@ -106,17 +107,15 @@ impl AddGold {
     }
 }
 
-/// What curators know, page by page.
-fn all(client: &NodeClient) -> Result<Vec<Value>, CommandFailure> {
+/// What curators know, page by page: all of it, or what `judge` may judge authors by.
+fn all(client: &NodeClient, judge: Option<model::AgentId>) -> Result<Vec<Value>, CommandFailure> {
     let mut all = Vec::new();
     let mut cursor = None;
     loop {
         let terms = [("limit", PAGE.to_owned())]
             .into_iter()
             .chain(cursor.map(|cursor| ("cursor", cursor)));
-        let page = client
-            .get("/v1/gold", &terms.collect::<Vec<_>>())?
-            .taken()?;
+        let page = get_for_curator(client, "/v1/gold", &terms.collect::<Vec<_>>(), judge)?;
         all.extend(
             page.get("gold_standards")
                 .and_then(Value::as_array)
@@ -138,7 +137,7 @@ fn list(
     json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let all = all(client)?;
+    let all = all(client, None)?;
     if json {
         return Ok(console.json(&json!({ "gold_standards": all }))?);
     }

@@ -11,9 +11,9 @@
 //! node, whatever the clocks said.
 
 use super::state::CommandRefusal;
-use super::{forms, lenses};
+use super::{PrefixAppointment, forms, lenses};
 use crate::wire::{self, WireError};
-use model::lens::AuthorStanding;
+use model::lens::{AuthorStanding, LensVersion};
 use model::record::SourceClass;
 use model::{AgentId, Stamp};
 use serde::{Deserialize, Serialize};
@@ -169,8 +169,15 @@ pub(super) fn standing(rulings: &[TimedRuling]) -> AuthorStanding {
         lenses: lenses::settings(rulings),
         ..AuthorStanding::default()
     };
+    // Earlier releases do not know these curators, and all nodes must answer alike.
+    if standing.lenses.version > LensVersion::V4 {
+        for PrefixAppointment { agent, prefix } in PrefixAppointment::in_force(rulings) {
+            let prefixes = standing.prefix_curators.entry(agent).or_default();
+            prefixes.insert(prefix);
+        }
+    }
     let rulings = rulings.iter().map(|ruled| &ruled.ruling);
-    for ruling in rulings.filter(|ruling| !ruling.is_on_lenses()) {
+    for ruling in rulings.filter(|ruling| !ruling.is_reserved()) {
         match *ruling {
             AuthorityRuling::Appoint(agent) => drop(standing.curators.insert(agent)),
             AuthorityRuling::Dismiss(agent) => drop(standing.curators.remove(&agent)),

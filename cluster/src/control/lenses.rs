@@ -15,6 +15,7 @@
 //! then on says that this release founded the cluster.
 
 use super::authorities::{AuthorityRuling, TimedRuling};
+use super::prefix_curators;
 use model::lens::{Lens, LensSettings, LensVersion, Rule};
 use model::record::SourceClass;
 use model::{AgentId, Stamp};
@@ -58,7 +59,16 @@ impl AuthorityRuling {
 
     /// Whether it names a reserved id. Operators neither see nor make such a ruling as one on an
     /// agent.
+    pub fn is_reserved(&self) -> bool {
+        self.is_on_lenses() || self.names_id_beginning(prefix_curators::RESERVED)
+    }
+
+    /// Whether it is a lens setting.
     pub fn is_on_lenses(&self) -> bool {
+        self.names_id_beginning(RESERVED)
+    }
+
+    fn names_id_beginning(&self, beginning: &[u8]) -> bool {
         match self {
             Self::Appoint(id)
             | Self::Dismiss(id)
@@ -67,7 +77,7 @@ impl AuthorityRuling {
             | Self::Admit(id)
             | Self::Expel(id)
             | Self::Block(id, _)
-            | Self::Unblock(id) => id.0.starts_with(RESERVED),
+            | Self::Unblock(id) => id.0.starts_with(beginning),
             Self::OpenTiers(_) | Self::OpenAgents(_) => false,
         }
     }

@@ -14,8 +14,8 @@
 //! module does not read their values, so that a new kind of decision needs no new command.
 //!
 //! Operators also decide which agents are curators and which tiers agents may use. Each ruling is
-//! kept with the time from which it counts ([`ControlState::standing`]). The version of the lenses
-//! and the default lens are kept among these rulings.
+//! kept with the time from which it counts ([`ControlState::standing`]). The version of the lenses,
+//! the default lens and the prefixes of curators are kept among these rulings.
 //!
 //! Invariants:
 //!
@@ -35,6 +35,8 @@ mod forms;
 mod high_water;
 mod lenses;
 mod liveness;
+mod openness;
+mod prefix_curators;
 mod state;
 pub mod steps;
 mod version;
@@ -45,6 +47,8 @@ pub use command::{ClusterSetting, ControlCommand};
 pub use entries::{ENTRIES_BYTES_MAX, ENTRIES_SINCE};
 pub use high_water::{HighWater, HighWaters, SealedHighWater};
 pub use liveness::{CommitSample, CommitWatch};
+pub use openness::{OpennessLease, witness_all_decisions};
+pub use prefix_curators::PrefixAppointment;
 pub use state::{CommandHistory, CommandOutcome, CommandRefusal, ControlState};
 pub use version::{FormatVersion, VersionRange};
 pub use voters::{VOTERS_MAX, voters};

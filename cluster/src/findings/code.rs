@@ -194,6 +194,10 @@ codes! {
     CatchingUp: "catching_up", Cluster, RefusesTraffic,
         "the other nodes answer for it",
         "wait some seconds";
+    /// The node was away, knows no access key, and has not heard yet whether one was made.
+    KeysUnknown: "keys_unknown", Cluster, RefusesTraffic,
+        "commands on its own machine; the other nodes answer for it",
+        "start the other nodes, or let it reach them: docs/runbooks/lost-quorum.md";
     /// A disk of the node is full.
     DiskFull: "disk_full", Disk, NeedsAttention,
         "reads, and writes to the other nodes",

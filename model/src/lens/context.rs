@@ -7,7 +7,9 @@
 use super::{AgentAdmission, KnownGold, LensSettings, Millionths, PredicatePolicy};
 use crate::id::{AgentId, RecordId};
 use crate::learning::ReliabilityModel;
+use crate::prefix::SubjectPrefix;
 use crate::record::SourceClass;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -75,6 +77,9 @@ impl Cardinality {
 pub struct AuthorStanding {
     /// Who may retract what others claim, and judge their claims.
     pub curators: BTreeSet<AgentId>,
+    /// Who may do so on some subjects only. They count for nothing until [`AuthorStanding::on`] has
+    /// made them curators.
+    pub prefix_curators: BTreeMap<AgentId, BTreeSet<SubjectPrefix>>,
     /// The strongest tier that an agent's claims can have.
     pub tiers: BTreeMap<AgentId, SourceClass>,
     /// Whether agents without a grant have the tier that they claim; else they are anecdotal.
@@ -89,6 +94,7 @@ impl Default for AuthorStanding {
     fn default() -> Self {
         Self {
             curators: BTreeSet::new(),
+            prefix_curators: BTreeMap::new(),
             tiers: BTreeMap::new(),
             tiers_open: true,
             admission: AgentAdmission::default(),
@@ -98,6 +104,27 @@ impl Default for AuthorStanding {
 }
 
 impl AuthorStanding {
+    /// The standing for what concerns all of these subjects: the curators whose prefixes cover each
+    /// of them count like those of every subject.
+    pub fn on(&self, subjects: &[&str]) -> Cow<'_, Self> {
+        let covers = |prefixes: &BTreeSet<SubjectPrefix>| {
+            let is_covered = |subject: &&str| prefixes.iter().any(|one| one.covers(subject));
+            !subjects.is_empty() && subjects.iter().all(is_covered)
+        };
+        let mut standing = Cow::Borrowed(self);
+        for (agent, prefixes) in &self.prefix_curators {
+            if covers(prefixes) {
+                standing.to_mut().curators.insert(*agent);
+            }
+        }
+        standing
+    }
+
+    /// The curators of any subject.
+    pub fn all_curators(&self) -> impl Iterator<Item = &AgentId> + Clone {
+        self.curators.iter().chain(self.prefix_curators.keys())
+    }
+
     /// Whether a statement by `signers` on a record counts: one of them is an author of it, or a
     /// curator.
     pub fn may_judge<Signer, Author>(&self, signers: &[Signer], authors: &[Author]) -> bool

@@ -142,6 +142,18 @@ impl RecordBody {
         }
     }
 
+    /// The subjects that it names as its own, unless the body is opaque.
+    pub fn subjects(&self) -> [Option<&Subject>; 2] {
+        match self {
+            Self::Assertion(claim) => [Some(&claim.subject), None],
+            Self::GoldStandard(gold) => [Some(&gold.subject), None],
+            Self::Vote(vote) => [Some(&vote.subject), None],
+            Self::Alias(alias) => [Some(alias.pair.from()), Some(alias.pair.to())],
+            Self::Retraction(retraction) => [retraction.subject.as_ref(), None],
+            Self::Source(_) | Self::Epoch(_) | Self::Outcome(_) | Self::Opaque(_) => [None, None],
+        }
+    }
+
     /// The kind, unless the body is opaque.
     pub fn kind(&self) -> Option<RecordKind> {
         match self {

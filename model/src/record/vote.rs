@@ -7,7 +7,7 @@ use rkyv::{Archive, Deserialize, Serialize};
 
 /// A verdict on a claim. Well-formed, not signed.
 ///
-/// It counts only where its target is in the same home; the target need not be known yet.
+/// It counts only under the subject of its target; the target need not be known yet.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[rkyv(derive(Debug))]
 pub struct Vote {

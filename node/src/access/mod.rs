@@ -5,6 +5,7 @@
 
 pub(crate) mod client_keys;
 pub(crate) mod key_findings;
+pub(crate) mod openness;
 mod quotas;
 pub(crate) mod stored_bytes;
 
@@ -13,7 +14,7 @@ use crate::access::stored_bytes::StoredBytesUpdate;
 use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
 use crate::membership::newest_state::ControlStateObserver;
-use ::cluster::control::ControlState;
+use ::cluster::control::{ControlState, OpennessLease};
 use ::cluster::{Millis, NodeId};
 use api::access::{MachineToken, QuotaMeter};
 use proto::KeyUse;
@@ -27,6 +28,7 @@ pub(crate) struct ClientAccess {
     state: Arc<AccessState>,
     /// Held while an agent is enrolled.
     enrolling: tokio::sync::Mutex<()>,
+    openness: Mutex<OpennessLease>,
 }
 
 impl ClientAccess {
@@ -41,6 +43,7 @@ impl ClientAccess {
             consensus,
             state,
             enrolling: tokio::sync::Mutex::default(),
+            openness: Mutex::default(),
         }
     }
 

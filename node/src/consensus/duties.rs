@@ -111,6 +111,7 @@ impl ConsensusMember {
         let opened = OpenedControlLog::open(world, settings.clone())
             .await
             .map_err(end)?;
+        self.note_undecided_entries(opened.kept());
         self.node.learn(Arc::new(opened.kept().state())); // the members to ask, and their addresses
         self.must_be_newest(opened.kept().high_water())
             .await

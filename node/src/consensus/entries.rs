@@ -2,8 +2,11 @@
 //! rulings. See [`cluster::control`].
 
 use crate::consensus::ConsensusMember;
+use crate::control::KeptControlLog;
+use crate::lock;
 use ::cluster::control::{CommandOutcome, CommandRefusal, ControlCommand, ENTRIES_SINCE};
 use api::database::{ChangeError, MembershipChange};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long this node may take to learn of an entry that was decided.
@@ -19,6 +22,35 @@ pub(crate) enum EntryChange {
 }
 
 impl ConsensusMember {
+    /// Notes the entries that a log has beyond its state. A crash can take the knowledge that they
+    /// were decided.
+    pub(super) fn note_undecided_entries(&self, kept: &KeptControlLog) {
+        let newest_first = kept.entries.iter().rev();
+        let mut undecided = newest_first.take_while(|(index, _)| Some(**index) > kept.committed);
+        let last = undecided
+            .find(|(_, entry)| matches!(entry.command, Some(ControlCommand::SetEntry { .. })));
+        *lock(&self.undecided_entry) = last.map(|(index, _)| *index);
+    }
+
+    /// Whether this node's state may lack an entry that was decided before its start, with its own
+    /// vote. That ends when a leader has had the entry applied or dropped.
+    pub(crate) fn has_undecided_entry(&self) -> bool {
+        let Some(index) = *lock(&self.undecided_entry) else {
+            return false;
+        };
+        let Some(control) = self.control() else {
+            return true;
+        };
+        let raft = control.metrics();
+        if raft.leader.is_none() || raft.applied_index < raft.last_index.min(Some(index)) {
+            return true;
+        }
+        let applied = Arc::clone(&control.state().borrow());
+        self.node.learn(applied);
+        *lock(&self.undecided_entry) = None;
+        false
+    }
+
     /// Makes the version active that brought entries, and rulings on whose word counts, if it is
     /// not yet.
     ///

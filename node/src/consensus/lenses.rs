@@ -8,13 +8,12 @@
 use crate::consensus::ConsensusMember;
 use crate::membership::handshake::HANDSHAKE_DEADLINE;
 use ::cluster::NodeId;
-use ::cluster::control::{AuthorityRuling, ControlCommand, ControlState};
+use ::cluster::control::{AuthorityRuling, ControlCommand};
 use api::database::ChangeError;
 use futures_util::future::join_all;
 use model::Stamp;
 use model::lens::{Lens, LensVersion};
-use proto::{NodeGreeting, TableRequest};
-use std::sync::Arc;
+use proto::NodeGreeting;
 use std::time::Duration;
 
 /// How often this node compares the version in force with the last greetings of the members.
@@ -100,16 +99,10 @@ impl ConsensusMember {
 
     /// Takes over the state of the leader, which may have a decision that this node has not heard
     /// of yet. `None` if there is no leader that answers.
-    async fn learn_from_leader(&self) -> Option<()> {
+    pub(super) async fn learn_from_leader(&self) -> Option<()> {
         let leader = self.leader()?;
-        if leader != self.node.id {
-            let request = TableRequest { newer_than: 0 };
-            let deadline = self.node.settings.owner_deadline;
-            let reply = self.node.peers.table(leader, request, deadline).await;
-            let state = ControlState::decode(&reply.ok()?.state?).ok()?;
-            self.node.learn(Arc::new(state));
-        }
-        Some(())
+        let deadline = self.node.settings.owner_deadline;
+        (leader == self.node.id || self.node.learn_from(leader, deadline).await).then_some(())
     }
 }
 

@@ -5,6 +5,7 @@
 //! node knows. A single node is a Raft group of one, with or without a cluster key.
 
 mod changes;
+mod curators;
 mod duties;
 pub(crate) mod entries;
 pub(crate) mod founder;
@@ -41,6 +42,9 @@ pub(crate) struct ConsensusMember {
     high_waters: Mutex<HighWaters>,
     /// The secret that seals the high-water mark of this node's control log.
     high_water_secret: [u8; 32],
+    /// The index of the last named entry that the control log had at its opening, and did not know
+    /// to be decided.
+    undecided_entry: Mutex<Option<u64>>,
     pub(crate) leader_contact: LeaderContact,
     pub(crate) progress: MemberProgress,
 }
@@ -53,6 +57,7 @@ impl ConsensusMember {
             control: Mutex::default(),
             high_waters: Mutex::default(),
             high_water_secret: secret.derived_key(high_water::KEY_CONTEXT),
+            undecided_entry: Mutex::default(),
             leader_contact: LeaderContact::new(node.now()),
             progress: MemberProgress::default(),
             node,

@@ -5,6 +5,7 @@
 //! after it takes it into account.
 
 use crate::consensus::ConsensusMember;
+use crate::consensus::curators::curator_rulings;
 use crate::control::RaftMetrics;
 use ::cluster::control::{self, CommandOutcome, ControlCommand};
 use api::database::{ChangeError, CurrentAuthorities, DatedRuling, OperatorRuling, ReadError};
@@ -21,17 +22,18 @@ impl ConsensusMember {
     /// The curators and tiers for operators, with every ruling behind them.
     pub(crate) fn authorities(&self) -> CurrentAuthorities {
         let state = self.node.control_state();
-        let mut curators = BTreeMap::new();
+        let (curators, mut history) = curator_rulings(state.rulings(Stamp::MAX));
         let mut tiers = BTreeMap::new();
-        let mut history = Vec::new();
         let mut agents = BTreeMap::new();
         let rulings = state.rulings(Stamp::MAX).iter();
-        for ruled in rulings.filter(|ruled| !ruled.ruling.is_on_lenses()) {
+        for ruled in rulings.filter(|ruled| !ruled.ruling.is_reserved()) {
+            let at = ruled.at;
             let ruling = operator_ruling(ruled.ruling);
-            let ruled = DatedRuling::new(Some(ruled.at), ruling);
+            let ruled = DatedRuling::new(Some(at), ruling.clone());
             match ruling {
-                OperatorRuling::Appoint(agent) => drop(curators.insert(agent, ruled.clone())),
-                OperatorRuling::Dismiss(agent) => drop(curators.remove(&agent)),
+                OperatorRuling::Appoint(_)
+                | OperatorRuling::AppointFor(..)
+                | OperatorRuling::Dismiss(_) => continue,
                 OperatorRuling::Grant(agent, _) => drop(tiers.insert(agent, ruled.clone())),
                 OperatorRuling::Revoke(agent) => drop(tiers.remove(&agent)),
                 OperatorRuling::Admit(agent) => drop(agents.insert((agent, false), ruled.clone())),
@@ -42,8 +44,9 @@ impl ConsensusMember {
                 OperatorRuling::Unblock(agent) => drop(agents.remove(&(agent, true))),
                 OperatorRuling::OpenTiers(_) | OperatorRuling::OpenAgents(_) => {}
             }
-            history.push(ruled);
+            history.push((at, ruled));
         }
+        history.sort_by_key(|(at, _)| *at);
         let standing = state.standing(Stamp::MAX);
         CurrentAuthorities {
             tiers_open: standing.tiers_open,
@@ -51,7 +54,7 @@ impl ConsensusMember {
             agents: agents.into_values().collect(),
             curators: curators.into_values().collect(),
             tiers: tiers.into_values().collect(),
-            history,
+            history: history.into_iter().map(|(_, ruled)| ruled).collect(),
         }
     }
 
@@ -70,15 +73,22 @@ impl ConsensusMember {
             let why = "an agent is blocked since a time that has passed: leave it out for now";
             return Err(ChangeError::Refused(why.to_owned()));
         }
-        let decided = asked_for(ruling, asked);
-        if decided.is_on_lenses() {
-            let why = "this id is no agent's: the cluster keeps a lens setting under it";
+        let decided = asked_for(&ruling, asked);
+        if decided.is_reserved() {
+            let why = "this id is no agent's: the cluster keeps a lens setting or the prefix of a \
+                       curator under it";
             return Err(ChangeError::Refused(why.to_owned()));
+        }
+        if let OperatorRuling::AppointFor(agent, prefixes) = &ruling {
+            return Box::pin(self.appoint_for(*agent, prefixes, asked)).await;
         }
         if decided.is_on_admission() {
             self.activate_entries().await?;
         }
         self.decide_ruling(decided, asked).await?;
+        if let OperatorRuling::Appoint(agent) | OperatorRuling::Dismiss(agent) = ruling {
+            Box::pin(self.end_appointments(agent, &[], asked)).await?;
+        }
         let state = self.node.control_state();
         let since = state
             .rulings(Stamp::MAX)
@@ -141,11 +151,14 @@ impl ConsensusMember {
     }
 }
 
-/// Converts an operator's ruling of this time for the control plane.
-fn asked_for(ruling: OperatorRuling, asked: Stamp) -> control::AuthorityRuling {
-    match ruling {
+/// Converts an operator's ruling of this time for the control plane. A curator of prefixes is none
+/// of all subjects.
+fn asked_for(ruling: &OperatorRuling, asked: Stamp) -> control::AuthorityRuling {
+    match *ruling {
         OperatorRuling::Appoint(agent) => control::AuthorityRuling::Appoint(agent),
-        OperatorRuling::Dismiss(agent) => control::AuthorityRuling::Dismiss(agent),
+        OperatorRuling::AppointFor(agent, _) | OperatorRuling::Dismiss(agent) => {
+            control::AuthorityRuling::Dismiss(agent)
+        }
         OperatorRuling::Grant(agent, tier) => control::AuthorityRuling::Grant(agent, tier),
         OperatorRuling::Revoke(agent) => control::AuthorityRuling::Revoke(agent),
         OperatorRuling::OpenTiers(are_open) => control::AuthorityRuling::OpenTiers(are_open),

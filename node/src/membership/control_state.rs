@@ -209,19 +209,27 @@ impl LocalNode {
     /// Takes over the control state of a node, if it has a newer placement table and answers in
     /// time.
     async fn fetch_table(&self, node: NodeId, deadline: Duration) {
+        self.fetch_state(node, self.epoch(), deadline).await;
+    }
+
+    /// Takes over the control state of a node, which may have decisions that this one has not heard
+    /// of. Returns whether it sent one in time.
+    pub(crate) async fn learn_from(&self, node: NodeId, deadline: Duration) -> bool {
+        self.fetch_state(node, TableEpoch(0), deadline).await
+    }
+
+    async fn fetch_state(&self, node: NodeId, newer_than: TableEpoch, deadline: Duration) -> bool {
         let request = TableRequest {
-            newer_than: self.epoch().0,
+            newer_than: newer_than.0,
         };
-        let Ok(reply) = self.peers.table(node, request, deadline).await else {
-            return;
+        let reply = self.peers.table(node, request, deadline).await;
+        let Some(bytes) = reply.ok().and_then(|reply| reply.state) else {
+            return false;
         };
-        match reply.state.map(|bytes| ControlState::decode(&bytes)) {
-            Some(Ok(state)) => self.learn(Arc::new(state)),
-            Some(Err(error)) => {
-                tracing::warn!(%node, error = &error as &dyn Error, "unreadable control state")
-            }
-            None => {}
-        }
+        let state = ControlState::decode(&bytes).inspect_err(|error| {
+            tracing::warn!(%node, error = error as &dyn Error, "unreadable control state");
+        });
+        state.map(|state| self.learn(Arc::new(state))).is_ok()
     }
 }
 

@@ -6,9 +6,9 @@ use crate::read::curated::{said_by, upheld, whole};
 use crate::text_input::composed;
 use api::access::SubjectScope;
 use api::database::{QueryPlan, QuestionSelection, ReadError};
-use model::Stamp;
 use model::lens::AuthorStanding;
 use model::record::Subject;
+use model::{AgentId, Stamp};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
@@ -74,6 +74,9 @@ fn names(
     mut names: Vec<Subject>,
     as_of: Stamp,
 ) -> Result<Vec<Subject>, ReadError> {
+    let Some(asked) = names.first().cloned() else {
+        return Ok(names);
+    };
     let mut at = 0;
     while let Some(name) = names.get(at).cloned() {
         at += 1;
@@ -82,13 +85,23 @@ fn names(
         let said = whole(said_by(
             (reader, standing),
             (to, ReferenceKind::Alias),
-            &standing.curators,
+            standing.all_curators(),
             times,
             ALIASES_MAX,
         ))?;
-        let aliases = upheld(reader, said, standing, as_of)?;
         // In the order of names, so that every node follows the same where there are too many.
-        let others: BTreeSet<_> = aliases.iter().flat_map(pair).collect();
+        let mut others = BTreeSet::new();
+        for alias in said {
+            let both = pair(&alias);
+            // It changes the answers on both names, and that on the name that was asked for.
+            let concerned: Vec<_> = both.iter().chain([&asked]).map(Subject::as_str).collect();
+            let standing = standing.on(&concerned);
+            if standing.has_curator::<AgentId>(&alias.agents())
+                && !upheld(reader, vec![alias], &standing, as_of)?.is_empty()
+            {
+                others.extend(both);
+            }
+        }
         for other in others {
             let is_new = within.contains(&other) && !names.contains(&other);
             if names.len() < NAMES_MAX && is_new {

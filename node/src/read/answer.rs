@@ -121,8 +121,7 @@ pub(crate) fn resolve(
             claims.extend(context.gold.iter().filter_map(gold::as_claim));
         }
         let winner = claims.get(decision.winner.claim);
-        let source = winner.and_then(|winner| winner.assertion.source_hash);
-        winning_source = source.and_then(|source| claim_context.title(&source));
+        winning_source = winner.and_then(|winner| claim_context.title(&winner.assertion));
     }
     let question = found.question.clone();
     Ok(ResolvedHere::Answer(Arc::new(ResolvedQuestion {

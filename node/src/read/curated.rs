@@ -6,6 +6,7 @@
 
 use crate::read::error::to_client_error;
 use crate::read::incremental_cache::{IncrementalCache, IncrementalValue};
+use crate::read::judgements::is_global;
 use model::lens::{AgentFindings, AuthorStanding, Millionths, StoredOutcome};
 use model::{AgentId, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -171,8 +172,8 @@ pub(crate) fn whole(
 /// How many retractions of one record by one agent are read.
 pub(crate) const RETRACTIONS_MAX: usize = 100;
 
-/// The retractions of a record, with these authors, that count up to `as_of`: no authorized agent
-/// has taken them back.
+/// The retractions of a record of the global home, with these authors, that count up to `as_of`: no
+/// authorized agent has taken them back.
 pub(crate) fn withdrawals(
     reader: &StoreReader,
     (id, authors): (RecordId, &[AgentId]),
@@ -183,7 +184,9 @@ pub(crate) fn withdrawals(
         let about = (ReferenceAnchor::from(&id), ReferenceKind::Retraction);
         let judges = standing.curators.iter().chain(judges);
         let times = (Stamp::ZERO, as_of);
-        said_by((reader, standing), about, judges, times, RETRACTIONS_MAX)
+        let mut said = said_by((reader, standing), about, judges, times, RETRACTIONS_MAX)?;
+        said.records.retain(|record| is_global(record, standing));
+        Ok::<_, ReadError>(said)
     };
     let mut counting = retractions_of(id, authors)?;
     let mut records = Vec::new();

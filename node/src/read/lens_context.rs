@@ -7,6 +7,7 @@
 use crate::read::curated::{said_by, withdrawals};
 use crate::read::error::to_client_error;
 use crate::read::gold::gold_on;
+use crate::read::judgements::under_their_targets;
 use crate::read::learned::{LearnedLookup, LearnedView};
 use crate::read::predicates::defined;
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
@@ -16,7 +17,7 @@ use model::lens::{
     Millionths, PredicatePolicy, SourceIdentity, StoredClaim, VoteCount, VotePoll,
 };
 use model::record::{Predicate, Retraction, SourceClass};
-use model::{AgentId, Home, Question, RecordId, Stamp};
+use model::{AgentId, Assertion, Home, Question, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
@@ -28,12 +29,15 @@ use storage::stored::StoredRecord;
 pub(crate) struct ClaimContext<'a> {
     reader: &'a StoreReader,
     caches: &'a ReadCaches,
+    /// The standing on all subjects.
+    ruled: Arc<AuthorStanding>,
+    /// That on the subject of the last question. All that was looked up follows from its curators.
     standing: Arc<AuthorStanding>,
     as_of: Stamp,
     sources: BTreeMap<RecordId, Option<KnownSource>>,
     epochs: BTreeMap<RecordId, Option<RecordId>>,
-    /// The titles of the sources that have one.
-    titles: BTreeMap<RecordId, String>,
+    /// The titles of the sources that have one, with their authors.
+    titles: BTreeMap<RecordId, (String, Vec<AgentId>)>,
     /// By predicate, how many values an author may hold, and how lenses resolve it.
     definitions: BTreeMap<Predicate, (Cardinality, PredicatePolicy)>,
     /// Of agents whose trust is not that of everybody at the start.
@@ -66,6 +70,7 @@ impl<'a> ClaimContext<'a> {
         Self {
             reader,
             caches,
+            ruled: Arc::clone(&standing),
             standing,
             as_of,
             sources: BTreeMap::new(),
@@ -88,6 +93,7 @@ impl<'a> ClaimContext<'a> {
         claims: &[StoredClaim<'_>],
         found: &ScannedQuestion,
     ) -> Result<LensContext, ContextError> {
+        self.turn_to(&found.question);
         let records = found
             .claims
             .iter()
@@ -100,7 +106,9 @@ impl<'a> ClaimContext<'a> {
             .clone()
             .filter(|record| is_decision(record, &self.standing));
         let decisions = decisions.map(StoredRecord::id).collect();
-        let retractions = records.filter(counts).filter_map(retracted).collect();
+        let mut judgements = under_their_targets(records, &self.standing);
+        judgements.retain(counts);
+        let retractions = judgements.iter().copied().filter_map(retracted).collect();
         let named = |name: &dyn Fn(&StoredClaim<'_>) -> Option<RecordId>| {
             claims.iter().filter_map(name).collect::<BTreeSet<_>>()
         };
@@ -122,7 +130,7 @@ impl<'a> ClaimContext<'a> {
             trust.extend(self.trusted(agent)?.map(|trusted| (agent, trusted)));
         }
         let standing = AuthorStanding::clone(&self.standing);
-        let polls = self.polls(found);
+        let polls = self.polls(found, &judgements);
         let question = &found.question;
         let (cardinality, policy) = self.defined(&question.predicate)?;
         Ok(LensContext {
@@ -160,9 +168,27 @@ impl<'a> ClaimContext<'a> {
         Ok(())
     }
 
-    /// The title of a source that was looked up, if it has one.
-    pub(crate) fn title(&self, source: &RecordId) -> Option<String> {
-        self.titles.get(source).cloned()
+    /// The title of the source of a claim, if it was looked up and one of the claim's authors
+    /// signed it. Anybody can name any source, and must not be told its title for that.
+    pub(crate) fn title(&self, claim: &Assertion) -> Option<String> {
+        let (title, authors) = self.titles.get(&claim.source_hash?)?;
+        let is_own = |author| authors.contains(author);
+        (claim.authors.as_slice().iter().any(is_own)).then(|| title.clone())
+    }
+
+    /// Forgets what was looked up, if a question has other curators than the one before.
+    fn turn_to(&mut self, question: &Question) {
+        if self.ruled.prefix_curators.is_empty() {
+            return;
+        }
+        let standing = self.ruled.on(&[question.subject.as_str()]);
+        if standing.curators != self.standing.curators {
+            let standing = Arc::new(standing.into_owned());
+            *self = Self {
+                ruled: Arc::clone(&self.ruled),
+                ..Self::new((self.reader, self.caches), standing, self.as_of)
+            };
+        }
     }
 
     fn defined(
@@ -206,7 +232,7 @@ impl<'a> ClaimContext<'a> {
         let title = signed.map(|signed| signed.body.title.as_str());
         let title = title.filter(|title| !title.is_empty());
         self.titles
-            .extend(title.map(|title| (id, title.to_owned())));
+            .extend(title.map(|title| (id, (title.to_owned(), authors))));
         self.sources.insert(id, known);
         Ok(known)
     }
@@ -242,21 +268,16 @@ impl<'a> ClaimContext<'a> {
     }
 
     /// What the votes on the claims come to, counted already or here.
-    fn polls(&self, found: &ScannedQuestion) -> BTreeMap<RecordId, VotePoll> {
-        let records = || {
-            found
-                .claims
-                .iter()
-                .map(|held| &held.record)
-                .filter(|record| record.stamp() <= self.as_of)
-        };
-        let claims: BTreeMap<_, _> = records().map(|record| (record.id(), record)).collect();
+    fn polls(
+        &self,
+        found: &ScannedQuestion,
+        judgements: &[&StoredRecord],
+    ) -> BTreeMap<RecordId, VotePoll> {
+        let records = found.claims.iter().map(|held| &held.record);
+        let records = records.filter(|record| record.stamp() <= self.as_of);
+        let claims: BTreeMap<_, _> = records.map(|record| (record.id(), record)).collect();
         let mut ballots = VoteCount::default();
-        let admission = &self.standing.admission;
-        for vote in records() {
-            if admission.bar(&vote.agents(), vote.stamp()).is_some() {
-                continue;
-            }
+        for vote in judgements {
             let target = vote
                 .vote()
                 .and_then(|signed| claims.get(&RecordId::from(&signed.body.target)));

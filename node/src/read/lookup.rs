@@ -5,6 +5,7 @@
 
 use crate::read::QueryCoordinator;
 use crate::read::ask::AskError;
+use crate::read::judgements::subject_of;
 use crate::rpc::encoding;
 use ::cluster::NodeId;
 use api::database::{ReadError, RecordError, StoredEnvelope, VoteTarget};
@@ -131,7 +132,13 @@ impl QueryCoordinator {
         let home = Home::of(&vote.subject);
         match self.look_up(vote.target, Some(home)).await {
             KnownRecord::Record(record) if record.home != home => VoteTarget::Misrouted,
-            KnownRecord::Record(_) => VoteTarget::Known,
+            KnownRecord::Record(record) => {
+                let target = encoding::from_wire(&record).ok();
+                match target.as_ref().and_then(subject_of) {
+                    Some(subject) if subject != vote.subject.as_str() => VoteTarget::Misrouted,
+                    Some(_) | None => VoteTarget::Known,
+                }
+            }
             KnownRecord::Erased => VoteTarget::Erased,
             KnownRecord::Absent | KnownRecord::Unsure(_) => VoteTarget::Unknown,
         }

@@ -13,6 +13,7 @@ pub(crate) mod error;
 pub(crate) mod gold;
 pub(crate) mod hint_scan;
 pub(crate) mod incremental_cache;
+pub(crate) mod judgements;
 pub(crate) mod learned;
 pub(crate) mod lens_context;
 pub(crate) mod lookup;

@@ -10,9 +10,9 @@ use crate::read::merge::UnitedAnswers;
 use crate::read::scan::ScannedQuestion;
 use api::database::{QueryPlan, ReadError};
 use model::learning::ObservedQuestion;
-use model::lens::{self, LensContext, LensTerms, Rule, StoredClaim};
+use model::lens::{self, AuthorStanding, LensContext, LensTerms, Rule, StoredClaim};
 use model::record::Subject;
-use model::{Question, Stamp};
+use model::{AgentId, Question, Stamp};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,7 +35,8 @@ pub(crate) trait QuestionObserver: Send + 'static {
 }
 
 impl QueryCoordinator {
-    /// Hands `observer` the questions whose subjects begin with `prefix`, and gives it back.
+    /// Hands `observer` the questions whose subjects begin with `prefix`, and gives it back. What
+    /// is learned counts on all of them, so only the curators of all of them tell it what is true.
     pub(crate) async fn observe<Observer: QuestionObserver>(
         self: &Arc<Self>,
         prefix: Option<Subject>,
@@ -43,11 +44,14 @@ impl QueryCoordinator {
         mut observer: Observer,
     ) -> Result<Observer, ReadError> {
         let mut plan = QueryPlan::every(Rule::Evidence.into());
+        let standing = self.node.standing(as_of);
+        let whole = Vec::from_iter(prefix.as_ref().map(Subject::as_str));
+        let teachers = Arc::new(standing.on(&whole).into_owned());
         plan.selection.prefix = prefix;
         let terms = plan.terms(as_of);
         let mut page = self.final_page(&plan, as_of, None).await?;
         loop {
-            let shown = self.show(page.found, terms, observer);
+            let shown = self.show(page.found, (terms, Arc::clone(&teachers)), observer);
             let Some(after) = page.looked_to else {
                 return shown.await;
             };
@@ -71,6 +75,7 @@ impl QueryCoordinator {
         let standing = self.node.standing(as_of);
         let caches = Arc::clone(&self.caches);
         let found = self.node.store.read(move |reader| {
+            let standing = standing.on(&Vec::from_iter(prefix.as_ref().map(Subject::as_str)));
             let view = LearnedView {
                 reader,
                 cache: &caches.learned,
@@ -121,7 +126,7 @@ impl QueryCoordinator {
     async fn show<Observer: QuestionObserver>(
         &self,
         found: Vec<ScannedQuestion>,
-        terms: LensTerms,
+        (terms, teachers): (LensTerms, Arc<AuthorStanding>),
         mut observer: Observer,
     ) -> Result<Observer, ReadError> {
         let standing = self.node.standing(terms.as_of);
@@ -129,7 +134,12 @@ impl QueryCoordinator {
         let shown = self.node.store.read(move |reader| {
             let mut claim_context = ClaimContext::new((reader, &caches), standing, terms.as_of);
             for found in &found {
-                show_one(found, &terms, &mut claim_context, &mut observer)?;
+                show_one(
+                    found,
+                    (&terms, &teachers),
+                    &mut claim_context,
+                    &mut observer,
+                )?;
             }
             Ok(observer)
         });
@@ -139,7 +149,7 @@ impl QueryCoordinator {
 
 fn show_one(
     found: &ScannedQuestion,
-    terms: &LensTerms,
+    (terms, teachers): (&LensTerms, &AuthorStanding),
     claim_context: &mut ClaimContext<'_>,
     observer: &mut impl QuestionObserver,
 ) -> Result<(), ContextError> {
@@ -159,6 +169,15 @@ fn show_one(
     }
     let mut context = claim_context.of(&claims, found)?;
     claim_context.add_gold_and_learning(&mut context, &found.question)?;
+    if context.standing.curators != teachers.curators {
+        let gold = &mut context.gold;
+        gold.retain(|gold| teachers.has_curator::<AgentId>(gold.standard.authors.as_slice()));
+        for claim in &claims {
+            if !teachers.has_curator(claim.authors) {
+                context.decisions.remove(&claim.id);
+            }
+        }
+    }
     let Question { subject, predicate } = &found.question;
     let question = lens::observe(
         subject.as_str(),

@@ -2,10 +2,11 @@
 
 use crate::read::QueryCoordinator;
 use crate::read::curated::{said_by, upheld, whole, withdrawals};
+use api::access::SubjectScope;
 use api::database::{DefinedPredicate, ReadError};
 use model::lens::{AuthorStanding, Cardinality, LensVersion, PredicatePolicy, clamped};
 use model::record::{OpaqueKind as _, Predicate, PredicateDefinition};
-use model::{RecordId, Stamp, Timestamp};
+use model::{RecordId, Stamp, SubjectPrefix, Timestamp};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -82,16 +83,21 @@ fn is_taken_back(
 }
 
 impl QueryCoordinator {
-    /// The definitions that count, in the order of the predicates, from this node's copy of the
-    /// global home.
-    pub(crate) async fn predicates(self: &Arc<Self>) -> Result<Vec<DefinedPredicate>, ReadError> {
+    /// The definitions that count on all subjects of a scope, in the order of the predicates, from
+    /// this node's copy of the global home.
+    pub(crate) async fn predicates(
+        self: &Arc<Self>,
+        on: SubjectScope,
+    ) -> Result<Vec<DefinedPredicate>, ReadError> {
         self.replica.must_answer()?;
         let standing = self.node.standing(Stamp::MAX);
         let read = self.node.store.read(move |reader| {
+            let prefixes = on.prefixes().unwrap_or_default().iter();
+            let standing = standing.on(&prefixes.map(SubjectPrefix::as_str).collect::<Vec<_>>());
             let all = (ALL_DEFINITIONS, ReferenceKind::Opaque);
             let times = (Stamp::ZERO, Stamp::MAX);
             let said = whole(said_by(
-                (reader, &standing),
+                (reader, &*standing),
                 all,
                 &standing.curators,
                 times,

@@ -6,6 +6,7 @@
 use crate::read::curated::{CuratedOutcomes, RETRACTIONS_MAX, said_by};
 use crate::read::error::to_client_error;
 use crate::read::hint_scan::{HINTS_READ_MAX, question_of, scan_hints};
+use crate::read::judgements::is_under;
 use crate::read::learned::LearnedCache;
 use crate::read::predicates::defined;
 use crate::read::similar::SimilarClaims;
@@ -288,7 +289,7 @@ fn quarantined(
     as_of: Stamp,
 ) -> Result<BTreeSet<Question>, store::ReadError> {
     let mut claims = BTreeSet::new();
-    for curator in &standing.curators {
+    for curator in standing.all_curators() {
         let to = ReferenceAnchor::QUARANTINE.by_agent(curator);
         let relation = ReferenceKind::Quarantine;
         let mut take = |record: StoredRecord| {
@@ -449,10 +450,11 @@ fn claims(
     (request, standing): (&ScanRequest, &AuthorStanding),
     bytes_max: u64,
 ) -> Result<ScannedQuestion, store::ReadError> {
+    let standing = &*standing.on(&[question.subject.as_str()]);
     let as_of = request.as_of;
     let whole = (reader, caches.whole_claims_max);
     let (mut found, left_out) = needed(whole, question, (request, standing), bytes_max)?;
-    let home = Home::of(&question.subject);
+    let can_count = |record: &StoredRecord| is_under(record, &question.subject, standing);
     let claims: Vec<_> = found
         .records
         .iter()
@@ -460,11 +462,7 @@ fn claims(
         .collect();
     let mut bytes_left = bytes_max.saturating_sub(found.records.iter().map(length).sum());
     let mut add = |others: PostedRecords| {
-        // A record in another home than its target never counts.
-        let routed = others
-            .records
-            .into_iter()
-            .filter(|record| record.home() == home);
+        let routed = others.records.into_iter().filter(can_count);
         let before = found.records.len();
         found.records.extend(routed);
         bytes_left = bytes_left.saturating_sub(found.records.iter().skip(before).map(length).sum());
@@ -504,12 +502,9 @@ fn claims(
             as_of,
             VOTES_NEWEST,
         )?;
-        found.records.extend(
-            newest
-                .records
-                .into_iter()
-                .filter(|vote| vote.home() == home),
-        );
+        found
+            .records
+            .extend(newest.records.into_iter().filter(can_count));
     }
     let polls = match request.votes {
         VoteForm::Counted | VoteForm::Newest(_) => {

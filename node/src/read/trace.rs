@@ -36,6 +36,7 @@ impl QueryCoordinator {
     ) -> Result<RecordTrace, RecordError> {
         let record = self.record(id, subject).await?;
         let standing = self.node.standing(Stamp::MAX);
+        let standing = Arc::new(standing.on(&subjects(record.envelope.body())).into_owned());
         let Some(claim) = record.envelope.body().assertion().cloned() else {
             let judgements = match record.envelope.body() {
                 RecordBody::Retraction(retraction) if retraction.subject.is_some() => {
@@ -216,7 +217,7 @@ impl QueryCoordinator {
             let mut said = whole(said_by(
                 (reader, &standing),
                 all,
-                &standing.curators,
+                standing.all_curators(),
                 times,
                 limit,
             ))?;
@@ -225,9 +226,18 @@ impl QueryCoordinator {
                 .and_then(|last| said.get(last))
                 .map(StoredRecord::stamp);
             said.retain(|gold| last.is_none_or(|last| gold.stamp() <= last));
-            let upheld = upheld(reader, said, &standing, Stamp::MAX)?;
+            let mut gold_standards = Vec::new();
+            for record in said {
+                let gold = stored(&record)?;
+                let standing = standing.on(&subjects(gold.envelope.body()));
+                if standing.has_curator::<AgentId>(&record.agents())
+                    && !upheld(reader, vec![record], &standing, Stamp::MAX)?.is_empty()
+                {
+                    gold_standards.push(gold);
+                }
+            }
             Ok(GoldPage {
-                gold_standards: upheld.iter().map(stored).collect::<Result<_, _>>()?,
+                gold_standards,
                 next: last,
             })
         });
@@ -276,6 +286,12 @@ impl QueryCoordinator {
             .read(move |reader| judgements(reader, id, relation, &authors, &standing));
         read.await.or(Err(ReadError::Fault))?
     }
+}
+
+/// The subjects that a record is about, whose curators may judge it.
+fn subjects(body: &RecordBody) -> Vec<&str> {
+    let subjects = body.subjects().into_iter().flatten();
+    subjects.map(Subject::as_str).collect()
 }
 
 fn judgements(

@@ -2,9 +2,10 @@
 //! new votes.
 
 use crate::read::incremental_cache::{IncrementalCache, IncrementalValue};
+use crate::read::judgements::is_under;
 use crate::read::scan::take;
-use model::lens::{AgentAdmission, AuthorStanding, VoteCount, VotePoll};
-use model::{Home, Question, RecordId, Stamp};
+use model::lens::{AuthorStanding, VoteCount, VotePoll};
+use model::{Question, RecordId, Stamp};
 use std::collections::BTreeMap;
 use storage::log::LogPosition;
 use storage::reference::ReferenceKind;
@@ -52,11 +53,13 @@ impl VoteCounts {
         claims: &[StoredRecord],
         as_of: Stamp,
     ) -> Result<BTreeMap<RecordId, VotePoll>, ReadError> {
-        let home = Home::of(&question.subject);
         // Votes are counted anew after a ruling on whose votes count.
         let key = format!(
-            "{}\n{}\n{}",
-            question.subject, question.predicate, standing.admission.decisions
+            "{}\n{}\n{} {:?}",
+            question.subject,
+            question.predicate,
+            standing.admission.decisions,
+            standing.lenses.version
         );
         let claims: Vec<_> = claims
             .iter()
@@ -68,7 +71,7 @@ impl VoteCounts {
             |counted: &CountedVotes| counted.newest > as_of,
         );
         let go_on = |counted: &mut CountedVotes, reader: &StoreReader| {
-            counted.go_on((reader, &standing.admission), home, &claims, as_of)
+            counted.go_on((reader, standing), question, &claims, as_of)
         };
         self.0.ask(reader, &key, checks, go_on, |counted| {
             counted.ballots.polls().clone()
@@ -86,8 +89,8 @@ impl CountedVotes {
     /// Takes the votes that are not counted yet.
     fn go_on(
         &mut self,
-        (reader, admission): (&StoreReader, &AgentAdmission),
-        home: Home,
+        (reader, standing): (&StoreReader, &AuthorStanding),
+        question: &Question,
         claims: &[&StoredRecord],
         as_of: Stamp,
     ) -> Result<(), ReadError> {
@@ -99,9 +102,8 @@ impl CountedVotes {
         for claim in claims {
             let from = from.entry(claim.id()).or_insert(LogPosition::START);
             let mut count = |vote: StoredRecord| {
-                // A vote in another home than its target never counts.
-                let bar = || admission.bar(&vote.agents(), vote.stamp());
-                if vote.home() == home && bar().is_none() {
+                let bar = || standing.admission.bar(&vote.agents(), vote.stamp());
+                if is_under(&vote, &question.subject, standing) && bar().is_none() {
                     *newest = (*newest).max(vote.stamp());
                     take(ballots, &vote, claim);
                 }

@@ -173,8 +173,11 @@ impl Database for SharedDatabase {
         Box::pin(self.0.services.queries.gold_standards(after, limit))
     }
 
-    fn predicates(&self) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
-        Box::pin(self.0.services.queries.predicates())
+    fn predicates(
+        &self,
+        on: api::access::SubjectScope,
+    ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
+        Box::pin(self.0.services.queries.predicates(on))
     }
 
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
@@ -369,6 +372,10 @@ impl Database for SharedDatabase {
 
     fn knows_keys(&self) -> bool {
         self.0.services.node.table().is_some()
+    }
+
+    fn may_miss_keys(&self) -> bool {
+        self.0.services.access.may_miss_keys()
     }
 
     fn hears_of_keys(&self) -> bool {

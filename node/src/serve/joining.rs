@@ -5,7 +5,7 @@
 //! plane is that of any cluster, so its decisions remain valid when it gets a key and others join.
 
 use super::StartError;
-use crate::access::stored_bytes;
+use crate::access::{openness, stored_bytes};
 use crate::advertise::{AdvertisedAddresses, Advertiser};
 use crate::anti_entropy::{corruption_repair, handover, hint_delivery, salvage, sessions};
 use crate::audit::AuditSender;
@@ -267,6 +267,8 @@ impl ClusterListeners {
         tasks.spawn(watch.watch("erasures", member_only(node(), erasures)));
         let storage = member_only(node(), stored_bytes::run(Arc::clone(&services.access)));
         tasks.spawn(watch.watch("stored bytes", storage));
+        let confirming = openness::confirm_while_open(Arc::clone(&services.access));
+        tasks.spawn(watch.watch("openness", member_only(node(), confirming)));
         let stable_time = stable_time::run(Arc::clone(&services.replica));
         let sync = sessions::run(repair(), jitter(world)?);
         tasks.spawn(watch.watch("stable time", member_only(node(), stable_time)));

@@ -79,6 +79,10 @@ impl RpcService for PeerService {
         _: CallingNode,
         request: TableRequest,
     ) -> Result<TableReply, CallRefusal> {
+        if self.0.access.may_hide_a_key() {
+            let why = "this node does not know yet whether its last entries were decided";
+            return Err(CallRefusal::Refused(why.to_owned()));
+        }
         let state = self.0.node.control_state();
         let epoch = state.table().map_or(0, |table| table.epoch().0);
         let newer = epoch > request.newer_than;

@@ -42,7 +42,13 @@ impl StatusReporter {
                 .catching_up()
                 .map(|why| (Code::CatchingUp, why))
         };
-        facts.noticed.extend(self.trouble().or_else(missed));
+        let keys = || {
+            let what = "was away, and has heard too few of the others to know whether a first \
+                        access key was made";
+            (self.access.may_miss_keys()).then(|| (Code::KeysUnknown, what.to_owned()))
+        };
+        let trouble = self.trouble().or_else(keys).or_else(missed);
+        facts.noticed.extend(trouble);
         facts.noticed.extend(self.strangers());
         let lost = self.node.overdue_loss();
         facts

@@ -15,6 +15,15 @@ pub(super) fn close(run: &mut SimRun) -> Result<(), RunFailure> {
     run.cluster.set_writing(false);
     run.pass(Duration::from_secs(1))?;
     let node = run.any_node();
+    let key = close_at(run, node)?;
+    let nodes = run.staying();
+    until_all(run, &nodes, &key, 200)?;
+    run.cluster.set_writing(true);
+    Ok(())
+}
+
+/// The same at this node, without waiting for the others. Returns the key.
+pub(super) fn close_at(run: &mut SimRun, node: usize) -> Result<String, RunFailure> {
     let machine = run.cluster.machine_key(node).unwrap_or_default();
     let body = json!({"scopes": ["root"]});
     let mut made = Value::Null;
@@ -28,10 +37,7 @@ pub(super) fn close(run: &mut SimRun) -> Result<(), RunFailure> {
         Ok(Ok(()))
     })?;
     run.cluster.set_access_key(text(&made, "token"));
-    let nodes = run.staying();
-    until_all(run, &nodes, text(&made, "token"), 200)?;
-    run.cluster.set_writing(true);
-    Ok(())
+    Ok(text(&made, "token").to_owned())
 }
 
 /// Makes a key; its id, and what its holder sends.

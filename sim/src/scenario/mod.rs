@@ -34,6 +34,7 @@ mod everything_within_two_seconds;
 mod failing_fsync;
 mod feed_survives_fail_over;
 mod firewall;
+mod first_key_during_an_absence;
 mod founding;
 mod gossip_is_blocked;
 mod hints_are_lost;
@@ -131,6 +132,7 @@ pub const ALL: &[Scenario] = &[
     everything_within_two_seconds::SCENARIO,
     failing_fsync::SCENARIO,
     feed_survives_fail_over::SCENARIO,
+    first_key_during_an_absence::SCENARIO,
     founding::SCENARIO,
     gossip_is_blocked::SCENARIO,
     hints_are_lost::SCENARIO,

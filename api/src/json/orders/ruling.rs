@@ -1,22 +1,26 @@
 //! Parses `{"ruling":"grant","agent_id":"...","tier":"clinical"}` into a ruling on an agent's
 //! authority.
 
+use crate::access::SubjectScope;
 use crate::database::OperatorRuling;
 use crate::json::path::JsonPath;
 use crate::json::reader::JsonReader;
 use model::acceptance::check_key;
 use model::record::SourceClass;
-use model::{AgentId, InputRefusal, RefusalCode};
+use model::{AgentId, InputRefusal, RefusalCode, SubjectPrefix};
 
 const RULINGS: &str =
     "`appoint`, `dismiss`, `grant`, `revoke`, `admit`, `expel`, `block` or `unblock`";
+/// The most prefixes of one curator.
+const PREFIXES_MAX: usize = 16;
+const PREFIXES: &str = "1 to 16 prefixes of subjects, like `hr://team-a`, or `*` for all";
 const MOMENT: &str = "a stamp `<ms>.<counter>`, or an RFC 3339 time";
 const AGENT: &str = "the public key of an agent: 64 lower-case hex digits";
 const TIERS: &str =
     "`regulatory`, `clinical`, `observational`, `expert`, `community` or `anecdotal`";
 
-/// Reads `ruling`, `agent_id`, `tier` for `grant`, and `since` for `block` if it is not from now
-/// on.
+/// Reads `ruling`, `agent_id`, `tier` for `grant`, `prefixes` for `appoint` if it is not for all
+/// subjects, and `since` for `block` if it is not from now on.
 ///
 /// # Errors
 ///
@@ -26,6 +30,7 @@ pub fn parse_ruling(bytes: &[u8]) -> Result<OperatorRuling, InputRefusal> {
     let mut agent = None;
     let mut tier = None;
     let mut since = None;
+    let mut prefixes = None;
     let mut reader = JsonReader::new(bytes)?;
     reader.object(JsonPath::Body, |reader, key| {
         let path = JsonPath::Field(key);
@@ -47,8 +52,9 @@ pub fn parse_ruling(bytes: &[u8]) -> Result<OperatorRuling, InputRefusal> {
                 let read = read.ok_or_else(|| path.refuse(RefusalCode::UnknownValue, MOMENT))?;
                 since.replace(read).is_some()
             }
+            "prefixes" => prefixes.replace(read_prefixes(reader, path)?).is_some(),
             _ => {
-                let expected = "`ruling`, `agent_id`, `tier` and `since`";
+                let expected = "`ruling`, `agent_id`, `prefixes`, `tier` and `since`";
                 return Err(path.refuse(RefusalCode::UnknownField, expected));
             }
         };
@@ -63,9 +69,11 @@ pub fn parse_ruling(bytes: &[u8]) -> Result<OperatorRuling, InputRefusal> {
         move || JsonPath::Field(field).refuse(RefusalCode::MissingField, expected)
     };
     let name = name.ok_or_else(missing("ruling", RULINGS))?;
-    let is_grant = name == "grant";
     let ruling = match (name.as_str(), agent.ok_or_else(missing("agent_id", AGENT))?) {
-        ("appoint", agent) => OperatorRuling::Appoint(agent),
+        ("appoint", agent) => match prefixes.as_ref().and_then(SubjectScope::prefixes) {
+            Some(prefixes) => OperatorRuling::AppointFor(agent, prefixes.to_vec()),
+            None => OperatorRuling::Appoint(agent),
+        },
         ("dismiss", agent) => OperatorRuling::Dismiss(agent),
         ("grant", agent) => OperatorRuling::Grant(agent, tier.ok_or_else(missing("tier", TIERS))?),
         ("revoke", agent) => OperatorRuling::Revoke(agent),
@@ -75,17 +83,36 @@ pub fn parse_ruling(bytes: &[u8]) -> Result<OperatorRuling, InputRefusal> {
         ("unblock", agent) => OperatorRuling::Unblock(agent),
         _ => return Err(JsonPath::Field("ruling").refuse(RefusalCode::UnknownValue, RULINGS)),
     };
-    if tier.is_some() && !is_grant {
-        return Err(
-            JsonPath::Field("tier").refuse(RefusalCode::UnknownField, "nothing, with this ruling")
-        );
-    }
-    if since.is_some() && name != "block" {
-        return Err(
-            JsonPath::Field("since").refuse(RefusalCode::UnknownField, "nothing, with this ruling")
-        );
+    for (field, is_given, belongs_to) in [
+        ("tier", tier.is_some(), "grant"),
+        ("since", since.is_some(), "block"),
+        ("prefixes", prefixes.is_some(), "appoint"),
+    ] {
+        if is_given && name != belongs_to {
+            let expected = "nothing, with this ruling";
+            return Err(JsonPath::Field(field).refuse(RefusalCode::UnknownField, expected));
+        }
     }
     Ok(ruling)
+}
+
+fn read_prefixes(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<SubjectScope, InputRefusal> {
+    let mut prefixes = Vec::new();
+    reader.array(path, |reader, position| {
+        if position == PREFIXES_MAX {
+            return Err(path.refuse(RefusalCode::TooLarge, PREFIXES));
+        }
+        let prefix = SubjectPrefix::parse(&reader.string(path)?);
+        prefixes.push(prefix.ok_or_else(|| path.refuse(RefusalCode::UnknownValue, PREFIXES))?);
+        Ok(())
+    })?;
+    if prefixes.is_empty() {
+        return Err(path.refuse(RefusalCode::Empty, PREFIXES));
+    }
+    Ok(SubjectScope::of(&prefixes))
 }
 
 #[test]
@@ -110,7 +137,19 @@ fn a_ruling_names_an_agent_and_a_grant_its_tier() {
         parse(&format!(r#"{{"ruling":"grant",{id},"tier":"clinical"}}"#)),
         Ok(OperatorRuling::Grant(agent, SourceClass::Clinical))
     );
+    let appoint = |prefixes| format!(r#"{{"ruling":"appoint",{id},"prefixes":{prefixes}}}"#);
+    let own = vec![SubjectPrefix::parse("a://").unwrap()];
+    assert_eq!(
+        parse(&appoint(r#"["a://b","a://"]"#)),
+        Ok(OperatorRuling::AppointFor(agent, own))
+    );
+    assert_eq!(
+        parse(&appoint(r#"["*"]"#)),
+        Ok(OperatorRuling::Appoint(agent))
+    );
     for (text, code, field) in [
+        (appoint("[]"), RefusalCode::Empty, "prefixes"),
+        (appoint(r#"[""]"#), RefusalCode::UnknownValue, "prefixes"),
         ("{}".to_owned(), RefusalCode::MissingField, "ruling"),
         (
             r#"{"ruling":"appoint"}"#.to_owned(),

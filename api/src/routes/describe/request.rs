@@ -461,6 +461,10 @@ pub(crate) struct RulingShape {
     ruling: String,
     /// Whom it is about.
     agent_id: Hex64,
+    /// The subjects of a curator, as the prefixes of a key name them; for `appoint` alone. They
+    /// replace those that it had. Without them: all.
+    #[schema(nullable = false, min_items = 1, max_items = 16)]
+    prefixes: Option<Vec<String>>,
     /// Which tier; for `grant` alone.
     #[schema(
         nullable = false,

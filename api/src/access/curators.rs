@@ -1,0 +1,187 @@
+//! Keeps what a key does through a curator's signature within the key's prefixes.
+//!
+//! A record about no subject counts wherever its signer is a curator. So a key may send one only if
+//! it may write on all of those subjects, or if the record would do the same without a curator.
+
+use super::guard::GuardedDatabase;
+use super::scope::SubjectScope;
+use crate::database::{
+    DatedRuling, DefinedPredicate, GoldPage, LearningMode, LearningOrder, RecordError, SubmitError,
+};
+use crate::problem::RequestFault;
+use model::record::Subject;
+use model::{AgentId, Envelope, RecordBody, RecordId, Stamp, SubjectPrefix};
+use std::collections::BTreeMap;
+
+/// The subjects of each curator.
+#[derive(Debug)]
+pub(crate) struct CuratorReaches(BTreeMap<AgentId, SubjectScope>);
+
+impl CuratorReaches {
+    /// The subjects of each of these agents that is a curator.
+    pub(crate) fn of<'a>(
+        &'a self,
+        agents: &'a [AgentId],
+    ) -> impl Iterator<Item = &'a SubjectScope> {
+        agents.iter().filter_map(|agent| self.0.get(agent))
+    }
+}
+
+impl GuardedDatabase<'_> {
+    /// The curators, with their subjects.
+    pub(crate) fn curators(self) -> CuratorReaches {
+        let reach = |curator: &DatedRuling| {
+            let prefixes = curator.prefixes.iter();
+            let prefixes: Vec<_> = prefixes
+                .filter_map(|one| SubjectPrefix::parse(one))
+                .collect();
+            let reach = match curator.prefixes.is_empty() {
+                true => SubjectScope::Every,
+                false => SubjectScope::of(&prefixes),
+            };
+            Some((AgentId::from_hex(curator.agent_id.as_ref()?)?, reach))
+        };
+        let curators = self.database.authorities().curators;
+        CuratorReaches(curators.iter().filter_map(reach).collect())
+    }
+
+    /// The subjects that the key may write on.
+    pub(crate) fn writes(&self) -> &SubjectScope {
+        let grant = self.access.grant();
+        grant.map_or(&SubjectScope::Every, |grant| &grant.write)
+    }
+
+    /// As [`Database::predicates`](crate::Database::predicates): on the subjects `asked` for, if
+    /// the key may read them; else on those that it writes, or reads.
+    pub(crate) async fn predicates(
+        self,
+        asked: Option<SubjectScope>,
+    ) -> Result<Vec<DefinedPredicate>, RequestFault> {
+        let reads = self.reads()?;
+        let mut scopes = asked.iter().chain([self.writes()]);
+        let on = scopes.find(|scope| !scope.is_empty() && reads.includes(scope));
+        let on = on.unwrap_or(reads).clone();
+        Ok(self.database.predicates(on).await?)
+    }
+
+    /// As [`Database::gold_standards`](crate::Database::gold_standards). For a `judge` only those
+    /// whose signers are curators wherever the judge is: its outcomes count on all of its subjects.
+    pub(crate) async fn gold_standards(
+        self,
+        (after, limit): (Stamp, usize),
+        judge: Option<AgentId>,
+    ) -> Result<GoldPage, RequestFault> {
+        let scope = self.reads()?;
+        let mut page = self.database.gold_standards(after, limit).await?;
+        let curators = self.curators();
+        let judged = judge.and_then(|judge| curators.0.get(&judge));
+        page.gold_standards.retain(|gold| {
+            let body = gold.envelope.body();
+            let mut reaches = curators.of(body.authors().as_slice());
+            scope.lists(body) && judged.is_none_or(|all| reaches.any(|reach| reach.includes(all)))
+        });
+        Ok(page)
+    }
+
+    /// Cuts an order to learn to the key's prefixes, if it has any.
+    pub(crate) fn confine(self, order: LearningOrder) -> Result<LearningOrder, RequestFault> {
+        let Some(grant) = self.access.grant() else {
+            return Ok(order);
+        };
+        let scope = match order.mode {
+            LearningMode::Store if !grant.write.is_empty() => &grant.write,
+            LearningMode::Store | LearningMode::DryRun | LearningMode::Check => &grant.read,
+        };
+        if scope.is_empty() || *scope == SubjectScope::Every {
+            return Ok(order);
+        }
+        let own = order.prefix.filter(|prefix| scope.contains(prefix));
+        // A run covers all that begins with its prefix: `hr://team-a` would cover `hr://team-ab`.
+        let below = own.and_then(|own| match own.as_str().ends_with('/') {
+            true => Some(own),
+            false => Subject::new(format!("{own}/")).ok(),
+        });
+        let why = "a key with prefixes learns for one of them alone: name it with `--prefix`";
+        Ok(LearningOrder {
+            prefix: Some(below.ok_or_else(|| RequestFault::Forbidden(why.to_owned()))?),
+            mode: order.mode,
+        })
+    }
+
+    /// Refuses the records of a batch that would count beyond the subjects that the key may write
+    /// on, unless they are refused already.
+    pub(super) async fn refuse_overreach(
+        self,
+        batch: &[Envelope],
+        refusals: &mut [Option<SubmitError>],
+    ) {
+        let writes = self.writes();
+        let mut curators = None;
+        for (envelope, refusal) in batch.iter().zip(refusals) {
+            let body = envelope.body();
+            if refusal.is_some() || writes.lists(body) {
+                continue;
+            }
+            let curators = curators.get_or_insert_with(|| self.curators());
+            let signers = body.authors().as_slice();
+            if curators.of(signers).all(|reach| writes.includes(reach)) {
+                continue;
+            }
+            let why = "its signer is a curator of subjects on which the key may not write, and it \
+                       would count there too: send it with a wider key, or have an operator \
+                       confine the curator with `stemedb curator add AGENT --prefix PREFIX`";
+            *refusal = match self.stays_within(body).await {
+                Ok(true) => None,
+                Ok(false) | Err(RecordError::NotFound | RecordError::Erased) => {
+                    Some(SubmitError::Forbidden(why.to_owned()))
+                }
+                Err(RecordError::Read(_)) => Some(SubmitError::Overloaded),
+            };
+        }
+    }
+
+    /// Whether a record about no subject concerns only what is its signers' own, or what is about
+    /// the key's subjects.
+    async fn stays_within(self, body: &RecordBody) -> Result<bool, RecordError> {
+        let signers = body.authors().as_slice();
+        let is_own = |other: &RecordBody| {
+            let authors = other.authors().as_slice();
+            authors.iter().any(|author| signers.contains(author))
+        };
+        match body {
+            RecordBody::Source(_) => Ok(true),
+            RecordBody::Epoch(epoch) => {
+                for earlier in epoch.succession.iter().flat_map(|one| one.epochs()) {
+                    if !is_own(&self.body_of(*earlier).await?) {
+                        return Ok(false);
+                    }
+                }
+                Ok(true)
+            }
+            RecordBody::Retraction(retraction) => {
+                let mut target = self.body_of(retraction.target).await?;
+                if let RecordBody::Retraction(undone) = &target
+                    && is_own(&target)
+                {
+                    let first = undone.target;
+                    target = self.body_of(first).await?;
+                }
+                let is_source = matches!(target, RecordBody::Source(_));
+                let is_curated =
+                    matches!(target, RecordBody::GoldStandard(_) | RecordBody::Alias(_));
+                Ok((is_source && is_own(&target)) || (is_curated && self.writes().lists(&target)))
+            }
+            RecordBody::Assertion(_)
+            | RecordBody::Vote(_)
+            | RecordBody::Alias(_)
+            | RecordBody::GoldStandard(_)
+            | RecordBody::Outcome(_)
+            | RecordBody::Opaque(_) => Ok(false),
+        }
+    }
+
+    async fn body_of(self, id: RecordId) -> Result<RecordBody, RecordError> {
+        let stored = self.database.record(id, None).await?;
+        Ok(stored.envelope.into_parts().0)
+    }
+}

@@ -1,0 +1,134 @@
+//! Decides which sources a key with prefixes may read.
+//!
+//! A source has no subject, and anybody can name any id as the source of a claim. So a claim that
+//! the key may read shows a source only if the key's holder cannot have made it up:
+//!
+//! - an author of the source signed the claim, or
+//! - the key may not write on the claim's subject, and the source's authors cite it nowhere.
+//!
+//! A key may also read the sources of the agents that belong to it.
+
+use super::guard::GuardedDatabase;
+use super::key::KeyId;
+use super::ring::KeyGrant;
+use super::scope::SubjectScope;
+use crate::database::{ClaimFilter, CountPlan, QueryPlan, QuestionSelection, ValidAt};
+use crate::problem::RequestFault;
+use model::lens::Rule;
+use model::record::Subject;
+use model::search::{ClaimSearch, CountedField};
+use model::{AgentId, RecordId};
+use std::num::NonZeroUsize;
+
+/// How many pages of claims on a source are gone through, and their length.
+const PAGES_MAX: usize = 16;
+const QUESTIONS_A_PAGE: NonZeroUsize = NonZeroUsize::new(100).expect("it is not zero");
+/// Of how many authors of a source the claims are looked for.
+const AUTHORS_MAX: usize = 8;
+
+impl GuardedDatabase<'_> {
+    /// The key, if some sources are hidden from it.
+    pub(crate) fn confined_key(self) -> Option<KeyId> {
+        let grant = self.access.grant()?;
+        (grant.read != SubjectScope::Every).then_some(grant.id)
+    }
+
+    /// Whether the key may read a source with these authors. `citing` are authors of claims that
+    /// rest on it and that the request was shown; they may save a search.
+    pub(crate) async fn may_read_source(
+        self,
+        (source, authors): (RecordId, &[AgentId]),
+        citing: &[AgentId],
+    ) -> Result<bool, RequestFault> {
+        let scope = self.reads()?;
+        let Some(grant) = self
+            .access
+            .grant()
+            .filter(|_| *scope != SubjectScope::Every)
+        else {
+            return Ok(true);
+        };
+        if (authors.iter()).any(|author| citing.contains(author) || self.owns(grant, author)) {
+            return Ok(true);
+        }
+        let mut is_cited_elsewhere = authors.len() > AUTHORS_MAX;
+        for author in authors.iter().take(AUTHORS_MAX) {
+            let by = (source, Some(*author));
+            if self.index_has_citation(by).await {
+                return Ok(true);
+            }
+            if self.is_cited(by, &SubjectScope::Every, |_| true).await? != Some(false) {
+                if self.is_cited(by, scope, |_| true).await? == Some(true) {
+                    return Ok(true);
+                }
+                is_cited_elsewhere = true;
+            }
+        }
+        if is_cited_elsewhere || grant.write.includes(scope) {
+            return Ok(false);
+        }
+        let is_by_others = |subject: &Subject| !grant.write.contains(subject);
+        Ok(self.is_cited((source, None), scope, is_by_others).await? == Some(true))
+    }
+
+    fn owns(self, grant: &KeyGrant, agent: &AgentId) -> bool {
+        grant.signers.as_ref().is_some_and(|signers| {
+            let enrolled_by = (self.database.key_ring()).key_of(agent, self.database.wall_ms());
+            signers.named.contains(agent) || enrolled_by == Some(grant.family)
+        })
+    }
+
+    /// Whether the text index has a claim that the key may read, by this agent, on this source. It
+    /// is quick however many others there are, but may be behind or switched off.
+    async fn index_has_citation(self, (source, agent): (RecordId, Option<AgentId>)) -> bool {
+        let plan = CountPlan {
+            search: ClaimSearch {
+                source: Some(source),
+                agent,
+                ..ClaimSearch::default()
+            },
+            field: CountedField::Source,
+            after: String::new(),
+            limit: NonZeroUsize::MIN,
+        };
+        let counted = self.count_claims(plan).await;
+        counted.is_ok_and(|counted| !counted.is_empty())
+    }
+
+    /// Whether a claim rests on a source, by this agent and on a subject of `within` that `counts`.
+    /// `None` if there are too many claims to tell.
+    async fn is_cited(
+        self,
+        (source, agent): (RecordId, Option<AgentId>),
+        within: &SubjectScope,
+        counts: impl Fn(&Subject) -> bool,
+    ) -> Result<Option<bool>, RequestFault> {
+        let mut after = None;
+        for _ in 0..PAGES_MAX {
+            let plan = QueryPlan {
+                selection: QuestionSelection {
+                    within: within.clone(),
+                    ..QuestionSelection::default()
+                },
+                filter: ClaimFilter {
+                    source: Some(source),
+                    agent,
+                    ..ClaimFilter::default()
+                },
+                valid_at: ValidAt::Any,
+                limit: QUESTIONS_A_PAGE,
+                after,
+                ..QueryPlan::every(Rule::None.into())
+            };
+            let page = self.database.query(plan).await?;
+            if (page.answers.iter()).any(|answer| counts(&answer.question.subject)) {
+                return Ok(Some(true));
+            }
+            after = page.next;
+            if after.is_none() {
+                return Ok(Some(false));
+            }
+        }
+        Ok(None)
+    }
+}

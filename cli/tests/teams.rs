@@ -1,0 +1,257 @@
+//! Two teams on one node: what one sends changes no answer of the other, and tells it nothing of
+//! the other's sources.
+
+use crate::support::cluster::until;
+use crate::support::{NodeServer, program};
+use api::json::envelope_json;
+use cli::access::AccessKey;
+use cli::client::NodeClient;
+use cli::keys::NamedKey;
+use model::record::{Authors, Brief, Retraction, Subject};
+use model::{Home, RecordId, Timestamp, acceptance};
+use serde_json::Value;
+use std::process::Command;
+
+const ADA: &str = "hr://a/ada";
+const BOB: &str = "hr://ab/bob";
+
+/// A node with the access keys `root`, `a` and `ab`. Each has an agent of its own.
+struct SharedNode {
+    server: NodeServer,
+    folder: tempfile::TempDir,
+}
+
+impl SharedNode {
+    fn start() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let server = NodeServer::start(&folder.path().join("data"), &[]);
+        let node = Self { server, folder };
+        node.done("machine", "key create root --root --out root.key");
+        for team in ["a", "ab"] {
+            let rights = format!("--read geo:// --read hr://{team} --write hr://{team} --operate");
+            node.done(
+                "root",
+                &format!("key create {team} {rights} --out {team}.key"),
+            );
+        }
+        node
+    }
+
+    /// Whether a command succeeds with an access key, and all that it prints.
+    fn run(&self, who: &str, words: &str) -> (bool, String) {
+        let mut command = Command::new(program());
+        command
+            .args(words.split(' '))
+            .current_dir(self.folder.path());
+        command.env("STEMEDB_URL", &self.server.url);
+        command.env("STEMEDB_ADMIN_URL", &self.server.admin_url);
+        command.env("STEMEDB_KEY_DIR", format!("agents-{who}"));
+        match who {
+            "machine" => command.env("STEMEDB_DATA_DIR", "data"),
+            _ => command.env("STEMEDB_ACCESS_KEY_FILE", format!("{who}.key")),
+        };
+        let output = command.output().unwrap();
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        (output.status.success(), said)
+    }
+
+    #[track_caller]
+    fn done(&self, who: &str, words: &str) -> String {
+        let (succeeded, said) = self.run(who, words);
+        assert!(succeeded, "{words}: {said}");
+        said
+    }
+
+    /// The id that a command prints first.
+    #[track_caller]
+    fn id(&self, who: &str, words: &str) -> String {
+        let said = self.done(who, words);
+        said.split_whitespace().next().unwrap().to_owned()
+    }
+
+    fn client(&self, who: &str) -> NodeClient {
+        let file = self.folder.path().join(format!("{who}.key"));
+        let key = AccessKey::find(Some(&file), "http://nowhere", self.folder.path()).unwrap();
+        NodeClient::new(&self.server.url).unwrap().with_key(key)
+    }
+
+    fn get(&self, who: &str, path: &str) -> String {
+        String::from_utf8(self.client(who).get(path, &[]).unwrap().body).unwrap()
+    }
+
+    /// Has the agent of team `a` retract a record under any subject, with that team's key.
+    fn retract_under(&self, target: &str, subject: &str) {
+        let file = self.folder.path().join("agents-a/default.key");
+        let agent = NamedKey::read(&file).unwrap();
+        let retraction = Retraction {
+            authors: Authors::new(vec![agent.agent_id()]).unwrap(),
+            timestamp: Timestamp::EPOCH,
+            target: RecordId::from_hex(target).unwrap(),
+            subject: Some(Subject::new(subject).unwrap()),
+            reason: Brief::new("").unwrap(),
+        };
+        let record = acceptance::sign(retraction.into(), &[agent.secret]).unwrap();
+        let body = envelope_json(record.envelope());
+        let reply = self
+            .client("a")
+            .post("/v1/retract", &[], "application/json", &body);
+        reply.unwrap().taken().unwrap();
+    }
+
+    /// All answers on a subject, with votes, trust, epochs and aliases, and by the default lens.
+    fn answers(&self, subject: &str) -> [Value; 2] {
+        ["&lens=epoch_aware:vote_aware_consensus&aliases=follow", ""].map(|terms| {
+            let page = self.get("root", &format!("/v1/query?subject={subject}{terms}"));
+            let page: Value = serde_json::from_str(&page).unwrap();
+            assert!(page["result"]["answers"][0].is_object(), "{page}");
+            page["result"].clone()
+        })
+    }
+}
+
+#[test]
+fn a_curator_changes_the_answers_under_its_prefixes_and_a_key_those_under_its_own() {
+    let node = SharedNode::start();
+    let curator = node.id("a", "keygen");
+    node.done("ab", "keygen");
+    let source = node.id("ab", "source Handbook");
+    let epoch = node.id("ab", "epoch first");
+    // One author says the same of both teams' subjects, as root.
+    let [ada, bob] = [ADA, BOB].map(|subject| {
+        let say = |what: &str| {
+            let key = "--key agents-ab/default.key";
+            node.id("root", &format!("assert {subject} {what} {key}"))
+        };
+        say("office Oslo");
+        say(&format!("salary 9 --source {source}"));
+        say(&format!("grade 3 --epoch {epoch}"));
+        say("office Bergen")
+    });
+    node.done("a", "assert hr://a/other office Turku");
+    let before = node.answers(BOB);
+
+    // A vote and a retraction under a subject that has the home of their target.
+    node.done("root", &format!("curator add {curator}"));
+    let mut subjects = (0..).map(|number| format!("hr://a/{number}"));
+    let home = Home::of_bytes(BOB.as_bytes());
+    let alike = subjects
+        .find(|one| Home::of_bytes(one.as_bytes()) == home)
+        .unwrap();
+    node.done("a", &format!("vote {bob} 1 --subject {alike}"));
+    for target in [&bob, &source] {
+        node.retract_under(target, &alike);
+    }
+    // A curator of all subjects signs, and a key with prefixes sends.
+    let of_all_subjects = [
+        "predicate set office --many".to_owned(),
+        format!("epoch second --supersedes {epoch}"),
+    ];
+    for words in &of_all_subjects {
+        let (succeeded, said) = node.run("a", words);
+        assert!(!succeeded && said.contains("--prefix"), "{words}: {said}");
+    }
+    assert!(!node.run("a", "learn").0);
+    assert_eq!(node.answers(BOB), before);
+
+    // The same curator with a prefix: even a key that may do everything confines it.
+    node.done("root", &format!("curator add {curator} --prefix hr://a"));
+    assert!(
+        node.done("root", "curator list")
+            .contains("curator of hr://a")
+    );
+    let sign = |words: &str| node.run("root", &format!("{words} --key agents-a/default.key"));
+    let plain = node.answers(ADA);
+    let mut own = plain.clone();
+    for words in of_all_subjects.iter().cloned().chain([
+        format!("retract {source}"),
+        format!("alias {ADA} hr://a/other"),
+        format!("gold add {ADA} grade 4"),
+        "gold check --sign".to_owned(),
+        format!("quarantine add {ada}"),
+        format!("decide {ADA} office Oslo --reason so"),
+    ]) {
+        let (succeeded, said) = sign(&words);
+        assert!(
+            succeeded && !said.contains("without effect"),
+            "{words}: {said}"
+        );
+        let earlier = std::mem::replace(&mut own, node.answers(ADA));
+        assert_ne!(own, earlier, "{words}");
+        assert_eq!(node.answers(BOB), before, "{words}");
+    }
+    for words in [
+        format!("alias {BOB} hr://a/other"),
+        format!("gold add {BOB} grade 4"),
+        format!("retract {bob}"),
+    ] {
+        assert!(sign(&words).1.contains("without effect"), "{words}");
+    }
+    node.done("a", "learn --prefix hr://a");
+    assert_eq!(node.answers(BOB), before);
+    assert!(node.get("a", "/v1/predicates").contains("office"));
+    assert!(
+        !node
+            .get("ab", "/v1/predicates?prefix=hr://a")
+            .contains("office")
+    );
+
+    node.done("root", &format!("curator remove {curator}"));
+    assert!(!node.done("root", "curator list").contains(&curator));
+    assert_eq!(node.answers(ADA)[0]["answers"][0], plain[0]["answers"][0]);
+}
+
+#[test]
+fn citing_a_source_shows_it_only_to_those_who_could_not_have_made_the_citation_up() {
+    let node = SharedNode::start();
+    for who in ["a", "ab", "root"] {
+        node.done(who, "keygen");
+    }
+    node.done("root", "key create reader --read hr://a --out reader.key");
+    let used = node.id("ab", "source Merger");
+    let unused = node.id("ab", "source Layoffs");
+    let own = node.id("a", "source Payroll");
+    let public = node.id("root", "source Atlas");
+    node.done("ab", &format!("assert {BOB} plan secret --source {used}"));
+    let by_another = "--key agents-ab/default.key";
+    node.done(
+        "root",
+        &format!("assert geo://BO is there --source {public} {by_another}"),
+    );
+    let mut paths = ["query?lens=evidence", "terms?by=source"]
+        .map(str::to_owned)
+        .to_vec();
+    for (number, source) in [&used, &unused, &own].into_iter().enumerate() {
+        let names = format!("--source {source} --parent {source} --epoch {source}");
+        let claim = node.id("a", &format!("assert {ADA} p{number} x {names}"));
+        paths.extend([claim, source.clone()].map(|id| format!("trace/{id}")));
+        paths.push(format!("records/{source}"));
+    }
+    until("the text index has the claims", || {
+        let found = node.get("a", "/v1/search?q=payroll");
+        found.contains(ADA).then_some(()).ok_or(found)
+    });
+    for (who, shown, hidden) in [
+        (
+            "a",
+            ["Payroll", "Atlas"].as_slice(),
+            ["Merger", "Layoffs"].as_slice(),
+        ),
+        ("reader", &["Payroll"], &["Merger"]),
+        ("root", &["Merger", "Layoffs"], &[]),
+    ] {
+        let said: Vec<_> = (paths.iter())
+            .map(|path| node.get(who, &format!("/v1/{path}")))
+            .collect();
+        for title in shown {
+            assert!(
+                said[0].contains(title) && said[1].contains(title),
+                "{who}: {title}"
+            );
+        }
+        for title in hidden {
+            assert!(!said.concat().contains(title), "{who}: {title} in {said:?}");
+            let found = node.get(who, &format!("/v1/search?q={title}"));
+            assert!(!found.contains(ADA), "{found}");
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Decides whether a node without access keys may believe that its cluster has none.
+//!
+//! The first key may be made while a node is down or stalled. It is decided by a majority of the
+//! voters, so any other majority includes a node that has it. A node therefore **confirms** that
+//! the cluster is open by taking over the states of a majority. That needs no leader, and holds for
+//! as long as the node runs without a pause.
+//!
+//! A node that runs on and is cut off keeps its confirmation: otherwise no open cluster could
+//! answer without a majority.
+
+use crate::{Millis, NodeId};
+use std::collections::BTreeSet;
+
+/// A node that stood still for longer confirms anew.
+const PAUSE_MAX: Millis = Millis(2_500);
+/// The same for a node that saw no majority before the pause. Others would have had to come back
+/// for a decision, and if they did not, it cannot confirm at all.
+const LONE_PAUSE_MAX: Millis = Millis(60_000);
+
+/// Until when a node counts as having run without a pause since it confirmed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct OpennessLease(Option<Millis>);
+
+impl OpennessLease {
+    /// How often a node that runs calls [`OpennessLease::renew`].
+    pub const RENEW_EVERY: Millis = Millis(500);
+
+    /// The lease of a node that has just heard a majority, and found no key.
+    pub fn confirmed(now: Millis) -> Self {
+        Self(Some(now + PAUSE_MAX))
+    }
+
+    /// Whether the node may serve requests without a key.
+    pub fn holds(self, now: Millis) -> bool {
+        self.0.is_some_and(|until| now <= until)
+    }
+
+    /// Extends a lease that still holds.
+    pub fn renew(&mut self, now: Millis, sees_majority: bool) {
+        let pause_max = match sees_majority {
+            true => PAUSE_MAX,
+            false => LONE_PAUSE_MAX,
+        };
+        self.0 = self.holds(now).then_some(now + pause_max);
+    }
+}
+
+/// Whether one of these nodes took part in every decision. `quorums_of` has the sets of voters; a
+/// node that does not know them has to hear all members.
+pub fn witness_all_decisions(
+    nodes: &BTreeSet<NodeId>,
+    members: &BTreeSet<NodeId>,
+    quorums_of: &[BTreeSet<NodeId>],
+) -> bool {
+    let has_half = |voters: &BTreeSet<NodeId>| 2 * (voters & nodes).len() >= voters.len();
+    members.is_subset(nodes) || (!quorums_of.is_empty() && quorums_of.iter().all(has_half))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lease_begins_with_a_confirmation_and_ends_with_a_pause() {
+        let mut lease = OpennessLease::default();
+        lease.renew(Millis(0), true);
+        assert!(!lease.holds(Millis(0)));
+        lease = OpennessLease::confirmed(Millis(0));
+        lease.renew(Millis(2_000), true);
+        assert!(lease.holds(Millis(4_500)) && !lease.holds(Millis(4_501)));
+        lease.renew(Millis(4_000), false);
+        assert!(lease.holds(Millis(64_000)), "the last node that is left");
+        lease.renew(Millis(64_001), true);
+        assert!(!lease.holds(Millis(64_001)));
+    }
+
+    #[test]
+    fn witnesses_meet_every_majority_of_the_voters() {
+        let set = |ids: &[u64]| ids.iter().copied().map(NodeId).collect::<BTreeSet<_>>();
+        let cases: [(&[u64], &[&[u64]], bool); 8] = [
+            (&[1], &[&[1, 2, 3]], false),
+            (&[1, 3], &[&[1, 2, 3]], true),
+            (&[1, 4], &[&[1, 2, 3]], false),
+            (&[1], &[&[1]], true),
+            (&[2, 3, 4], &[&[1]], false),
+            (&[1, 2], &[&[1, 2, 3], &[2, 3, 4]], false),
+            (&[1, 2, 3], &[], false),
+            (&[1, 2, 3, 4], &[], true),
+        ];
+        for (nodes, voters, expected) in cases {
+            let voters: Vec<_> = voters.iter().map(|ids| set(ids)).collect();
+            let found = witness_all_decisions(&set(nodes), &set(&[1, 2, 3, 4]), &voters);
+            assert_eq!(found, expected, "{nodes:?} of {voters:?}");
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Finds out whether the cluster is still open after this node was away. The rule is that of
+//! [`cluster::control::OpennessLease`].
+
+use crate::access::ClientAccess;
+use crate::lock;
+use ::cluster::NodeId;
+use ::cluster::control::{OpennessLease, witness_all_decisions};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How soon the others are asked again at first. The pause doubles up to that between renewals.
+const RETRY_MIN: Duration = Duration::from_millis(10);
+/// How long one of them may take to send its state.
+const ANSWER_DEADLINE: Duration = Duration::from_secs(2);
+
+/// Confirms that the cluster is open, and again after each pause, until it has a key.
+pub(crate) async fn confirm_while_open(this: Arc<ClientAccess>) {
+    this.node.first_table().await;
+    let mut retry = RETRY_MIN;
+    while this.key_ring().is_open() {
+        let renew_every = Duration::from_millis(OpennessLease::RENEW_EVERY.0);
+        let pause = if this.renew_lease() || this.confirm().await {
+            retry = RETRY_MIN;
+            renew_every
+        } else {
+            retry = renew_every.min(retry * 2);
+            retry
+        };
+        tokio::time::sleep(pause).await;
+    }
+    std::future::pending().await
+}
+
+impl ClientAccess {
+    /// Whether this node is in a cluster, knows no key, and may have missed the first one.
+    pub(crate) fn may_miss_keys(&self) -> bool {
+        let is_confirmed = lock(&self.openness).holds(self.node.now());
+        !is_confirmed
+            && self.node.control_state().table().is_some()
+            && (!self.node.is_alone() || self.consensus.has_undecided_entry())
+            && self.key_ring().is_open()
+    }
+
+    /// Whether the first key may be in this node's control log, and not in its state. That state
+    /// must not make another node believe that the cluster is open.
+    pub(crate) fn may_hide_a_key(&self) -> bool {
+        self.consensus.has_undecided_entry() && self.key_ring().is_open()
+    }
+
+    /// Returns whether the lease holds.
+    fn renew_lease(&self) -> bool {
+        let mut alive: BTreeSet<_> = self.node.view.borrow().alive.keys().copied().collect();
+        alive.insert(self.node.id);
+        let sees_majority = self.are_witnesses(&alive);
+        let mut lease = lock(&self.openness);
+        let now = self.node.now();
+        lease.renew(now, sees_majority);
+        lease.holds(now)
+    }
+
+    /// Takes over the states of the others. Returns whether enough of them answered.
+    async fn confirm(&self) -> bool {
+        if self.consensus.has_undecided_entry() {
+            return false;
+        }
+        let ask = |other: NodeId| {
+            let node = Arc::clone(&self.node);
+            // Calls run to their end: HTTP/2 closes a connection on which many are cancelled.
+            tokio::spawn(async move {
+                let has_answered = node.learn_from(other, ANSWER_DEADLINE).await;
+                has_answered.then_some(other)
+            })
+        };
+        let voters: BTreeSet<_> = self.quorums_of().into_iter().flatten().collect();
+        let asked = match voters.is_empty() {
+            true => self.node.member_ids(),
+            false => voters,
+        };
+        let others = asked.into_iter().filter(|other| *other != self.node.id);
+        let mut answers: FuturesUnordered<_> = others.map(ask).collect();
+        let mut heard = BTreeSet::from([self.node.id]);
+        // The voters may become known while a node that is down is waited for.
+        while !self.are_witnesses(&heard) {
+            match tokio::time::timeout(RETRY_MIN * 5, answers.next()).await {
+                Ok(Some(answer)) => heard.extend(answer.ok().flatten()),
+                Ok(None) => return false,
+                Err(_elapsed) => {}
+            }
+        }
+        *lock(&self.openness) = OpennessLease::confirmed(self.node.now());
+        true
+    }
+
+    fn are_witnesses(&self, nodes: &BTreeSet<NodeId>) -> bool {
+        witness_all_decisions(nodes, &self.node.member_ids(), &self.quorums_of())
+    }
+
+    fn quorums_of(&self) -> Vec<BTreeSet<NodeId>> {
+        let control = self.consensus.control();
+        control.map_or_else(Vec::new, |control| control.metrics().quorums_of)
+    }
+}
