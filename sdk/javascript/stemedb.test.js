@@ -145,7 +145,7 @@ test("records of learning have a node's ids", { skip: !process.env.STEMEDB_URL }
   const run = { kind: "learned_run", parts: [await verify(part)], ...counts, ...terms };
   for (const envelope of [part, await sign(run, key)]) {
     const body = JSON.stringify(envelope);
-    const headers = { "content-type": "application/json" };
+    const headers = { "content-type": "application/x-ndjson" };
     await fetch(`${process.env.STEMEDB_URL}/v1/records`, { method: "POST", headers, body });
     const id = await verify(envelope);
     const stored = await fetch(`${process.env.STEMEDB_URL}/v1/records/${id}`);
@@ -171,7 +171,7 @@ test("two agents say, ask and take back", { skip: !process.env.STEMEDB_URL }, as
   let answer = await his.ask(...question);
   assert.equal(answer.winner.id, guess);
   assert.deepEqual(answer.winner.authors, [ann.id]);
-  assert.match(answer.explanation, /It outweighs “2027-03-01”: confidence times reliability 0.9 /);
+  assert.match(answer.explanation, /outweighs “2027-03-01”: confidence .* 0.9 against 0.5/);
   assert.deepEqual(answer.runners_up.map((claim) => claim.stance), ["opposing"]);
   const stored = await fetch(`${process.env.STEMEDB_URL}/v1/records/${guess}`);
   assert.equal(await verify(await stored.text()), guess);
