@@ -159,7 +159,7 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
             at_most(value, good_max, fair_max)
         })
     };
-    vec![
+    let mut checks = vec![
         DoctorCheck {
             name: "ready".into(),
             points_max: 20,
@@ -241,7 +241,12 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
                      set, the log says what fails"
                 .into(),
         },
-    ]
+    ];
+    for unread in checks.iter_mut().skip(1).filter(|_| node.needs_key) {
+        unread.verdict = CheckVerdict::Unknown;
+        unread.finding = "not told without a key".to_owned();
+    }
+    checks
 }
 
 /// How much room there is on the fuller of the disks.

@@ -42,6 +42,8 @@ pub struct DoctorCommand {
 struct CheckedSubject {
     name: String,
     checks: Vec<DoctorCheck>,
+    /// Whether its metrics were refused.
+    needs_key: bool,
 }
 
 impl DoctorCommand {
@@ -113,11 +115,16 @@ fn scrape(node: &NodeRow, admin: &NodeClient) -> Option<ScrapedMetrics> {
         _ if node.is_self => admin.clone(),
         address => admin.of_neighbour(address.as_deref()?, Some(NODE_DEADLINE)),
     };
-    let reply = client
-        .get("/metrics", &[])
-        .ok()
-        .filter(|reply| reply.status == 200)?;
-    Some(ScrapedMetrics::parse(&String::from_utf8_lossy(&reply.body)))
+    let reply = client.get("/metrics", &[]).ok()?;
+    match reply.status {
+        200 => Some(ScrapedMetrics::parse(&String::from_utf8_lossy(&reply.body))),
+        // The key of a node's machine holds at that node alone.
+        401 | 403 => {
+            let ready = client.get("/v1/ready", &[]).ok()?;
+            Some(ScrapedMetrics::without_key(ready.status == 200))
+        }
+        _ => None,
+    }
 }
 
 /// The alerts about this database that fire.
@@ -180,11 +187,13 @@ fn judged(
         CheckedSubject {
             name: harmless(&node.node_id),
             checks,
+            needs_key: scrape.as_ref().is_some_and(|scrape| scrape.needs_key),
         }
     });
     std::iter::once(CheckedSubject {
         name: "cluster".to_owned(),
         checks: whole,
+        needs_key: false,
     })
     .chain(each)
     .collect()
@@ -209,7 +218,12 @@ impl CheckedSubject {
             })
         };
         let checks: Vec<_> = self.checks.iter().map(check).collect();
-        json!({"name": self.name, "score": score(&self.checks), "checks": checks})
+        json!({
+            "name": self.name,
+            "score": score(&self.checks),
+            "checks": checks,
+            "needs_key": self.needs_key,
+        })
     }
 }
 
@@ -221,7 +235,7 @@ fn print(
 ) -> Result<(), CommandFailure> {
     let mut table = console.table(&["Who", "Check", "Points", "Finding", "What to do"]);
     let mut rows = 0;
-    for CheckedSubject { name, checks } in subjects {
+    for CheckedSubject { name, checks, .. } in subjects {
         for check in checks {
             let (points, remedy) = match check.verdict {
                 CheckVerdict::Good | CheckVerdict::Unknown if !all => continue,
@@ -244,6 +258,15 @@ fn print(
     }
     if rows > 0 {
         console.line(table.trim_fmt())?;
+    }
+    let unread = subjects.iter().filter(|subject| subject.needs_key);
+    let unread: Vec<_> = unread.map(|subject| subject.name.as_str()).collect();
+    if !unread.is_empty() {
+        console.line(format_args!(
+            "scored by readiness and findings alone: {}. Their metrics need a key with --operate: \
+             name it by --access-key",
+            unread.join(", ")
+        ))?;
     }
     let scores = subjects
         .iter()
@@ -271,6 +294,9 @@ mod tests {
                         0\nstemedb_wal_fsync_latency_seconds_bucket{le=\"0.01\"} \
                         500\nstemedb_wal_fsync_latency_seconds_count 500\n";
 
+    /// Stands for a node that asks for a key.
+    const REFUSED: &str = "401";
+
     fn report_text(
         cluster: Value,
         nodes: &[Value],
@@ -284,7 +310,10 @@ mod tests {
             .collect();
         let scrapes: Vec<_> = metrics
             .iter()
-            .map(|text| text.map(ScrapedMetrics::parse))
+            .map(|text| match *text {
+                Some(REFUSED) => Some(ScrapedMetrics::without_key(true)),
+                text => text.map(ScrapedMetrics::parse),
+            })
             .collect();
         let subjects = judged(
             (&read(cluster).unwrap(), &findings),
@@ -313,6 +342,18 @@ mod tests {
         );
         let all = NAMES.map(|name| format!("{name} 100")).join(", ");
         assert_eq!(printed, format!("score 100 of 100: cluster 100, {all}\n"));
+    }
+
+    #[test]
+    fn a_node_that_asks_for_a_key_is_not_called_silent() {
+        let metrics = [Some(WELL), Some(REFUSED), Some(REFUSED)];
+        let printed = report_text(cluster(), &[node(0), node(1), node(2)], &metrics, None);
+        let unread = format!(
+            "alone: {}, {}. Their metrics need a key",
+            NAMES[1], NAMES[2]
+        );
+        assert!(printed.contains(&unread), "{printed}");
+        assert!(printed.contains("\nscore 100 of 100"), "{printed}");
     }
 
     #[test]

@@ -2,7 +2,11 @@
 
 /// The series of one node.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ScrapedMetrics(Vec<MetricSeries>);
+pub(super) struct ScrapedMetrics {
+    series: Vec<MetricSeries>,
+    /// Whether the node asked for a key, so that only its readiness is known.
+    pub(super) needs_key: bool,
+}
 
 /// One series and its value.
 #[derive(Clone, Debug)]
@@ -26,12 +30,23 @@ impl ScrapedMetrics {
                 value: value.parse().ok()?,
             })
         };
-        Self(text.lines().filter_map(series).collect())
+        Self {
+            series: text.lines().filter_map(series).collect(),
+            needs_key: false,
+        }
+    }
+
+    /// What a node tells everybody.
+    pub(super) fn without_key(is_ready: bool) -> Self {
+        Self {
+            needs_key: true,
+            ..Self::parse(&format!("stemedb_ready {}", u8::from(is_ready)))
+        }
     }
 
     /// The labels and values of all series of a metric.
     pub(super) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = (&'a str, f64)> {
-        self.0
+        self.series
             .iter()
             .filter(move |series| series.name == name)
             .map(|series| (series.labels.as_str(), series.value))
