@@ -36,7 +36,8 @@ pub struct Settings {
     /// How many nodes found a cluster together. With 1 a node founds alone: only without seeds, key
     /// and cluster id. With 0 it founds nothing, and waits to be admitted to a cluster.
     pub bootstrap_expect: usize,
-    /// How often the node asks all others for their states, and decides again.
+    /// How often the node asks all others for their states, and decides again. A node that waits
+    /// for an operator to admit it lets that time pass once for each node that it knows.
     pub ask_every: Millis,
     /// How long exactly the expected number of nodes must be visible before a promise, so that a
     /// surplus node has time to appear.
@@ -262,7 +263,9 @@ impl Founding {
     }
 
     fn ask(&mut self, now: Millis, out: &mut Vec<Output>) {
-        self.ask_at = now + self.settings.ask_every;
+        let waits = self.kept == FoundingPromise::Nothing && self.clusters().next().is_some();
+        let pauses = if waits { self.known().count() } else { 1 };
+        self.ask_at = now + Millis(self.settings.ask_every.0 * pauses as u64);
         out.push(Output::AskSeeds);
         out.extend(self.known().map(Output::Ask));
     }

@@ -92,9 +92,9 @@ impl NodeFounder {
                         inputs.push(Input::Persisted);
                     }
                     // The answers arrive through `received`.
-                    Output::AskSeeds | Output::Ask(_) => {
-                        drop(tokio::spawn(handshake_all(Arc::clone(&this))))
-                    }
+                    Output::AskSeeds => drop(tokio::spawn(handshake_all(Arc::clone(&this)))),
+                    // That round greets every node that lives.
+                    Output::Ask(_) => {}
                     Output::Start(list) => belongs = Some(ClusterBelonging::Founder(list)),
                     Output::Join(cluster) => belongs = Some(ClusterBelonging::Joined(cluster)),
                     Output::Trouble(trouble) => report_trouble(&this, &trouble),

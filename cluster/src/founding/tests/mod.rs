@@ -240,6 +240,25 @@ fn a_node_that_only_joins_waits_for_the_cluster_that_admits_it() {
 }
 
 #[test]
+fn a_node_that_waits_to_be_admitted_asks_as_few_nodes_a_second_in_any_cluster() {
+    for members in [3, 30] {
+        let mut out = Vec::new();
+        let kept = FoundingPromise::Nothing;
+        let mut founding = Founding::start(A, settings(0), kept, Millis(0), &mut out);
+        for member in 0..members {
+            let from = NodeId(0x100 + member);
+            let standing = FoundingState::Founded(ClusterId([7; 16]));
+            founding.handle(Input::Received { from, standing }, Millis(0), &mut out);
+        }
+        while let Some(now) = founding.wake_at().filter(|now| *now < Millis(60_000)) {
+            founding.handle(Input::Tick, now, &mut out);
+        }
+        out.retain(|output| matches!(output, Output::Ask(_)));
+        assert_eq!(out.len(), 300, "of {members} members");
+    }
+}
+
+#[test]
 fn a_node_that_promised_never_joins_and_one_that_only_joins_is_no_founder() {
     let promise = || FoundingStory::begin(FoundingPromise::Promise(list(&[A, B, C])));
     promise()
