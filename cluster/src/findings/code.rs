@@ -133,7 +133,7 @@ codes! {
     /// The index is being rebuilt from the log.
     IndexRebuilding: "index_rebuilding", Index, RefusesTraffic,
         "the other nodes answer for it",
-        "wait: it takes about a minute for ten million records";
+        "wait: the time left is measured while it runs";
     /// The index has not been compared with the log yet since an unclean stop.
     IndexUnchecked: "index_unchecked", Index, Note,
         "everything; this comparison finds the records that the index lacks",

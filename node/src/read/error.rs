@@ -40,6 +40,6 @@ fn a_refusal_during_a_rebuild_tells_the_time_that_is_left() {
     };
     assert_eq!(
         what,
-        "index: rebuilding from the log, 25 %, some 3 min left"
+        "index: rebuilding from the log, 25 %, at least 3 min left"
     );
 }

@@ -1,4 +1,4 @@
-//! Estimates the time that a rebuild of the index still needs, from its speed so far.
+//! Estimates the time that a rebuild of the index still needs, from the speed of its present pass.
 
 use std::time::Duration;
 use storage::store::RebuildProgress;
@@ -9,16 +9,18 @@ const MEASURED_MIN: Duration = Duration::from_secs(1);
 /// The pace of one rebuild.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RebuildPace {
-    /// When it was first looked at, and how far it was.
-    begun: Option<(Duration, u64)>,
+    /// When the pass was first looked at, and how far it was.
+    begun: Option<(Duration, RebuildProgress)>,
 }
 
 impl RebuildPace {
     /// How many seconds are left at `now`, on the monotonic clock.
     pub(crate) fn seconds_left(&mut self, progress: RebuildProgress, now: Duration) -> Option<u64> {
-        let (since, from) = *self.begun.get_or_insert((now, progress.done));
+        self.begun
+            .take_if(|(_, from)| from.is_second_pass() != progress.is_second_pass());
+        let (since, from) = *self.begun.get_or_insert((now, progress));
         let took = now.saturating_sub(since);
-        let done = progress.done.checked_sub(from)?;
+        let done = progress.done.checked_sub(from.done)?;
         let left = progress.total.saturating_sub(progress.done);
         if took < MEASURED_MIN {
             return None;
@@ -47,5 +49,7 @@ fn time_left_is_estimated_from_the_speed_so_far() {
     assert_eq!(left(100, 5), None, "nothing is measured yet");
     assert_eq!(left(100, 7), None, "nothing was done");
     assert_eq!(left(400, 8), Some(6));
-    assert_eq!(left(1000, 14), Some(0));
+    assert_eq!(left(500, 9), None, "the second pass has a speed of its own");
+    assert_eq!(left(550, 19), Some(90));
+    assert_eq!(left(1000, 109), Some(0));
 }

@@ -17,6 +17,13 @@ pub struct RebuildProgress {
     pub seconds_left: Option<u64>,
 }
 
+impl RebuildProgress {
+    /// Whether the log is read for the second time, which takes longer than the first.
+    pub fn is_second_pass(&self) -> bool {
+        self.done >= self.total / 2
+    }
+}
+
 impl fmt::Display for RebuildProgress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let percent = self
@@ -25,9 +32,14 @@ impl fmt::Display for RebuildProgress {
             .checked_div(self.total)
             .unwrap_or(0);
         write!(f, "{} %", percent.min(100))?;
+        let about = if self.is_second_pass() {
+            "some"
+        } else {
+            "at least"
+        };
         match self.seconds_left {
-            Some(seconds @ ..120) => write!(f, ", some {} s left", seconds.max(1)),
-            Some(seconds) => write!(f, ", some {} min left", seconds.div_ceil(60)),
+            Some(seconds @ ..120) => write!(f, ", {about} {} s left", seconds.max(1)),
+            Some(seconds) => write!(f, ", {about} {} min left", seconds.div_ceil(60)),
             None => Ok(()),
         }
     }
@@ -129,11 +141,11 @@ pub enum ReadError {
 #[test]
 fn the_progress_of_a_rebuild_reads_as_a_part_of_its_error() {
     let progress = RebuildProgress {
-        done: 2,
+        done: 3,
         total: 5,
         seconds_left: Some(11),
     };
-    let expected = "the index is being rebuilt (40 %, some 11 s left); try again later";
+    let expected = "the index is being rebuilt (60 %, some 11 s left); try again later";
     assert_eq!(ReadError::Rebuilding(progress).to_string(), expected);
     assert_eq!(AppendError::Rebuilding(progress).to_string(), expected);
 }
