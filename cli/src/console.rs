@@ -2,6 +2,7 @@
 //!
 //! It never decides what is printed; ids are only ever shortened for a person who sees a table.
 
+use super::escaping::printable;
 use super::text::short;
 use comfy_table::{Attribute, Cell, ContentArrangement, Table};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -88,19 +89,19 @@ impl CommandConsole<'_> {
         }
     }
 
-    /// Writes a line.
+    /// Writes a line. Whatever in it would act in a terminal is escaped, but for colours.
     ///
     /// # Errors
     ///
     /// Those of the output.
     pub fn line(&mut self, text: impl std::fmt::Display) -> io::Result<()> {
-        writeln!(self.out, "{text}")
+        writeln!(self.out, "{}", printable(&text.to_string(), self.color))
     }
 
     /// Tells on the standard error how far something is, where no progress can be drawn.
     pub fn note(&self, text: impl std::fmt::Display) {
         if !self.progress {
-            writeln!(io::stderr(), "{text}").ok(); // the work does not rest on it
+            tell(text);
         }
     }
 
@@ -192,6 +193,11 @@ impl CommandConsole<'_> {
             text.to_owned()
         }
     }
+}
+
+/// Writes a line on the standard error. No work rests on it, so it may fail.
+pub fn tell(text: impl std::fmt::Display) {
+    writeln!(io::stderr(), "{}", printable(&text.to_string(), false)).ok();
 }
 
 impl std::fmt::Debug for CommandConsole<'_> {

@@ -21,6 +21,7 @@ mod backup;
 mod bench;
 mod decide;
 mod erase;
+mod escaping;
 mod export;
 mod feed;
 mod feed_stream;
@@ -98,8 +99,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>, node: NodeFunctions) -
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             if failure.is_worth_telling() {
-                // If stderr is closed, the exit code still reports the failure.
-                writeln!(io::stderr(), "{}", CommandFailure::of("stemedb", &failure)).ok();
+                console::tell(CommandFailure::of("stemedb", &failure));
             }
             failure.exit_code()
         }

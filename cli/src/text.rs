@@ -2,6 +2,7 @@
 //!
 //! Pure functions; the clock is an argument.
 
+pub use crate::escaping::harmless;
 use intake::ReadDay;
 use jiff::tz::TimeZone;
 use model::Timestamp;
@@ -164,20 +165,6 @@ pub fn span(seconds: f64) -> String {
     }
 }
 
-/// Text without control characters, so that a claim cannot move the cursor in the reader's
-/// terminal.
-pub fn harmless(text: &str) -> String {
-    text.chars()
-        .map(|character| {
-            if character.is_control() {
-                '␣'
-            } else {
-                character
-            }
-        })
-        .collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -242,11 +229,6 @@ mod tests {
             ["0 ms", "12 ms", "1.2 s", "3 min"]
         );
         assert_eq!([span(9e3), span(315_355_200.0)], ["2 h", "3650 days"]);
-    }
-
-    #[test]
-    fn a_claim_cannot_move_the_cursor() {
-        assert_eq!(harmless("a\u{1b}[2Jb\nc"), "a␣[2Jb␣c");
     }
 
     #[test]

@@ -28,6 +28,7 @@ mod faults;
 mod faulty_network;
 mod feed;
 mod hang_ups;
+mod hostile_text;
 mod https;
 mod identity;
 mod judgements;

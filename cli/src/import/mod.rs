@@ -27,7 +27,7 @@ mod table;
 mod undo;
 
 use super::client::NodeClient;
-use super::console::{CommandConsole, TextTone};
+use super::console::{CommandConsole, TextTone, tell};
 use super::failure::CommandFailure;
 use super::keys::KeyFolder;
 use super::schemes::SchemeChoice;
@@ -47,7 +47,6 @@ use sign::LineSigner;
 use sources::KnownSources;
 use stated_questions::StatedQuestions;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub use table::TableOptions;
@@ -245,8 +244,7 @@ impl ImportCommand {
         };
         self.print_summary(summary, &progress, json, console)?;
         if let Some(name) = lock(&journal).name().filter(|_| !json) {
-            // The import is done all the same.
-            writeln!(io::stderr(), "to take it back: stemedb imports undo {name}").ok();
+            tell(format_args!("to take it back: stemedb imports undo {name}"));
         }
         result?;
         if stop.is_asked() {
@@ -258,7 +256,7 @@ impl ImportCommand {
             resume::forget(keys)?;
         }
         if let Some(hint) = hint.filter(|_| !json && !self.dry_run) {
-            writeln!(io::stderr(), "{hint}").ok(); // the import is done all the same
+            tell(hint);
         }
         if is_empty {
             return Err(CommandFailure::Refused(format!(

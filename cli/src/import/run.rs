@@ -8,11 +8,10 @@ use super::send::{BatchSender, SendItem, refused};
 use super::settle::FileSettler;
 use super::sign::{LineSigner, UnsentReason};
 use super::{BATCH_LINES_MAX, lock};
-use crate::console::CommandConsole;
+use crate::console::{CommandConsole, tell};
 use crate::failure::CommandFailure;
 use crate::text::{grouped, harmless};
 use model::{InputRefusal, RefusalCode};
-use std::io::{self, Write as _};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Mutex, PoisonError};
@@ -193,7 +192,7 @@ impl ImportRun<'_, '_> {
             .chain(sources)
             .chain(misspelt)
         {
-            writeln!(io::stderr(), "{note}").ok(); // the import is done all the same
+            tell(note);
         }
     }
 
@@ -222,8 +221,7 @@ impl ImportRun<'_, '_> {
                     let file = file
                         .as_ref()
                         .map_or_else(String::new, |file| format!("{file}, "));
-                    // It is counted all the same.
-                    writeln!(io::stderr(), "{file}{}", refused.text()).ok();
+                    tell(format_args!("{file}{}", refused.text()));
                 }
             }
             Ok(())

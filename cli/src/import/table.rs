@@ -280,8 +280,7 @@ fn guess_gold(table: &Table, name: &str) -> Mapping {
 
 /// Tells which part of a file is left out.
 fn tell(file: &Path, note: &str) {
-    // The rest is read all the same.
-    writeln!(io::stderr(), "{}: {}", file.display(), harmless(note)).ok();
+    crate::console::tell(format_args!("{}: {}", file.display(), harmless(note)));
 }
 
 /// Names the columns that there are, and the one that may be meant.

@@ -1,6 +1,7 @@
 //! Answers as agents read them: few lines, with values as JSON, so that a text is told apart from a
 //! number. A value is cut only where the answer would be too long.
 
+use crate::escaping::{harmless, printable};
 use crate::read::AnswerCertainty;
 use crate::text::{grouped, short};
 use serde::Deserialize as _;
@@ -48,7 +49,7 @@ pub(super) fn held(printed: &str, names: &BTreeMap<String, String>) -> String {
 fn fitted(write: impl Fn(usize) -> Vec<String>) -> String {
     let mut value_bytes_max = BYTES_MAX;
     loop {
-        let text = write(value_bytes_max).join("\n");
+        let text = joined(&write(value_bytes_max));
         if text.len() <= BYTES_MAX || value_bytes_max < VALUE_BYTES_MIN {
             return bounded(text);
         }
@@ -69,6 +70,12 @@ fn page(mut lines: Vec<String>) -> String {
             "Lines with {CUT} are cut: ask for that property alone"
         ));
     }
+    joined(&lines)
+}
+
+/// The lines, in which no name or reason can begin a line of its own.
+fn joined(lines: &[String]) -> String {
+    let lines: Vec<_> = lines.iter().map(|line| harmless(line)).collect();
     lines.join("\n")
 }
 
@@ -222,7 +229,7 @@ impl<'a> AgentReply<'a> {
     /// Value, author, time and how sure the author is.
     fn claim(&self, claim: &Value, value_bytes_max: usize) -> String {
         let value = claim.pointer("/object/value").map(Value::to_string);
-        let mut value = value.unwrap_or_default();
+        let mut value = printable(&value.unwrap_or_default(), false).into_owned();
         if value.len() > value_bytes_max {
             let whole = grouped(value.len() as u64);
             value.truncate(value.floor_char_boundary(value_bytes_max));

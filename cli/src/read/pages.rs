@@ -25,9 +25,13 @@ pub struct PageOptions {
     /// A row for each claim rather than for each value, with whole ids in a pipe or a wide terminal
     #[arg(long)]
     pub by_claim: bool,
-    /// Prints CSV, a row a claim, for spreadsheets and notebooks
+    /// Prints CSV, a row a claim, for spreadsheets: a text that looks like a formula gets an
+    /// apostrophe
     #[arg(long, conflicts_with = "json")]
     pub csv: bool,
+    /// With --csv, prints texts as they were signed, for programs
+    #[arg(long, requires = "csv")]
+    pub raw: bool,
     /// Prints the same rows as JSON Lines
     #[arg(long, conflicts_with_all = ["json", "csv"])]
     pub jsonl: bool,
@@ -77,7 +81,7 @@ impl PageOptions {
             }
             (Some((None, is_csv, _)), _) => {
                 let out = match is_csv {
-                    true => RowWriter::csv(&mut *console.out)?,
+                    true => RowWriter::csv(&mut *console.out, self.raw)?,
                     false => RowWriter::Lines(&mut *console.out),
                 };
                 PagePrinter::Rows(Box::new(ClaimRows::new(out, names)))

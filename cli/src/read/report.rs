@@ -7,6 +7,7 @@ use super::source_titles::SourceTitles;
 use super::{ComparisonTerms, understood};
 use crate::client::NodeClient;
 use crate::console::CommandConsole;
+use crate::escaping::{html_text, markdown_text, web_address};
 use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
 use crate::output_file::OutputFile;
@@ -235,30 +236,27 @@ fn address(
     claim: &ClaimReply,
     sources: &BTreeMap<String, super::shape::SourceReply>,
 ) -> Option<String> {
-    let url = &sources.get(claim.source_hash.as_ref()?)?.url;
-    let is_link = url.starts_with("http://") || url.starts_with("https://");
-    is_link.then(|| url.clone())
+    web_address(&sources.get(claim.source_hash.as_ref()?)?.url)
 }
 
 fn markdown(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
-    let cell = |text: &str| text.replace(['\n', '\r'], " ").replace('|', "\\|");
-    let mut text = format!("# {}\n", cell(subject));
+    let mut text = format!("# {}\n", markdown_text(subject));
     for section in sections {
-        let predicate = cell(&section.predicate);
+        let predicate = markdown_text(&section.predicate);
         let verdict = &section.verdict;
-        let finding = cell(&section.finding);
+        let finding = markdown_text(&section.finding);
         text += &format!(
             "\n## {predicate}: {verdict}\n\n{finding}\n\n\
              | value | share of authors | who | when | stance |\n|---|---|---|---|---|\n"
         );
         for row in &section.rows {
             let who = match &row.address {
-                Some(address) => format!("[{}](<{address}>)", cell(&row.who)),
-                None => cell(&row.who),
+                Some(address) => format!("[{}](<{address}>)", markdown_text(&row.who)),
+                None => markdown_text(&row.who),
             };
             text += &format!(
                 "| {} | {} | {who} | {} | {} |\n",
-                cell(&row.value),
+                markdown_text(&row.value),
                 row.share,
                 row.when,
                 row.stance
@@ -269,15 +267,15 @@ fn markdown(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
 }
 
 fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
-    let subject = escaped(subject);
+    let subject = html_text(subject);
     let mut text = format!(
         "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\">\
          <title>{subject}</title><style>{STYLE}</style>\n<h1>{subject}</h1>\n"
     );
     for section in sections {
-        let predicate = escaped(&section.predicate);
-        let verdict = escaped(&section.verdict);
-        let finding = escaped(&section.finding);
+        let predicate = html_text(&section.predicate);
+        let verdict = html_text(&section.verdict);
+        let finding = html_text(&section.finding);
         text += &format!(
             "<h2>{predicate}: <span class=\"{verdict}\">{verdict}</span></h2>\n\
              <p>{finding}</p>\n\
@@ -286,11 +284,15 @@ fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
         for row in &section.rows {
             let who = match &row.address {
                 Some(address) => {
-                    format!("<a href=\"{}\">{}</a>", escaped(address), escaped(&row.who))
+                    format!(
+                        "<a href=\"{}\">{}</a>",
+                        html_text(address),
+                        html_text(&row.who)
+                    )
                 }
-                None => escaped(&row.who),
+                None => html_text(&row.who),
             };
-            let value = escaped(&row.value);
+            let value = html_text(&row.value);
             let share = &row.share;
             let when = &row.when;
             let stance = row.stance;
@@ -302,21 +304,8 @@ fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
     }
     text + &format!(
         "<footer><p>{LEGEND}</p>As of {}.</footer></html>\n",
-        escaped(as_of)
+        html_text(as_of)
     )
-}
-
-/// A text that is no markup.
-fn escaped(text: &str) -> String {
-    let entity = |letter: char| match letter {
-        '&' => "&amp;".to_owned(),
-        '<' => "&lt;".to_owned(),
-        '>' => "&gt;".to_owned(),
-        '"' => "&quot;".to_owned(),
-        '\'' => "&#39;".to_owned(),
-        other => other.to_string(),
-    };
-    text.chars().map(entity).collect()
 }
 
 #[test]
@@ -344,5 +333,5 @@ fn markup_in_claims_is_escaped() {
         "{page}"
     );
     let text = markdown("x", &sections, "1.0");
-    assert!(text.contains("| <script>\\| | 50 % |"), "{text}");
+    assert!(text.contains("| &lt;script&gt;\\| | 50 % |"), "{text}");
 }

@@ -1,5 +1,6 @@
 //! Rows as CSV, as JSON Lines or as a Parquet file.
 
+use crate::escaping::{csv_cell, printable};
 use crate::output_file::OutputFile;
 use parquet::data_type::{ByteArray, ByteArrayType, DoubleType};
 use parquet::errors::ParquetError;
@@ -48,6 +49,8 @@ const PART_ROWS: usize = 100_000;
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum RowCell {
     Text(String),
+    /// A number in a column of texts.
+    Numeral(String),
     Number(Option<f64>),
 }
 
@@ -56,7 +59,11 @@ pub(super) type Row = [RowCell; COLUMNS.len()];
 
 /// Where rows go, and in which form.
 pub(super) enum RowWriter<'a> {
-    Csv(Box<csv::Writer<&'a mut dyn Write>>),
+    Csv {
+        out: Box<csv::Writer<&'a mut dyn Write>>,
+        /// Whether texts stay as they were signed.
+        is_raw: bool,
+    },
     Lines(&'a mut dyn Write),
     Parquet(Box<ParquetRows>),
 }
@@ -69,10 +76,11 @@ pub(super) struct ParquetRows {
 
 impl<'a> RowWriter<'a> {
     /// CSV, with the names of the columns first.
-    pub(super) fn csv(out: &'a mut dyn Write) -> io::Result<Self> {
+    pub(super) fn csv(out: &'a mut dyn Write, is_raw: bool) -> io::Result<Self> {
         let mut out = csv::Writer::from_writer(out);
         out.write_record(COLUMNS.map(|(name, _)| name))?;
-        Ok(Self::Csv(Box::new(out)))
+        let out = Box::new(out);
+        Ok(Self::Csv { out, is_raw })
     }
 
     /// A Parquet file, which appears once it is whole.
@@ -94,9 +102,10 @@ impl<'a> RowWriter<'a> {
 
     pub(super) fn write(&mut self, row: Row) -> io::Result<()> {
         match self {
-            Self::Csv(out) => {
+            Self::Csv { out, is_raw } => {
                 let text = |cell: &RowCell| match cell {
-                    RowCell::Text(text) => text.clone(),
+                    RowCell::Text(text) if !*is_raw => csv_cell(text),
+                    RowCell::Text(text) | RowCell::Numeral(text) => text.clone(),
                     RowCell::Number(number) => {
                         number.map_or_else(String::new, |number| number.to_string())
                     }
@@ -105,7 +114,7 @@ impl<'a> RowWriter<'a> {
             }
             Self::Lines(out) => {
                 let value = |cell: RowCell| match cell {
-                    RowCell::Text(text) => Value::from(text),
+                    RowCell::Text(text) | RowCell::Numeral(text) => Value::from(text),
                     RowCell::Number(number) => {
                         let number = number.and_then(Number::from_f64);
                         number.map_or(Value::Null, Value::from)
@@ -113,8 +122,11 @@ impl<'a> RowWriter<'a> {
                 };
                 let names = COLUMNS.iter().map(|(name, _)| (*name).to_owned());
                 let fields: Map<_, _> = names.zip(row.map(value)).collect();
-                serde_json::to_writer(&mut *out, &fields)?;
-                out.write_all(b"\n")?;
+                writeln!(
+                    out,
+                    "{}",
+                    printable(&serde_json::to_string(&fields)?, false)
+                )?;
             }
             Self::Parquet(rows) => {
                 rows.part.push(row);
@@ -129,7 +141,7 @@ impl<'a> RowWriter<'a> {
     /// Ends the output.
     pub(super) fn finish(self) -> io::Result<()> {
         match self {
-            Self::Csv(mut out) => out.flush(),
+            Self::Csv { mut out, .. } => out.flush(),
             Self::Lines(out) => out.flush(),
             Self::Parquet(mut rows) => {
                 rows.write_part().map_err(io::Error::other)?;
@@ -174,13 +186,13 @@ impl ParquetRows {
 fn number(cell: &RowCell) -> Option<f64> {
     match cell {
         RowCell::Number(number) => *number,
-        RowCell::Text(_) => None,
+        RowCell::Text(_) | RowCell::Numeral(_) => None,
     }
 }
 
 fn text(cell: &RowCell) -> ByteArray {
     match cell {
-        RowCell::Text(text) => text.as_str().into(),
+        RowCell::Text(text) | RowCell::Numeral(text) => text.as_str().into(),
         RowCell::Number(_) => ByteArray::from(""),
     }
 }

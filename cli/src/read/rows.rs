@@ -1,6 +1,6 @@
 //! Answers as a table, for spreadsheets and notebooks: a row a claim.
 //!
-//! Texts are as they were signed. Columns may be added at the end.
+//! Columns may be added at the end.
 
 use super::decided::{AnswerCertainty, ClaimPlace, DecidedReply};
 use super::row_writer::{RowCell, RowWriter};
@@ -9,10 +9,11 @@ use super::shape::{
     SourceReply,
 };
 use super::show::tier_place;
+use crate::console::tell;
 use crate::text::counted;
 use model::Timestamp;
 use std::collections::BTreeMap;
-use std::io::{self, Write};
+use std::io;
 
 /// What became of a claim by a lens.
 #[derive(Clone, Copy, Default)]
@@ -61,9 +62,7 @@ impl<'a> ClaimRows<'a> {
         for answer in &page.result.answers {
             self.answer(answer)?;
         }
-        for warning in missing(&page.meta) {
-            writeln!(io::stderr(), "{warning}").ok(); // the rows are right all the same
-        }
+        missing(&page.meta).for_each(tell);
         Ok(())
     }
 
@@ -174,7 +173,7 @@ impl<'a> ClaimRows<'a> {
             self.out.write([
                 text(&answer.subject),
                 text(&answer.predicate),
-                RowCell::Text(value),
+                value,
                 text(kind),
                 text(standing.word),
                 RowCell::Number(standing.share),
@@ -190,11 +189,9 @@ impl<'a> ClaimRows<'a> {
                 text(title.map_or("", |source| &source.title)),
                 text(title.map_or("", |source| &source.url)),
                 text(standing.stance),
-                RowCell::Text(
-                    standing
-                        .counts_as
-                        .map_or_else(String::new, |of| typed(of).1),
-                ),
+                standing
+                    .counts_as
+                    .map_or_else(|| text(""), |of| typed(of).1),
                 text(standing.conflict_kind.unwrap_or_default()),
                 RowCell::Number(certainty.and_then(|sure| sure.confidence)),
                 text(confidence_kind.unwrap_or_default()),
@@ -214,13 +211,17 @@ impl<'a> ClaimRows<'a> {
     }
 }
 
-/// The type of a value, its text, and its number if it is one.
-fn typed(object: &ObjectReply) -> (&'static str, String, Option<f64>) {
+/// The type of a value, its cell, and its number if it is one.
+fn typed(object: &ObjectReply) -> (&'static str, RowCell, Option<f64>) {
     match object {
-        ObjectReply::Text(text) => ("Text", text.clone(), None),
-        ObjectReply::Number(number) => ("Number", number.to_string(), number.as_f64()),
-        ObjectReply::Boolean(boolean) => ("Boolean", boolean.to_string(), None),
-        ObjectReply::Reference(subject) => ("Reference", subject.clone(), None),
+        ObjectReply::Text(text) => ("Text", RowCell::Text(text.clone()), None),
+        ObjectReply::Number(number) => (
+            "Number",
+            RowCell::Numeral(number.to_string()),
+            number.as_f64(),
+        ),
+        ObjectReply::Boolean(boolean) => ("Boolean", RowCell::Text(boolean.to_string()), None),
+        ObjectReply::Reference(subject) => ("Reference", RowCell::Text(subject.clone()), None),
     }
 }
 

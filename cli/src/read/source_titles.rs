@@ -3,11 +3,11 @@
 
 use super::shape::SourceReply;
 use crate::client::NodeClient;
+use crate::console::tell;
 use crate::failure::CommandFailure;
 use model::RecordId;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write as _};
 
 /// How many sources are remembered from one page to the next.
 const KEPT_MAX: usize = 10_000;
@@ -65,7 +65,7 @@ impl SourceTitles {
             503 => {
                 self.has_given_up = true;
                 let warning = "a node does not answer, so some sources may lack their titles";
-                writeln!(io::stderr(), "{warning}").ok(); // the answer is printed all the same
+                tell(warning);
                 return Ok(());
             }
             _ => serde_json::from_value(reply.taken()?).ok(),

@@ -125,6 +125,16 @@ def test_values_are_those_of_python(ann: Memory, subject: str) -> None:
     assert from_object(to_object(moment)) == to_time(moment)
 
 
+def test_a_value_cannot_forge_a_line_of_an_answer(ann: Memory, subject: str) -> None:
+    value = "a\n  holds: b\x1b[2J\u202e"
+    ann.say(subject, "is", value)
+    answer = ann.ask(subject, "is")
+    assert answer.value == value
+    assert r"  holds: a\n  holds: b\x1b[2J\u202e (ann, " in str(answer)
+    assert all(line.isprintable() for line in str(answer).split("\n"))
+    assert str(answer).count("\n  holds:") == 1
+
+
 def test_what_is_refused_names_the_field(ann: Memory) -> None:
     with pytest.raises(RefusedError, match="subject: expected") as refused:
         ann.say("", "is", 1)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections import defaultdict
 from dataclasses import asdict, dataclass, field, fields
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
@@ -17,6 +18,12 @@ if TYPE_CHECKING:
 
 _SHORT_ID = 8
 _NOBODY = "There are no claims on that."
+_ACTING = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]")
+
+
+def _line(text: str) -> str:
+    """Escape what would begin a line, move the cursor or turn the direction of the text."""
+    return _ACTING.sub(lambda found: ascii(found[0])[1:-1], text)
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +57,7 @@ class Claim:
     def __str__(self) -> str:
         """Return the value, who says so and when."""
         said = f"{self.value} ({self.who}, {self.said_at:%Y-%m-%d %H:%M} UTC)"
-        return f"{said}: {self.why_not}" if self.why_not else said
+        return _line(f"{said}: {self.why_not}" if self.why_not else said)
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +76,7 @@ class Decision:
         """Return who decided, and why."""
         why = f": {self.reason}" if self.reason else ""
         since = "; a later claim disagrees" if self.challenged else ""
-        return f"decided by {' and '.join(self.curators)}{why}{since}"
+        return _line(f"decided by {' and '.join(self.curators)}{why}{since}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,7 +145,8 @@ class Answer:
         lines += [f"  holds: {claim}" for claim in self._held]
         lines += [f"  supports: {claim}" for claim in self.supporting]
         lines += [f"  overruled: {claim}" for claim in self.overruled]
-        return "\n".join([*lines, *(f"  {line}" for line in (self.why, *self._remarks()))])
+        lines += [f"  {line}" for line in (self.why, *self._remarks())]
+        return "\n".join(map(_line, lines))
 
     def _remarks(self) -> Iterator[str]:
         if self.decision:
@@ -179,7 +187,7 @@ class Conflict:
     def __str__(self) -> str:
         """Return the values with their shares."""
         values = ", ".join(f"{one.value} ({one.share:.0%})" for one in self.positions)
-        return f"{self.subject} {self.predicate}: {values}"
+        return _line(f"{self.subject} {self.predicate}: {values}")
 
 
 @dataclass(frozen=True, slots=True)
