@@ -164,8 +164,8 @@ pub enum GossipContact {
     Alive,
     /// Gossip hears the member, and it has just left the last call without an answer.
     Silent,
-    /// The member is alive, by gossip or by its own word of a moment ago that it is slow, and the
-    /// last call ran into its deadline.
+    /// Gossip hears the member and the last call ran into its deadline; or that call failed, and
+    /// the member said a moment ago that it is slow.
     Late,
     /// Gossip heard the member before, and does not hear it any more.
     Down,

@@ -150,7 +150,7 @@ impl StatusReporter {
         let view = self.node.view.borrow();
         if node == self.node.id {
             GossipContact::Alive
-        } else if is_overdue && says_it_is_slow {
+        } else if is_silent && says_it_is_slow {
             GossipContact::Late
         } else if view.alive.contains_key(&node) {
             match is_silent && !view.closed.contains_key(&node) {
