@@ -4,7 +4,6 @@ use super::failure::CommandFailure;
 use api::access::{KeyLimits, KeyScope, LimitKind, SubjectPrefix, SubjectScope};
 use model::AgentId;
 use node::settings::SettingKind;
-use std::io::Write as _;
 
 /// The kinds of rights, as flags and scopes name them.
 const RIGHTS: [&str; 10] = [
@@ -150,7 +149,7 @@ pub(super) fn check(scopes: &[String]) -> Result<(), CommandFailure> {
 
 /// Prints a warning on the standard error; the command goes on in any case.
 pub(super) fn warn(warning: &str) {
-    writeln!(std::io::stderr(), "warning: {warning}").ok();
+    crate::console::tell(format_args!("warning: {warning}"));
 }
 
 fn kind_of(scope: &str) -> &str {

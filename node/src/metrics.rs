@@ -300,6 +300,9 @@ impl NodeMetrics {
         let gauges = |name: &str, help: &str, labels: &[&str]| {
             IntGaugeVec::new(Opts::new(name, help), labels)
         };
+        let counters = |name: &str, help: &str, labels: &[&str]| {
+            IntCounterVec::new(Opts::new(name, help), labels)
+        };
         let by_part = |name: &str, help: &str| gauges(name, help, &["part"]);
         // A gauge that has no value at times.
         let at_times = |name: &str, help: &str| GaugeVec::new(Opts::new(name, help), &[]);
@@ -331,11 +334,9 @@ impl NodeMetrics {
                 "Seconds one fdatasync of the claim log took.",
             ))?,
             commit_records: Histogram::with_opts(commit.buckets(COMMIT_BUCKETS.to_vec()))?,
-            http_requests: IntCounterVec::new(
-                Opts::new(
-                    "stemedb_http_requests_total",
-                    "HTTP requests answered, by route and status.",
-                ),
+            http_requests: counters(
+                "stemedb_http_requests_total",
+                "HTTP requests answered, by route and status.",
                 &["route", "status"],
             )?,
             http_latency: HistogramVec::new(
@@ -414,18 +415,14 @@ impl NodeMetrics {
                 "Other nodes as this one sees them, by state.",
                 &["state"],
             )?,
-            gossip_refused: IntCounterVec::new(
-                Opts::new(
-                    "stemedb_gossip_refused_total",
-                    "Gossip packets that were dropped, by reason.",
-                ),
+            gossip_refused: counters(
+                "stemedb_gossip_refused_total",
+                "Gossip packets that were dropped, by reason.",
                 &["reason"],
             )?,
-            connections_refused: IntCounterVec::new(
-                Opts::new(
-                    "stemedb_rpc_connections_refused_total",
-                    "Connections refused: failed or slow handshakes, or too many, by reason.",
-                ),
+            connections_refused: counters(
+                "stemedb_rpc_connections_refused_total",
+                "Connections refused: failed or slow handshakes, or too many, by reason.",
                 &["reason"],
             )?,
             cluster_keys: gauges(
