@@ -76,8 +76,9 @@ mod tests {
 
     #[test]
     fn witnesses_meet_every_majority_of_the_voters() {
+        type WitnessCase<'a> = (&'a [u64], &'a [&'a [u64]], bool);
         let set = |ids: &[u64]| ids.iter().copied().map(NodeId).collect::<BTreeSet<_>>();
-        let cases: [(&[u64], &[&[u64]], bool); 8] = [
+        let cases: [WitnessCase<'_>; 8] = [
             (&[1], &[&[1, 2, 3]], false),
             (&[1, 3], &[&[1, 2, 3]], true),
             (&[1, 4], &[&[1, 2, 3]], false),
