@@ -141,7 +141,7 @@ impl GuardedDatabase<'_> {
     }
 
     /// Whether a record about no subject concerns only what is its signers' own, or what is about
-    /// the key's subjects.
+    /// the key's subjects. The answer tells nothing of a record that the key may not read.
     async fn stays_within(self, body: &RecordBody) -> Result<bool, RecordError> {
         let signers = body.authors().as_slice();
         let is_own = |other: &RecordBody| {
@@ -152,7 +152,8 @@ impl GuardedDatabase<'_> {
             RecordBody::Source(_) => Ok(true),
             RecordBody::Epoch(epoch) => {
                 for earlier in epoch.succession.iter().flat_map(|one| one.epochs()) {
-                    if !is_own(&self.body_of(*earlier).await?) {
+                    let earlier = self.body_of(*earlier).await?;
+                    if !matches!(earlier, RecordBody::Epoch(_)) || !is_own(&earlier) {
                         return Ok(false);
                     }
                 }
@@ -161,6 +162,7 @@ impl GuardedDatabase<'_> {
             RecordBody::Retraction(retraction) => {
                 let mut target = self.body_of(retraction.target).await?;
                 if let RecordBody::Retraction(undone) = &target
+                    && undone.subject.is_none()
                     && is_own(&target)
                 {
                     let first = undone.target;
@@ -169,7 +171,8 @@ impl GuardedDatabase<'_> {
                 let is_source = matches!(target, RecordBody::Source(_));
                 let is_curated =
                     matches!(target, RecordBody::GoldStandard(_) | RecordBody::Alias(_));
-                Ok((is_source && is_own(&target)) || (is_curated && self.writes().lists(&target)))
+                let is_within = self.writes().lists(&target) && self.may_read(&target);
+                Ok((is_source && is_own(&target)) || (is_curated && is_within))
             }
             RecordBody::Assertion(_)
             | RecordBody::Vote(_)
