@@ -285,8 +285,8 @@ codes! {
     /// Access keys end within two weeks.
     KeyExpires: "key_expires", Cluster, NeedsAttention,
         "everything; afterwards its holder gets 401",
-        "`stemedb key rotate NAME --expires 90d`, or `key revoke NAME`: docs/runbooks/rotate- \
-         keys.md";
+        "`stemedb key rotate NAME --expires 90d`, or `key revoke NAME`: \
+         docs/runbooks/rotate-keys.md";
     /// Access keys end that were made for two weeks or less.
     TemporaryKeyExpires: "temporary_key_expires", Cluster, Note,
         "everything; afterwards its holder gets 401",
