@@ -187,6 +187,7 @@ def operate(generated: GeneratedClient) -> None:
         ),
     )
     assert told("steer_repair", body=models.SteeringShape(paused=True))["is_paused"]
+    assert told("accept_loss") == {"accepted": []}
     assert told("learn", body=models.LearningRequest(dry_run=True))["method"]
     # This node is alone, and keeps no backups.
     generated.is_refused("change", body=models.ChangeShape(change="drain", node="0" * 16))
