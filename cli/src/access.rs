@@ -375,7 +375,7 @@ impl RotateKey {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let meant = self.key.among(&active(admin)?)?;
-        // The others of that name end soon: they were made anew already.
+        // The others of that name end soon: they were rotated already.
         let key = newest(&meant)?;
         let now = console.now.ms();
         let body = |end| json!({"id": key.id, "grace_ms": self.grace, "expires_at": end});

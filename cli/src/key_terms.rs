@@ -173,10 +173,8 @@ fn warnings(scopes: &[String]) -> Vec<String> {
         .filter(is_bare);
     let bare = bare.map(|bare| format!("`{bare}` covers `{bare}/…`, and not `{bare}://…`"));
     let readable = SubjectScope::of(&read);
-    let is_unread = |prefix: &&SubjectPrefix| {
-        let with_it = SubjectScope::of(read.iter().chain([*prefix]));
-        !is_root && with_it != readable
-    };
+    let is_unread =
+        |prefix: &&SubjectPrefix| !is_root && !readable.includes(&SubjectScope::of([*prefix]));
     let unread = write.iter().filter(is_unread).map(|prefix| {
         format!(
             "the key writes on `{prefix}` and cannot read there: `import` and `retract` will not \

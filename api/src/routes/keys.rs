@@ -92,7 +92,7 @@ pub(crate) struct EndingKeyShape {
 #[schema(as = RotatedKey)]
 #[expect(dead_code, reason = "it describes what `parse_rotation` reads")]
 pub(crate) struct RotatedKeyShape {
-    /// Its id.
+    /// The id of the key.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     id: String,
     /// For how long the earlier secrets still hold, in milliseconds.
@@ -107,7 +107,7 @@ pub(crate) struct RotatedKeyShape {
 #[schema(as = UpdatedKey)]
 #[expect(dead_code, reason = "it describes what `parse_key_update` reads")]
 pub(crate) struct UpdatedKeyShape {
-    /// Its id.
+    /// The id of the key.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     id: String,
     /// Replaces all its scopes.

@@ -117,7 +117,7 @@ impl TallyFile {
             return;
         }
         let Ok(homes) = reader.homes() else { return };
-        // After the count, which may be of an index that was made anew a moment ago.
+        // After the count, which may be of an index that was rebuilt a moment ago.
         if written.index != Some(reader.index_number()) {
             return;
         }
