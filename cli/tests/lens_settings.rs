@@ -106,6 +106,8 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
         until_all_have(&cluster, 0..NODES, UPGRADED);
         cluster.done(1, &choose);
         until_all_have(&cluster, 0..NODES, FOUNDED);
+        // Else the stable time may still lie before the upgrade, when version 4 counted as well.
+        until_in_force(cluster.clients[1].url(), FOUNDED);
 
         restart(&mut cluster, 2, &released);
         until_all_have(&cluster, 0..2, INHERITED);
