@@ -10,7 +10,7 @@ use super::failure::CommandFailure;
 use super::key_file::{KeyPlace, ShowKey, close_to_others};
 use super::key_terms::{self, KeyTerms, warn};
 use super::output_file::OutputFile;
-use super::text::{harmless, span};
+use super::text::{counted, harmless, span};
 use api::access::{AccessToken, KEY_WARNING_MS, KeyLimits, KeyScope, LOGIN_NAME};
 use clap::builder::PossibleValuesParser;
 use comfy_table::ColumnConstraint;
@@ -295,11 +295,12 @@ impl KeyCommand {
                     let limits = (!limits.is_empty()).then(|| json!(limits));
                     fields.extend(limits.map(|limits| ("limits".to_owned(), limits)));
                 }
+                let create = || post(PATH, body).inspect(|_| warn_of_open_nodes(admin));
                 if let Some(path) = &new.fill {
-                    return new.fill(path, || post(PATH, body), admin, json, console);
+                    return new.fill(path, create, admin, json, console);
                 }
                 let file = new.output.open()?;
-                new.output.write(file, post(PATH, body)?, json, console)
+                new.output.write(file, create()?, json, console)
             }
             Self::Show(shown) => shown.run(console),
             Self::List => {
@@ -409,6 +410,24 @@ impl KeyAnswer {
 
     fn is_root(&self) -> bool {
         !self.is_login() && self.scopes.iter().any(|scope| scope == "root")
+    }
+}
+
+/// Warns after the first key if nodes are unreachable: one that still runs cannot learn of the key.
+fn warn_of_open_nodes(admin: &NodeClient) {
+    let unreachable = || {
+        let get = |path| admin.get(path, &[]).ok()?.taken().ok();
+        listed(get(PATH)?).ok().filter(|keys| keys.len() == 1)?;
+        let status = get("/v1/admin/status")?;
+        let count = |name| status.get("cluster")?.get(name)?.as_u64();
+        count("nodes")?.checked_sub(count("nodes_up")?)
+    };
+    if let Some(nodes @ 1..) = unreachable() {
+        warn(&format!(
+            "the first key has not reached {}: a node that is cut off but still runs admits every \
+             client until it is back. Stop those that `stemedb status` does not show as up",
+            counted(nodes, "node")
+        ));
     }
 }
 

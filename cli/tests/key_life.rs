@@ -1,5 +1,6 @@
 //! Access keys over their life, by the commands of operators on a node's own machine.
 
+use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, client, program};
 use serde_json::json;
 use std::io::{BufRead as _, BufReader};
@@ -132,4 +133,28 @@ fn a_key_is_changed_and_warned_of_and_a_server_for_agents_lends_only_a_named_one
         "{}",
         status()
     );
+}
+
+#[test]
+fn the_first_key_warns_of_a_node_that_it_cannot_reach() {
+    let mut cluster = ProcessCluster::start(3);
+    cluster.done(0, &["node", "activate", "2"]);
+    cluster.kill(2);
+    until("the others miss the node and have a leader", || {
+        let glance = cluster.glance(0)?;
+        let is_missed = glance["nodes_up"] == 2 && glance["leader"].is_string();
+        is_missed.then_some(()).ok_or(glance.to_string())
+    });
+    let create = |name| {
+        let mut command = Command::new(program());
+        command.args(["key", "create", name, "--root"]);
+        command.env("STEMEDB_ADMIN_URL", cluster.admins[0].url());
+        command.env("STEMEDB_DATA_DIR", cluster.data_dir(0));
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    };
+    let warning = "the first key has not reached 1 node";
+    assert!(create("first").contains(warning));
+    assert!(!create("second").contains(warning));
 }
