@@ -147,3 +147,25 @@ fn no_byte_of_any_folder_or_backup_holds_an_erased_string() {
         }
     });
 }
+
+#[test]
+fn a_text_index_that_was_left_behind_is_removed_whether_search_is_on_or_off() {
+    for is_on in ["true", "false"] {
+        let mut cluster = ProcessCluster::prepare(1);
+        cluster.set(0, "STEMEDB_SEARCH_ENABLED", is_on);
+        cluster.run(0);
+        until("the node is ready", || cluster.ready(0));
+        let body = envelope_json(claim(&key(1), SUBJECT, "is", MARK, 1).envelope());
+        let stored = cluster.clients[0].post("/v1/assert", &[], "application/json", &body);
+        stored.unwrap().taken().unwrap();
+        cluster.terminate(0);
+        // A failed index leaves a folder with a number that the next start does not reach.
+        let failed = cluster.data_dir(0).join("search/7");
+        std::fs::create_dir_all(&failed).unwrap();
+        std::fs::write(failed.join("0.term"), MARK).unwrap();
+        cluster.run(0);
+        until("the node is ready again", || cluster.ready(0));
+        cluster.done(0, &["erase", "--subject", SUBJECT, "--yes"]);
+        assert_eq!(marked_files(cluster.folder()), [""; 0], "{is_on}");
+    }
+}

@@ -86,6 +86,12 @@ fn both_listeners_speak_tls_and_take_a_new_certificate_at_a_hangup_or_by_themsel
 
     std::fs::write(&files.chain, "no certificate").unwrap();
     server.signal("HUP");
+    until("a finding names the file", || {
+        let status = admin.get("/v1/admin/status", &[]).unwrap();
+        let status = String::from_utf8(status.body).unwrap();
+        let is_told = status.contains("certificate_unusable") && status.contains("node.crt");
+        is_told.then_some(()).ok_or(status)
+    });
     assert!(
         server.terminate().success(),
         "a file that cannot be used ended it"

@@ -5,7 +5,7 @@ use crate::support::cluster::until;
 use crate::support::{NodeServer, program};
 use api::json::envelope_json;
 use cli::access::AccessKey;
-use cli::client::NodeClient;
+use cli::client::{NodeClient, NodeReply};
 use cli::keys::NamedKey;
 use model::record::{Authors, Brief, Retraction, Subject};
 use model::{Home, RecordId, Timestamp, acceptance};
@@ -79,15 +79,15 @@ impl SharedNode {
         String::from_utf8(self.client(who).get(path, &[]).unwrap().body).unwrap()
     }
 
-    /// Has the agent of team `a` retract a record under any subject, with that team's key.
-    fn retract_under(&self, target: &str, subject: &str) {
+    /// Has the agent of team `a` retract a record under any subject or none, with that team's key.
+    fn retract_under(&self, target: &str, subject: Option<&str>) -> NodeReply {
         let file = self.folder.path().join("agents-a/default.key");
         let agent = NamedKey::read(&file).unwrap();
         let retraction = Retraction {
             authors: Authors::new(vec![agent.agent_id()]).unwrap(),
             timestamp: Timestamp::EPOCH,
             target: RecordId::from_hex(target).unwrap(),
-            subject: Some(Subject::new(subject).unwrap()),
+            subject: subject.map(|subject| Subject::new(subject).unwrap()),
             reason: Brief::new("").unwrap(),
         };
         let record = acceptance::sign(retraction.into(), &[agent.secret]).unwrap();
@@ -95,7 +95,7 @@ impl SharedNode {
         let reply = self
             .client("a")
             .post("/v1/retract", &[], "application/json", &body);
-        reply.unwrap().taken().unwrap();
+        reply.unwrap()
     }
 
     /// All answers on a subject, with votes, trust, epochs and aliases, and by the default lens.
@@ -139,7 +139,12 @@ fn a_curator_changes_the_answers_under_its_prefixes_and_a_key_those_under_its_ow
         .unwrap();
     node.done("a", &format!("vote {bob} 1 --subject {alike}"));
     for target in [&bob, &source] {
-        node.retract_under(target, &alike);
+        node.retract_under(target, Some(&alike)).taken().unwrap();
+    }
+    // The refusal does not tell whether a hidden record exists.
+    let refusal = |target: &str| node.retract_under(target, None).refusal().to_string();
+    for hidden in [&bob, &source, &epoch] {
+        assert_eq!(refusal(hidden), refusal(&"5".repeat(64)));
     }
     // A curator of all subjects signs, and a key with prefixes sends.
     let of_all_subjects = [
