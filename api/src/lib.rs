@@ -35,3 +35,6 @@ pub use query::{HIDDEN, named_subjects, without_words};
 pub use routes::{openapi, routers};
 #[cfg(feature = "http")]
 pub use settings::ApiSettings;
+
+/// The header that marks a feed, an export or a 404 for a record id while a node has lost records.
+pub const MAY_BE_INCOMPLETE: &str = "stemedb-may-be-incomplete";

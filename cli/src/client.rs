@@ -5,7 +5,9 @@
 //! repeat.
 
 use super::access::{AccessKey, MACHINE_HINT};
+use super::console::tell;
 use super::failure::CommandFailure;
+use super::read::INCOMPLETE;
 use super::tls::{self, TlsConnector};
 use node::stop::StopRequest;
 use serde_json::Value;
@@ -234,6 +236,9 @@ impl NodeClient {
     ) -> Result<impl Read + use<>, CommandFailure> {
         let response = request.call().map_err(|error| self.unreached(&error))?;
         if response.status().is_success() {
+            if response.headers().contains_key(api::MAY_BE_INCOMPLETE) {
+                tell(INCOMPLETE);
+            }
             return Ok(response
                 .into_body()
                 .into_with_config()

@@ -2,7 +2,7 @@
 //! another disk is lost. What no node has any more is told until an operator accepts the loss.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{claim, key};
+use crate::support::{claim, client, key};
 use api::json::envelope_json;
 use model::Home;
 use std::collections::BTreeSet;
@@ -146,6 +146,19 @@ fn zeros_at_the_end_of_the_log_mark_answers_and_a_deleted_folder_stops_the_node(
     let kept = cluster.own_records(0);
     let id = |n| claim(&key(1), &format!("thing/{n}"), "is", "there", n).id();
     let lost = (0..CLAIMS).find(|n| !kept.contains(&id(*n).to_string()));
+    let by_id = format!("records/{}", id(lost.unwrap()));
+    let marked_paths = || {
+        let has_header = |path: &&str| {
+            let url = format!("{}/v1/{path}", cluster.clients[0].url());
+            let answer = client().get(url).call().unwrap();
+            answer.headers().contains_key("stemedb-may-be-incomplete")
+        };
+        let paths = [by_id.as_str(), "records", "feed"];
+        paths.into_iter().filter(has_header).count()
+    };
+    assert_eq!(marked_paths(), 3);
+    let warned = String::from_utf8(cluster.command(0, &["export"]).stderr).unwrap();
+    assert!(warned.contains("may be incomplete"), "{warned}");
     let lost = format!("thing/{}", lost.unwrap());
     let home = |subject: &str| Home::of_bytes(subject.as_bytes());
     let elsewhere = ["thing/0", "thing/1"]
@@ -159,6 +172,7 @@ fn zeros_at_the_end_of_the_log_mark_answers_and_a_deleted_folder_stops_the_node(
     let accepted = cluster.done(0, &["repair", "--accept-loss"]);
     assert!(accepted.contains("lost at least 1 record"), "{accepted}");
     assert!(!is_marked(&["query", &lost, "is"]));
+    assert_eq!(marked_paths(), 0);
 
     let data_dir = cluster.data_dir(0);
     std::fs::rename(&data_dir, data_dir.with_extension("gone")).unwrap();

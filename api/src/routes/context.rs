@@ -18,6 +18,7 @@ use crate::settings::ApiSettings;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
+use axum::response::AppendHeaders;
 use model::{Envelope, RecordId};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -148,6 +149,12 @@ impl HandlerState {
     /// As [`Database::has_lost_records`].
     pub(crate) fn has_lost_records(&self) -> bool {
         self.database.has_lost_records()
+    }
+
+    /// The header that marks an answer without a `meta` object while records are lost.
+    pub(crate) fn loss_header(&self) -> AppendHeaders<Option<(&'static str, &'static str)>> {
+        let header = (crate::MAY_BE_INCOMPLETE, "true");
+        AppendHeaders(self.has_lost_records().then_some(header))
     }
 
     /// As [`Database::meter`].

@@ -25,7 +25,8 @@ const STRETCH: usize = 256;
 /// In the order in which this node stored them, without those erased. `POST /v1/records` takes them
 /// anywhere, byte for byte. If the node cannot go on, or if damage on its disk keeps records out,
 /// the answer breaks off instead of ending, so that no client takes it for complete; with
-/// `damaged=skip` damage is passed over.
+/// `damaged=skip` damage is passed over. While a node has lost records, the answer has the header
+/// `stemedb-may-be-incomplete: true`.
 #[utoipa::path(
     get, path = "/v1/records", tag = "read",
     params(
@@ -55,6 +56,7 @@ pub(crate) async fn export(
         .field("damaged", WhatOfDamage::parse)?
         .unwrap_or_default();
     let first = app.database()?.export(None, STRETCH).await?;
+    let loss = app.loss_header();
     let stretches = stream::try_unfold(
         (ExportStep::Print(first, 0), underway),
         move |(next, underway)| {
@@ -88,6 +90,7 @@ pub(crate) async fn export(
     let media_type = HeaderValue::from_static("application/x-ndjson");
     Ok((
         [(header::CONTENT_TYPE, media_type)],
+        loss,
         Body::from_stream(stretches),
     )
         .into_response())

@@ -38,7 +38,8 @@ const RETRY: &[u8] = b"retry: 500\n\n";
 /// `cursor`, `erased` (the id of a record whose body was erased; forget it), `missing` (the id of
 /// one that no node can read), `notice` with `detail` (`restarted`, `behind`, `waiting`). As
 /// server-sent events the same objects are the data; records are messages, and for the others the
-/// key is the name of the event. The stream ends when the node stops: go on elsewhere.
+/// key is the name of the event. The stream ends when the node stops: go on elsewhere. While a
+/// node has lost records, the answer has the header `stemedb-may-be-incomplete: true`.
 #[utoipa::path(
     get, path = "/v1/feed", tag = "read", params(FeedQuery),
     responses(
@@ -90,7 +91,7 @@ pub(crate) async fn feed(
         (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
         (NOT_BUFFERED.0, HeaderValue::from_static(NOT_BUFFERED.1)),
     ];
-    Ok((headers, Body::from_stream(sent)).into_response())
+    Ok((headers, app.loss_header(), Body::from_stream(sent)).into_response())
 }
 
 /// What is sent next.

@@ -338,7 +338,8 @@ pub(super) async fn ask(app: &App, plan: QueryPlan) -> Result<AnswerPage, Reques
 ///
 /// The header `stemedb-received-at` says when a node accepted it; of a vote, `stemedb-target` says
 /// whether its target is `known` here, `unknown` (it may come later), `misrouted` (under another
-/// subject: the vote never counts) or `erased`.
+/// subject: the vote never counts) or `erased`. While a node has lost records, a 404 has the
+/// header `stemedb-may-be-incomplete: true`.
 #[utoipa::path(
     get, path = "/v1/records/{id}", tag = "read",
     params(
@@ -370,7 +371,12 @@ pub(crate) async fn record(
     let id = id.ok().and_then(|Path(text)| RecordId::from_hex(&text));
     let id =
         id.ok_or_else(|| query::refuse(RefusalCode::BadHex, "id", "64 lower-case hex digits"))?;
-    let stored = app.database()?.record(id, subject).await?;
+    let stored = match app.database()?.record(id, subject).await {
+        Err(missing @ RequestFault::NotFound(_)) => {
+            return Ok((app.loss_header(), missing).into_response());
+        }
+        found => found?,
+    };
     let headers = [
         (
             header::CONTENT_TYPE,

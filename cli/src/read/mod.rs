@@ -22,6 +22,7 @@ pub use found::{ClaimTerms, ListCommand, ListedNames, SearchCommand};
 pub use pages::PageOptions;
 pub use report::ReportCommand;
 pub use rules::ConstraintsCommand;
+pub(crate) use show::INCOMPLETE;
 
 use super::client::{NodeClient, NodeReply};
 use super::console::CommandConsole;

@@ -22,7 +22,7 @@ use std::io;
 /// The most characters of a text that a person sees in a table.
 const TEXT_CHARS_MAX: usize = 160;
 /// The warning for an answer that is marked `may_be_incomplete`.
-pub(super) const INCOMPLETE: &str =
+pub(crate) const INCOMPLETE: &str =
     "This may be incomplete: a node has lost records that may belong here; see `stemedb status`.";
 /// How wide the bar of the whole is.
 const BAR_CELLS: u64 = 16;
