@@ -46,6 +46,8 @@ pub(crate) struct AuditFiles {
     disk: Arc<dyn Disk>,
     folder: PathBuf,
     limits: AuditLimits,
+    /// A file without which no new one is begun.
+    required_file: Option<PathBuf>,
     open: Option<OpenAuditFile>,
     /// How much each key has in each file, as far as that is known; files of earlier starts are
     /// read for it, and all after an error.
@@ -100,8 +102,19 @@ impl AuditFiles {
             disk,
             folder,
             limits,
+            required_file: None,
             open: None,
             shares: BTreeMap::new(),
+        }
+    }
+
+    /// Begins no file once `file` is gone, if it exists now. Else the audit would go on in the bare
+    /// mount point of an unmounted disk, which may have been the encrypted one.
+    pub(crate) fn requiring(self, file: &Path) -> Self {
+        let exists = self.disk.file_length(file).is_ok();
+        Self {
+            required_file: exists.then(|| file.to_owned()),
+            ..self
         }
     }
 
@@ -203,6 +216,9 @@ impl AuditFiles {
 
     /// Makes room for a file, and begins it.
     fn begin(&mut self, bytes: u64, now_ms: u64) -> io::Result<OpenAuditFile> {
+        if let Some(file) = &self.required_file {
+            self.disk.file_length(file)?;
+        }
         self.disk.make_dirs(&self.folder)?;
         let sheets = sheets(self.disk.as_ref(), &self.folder)?;
         let sheet = AuditFile {

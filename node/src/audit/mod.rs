@@ -155,6 +155,9 @@ impl AuditSender {
     ) -> (Self, AuditWriter) {
         let (queue, waiting) = mpsc::channel(2 * WAITING_MAX + CHANGES_WAITING_MAX);
         let folder = data_dir.join(FOLDER);
+        let key_file = data_dir.join(crate::identity::FILE);
+        let files =
+            |folder, limits| AuditFiles::new(Arc::clone(disk), folder, limits).requiring(&key_file);
         let waiting_bytes = Arc::default();
         let counted = metrics.readers.audit.clone();
         let is_on = limits.bytes_max > 0;
@@ -164,9 +167,8 @@ impl AuditSender {
             counted: counted.clone(),
             clock: Arc::clone(clock),
             workers: workers.clone(),
-            audit_files: AuditFiles::new(Arc::clone(disk), folder.clone(), limits),
-            request_files: AuditFiles::new(
-                Arc::clone(disk),
+            audit_files: files(folder.clone(), limits),
+            request_files: files(
                 folder.join(REQUESTS),
                 AuditLimits {
                     bytes_max: limits.bytes_max / REQUESTS_PART,
