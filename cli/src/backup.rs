@@ -9,6 +9,7 @@ use model::Stamp;
 use node::serve::{RestoreOrder, RestoreReport};
 use node::settings::{GivenFlags, Settings};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 /// Copies what is new in a node's log to where its backups are kept, now and not at the next turn.
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -117,6 +118,7 @@ impl RestoreCommand {
         let RestoreReport {
             node,
             mut backups,
+            removed,
             records,
             erased,
             damaged,
@@ -126,7 +128,7 @@ impl RestoreCommand {
         } = restored?;
         backups.sort_by_key(|(_, taken_at_ms)| *taken_at_ms);
         let nodes = backups.len();
-        let taken_at_ms = backups.first().map_or(0, |(_, oldest)| *oldest);
+        let taken_at_ms = complete_until(&backups, &removed);
         if json {
             let backups = backups
                 .iter()
@@ -159,11 +161,14 @@ impl RestoreCommand {
         }
         console.line(extent(taken_at_ms, self.until))?;
         if nodes > 1 {
-            let line = "the newest backup of each node; one that had been removed or replaced by \
-                        then does not count:";
-            console.line(console.paint(TextTone::Dim, line))?;
+            console.line(console.paint(TextTone::Dim, "the newest backup of each node:"))?;
             for (node, taken_at_ms) in &backups {
-                console.line(format_args!("  {node}  {}", time(*taken_at_ms)))?;
+                let remark = if removed.contains(node) {
+                    "  (removed)"
+                } else {
+                    ""
+                };
+                console.line(format_args!("  {node}  {}{remark}", time(*taken_at_ms)))?;
             }
         }
         if damaged > 0 {
@@ -213,8 +218,15 @@ fn access(keys: Option<(u64, u64)>) -> (TextTone, String) {
     }
 }
 
-/// Up to when the new node has everything: until the oldest of the backups was made, unless less
-/// was asked for. A node that was lost long ago counts with its last one.
+/// The time of the oldest backup of a member. A lost node counts until it is removed or replaced.
+fn complete_until(backups: &[(String, u64)], removed: &BTreeSet<String>) -> u64 {
+    let by_age = backups
+        .iter()
+        .map(|(node, at)| (removed.contains(node), *at));
+    by_age.min().map_or(0, |(_, at)| at)
+}
+
+/// Up to when the new node has everything: until `taken_at_ms`, unless less was asked for.
 fn extent(taken_at_ms: u64, until: Option<Stamp>) -> String {
     match until {
         Some(until) if until.ms() <= taken_at_ms => {
@@ -280,6 +292,10 @@ fn a_point_in_time_is_a_time_or_a_stamp() {
 
 #[test]
 fn a_restore_says_up_to_when_it_has_everything() {
+    let backups = [("gone", 1), ("a", 5), ("b", 7)].map(|(node, at)| (node.to_owned(), at));
+    assert_eq!(complete_until(&backups, &BTreeSet::new()), 1);
+    assert_eq!(complete_until(&backups, &["gone".to_owned()].into()), 5);
+
     let extent_text = |until: Option<u64>| extent(1_785_000_050_000, until.map(Stamp::end_of_ms));
     assert!(
         extent_text(None).starts_with(

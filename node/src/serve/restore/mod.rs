@@ -62,6 +62,8 @@ pub struct RestoreReport {
     /// The nodes that had backups, each with the time at which its newest one began: every record
     /// that it had acknowledged by then was in that.
     pub backups: Vec<(String, u64)>,
+    /// The nodes that had been removed or replaced: the others had their records.
+    pub removed: BTreeSet<String>,
     /// Records that the new node has.
     pub records: u64,
     /// Records that are known to be erased.
@@ -165,6 +167,7 @@ pub fn restore(
         .is_some()
         .then(|| (keys.count() as u64, chosen.control_at_ms));
     restored.backups.truncate(logs.newest.len());
+    restored.removed = control.cluster.map(|it| it.removed).unwrap_or_default();
     restored.cluster = chosen.cluster;
     restored.left_out = logs.left_out;
     Ok(restored)
