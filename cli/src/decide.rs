@@ -225,8 +225,9 @@ impl DecideCommand {
 pub(super) fn no_curator(consequence: &str, key: &NamedKey) -> CommandFailure {
     let agent = key.agent_id();
     CommandFailure::Refused(format!(
-        "{consequence}, since this key is no curator's: name a curator's with --key, or have an \
-         operator run `stemedb curator add {agent}`"
+        "{consequence}, since this key is no curator of that subject: name a curator's with \
+         --key, or have an operator run `stemedb curator add {agent}`, with --prefix for each \
+         prefix that it is to curate"
     ))
 }
 

@@ -200,7 +200,7 @@ fn write_new(path: &Path, text: &str) -> Result<(), CommandFailure> {
     if path.exists() {
         let path = path.display();
         return Err(CommandFailure::Refused(format!(
-            "{path} exists; a key is never overwritten: name another file"
+            "{path} exists; a key is never overwritten: name another file with --out"
         )));
     }
     write_synced(path, text).map_err(|error| {

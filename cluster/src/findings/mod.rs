@@ -101,10 +101,10 @@ pub fn of_node(node: NodeId, facts: &NodeFacts) -> Vec<Finding> {
         .map(|(code, what)| finding(*code, what.clone()))
         .collect();
     if facts.damaged_records > 0 {
-        let what = format!(
-            "{} records are damaged on this node and not healed yet",
-            facts.damaged_records
-        );
+        let what = match facts.damaged_records {
+            1 => "1 record is damaged on this node and not healed yet".to_owned(),
+            count => format!("{count} records are damaged on this node and not healed yet"),
+        };
         findings.push(finding(Code::RecordsDamaged, what));
     }
     let crashes = facts.crashes.iter().filter(|ago| **ago <= CRASHES_WITHIN);
@@ -206,7 +206,10 @@ pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
     };
     let missing = said().fold(0_u64, |sum, said| sum.saturating_add(said.missing));
     if missing > 0 {
-        let what = format!("at least {missing} records are not on all their owners");
+        let what = match missing {
+            1 => "at least 1 record is not on all its owners".to_owned(),
+            _ => format!("at least {missing} records are not on all their owners"),
+        };
         findings.push(Finding::new(Code::CopiesMissing, None, what));
     }
     let copies = usize::from(facts.copies).min(facts.members.len());
