@@ -36,5 +36,5 @@ pub use routes::{openapi, routers};
 #[cfg(feature = "http")]
 pub use settings::ApiSettings;
 
-/// The header that marks a feed, an export or a 404 for a record id while a node has lost records.
+/// The header that marks an answer without a `meta` object while a node has lost records.
 pub const MAY_BE_INCOMPLETE: &str = "stemedb-may-be-incomplete";

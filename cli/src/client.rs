@@ -13,6 +13,7 @@ use node::stop::StopRequest;
 use serde_json::Value;
 use std::io::Read;
 use std::path::Path;
+use std::sync::Once;
 use std::time::Duration;
 use ureq::Agent;
 use ureq::http::Response;
@@ -236,9 +237,7 @@ impl NodeClient {
     ) -> Result<impl Read + use<>, CommandFailure> {
         let response = request.call().map_err(|error| self.unreached(&error))?;
         if response.status().is_success() {
-            if response.headers().contains_key(api::MAY_BE_INCOMPLETE) {
-                tell(INCOMPLETE);
-            }
+            warn_of_loss(&response);
             return Ok(response
                 .into_body()
                 .into_with_config()
@@ -331,6 +330,7 @@ impl NodeClient {
     }
 
     fn read(&self, response: Response<ureq::Body>) -> Result<NodeReply, CommandFailure> {
+        warn_of_loss(&response);
         let status = response.status().as_u16();
         let header = response
             .headers()
@@ -371,6 +371,14 @@ impl NodeClient {
             ureq::Error::BadUri(_) | ureq::Error::Http(_) => format!("{base} is no URL of a node"),
             error => format!("no answer from {base}: {error}"),
         })
+    }
+}
+
+/// Warns, once in a process, if the node marks an answer because records are lost.
+fn warn_of_loss(response: &Response<ureq::Body>) {
+    static WARNING: Once = Once::new();
+    if response.headers().contains_key(api::MAY_BE_INCOMPLETE) {
+        WARNING.call_once(|| tell(INCOMPLETE));
     }
 }
 

@@ -18,6 +18,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// What only the first answer counts: later ones find less.
 const FOUND: [&str; 5] = ["records", "kinds", "predicates", "ids", "learned_records"];
+/// What `--backups` does not reach.
+const NOT_REWRITTEN: &str = "not rewritten: backups of a cluster that this one was restored from, \
+                             and lost records that only backups still have";
 
 /// Removes the body of a record for ever, or of all records about a subject.
 #[derive(Clone, Debug, clap::Args)]
@@ -123,7 +126,8 @@ impl EraseCommand {
                 time(until_ms.next_multiple_of(60_000))
             )),
             None if self.backups && left_at(answer).is_empty() => {
-                console.line("the backups of all nodes are rewritten: none holds it")
+                console.line("the backups of all nodes are rewritten without what was erased")?;
+                console.line(NOT_REWRITTEN)
             }
             None => Ok(()),
         }

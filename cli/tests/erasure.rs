@@ -229,7 +229,7 @@ fn backups_are_rewritten_without_an_erased_record_also_those_of_a_node_that_was_
     cluster.run(away);
     let said = cluster.done(asked, &["erase", &id, "--yes", "--backups"]);
     assert!(
-        said.ends_with("the backups of all nodes are rewritten: none holds it\n"),
+        said.contains("the backups of all nodes are rewritten"),
         "{said}"
     );
     assert_eq!(files_with_it(&backups), [""; 0]);

@@ -157,8 +157,13 @@ fn zeros_at_the_end_of_the_log_mark_answers_and_a_deleted_folder_stops_the_node(
         paths.into_iter().filter(has_header).count()
     };
     assert_eq!(marked_paths(), 3);
-    let warned = String::from_utf8(cluster.command(0, &["export"]).stderr).unwrap();
-    assert!(warned.contains("may be incomplete"), "{warned}");
+    for command in [&["export"][..], &["erase", "--subject", "thing/0"]] {
+        let warned = String::from_utf8(cluster.command(0, command).stderr).unwrap();
+        assert!(
+            warned.contains("may be incomplete"),
+            "{command:?}: {warned}"
+        );
+    }
     let lost = format!("thing/{}", lost.unwrap());
     let home = |subject: &str| Home::of_bytes(subject.as_bytes());
     let elsewhere = ["thing/0", "thing/1"]
@@ -181,4 +186,5 @@ fn zeros_at_the_end_of_the_log_mark_answers_and_a_deleted_folder_stops_the_node(
     assert!(!reply.is_ok_and(|reply| reply.is_success()));
     let said = cluster.refusal(0);
     assert!(said.contains("put its data folder back"), "{said}");
+    assert!(!data_dir.exists(), "it wrote where its folder was");
 }

@@ -10,6 +10,7 @@ use crate::query::HIDDEN;
 use axum::Json;
 use axum::body::Body;
 use axum::http::HeaderMap;
+use axum::response::IntoResponse;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -32,7 +33,8 @@ pub(crate) struct SubjectErasureRequest {
 ///
 /// Its claims, votes, retractions, gold standards and aliases are erased, and the audit forgets its
 /// name. Each request erases some of them: ask again until the status is `erased`. A key needs
-/// `operate` and `read *`.
+/// `operate` and `read *`. While a node has lost records, the answer has the header
+/// `stemedb-may-be-incomplete: true`.
 #[utoipa::path(
     post, path = "/v1/admin/erase/subject", tag = "admin", request_body = SubjectErasureRequest,
     responses(
@@ -44,7 +46,7 @@ pub(crate) async fn erase_subject(
     app: App,
     headers: HeaderMap,
     body: Body,
-) -> Result<Json<SubjectErasure>, RequestFault> {
+) -> Result<impl IntoResponse, RequestFault> {
     let database = app.database()?.uncut(&KeyScope::Operate)?;
     body::check_media_type(&headers, body::JSON)?;
     let bytes = body::read(&app, app.settings.body_bytes_max, &headers, body).await?;
@@ -56,5 +58,5 @@ pub(crate) async fn erase_subject(
     app.note_body(noted.as_bytes());
     let erasure = database.erase_subject(order).await?;
     app.note_records(erasure.ordered.clone());
-    Ok(Json(erasure))
+    Ok((app.loss_header(), Json(erasure)))
 }
