@@ -195,7 +195,7 @@ fn boolean(truth: bool, out: &mut Vec<u8>) {
 
 /// Below 2^53, so an f64 prints every digit.
 pub(crate) fn integer(number: u64, out: &mut Vec<u8>) {
-    debug_assert!(
+    assert!(
         number < Timestamp::LIMIT,
         "integers of a body are below 2^53"
     );

@@ -50,7 +50,7 @@ impl<'a> WrittenInstant<'a> {
             ..
         } = self;
         let written = write!(out, "{kind}:{minute}:{second}.{fraction}");
-        debug_assert!(written.is_ok(), "a string takes every text");
+        assert!(written.is_ok(), "a string takes every text");
     }
 }
 

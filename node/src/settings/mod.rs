@@ -395,7 +395,7 @@ impl Default for Settings {
         let mut settings = Self::blank();
         for row in ALL.iter().filter(|row| !row.default.is_empty()) {
             let read = (row.read)(&mut settings, row.default, row.kind);
-            debug_assert!(read.is_some(), "the default of {} is of its kind", row.key);
+            assert!(read.is_some(), "the default of {} is of its kind", row.key);
         }
         settings
     }

@@ -36,7 +36,7 @@ fn move_on() {
     let advance = pin!(tokio::time::advance(STEP));
     // The first poll moves the clock; the rest of it would only yield.
     let moved = advance.poll(&mut Context::from_waker(Waker::noop()));
-    debug_assert!(moved.is_pending());
+    assert!(moved.is_pending());
 }
 
 #[cfg(test)]

@@ -161,7 +161,7 @@ struct ZeroedFile {
 
 impl ZeroedFile {
     fn create(disk: &dyn Disk, path: &Path, length: u32) -> io::Result<Self> {
-        debug_assert!(
+        assert!(
             length >= SEGMENT_HEADER,
             "settings are checked when the log is opened"
         );
