@@ -23,7 +23,7 @@ use model::{Envelope, RecordId};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
@@ -43,7 +43,8 @@ pub(crate) struct HandlerState {
     pub(crate) arriving: Arc<SharedPlaces>,
     /// For the results of uploads that wait for the end of their request.
     pub(crate) results_room: Arc<Semaphore>,
-    pub(crate) openapi: String,
+    /// The OpenAPI document as JSON, made at the first request for it.
+    pub(crate) openapi: LazyLock<String>,
     sources: KnownSources,
     agents: KnownAgents,
 }
@@ -70,7 +71,7 @@ impl HandlerState {
         settings: ApiSettings,
         [inflight, streams, arriving]: [Arc<SharedPlaces>; 3],
         results_room: Arc<Semaphore>,
-        openapi: String,
+        openapi: fn() -> String,
     ) -> Self {
         Self {
             database,
@@ -79,7 +80,7 @@ impl HandlerState {
             streams,
             arriving,
             results_room,
-            openapi,
+            openapi: LazyLock::new(openapi),
             sources: KnownSources::default(),
             agents: KnownAgents::default(),
         }

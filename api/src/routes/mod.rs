@@ -72,7 +72,9 @@ pub fn routers(database: Arc<dyn Database>, settings: ApiSettings) -> (Router, R
 /// The interface for clients: everything under `/v1` but the administration, `/metrics` and
 /// `/docs`.
 fn client_router(database: Arc<dyn Database>, settings: ApiSettings, places: Places) -> Router {
-    let app = share(database, settings, places, &client_openapi());
+    let app = share(database, settings, places, || {
+        client_openapi().to_json().unwrap_or_default()
+    });
     let docs: Router<SharedState> = SwaggerUi::new("/docs")
         .config(Config::from("/v1/openapi.json"))
         .into();
@@ -94,7 +96,9 @@ fn admin_router(database: Arc<dyn Database>, settings: ApiSettings, places: Plac
         cors_origins: Vec::new(),
         ..settings
     };
-    let app = share(database, settings, places, &admin_openapi());
+    let app = share(database, settings, places, || {
+        admin_openapi().to_json().unwrap_or_default()
+    });
     let operators = administration().merge(probe::routes());
     let router = Router::new()
         .merge(behind(&app, RequestAdmission::Operators, operators))
@@ -161,9 +165,8 @@ fn share(
     database: Arc<dyn Database>,
     settings: ApiSettings,
     places: Places,
-    document: &utoipa::openapi::OpenApi,
+    openapi: fn() -> String,
 ) -> SharedState {
-    let openapi = document.to_json().unwrap_or_default();
     let results_room = results::room(settings.results_bytes_max);
     Arc::new(HandlerState::new(
         database,

@@ -46,6 +46,7 @@ use crate::world::{BrokenWork, World};
 use cluster::NodeId;
 use cluster::control::{CommandOutcome, ControlCommand, ControlState, HighWater, VOTERS_MAX};
 use failure::FirstFailure;
+use futures_util::future::BoxFuture;
 use machine::ControlStateMachine;
 use network::RaftChannels;
 use openraft::ServerState;
@@ -298,16 +299,17 @@ impl ControlPlane {
     /// # Panics
     ///
     /// Outside a tokio runtime.
-    pub async fn start(
+    #[inline(never)] // and boxed: else each crate that calls it compiles openraft again
+    pub fn start(
         world: &World,
         settings: RaftSettings,
         id: NodeId,
         peers: Arc<dyn RaftPeers>,
-    ) -> Result<Self, StartError> {
-        OpenedControlLog::open(world, settings)
-            .await?
-            .start(world, id, peers)
-            .await
+    ) -> BoxFuture<'_, Result<Self, StartError>> {
+        Box::pin(async move {
+            let log = OpenedControlLog::open(world, settings).await?;
+            log.start(world, id, peers).await
+        })
     }
 
     /// The high-water mark of this node's log, all of it durable. `None` if the log can no longer

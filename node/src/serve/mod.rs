@@ -65,6 +65,7 @@ use crate::store::writer::millis;
 use crate::world::{BlockingLoop, BlockingWorkers, World};
 use ::cluster::ClusterId;
 use database::{KeptBackups, NodeDatabase, SharedDatabase};
+use futures_util::future::LocalBoxFuture;
 use joining::{ClusterHandle, ClusterIdentity, ClusterListeners, NodeParts};
 use listen::HttpListeners;
 use std::future::Future;
@@ -201,9 +202,15 @@ impl RunningNode {
     /// # Panics
     ///
     /// Outside a tokio runtime with timers.
-    pub async fn start_in(settings: &Settings, world: World) -> Result<Self, StartError> {
-        let (node, ()) = Self::start_with(settings, world, || Ok(())).await?;
-        Ok(node)
+    #[inline(never)] // and boxed: else each crate that calls it compiles the whole node again
+    pub fn start_in(
+        settings: &Settings,
+        world: World,
+    ) -> LocalBoxFuture<'_, Result<Self, StartError>> {
+        Box::pin(async {
+            let (node, ()) = Self::start_with(settings, world, || Ok(())).await?;
+            Ok(node)
+        })
     }
 
     /// [`RunningNode::start_in`], which calls `before_serving` before it answers any request.
