@@ -13,6 +13,7 @@ cd "$(dirname "$0")/../.."
 
 # Cargo makes the settings of a build part of its functions' names, and the profile goes by names.
 unset "${!CARGO_PROFILE_@}"
+export RUSTC_WORKSPACE_WRAPPER="" # its path would be part of them
 host=$(rustc -vV | sed -n 's/^host: //p')
 folder="${CARGO_TARGET_DIR:-target}"
 if [[ "${1:-}" == --counting ]]; then
