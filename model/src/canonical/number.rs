@@ -11,6 +11,10 @@ const EXACT_INTEGER_MAX: f64 = 9_007_199_254_740_992.0;
 /// `0`.
 ///
 /// `number` must be finite: JSON has no other. Cost: about 30 ns.
+///
+/// # Panics
+///
+/// If the number is not finite.
 pub fn write_number(number: f64, out: &mut Vec<u8>) {
     assert!(number.is_finite(), "JSON has no NaN and no infinity");
     out.extend_from_slice(ryu_js::Buffer::new().format_finite(number).as_bytes());
