@@ -37,7 +37,7 @@ COPY deploy/compose/empty target/image/stemedb* /
 FROM rust:1.95.0-bookworm AS build
 WORKDIR /src
 COPY . .
-# The same commit gives the same bytes, as deploy/reproducible.sh shows: versions are locked,
+# The same commit gives the same bytes, as trials/reproducible.sh shows: versions are locked,
 # folders are always these, and where C code wants the time of its building, it is told the epoch.
 RUN binary="$(SOURCE_DATE_EPOCH=0 deploy/profile/build.sh)" \
     && strip --strip-debug -o /stemedb "$binary"

@@ -59,7 +59,7 @@ kills kills="100":
 # `just faults --list` names the runs.
 # clusters with real files whose blocks, disks, power, memory or answers get lost under load
 faults *args:
-    deploy/faults/run.py {{args}}
+    trials/faults/run.py {{args}}
 
 # every fuzz target for a bounded time
 fuzz seconds="60":
@@ -67,58 +67,58 @@ fuzz seconds="60":
 
 # schemathesis against a running node
 contract:
-    deploy/contract/run.sh
+    trials/contract/run.sh
 
 # three nodes restarted behind nginx and Envoy: no request of a client that never retries may fail
 balancers *args:
-    deploy/balancers/run.py {{args}}
+    trials/balancers/run.py {{args}}
 
 # two agents remember and ask through nginx while one of three machines is killed: no call may fail
 agents:
-    deploy/balancers/agents.py
+    trials/balancers/agents.py
 
 # a whole cluster destroyed, twice, and restored from its backups: what is lost, how long it takes
 drill *args:
-    deploy/drill/run.py {{args}}
+    trials/drill/run.py {{args}}
 
 # real clusters broken in the way of each runbook, and its commands executed to the end
 runbooks *args:
-    deploy/runbooks/run.py {{args}}
+    trials/runbooks/run.py {{args}}
 
 # alert rules with their tests, dashboards, and whether every metric they name exists
 monitoring *args:
-    deploy/prometheus/check.py {{args}}
+    trials/prometheus/check.py {{args}}
 
 # Needs chromium, and what cli/tests/support/issuer.txt lists.
 # the console in a real browser, with a login
 console *args:
-    deploy/console/check.py {{args}}
+    trials/console/check.py {{args}}
 
 # Needs glewlwyd and openssl.
 # logins at a real issuer, in a browser and with a device code
 logins:
-    deploy/login/check.py
+    trials/login/check.py
 
 # the systemd units, by systemd's own tool, and what the jobs run
 units:
-    deploy/systemd/check.py
+    trials/systemd/check.py
 
 # Needs docker and debootstrap.
 # the unit under a real systemd in a container: readiness, sandbox, watchdog, the jobs
 systemd:
-    deploy/systemd/boot.sh
+    trials/systemd/boot.sh
 
 # the real fault behind every alert, until a real Prometheus fires it; as root, half an hour
 alerts *args:
-    deploy/prometheus/faults.py {{args}}
+    trials/prometheus/faults.py {{args}}
 
 # the image and the three nodes of docker-compose.yml, one of them killed
 compose *args:
-    deploy/compose/run.sh {{args}}
+    trials/compose/run.sh {{args}}
 
 # the image built twice from nothing: whether both hold the same bytes
 reproducible:
-    deploy/reproducible.sh
+    trials/reproducible.sh
 
 # the program as it ships; prints where it is
 ship:

@@ -18,7 +18,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "deploy"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
 from nodes import (
     Cluster,
     Processes,

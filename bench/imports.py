@@ -17,7 +17,7 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "deploy"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
 from nodes import Processes, fail, find_stemedb, make_claims, start_alone, url
 
 

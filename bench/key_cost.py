@@ -14,7 +14,7 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "deploy"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
 from nodes import HOST, Processes, close, find_stemedb, free_ports, get, run, until
 
 ROUNDS = 101

@@ -20,7 +20,7 @@ import urllib.parse
 from http.client import HTTPConnection
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "deploy"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
 from nodes import HOST, Processes, fail, find_stemedb, get, run, start_alone, until
 
 SYLLABLES = (

@@ -21,7 +21,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "trials"))
 from nodes import HOST, ROOT, Cluster, Processes, fail, make_envelopes, run, say
 
 FOLDER = Path(__file__).resolve().parent

@@ -14,7 +14,7 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "deploy"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "trials"))
 from nodes import Processes, fail, find_stemedb, get, run, start_alone, until, url
 
 MAPPING = (

@@ -16,7 +16,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-sys.path.append(str(ROOT / "deploy"))
+sys.path.append(str(ROOT / "trials"))
 from nodes import (
     HOST,
     Processes,

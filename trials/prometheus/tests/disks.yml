@@ -1,8 +1,8 @@
 # Disks that are slow, full or wrong.
 
 rule_files:
-  - ../recording.rules.yml
-  - ../alerts.rules.yml
+  - ../../../deploy/prometheus/recording.rules.yml
+  - ../../../deploy/prometheus/alerts.rules.yml
 
 evaluation_interval: 1m
 group_eval_order: [stemedb-recording, stemedb-alerts]

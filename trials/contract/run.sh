@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Holds a running node to its OpenAPI documents with schemathesis.
 #
-#   deploy/contract/run.sh [EXAMPLES]     40 an operation by default, which takes about a minute
+#   trials/contract/run.sh [EXAMPLES]     40 an operation by default, which takes about a minute
 #
 # Exits 1 on a 5xx, an undocumented status, media type or header, a body of another shape, a panic,
 # or a success that was never seen.
@@ -45,7 +45,7 @@ GET /v1/admin/status 200
 GET /v1/admin/cluster 200
 GET /v1/admin/nodes 200"
 
-source deploy/trial.sh
+source trials/trial.sh
 [[ "$EXAMPLES" =~ ^[1-9][0-9]*$ ]] || fail "EXAMPLES is a whole number from 1, not '$EXAMPLES'"
 command -v python3 >/dev/null || fail "no python3"
 
@@ -54,7 +54,7 @@ if [[ -z "${STEMEDB:-}" ]]; then
     STEMEDB="${CARGO_TARGET_DIR:-target}/debug/stemedb"
 fi
 [[ -x "$VENV/bin/python" ]] || python3 -m venv "$VENV"
-"$VENV/bin/pip" install --quiet --disable-pip-version-check -r deploy/contract/requirements.txt
+"$VENV/bin/pip" install --quiet --disable-pip-version-check -r trials/contract/requirements.txt
 
 work=$(mktemp -d)
 node=""
@@ -82,7 +82,7 @@ CONTRACT_URL=$(listener clients) CONTRACT_ADMIN_URL=$(listener admin)
 export CONTRACT_URL CONTRACT_ADMIN_URL CONTRACT_TALLY="$work/tally"
 # it is run in $work, since it leaves a folder where it is run
 schemathesis="$(cd "$VENV/bin" && pwd)/schemathesis"
-export PYTHONPATH="$PWD/deploy/contract" PYTHONDONTWRITEBYTECODE=1 SCHEMATHESIS_HOOKS=hooks
+export PYTHONPATH="$PWD/trials/contract" PYTHONDONTWRITEBYTECODE=1 SCHEMATHESIS_HOOKS=hooks
 failed=0
 for url in "$CONTRACT_URL" "$CONTRACT_ADMIN_URL"; do
     (cd "$work" && "$schemathesis" run "$url/v1/openapi.json" --url "$url" \

@@ -28,6 +28,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 from nodes import (  # it is in the folder above
     HOST,
+    ROOT,
     Cluster,
     Processes,
     access,
@@ -40,9 +41,9 @@ from nodes import (  # it is in the folder above
     url,
 )
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parent.parent
-DASHBOARDS = HERE.parent / "grafana" / "dashboards"
+CONFIG = ROOT / "deploy/prometheus"
+DASHBOARDS = ROOT / "deploy/grafana/dashboards"
+TESTS = sorted(ROOT.glob("trials/prometheus/tests/*.yml"))
 
 RUNBOOKS = {
     "add-node", "disaster-recovery", "disk-full", "high-query-latency", "high-replication-lag",
@@ -83,7 +84,7 @@ def main():
     )
     arguments = parser.parse_args()
 
-    rules = [rule for path in sorted(HERE.glob("*.rules.yml")) for rule in rules_of(path)]
+    rules = [rule for path in sorted(CONFIG.glob("*.rules.yml")) for rule in rules_of(path)]
     alerts = [rule for rule in rules if "alert" in rule]
     queries = list(dashboard_queries())
     exported = exported_metrics() | {rule["record"] for rule in rules if "record" in rule}
@@ -92,11 +93,7 @@ def main():
     if not arguments.no_promtool:
         findings += check_config()
         findings += check_queries(queries)
-        findings += (
-            []
-            if arguments.no_tests
-            else promtool("test", "rules", *sorted(HERE.glob("tests/*.yml")))
-        )
+        findings += [] if arguments.no_tests else promtool("test", "rules", *TESTS)
     findings += check_alerts(alerts)
     findings += check_table(alerts)
     for where, query in [(name_of(rule), rule["expr"]) for rule in rules] + queries:
@@ -142,11 +139,11 @@ def check_config():
 def configured(folder, changes, key=""):
     """Puts the configuration and its rules into a folder, with an access key, and returns where
     it is."""
-    for rules in HERE.glob("*.rules.yml"):
+    for rules in CONFIG.glob("*.rules.yml"):
         (folder / rules.name).write_text(rules.read_text())
     (folder / "prometheus.key").write_text(key)
     changes |= {"/etc/stemedb/prometheus.key": folder / "prometheus.key"}
-    render(HERE / "prometheus.yml", changes, folder / "prometheus.yml")
+    render(CONFIG / "prometheus.yml", changes, folder / "prometheus.yml")
     return folder / "prometheus.yml"
 
 
@@ -213,7 +210,7 @@ def watch(processes, changes, key, has_tls):
 
 def check_alerts(alerts):
     """Annotations, severity and tests of every alert."""
-    tested = {case for path in sorted(HERE.glob("tests/*.yml")) for case in cases_of(path)}
+    tested = {case for path in TESTS for case in cases_of(path)}
     names = [alert["alert"] for alert in alerts]
     yield from (
         f"{name}: there are two of that name"
@@ -350,8 +347,8 @@ def cases_of(path):
 
 
 def fields_of(path):
-    """The fields of a YAML file in their order, wherever they stand. It knows the YAML of this
-    folder, no more: promtool has read the same files and says if they are no YAML at all."""
+    """The fields of a YAML file in their order, wherever they stand. It knows the YAML of rules
+    and their tests, no more: promtool has read the same files and reports invalid YAML."""
     lines = path.read_text().splitlines()
     for number, line in enumerate(lines):
         match = re.match(r"( *(?:- )?)(\w+):(?: +(.*))?$", line)

@@ -18,6 +18,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 from nodes import (  # it is in the folder above
     HOST,
+    ROOT,
     Processes,
     access,
     close,
@@ -33,7 +34,7 @@ from nodes import (  # it is in the folder above
     until,
 )
 
-UNITS = Path(__file__).resolve().parent
+UNITS = ROOT / "deploy/systemd"
 PROGRAM = "/usr/local/bin/stemedb"  # where the units have it
 JOBS = ("backup", "verify", "drill")
 RECORDS = 2_000
@@ -123,9 +124,7 @@ def analyze(program, root):
     if shutil.which("systemd-analyze") is None:
         return say("no systemd-analyze here: the units are not checked by it")
     units = root / "etc/systemd/system"
-    shutil.copytree(
-        UNITS, units, ignore=shutil.ignore_patterns("*.py", "*.sh", "*.example", "__pycache__")
-    )
+    shutil.copytree(UNITS, units, ignore=shutil.ignore_patterns("*.example"))
     for unit in units.rglob("*.service"):
         unit.write_text(unit.read_text().replace(PROGRAM, str(program)))
     names = sorted(str(unit) for unit in units.iterdir() if unit.is_file())

@@ -1,8 +1,8 @@
 # The nodes themselves.
 
 rule_files:
-  - ../recording.rules.yml
-  - ../alerts.rules.yml
+  - ../../../deploy/prometheus/recording.rules.yml
+  - ../../../deploy/prometheus/alerts.rules.yml
 
 evaluation_interval: 15s
 group_eval_order: [stemedb-recording, stemedb-alerts]

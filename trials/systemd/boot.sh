@@ -4,10 +4,10 @@
 # the sandbox, the watchdog, wrong settings, and the jobs, which send a key. Three more have to
 # become one cluster that takes nothing without a key.
 #
-#   deploy/systemd/boot.sh
+#   trials/systemd/boot.sh
 #
 # Wants docker, debootstrap and root, and cargo, or a node that is built already: STEMEDB. An image
-# with systemd that `deploy/debian.sh` made can be named with STEMEDB_DEBIAN. The containers have
+# with systemd that `trials/debian.sh` made can be named with STEMEDB_DEBIAN. The containers have
 # the page's addresses, 10.0.0.1 to 10.0.0.3, on a network without a way out. All of it is removed
 # at the end.
 set -euo pipefail
@@ -15,7 +15,7 @@ cd "$(dirname "$0")/../.."
 
 readonly PATIENCE_S=60
 
-source deploy/trial.sh
+source trials/trial.sh
 [[ $# == 0 ]] || { sed -n '2,/^set/{/^#/s/^# \{0,1\}//p}' "$0"; exit 0; }
 
 if [[ -z "${STEMEDB:-}" ]]; then
@@ -38,7 +38,7 @@ trap finish EXIT
 if [[ -z "${STEMEDB_DEBIAN:-}" ]]; then
     say "Debian with systemd"
     made="stemedb-boot-$$" STEMEDB_DEBIAN="stemedb-boot-$$"
-    deploy/debian.sh "$made" systemd systemd-sysv dbus procps
+    trials/debian.sh "$made" systemd systemd-sysv dbus procps
 fi
 
 docker network create --internal --subnet 10.0.0.0/24 --gateway 10.0.0.254 "$NETWORK" >/dev/null

@@ -1,5 +1,5 @@
 """Three real nodes, their clients, and a real Prometheus with the configuration and the rules of
-this folder.
+deploy/prometheus.
 
 The nodes can be broken one by one: each has a disk, a clock and a name for the firewall of its own.
 Nothing is ever told to Prometheus but by what it watches. Its rules are those that are shipped;
@@ -22,6 +22,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 from nodes import (  # it is in the folder above
     ANSWER_S_MAX,
     HOST,
+    ROOT,
     Client,
     Cluster,
     fail,
@@ -37,8 +38,8 @@ from nodes import (  # it is in the folder above
     write,
 )
 
-HERE = Path(__file__).resolve().parent
-RULES = sorted(HERE.glob("*.rules.yml"))
+CONFIG = ROOT / "deploy/prometheus"
+RULES = sorted(CONFIG.glob("*.rules.yml"))
 FAKETIME = Path("/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")
 
 NODES = 3
@@ -282,10 +283,10 @@ class Prometheus:
                 long: f"{long.split(':')[0]}: {short}" for long, short in SHORTER_INTERVALS.items()
             }
         config = work / "prometheus.yml"
-        render(HERE / "prometheus.yml", changes, config)
+        render(CONFIG / "prometheus.yml", changes, config)
         config.write_text(config.read_text() + https_node.job())
         for name, port, options in (
-            ("prometheus-blackbox-exporter", blackbox, [f"--config.file={HERE}/blackbox.yml"]),
+            ("prometheus-blackbox-exporter", blackbox, [f"--config.file={CONFIG}/blackbox.yml"]),
             (
                 "prometheus",
                 self.port,

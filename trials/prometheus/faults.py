@@ -2,7 +2,7 @@
 """Brings about the real fault behind every alert, and waits until a real Prometheus says so.
 
 Three nodes with a disk each, a client that reads and writes all the time, and Prometheus with the
-configuration and the rules of this folder. For each alert something is broken: a node killed, a
+configuration and rules of deploy/prometheus. For each alert something is broken: a node killed, a
 disk filled, connections cut. The alert has to fire, with no others than those that its rule lets
 fire beside it, and all have to end once the fault is mended. Only the durations of the rules are
 shortened; --rules shows how.
@@ -29,7 +29,7 @@ import time
 import traceback
 from pathlib import Path
 
-from watched import FAKETIME, HERE, NODES, World, what_is_shorter
+from watched import CONFIG, FAKETIME, NODES, World, what_is_shorter
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 # `nodes` is in the folder that was just added to the path.
@@ -462,7 +462,7 @@ def try_all(options):
 
 def names():
     """Every alert, in the order of the rules."""
-    return re.findall(r"- alert: (\w+)", (HERE / "alerts.rules.yml").read_text())
+    return re.findall(r"- alert: (\w+)", (CONFIG / "alerts.rules.yml").read_text())
 
 
 def attempt(world, alert, last_s):

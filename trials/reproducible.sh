@@ -2,7 +2,7 @@
 # Shows that the image is reproducible: builds it twice from nothing, and compares what is in it,
 # and how it is started.
 #
-#   deploy/reproducible.sh
+#   trials/reproducible.sh
 #
 # Wants docker, and takes twice as long as a release build. Only the times of files may differ.
 # Any build of the same commit with the same image of Rust, whose digest this prints, gives a
@@ -40,5 +40,5 @@ rust=$(sed -n 's/^FROM \(.*\) AS build$/\1/p' Dockerfile)
 docker image inspect --format 'built with {{or (index .RepoDigests) .Id}}' "$rust" 2>/dev/null ||
     echo "\`docker buildx imagetools inspect $rust\` tells what it was built with"
 diff "$work/first" "$work/second" ||
-    { echo "deploy/reproducible.sh: the images differ" >&2; exit 1; }
+    { echo "trials/reproducible.sh: the images differ" >&2; exit 1; }
 echo "both images hold the same"

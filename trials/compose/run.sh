@@ -4,11 +4,11 @@
 # one written without it, Prometheus noticing, the node back. Then a cluster that began without
 # keys, which stays open until somebody closes it. Then the pilot's one node.
 #
-#   deploy/compose/run.sh [--skip-without-docker]
+#   trials/compose/run.sh [--skip-without-docker]
 #
 # Wants docker with compose, cargo, debootstrap and root. No image is pulled: the binary is built
 # here, nginx and Prometheus are Debian's, and Grafana, which Debian has not, is left out. A static
-# binary that is built already can be named with STEMEDB, an image of `deploy/debian.sh` with
+# binary that is built already can be named with STEMEDB, an image of `trials/debian.sh` with
 # STEMEDB_DEBIAN. Containers, volumes, networks and images are removed at the end. Exits 1 if
 # something fails or is missing; with --skip-without-docker a machine without docker is no failure.
 set -euo pipefail
@@ -21,7 +21,7 @@ export COMPOSE_PROJECT_NAME="stemedb-try-$$" STEMEDB_IMAGE="stemedb-try-$$" \
     STEMEDB_SUBNET="${STEMEDB_SUBNET:-10.181.81}"
 export STEMEDB_PUBLISH="${STEMEDB_PUBLISH:-127.0.81.1}" # beside a cluster that runs already
 
-source deploy/trial.sh
+source trials/trial.sh
 missing() {
     [[ "$skip" ]] || fail "$*"
     echo "skipped: $*"
@@ -41,7 +41,7 @@ docker info >/dev/null 2>&1 ||
 if docker compose version >/dev/null 2>&1; then program=(docker compose)
 elif command -v docker-compose >/dev/null; then program=(docker-compose)
 else missing "there is no docker compose"; fi
-compose() { "${program[@]}" --file docker-compose.yml --file deploy/compose/of-debian.yml "$@"; }
+compose() { "${program[@]}" --file docker-compose.yml --file trials/compose/of-debian.yml "$@"; }
 pilot() { "${program[@]}" --project-name "$COMPOSE_PROJECT_NAME-pilot" --file "$PILOT" "$@"; }
 
 say "a static binary"
@@ -69,7 +69,7 @@ docker image inspect --format '{{.Size}} bytes, as user {{.Config.User}}' "$STEM
 if [[ -z "${STEMEDB_DEBIAN:-}" ]]; then
     say "Debian with nginx and Prometheus"
     made="$STEMEDB_IMAGE-debian"
-    deploy/debian.sh "$made" nginx-light openssl prometheus prometheus-blackbox-exporter
+    trials/debian.sh "$made" nginx-light openssl prometheus prometheus-blackbox-exporter
 fi
 export STEMEDB_DEBIAN="${STEMEDB_DEBIAN:-$made}"
 
