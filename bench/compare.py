@@ -20,6 +20,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
 from nodes import (
+    FJALL,
     Cluster,
     Processes,
     ask_once,
@@ -72,7 +73,7 @@ def main() -> None:
 
 
 def alone(program: Path, client: Path, processes: Processes, claims: list[bytes]) -> Figures:
-    port = start_alone(program, processes, "alone")
+    port = start_alone(program, processes, "alone", FJALL)["BIND"]
     yield from load(client, processes, [port])
     before = core_seconds(processes)
     write(port, claims)

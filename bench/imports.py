@@ -18,7 +18,7 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
-from nodes import Processes, fail, find_stemedb, make_claims, start_alone, url
+from nodes import FJALL, Processes, fail, find_stemedb, make_claims, start_alone, url
 
 
 def main() -> None:
@@ -39,7 +39,7 @@ def main() -> None:
         for form in [options.only] if options.only else ["ndjson", "csv"]:
             file = processes.work / f"rows.{form}"
             (make_table if form == "csv" else make_claims)(file, "bench://row", options.rows)
-            port = start_alone(program, processes, form)
+            port = start_alone(program, processes, form, FJALL)["BIND"]
             command = [
                 program,
                 "import",

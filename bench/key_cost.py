@@ -15,7 +15,7 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
-from nodes import HOST, Processes, close, find_stemedb, free_ports, get, run, until
+from nodes import HOST, Processes, close, find_stemedb, run, start_alone
 
 ROUNDS = 101
 REQUESTS = 200  # of each kind in a round
@@ -29,19 +29,8 @@ class MeasuredNode:
 
     def __init__(self, processes: Processes, program: Path, name: str) -> None:
         self.data = processes.work / name
-        self.client, self.admin = free_ports(2)
-        settings = {
-            "STEMEDB_DATA_DIR": str(self.data),
-            "STEMEDB_BIND_ADDR": f"{HOST}:{self.client}",
-            "STEMEDB_ADMIN_ADDR": f"{HOST}:{self.admin}",
-            "STEMEDB_SEARCH_ENABLED": "false",
-        }
-        processes.start(name, [program, "serve"], settings)
-        until(
-            "the node is ready",
-            lambda: None if get(self.client, "/v1/ready")[0] == 200 else "it is not",
-            processes,
-        )
+        ports = start_alone(program, processes, name, {"STEMEDB_SEARCH_ENABLED": "false"})
+        self.client, self.admin = ports["BIND"], ports["ADMIN"]
         self.clock = ~processes.running[name].pid << 3 | 2  # clock_getcpuclockid(3) of the process
         self.connection = http.client.HTTPConnection(HOST, self.client, timeout=60)
         self.headers = {"content-type": "application/json"}

@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
-from nodes import Processes, fail, find_stemedb, get, import_claims, start_alone
+from nodes import FJALL, Processes, fail, find_stemedb, get, import_claims, start_alone
 
 CLAIMS = 100_000
 ELEMENTS = 768
@@ -71,11 +71,11 @@ def main() -> None:
                 claims.write(
                     json.dumps(claim | {"source": "probe", "vector": vector(number)}) + "\n"
                 )
-        port = start_alone(program, processes, "node")
+        port = start_alone(program, processes, "node", FJALL)["BIND"]
         import_claims(program, processes, processes.work / "claims", port, 600)
         await_vectors(port, "right after the import")
         processes.end("node", signal.SIGTERM)
-        port = start_alone(program, processes, "node")
+        port = start_alone(program, processes, "node", FJALL)["BIND"]
         await_vectors(port, "right after a start")
         for name, more in (("in all", ""), ("under a prefix", "&prefix=bench://0/")):
             took = [search(port, number * PREFIXES, more) for number in range(50)]

@@ -25,7 +25,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
-from nodes import HOST, Processes, fail, find_stemedb, get, run, start_alone
+from nodes import FJALL, HOST, Processes, fail, find_stemedb, get, run, start_alone
 
 BEGIN_MS = 1_700_000_000_000
 LATER_MS = BEGIN_MS + 10**9  # newer than all others
@@ -121,7 +121,7 @@ def exported(program: Path, processes: Processes, lines: list[str]) -> Lines:
 def start(program: Path, processes: Processes) -> tuple[int, collections.abc.Callable[[], None]]:
     """A new node: its port, and what ends it."""
     name = f"node {len(list(processes.work.glob('*.log')))}"
-    port = start_alone(program, processes, name)
+    port = start_alone(program, processes, name, FJALL)["BIND"]
 
     def stop() -> None:
         processes.running[name].terminate()

@@ -21,7 +21,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
-from nodes import HOST, Processes, fail, find_stemedb, get, run, start_alone, until
+from nodes import FJALL, HOST, Processes, fail, find_stemedb, get, run, start_alone, until
 
 SYLLABLES = (
     "ba be bi bo da de di do fa ga ka ke ki ko la le li lo ma me mi mo "
@@ -119,12 +119,8 @@ def start(program: Path, processes: Processes, has_index: bool) -> int:
     for name in list(processes.running):
         processes.running[name].terminate()
         processes.running.pop(name).wait()
-    return start_alone(
-        program,
-        processes,
-        f"node index {has_index}",
-        {"STEMEDB_SEARCH_ENABLED": str(has_index).lower()},
-    )
+    settings = FJALL | {"STEMEDB_SEARCH_ENABLED": str(has_index).lower()}
+    return start_alone(program, processes, f"node index {has_index}", settings)["BIND"]
 
 
 def whole(port: int, path: str, least: int) -> bool:

@@ -1,4 +1,4 @@
-"""Real nodes on this machine, for the scripts that measure what a cluster does.
+"""Starts real nodes on this machine, for all Python scripts that try or measure them.
 
 Everything listens on loopback, is ended by its id, and is waited for only so long. A node that is
 built already can be named with STEMEDB.
@@ -32,6 +32,11 @@ WORKERS = 16  # requests that one client has under way at most
 # what all requests from here send to say who they are of; nodes without keys pass over it
 ACCESS = {}
 AUTHORITY = []  # the certificate that nodes are known by, if they speak TLS to clients
+FJALL = {"STEMEDB_INDEX_ENGINE": "fjall"}  # the setting for a node with its index in fjall
+
+
+class Unheld(Exception):
+    """What a trial requires and does not find."""
 
 
 class Processes:
@@ -83,15 +88,11 @@ class Cluster:
 
     def __init__(self, program, processes, size, name="node", more=None):
         """`more` are settings that all have besides those that make them a cluster."""
-        self.program, self.processes, self.name, self.more = (
-            program,
-            processes,
-            name,
-            dict(more or {}),
-        )
-        self.ports = [
-            dict(zip(("BIND", "ADMIN", "RPC", "GOSSIP"), free_ports(4))) for _ in range(size)
-        ]
+        self.program = program
+        self.processes = processes
+        self.name = name
+        self.more = dict(more or {})
+        self.ports = [node_ports() for _ in range(size)]
         self.own = {}  # settings that one node has besides, by its number
         self.key = processes.work / "cluster.key"
         if not self.key.exists():
@@ -100,8 +101,7 @@ class Cluster:
     def found(self):
         """Starts all of them, which found a cluster together."""
         self.more |= {"STEMEDB_BOOTSTRAP_EXPECT": str(len(self.ports))}
-        for node in range(len(self.ports)):
-            self.start(node)
+        self.start_all()
         self.rest()
 
     def close(self, node=0):
@@ -120,15 +120,19 @@ class Cluster:
         AUTHORITY[:] = [certificate]
         return certificate
 
+    def name_of(self, node):
+        """The name of a node's process, folder and log."""
+        return f"{self.name}-{node + 1}"
+
     def folder(self, node):
-        return self.processes.work / f"{self.name}-{node + 1}"
+        return self.processes.work / self.name_of(node)
+
+    def pid(self, node):
+        return self.processes.running[self.name_of(node)].pid
 
     def settings(self, node):
-        settings = {
-            f"STEMEDB_{name}_ADDR": f"{HOST}:{port}" for name, port in self.ports[node].items()
-        }
         return (
-            settings
+            addresses(self.ports[node])
             | self.more
             | {
                 "STEMEDB_DATA_DIR": str(self.folder(node)),
@@ -138,22 +142,28 @@ class Cluster:
             | self.own.get(node, {})
         )
 
+    def command(self, node):
+        """The command line that runs a node."""
+        return [self.program, "serve"]
+
     def start(self, node):
-        self.processes.start(
-            f"{self.name}-{node + 1}", [self.program, "serve"], self.settings(node)
-        )
+        self.processes.start(self.name_of(node), self.command(node), self.settings(node))
+
+    def start_all(self):
+        for node in range(len(self.ports)):
+            self.start(node)
 
     def stop(self, node):
-        status = self.processes.end(f"{self.name}-{node + 1}", signal.SIGTERM)
+        status = self.processes.end(self.name_of(node), signal.SIGTERM)
         if status != 0:
             fail(f"node {node + 1} ended with {status}")
 
     def kill(self, node):
-        self.processes.end(f"{self.name}-{node + 1}", signal.SIGKILL)
+        self.processes.end(self.name_of(node), signal.SIGKILL)
 
     def kill_all(self):
         """Kills all nodes at once: none ends before the last was told."""
-        names = [f"{self.name}-{node + 1}" for node in range(len(self.ports))]
+        names = [self.name_of(node) for node in range(len(self.ports))]
         for name in names:
             self.processes.running[name].kill()
         for name in names:
@@ -173,7 +183,7 @@ class Cluster:
 
     def unrest(self, node):
         """What a node lacks; nothing if all is well."""
-        if get(self.ports[node]["BIND"], "/v1/ready")[0] != 200:
+        if not self.is_ready(node):
             return "it is not ready"
         cluster = self.status(node)["cluster"]
         return (
@@ -181,6 +191,21 @@ class Cluster:
             if cluster["nodes_up"] == len(self.ports) and cluster["hints_pending"] == 0
             else cluster
         )
+
+    def is_ready(self, node):
+        return not self.why_not_ready(node)
+
+    def why_not_ready(self, node):
+        return why_not_ready(self.ports[node]["BIND"])
+
+    def subjects(self, node):
+        """The subjects of the records that a node keeps, by its export."""
+        # Damage is skipped: that of a healed record is reported until its segment is compacted.
+        status, records = get(self.ports[node]["BIND"], "/v1/records?damaged=skip", PATIENCE_S)
+        if status != 200:
+            said = records[:300].decode(errors="replace")
+            raise Unheld(f"node {node + 1} exports nothing: {status} {said}")
+        return {json.loads(record).get("subject") for record in records.splitlines()}
 
     def status(self, node):
         return self.ask(node, "/v1/admin/status")
@@ -202,20 +227,36 @@ class Cluster:
 
 
 def start_alone(
-    program: Path, processes: Processes, name: str, more: dict[str, str] | None = None
-) -> int:
-    """Starts a node by itself, with its index in fjall and a folder of its name. Returns its port
-    once it is ready."""
-    ports = dict(zip(("BIND", "ADMIN", "RPC", "GOSSIP"), free_ports(4)))
-    settings = {f"STEMEDB_{listener}_ADDR": f"{HOST}:{port}" for listener, port in ports.items()}
-    settings |= {"STEMEDB_DATA_DIR": str(processes.work / name), "STEMEDB_INDEX_ENGINE": "fjall"}
+    program: Path,
+    processes: Processes,
+    name: str,
+    more: dict[str, str] | None = None,
+    waits: bool = True,
+) -> dict[str, int]:
+    """Starts a node by itself, in a folder of its name, and waits until it is ready. Returns its
+    ports."""
+    ports = node_ports()
+    settings = addresses(ports) | {"STEMEDB_DATA_DIR": str(processes.work / name)}
     processes.start(name, [program, "serve"], settings | (more or {}))
-    until(
-        "the node is ready",
-        lambda: None if get(ports["BIND"], "/v1/ready")[0] == 200 else "it is not",
-        processes,
-    )
-    return ports["BIND"]
+    if waits:
+        until(f"{name} is ready", lambda: why_not_ready(ports["BIND"]), processes)
+    return ports
+
+
+def node_ports():
+    """A free port for each listener of a node."""
+    return dict(zip(("BIND", "ADMIN", "RPC", "GOSSIP"), free_ports(4)))
+
+
+def addresses(ports):
+    """The settings that have a node listen on these ports."""
+    return {f"STEMEDB_{listener}_ADDR": f"{HOST}:{port}" for listener, port in ports.items()}
+
+
+def why_not_ready(port):
+    """What a node says that is not ready, or does not answer; nothing of one that is."""
+    status, said = get(port, "/v1/ready")
+    return "" if status == 200 else said.decode(errors="replace") or "no answer"
 
 
 def close(program, data_dir, admin):
@@ -336,27 +377,9 @@ def make_certificate(folder, name, names, days=2):
     """A certificate for these names that vouches for itself, and its key."""
     certificate, key = folder / f"{name}.crt", folder / f"{name}.key"
     run(
-        *(
-            "openssl",
-            "req",
-            "-x509",
-            "-newkey",
-            "ec",
-            "-pkeyopt",
-            "ec_paramgen_curve:prime256v1",
-            "-nodes",
-            "-days",
-            days,
-        ),
-        *(
-            "-subj",
-            "/CN=stemedb",
-            "-addext",
-            f"subjectAltName={names}",
-            "-addext",
-            "basicConstraints=critical,CA:FALSE",
-        ),
-        *("-keyout", key, "-out", certificate),
+        *"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes".split(),
+        *("-days", days, "-subj", "/CN=stemedb", "-addext", f"subjectAltName={names}"),
+        *("-addext", "basicConstraints=critical,CA:FALSE", "-keyout", key, "-out", certificate),
     )
     return certificate, key
 
@@ -391,21 +414,11 @@ def make_claims(out, subject, count):
 def make_envelopes(program, processes, subject, count, patience_s=PATIENCE_S):
     """Signed claims, a line each, that no other node has seen: a node that is ended again signs and
     exports them."""
-    claims, port = processes.work / "claims.ndjson", free_ports(2)
+    claims = processes.work / "claims.ndjson"
     make_claims(claims, subject, count)
-    settings = {
-        "STEMEDB_DATA_DIR": str(processes.work / "signer"),
-        "STEMEDB_BIND_ADDR": f"{HOST}:{port[0]}",
-        "STEMEDB_ADMIN_ADDR": f"{HOST}:{port[1]}",
-    }
-    processes.start("signer", [program, "serve"], settings)
-    until(
-        "the signer is ready",
-        lambda: None if get(port[0], "/v1/ready")[0] == 200 else "no",
-        processes,
-    )
-    import_claims(program, processes, claims, port[0], patience_s)
-    status, envelopes = get(port[0], "/v1/records", patience_s)
+    port = start_alone(program, processes, "signer")["BIND"]
+    import_claims(program, processes, claims, port, patience_s)
+    status, envelopes = get(port, "/v1/records", patience_s)
     processes.end("signer", signal.SIGTERM)
     if status != 200:
         fail(f"the signer exports nothing: {status}")
@@ -444,18 +457,8 @@ def find_next():
 
 
 def build(program, *features):
-    command = [
-        "cargo",
-        "build",
-        "--release",
-        "--locked",
-        "-p",
-        "stemedb",
-        "--bin",
-        program,
-        *features,
-    ]
-    subprocess.run(command, cwd=ROOT, check=True)
+    command = ["cargo", "build", "--release", "--locked", "-p", "stemedb", "--bin", program]
+    subprocess.run([*command, *features], cwd=ROOT, check=True)
     return ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release" / program
 
 
@@ -473,6 +476,13 @@ def free_ports(count, candidates=iter(random.sample(PORTS, len(PORTS)))):
             udp.bind((HOST, port))
             ports.append(port)
     return ports
+
+
+def enter_namespace():
+    """Restarts this script in a mount namespace, so that its mounts vanish with it. Needs root."""
+    if not os.environ.pop("STEMEDB_TRIAL_NAMESPACE", None):
+        os.environ["STEMEDB_TRIAL_NAMESPACE"] = "1"
+        os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv])
 
 
 def render(shipped, changes, out):

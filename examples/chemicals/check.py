@@ -15,7 +15,7 @@ from collections import Counter
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "trials"))
-from nodes import Processes, fail, find_stemedb, get, run, start_alone, until, url
+from nodes import FJALL, Processes, fail, find_stemedb, get, run, start_alone, until, url
 
 MAPPING = (
     "--subject",
@@ -49,7 +49,7 @@ def main() -> None:
         tempfile.TemporaryDirectory(prefix="stemedb-chemicals-") as work,
         Processes(Path(work)) as processes,
     ):
-        port = start_alone(program, processes, "node")
+        port = start_alone(program, processes, "node", FJALL)["BIND"]
         command = (
             program,
             "import",

@@ -20,16 +20,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parents[1] / "trials"))
 # `nodes` is in the folder that was just added to the path.
-from nodes import (
-    HOST,
-    Processes,
-    find_stemedb,
-    free_ports,
-    get,
-    run,
-    say,
-    until,
-)
+from nodes import Processes, find_stemedb, get, run, say, start_alone, url
 
 CLAIMS, SOURCES = HERE / "countries.ndjson.gz", HERE / "sources.toml"
 ROUNDED = 1.000001e-6  # the database counts in whole millionths
@@ -119,20 +110,9 @@ def conflict(voices):
 
 def start_with_claims(program, processes):
     """Starts a node, imports the claims, and returns its port for clients."""
-    client, admin = free_ports(2)
-    settings = {
-        "STEMEDB_DATA_DIR": str(processes.work / "node"),
-        "STEMEDB_BIND_ADDR": f"{HOST}:{client}",
-        "STEMEDB_ADMIN_ADDR": f"{HOST}:{admin}",
-    }
-    processes.start("node", [program, "serve"], settings)
-    until(
-        "the node is ready",
-        lambda: None if get(client, "/v1/ready")[0] == 200 else "it is not",
-        processes,
-    )
-    keys, url = processes.work / "keys", f"http://{HOST}:{client}"
-    run(program, "import", CLAIMS, "--sources", SOURCES, "--key-dir", keys, "--url", url)
+    client = start_alone(program, processes, "node")["BIND"]
+    where = ("--key-dir", processes.work / "keys", "--url", url(client))
+    run(program, "import", CLAIMS, "--sources", SOURCES, *where)
     return client
 
 

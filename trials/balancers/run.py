@@ -55,7 +55,6 @@ from nodes import (  # it is in the folder above
     fail,
     find_stemedb,
     free_ports,
-    get,
     halves,
     make_certificate,
     make_envelopes,
@@ -201,12 +200,7 @@ def restart(cluster, node, own, meanwhile=lambda: None):
     cluster.own = {node: own}
     meanwhile()
     cluster.start(node)
-    port = cluster.ports[node]["BIND"]
-    until(
-        f"node {node + 1} is ready",
-        lambda: None if get(port, "/v1/ready")[0] == 200 else "no",
-        cluster.processes,
-    )
+    until(f"node {node + 1} is ready", lambda: cluster.why_not_ready(node), cluster.processes)
 
 
 def with_uploads(requests, envelopes):

@@ -25,12 +25,11 @@ import traceback
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
-from nodes import Processes, find_stemedb, make_envelopes, say  # it is in the folder above
+from nodes import Processes, Unheld, enter_namespace, find_stemedb, make_envelopes, say
 from runs import RUNS, Run
-from trial import KNOWN, Trial, Unheld
+from trial import KNOWN, Trial
 
 CLAIMS = 4_000  # are written by clients; when all are, they are sent again
-NAMESPACE = "STEMEDB_FAULTS_NAMESPACE"
 
 
 def main() -> None:
@@ -52,20 +51,14 @@ def main() -> None:
     options = arguments.parse_args()
     if options.list:
         return print("\n".join(f"{name:18}{run.what}" for name, run in RUNS.items()))
-    enter_namespace()
+    if os.geteuid() == 0:
+        enter_namespace()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that child processes are ended
     program = find_stemedb()
     with tempfile.TemporaryDirectory(prefix="stemedb-faults-") as work:
         report = try_all(options.only or list(RUNS), program, Path(work), options.rounds)
     print(json.dumps(report, indent=2) if options.json else as_text(report))
     sys.exit(1 if any(found["fault"] for found in report.values()) else 0)
-
-
-def enter_namespace() -> None:
-    """Begins again where mounts are seen by this program only, and vanish with it."""
-    if os.geteuid() == 0 and not os.environ.pop(NAMESPACE, None):
-        os.environ[NAMESPACE] = "1"
-        os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv])
 
 
 def try_all(names: list[str], program: Path, work: Path, rounds: int) -> dict[str, dict]:

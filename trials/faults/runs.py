@@ -17,8 +17,8 @@ from pathlib import Path
 
 import files
 from answers import LosesAnswers
-from nodes import ask_once, get, question, run, stuttering
-from trial import KNOWN, SILENT, SMALL_SEGMENTS, Anywhere, Nodes, Trial, Unheld
+from nodes import Unheld, ask_once, get, question, run, stuttering
+from trial import KNOWN, SILENT, SMALL_SEGMENTS, Anywhere, Nodes, Trial
 
 SEGMENTS = 300  # long claims, which fill a few segments on every node
 FIU = Path("/usr/lib/fiu")

@@ -25,12 +25,14 @@ from nodes import (
     Client,
     Cluster,
     Processes,
+    Unheld,
     ask_once,
     environment,
     get,
     halves,
     import_claims,
     question,
+    write,
 )
 
 KNOWN = 200  # claims that are there before anything breaks, and are read all the time
@@ -54,10 +56,6 @@ MARKED = b'"may_be_incomplete":true'  # an answer that says that it may leave so
 HELP = re.compile(r"`[^`]+`|\bstemedb [a-z]+|--[a-z]{3,}")  # a command or a flag
 
 
-class Unheld(Exception):
-    """What has to hold and does not."""
-
-
 class Nodes(Cluster):
     """Nodes that are started again when they end by themselves, as a service manager does it."""
 
@@ -75,30 +73,12 @@ class Nodes(Cluster):
     def folder(self, node: int) -> Path:
         return self.disks.get(node) or super().folder(node)
 
-    def name_of(self, node: int) -> str:
-        return f"{self.name}-{node + 1}"
-
     def log(self, node: int) -> Path:
         return self.processes.work / f"{self.name_of(node)}.log"
-
-    def pid(self, node: int) -> int:
-        return self.processes.running[self.name_of(node)].pid
 
     def start(self, node: int) -> None:
         self.said_before[node] = self.log(node).stat().st_size if self.log(node).exists() else 0
         super().start(node)
-
-    def start_all(self) -> None:
-        for node in range(len(self.ports)):
-            self.start(node)
-
-    def is_ready(self, node: int) -> bool:
-        return not self.why_not_ready(node)
-
-    def why_not_ready(self, node: int) -> str:
-        """What a node says that is not ready, or does not answer; nothing of one that is."""
-        status, said = get(self.ports[node]["BIND"], "/v1/ready")
-        return "" if status == 200 else said.decode(errors="replace") or "no answer"
 
     def tend(self) -> None:
         """Starts the nodes again that ended by themselves. Fails if one does so again and again."""
@@ -138,11 +118,8 @@ class Nodes(Cluster):
     def lack(self) -> str | None:
         """What the cluster lacks until it is whole; nothing if all nodes say that all is well."""
         for node in range(len(self.ports)):
-            if not self.is_ready(node):
-                return (
-                    f"node {node + 1} is not ready: "
-                    f"{get(self.ports[node]['BIND'], '/v1/ready')[1].decode(errors='replace')}"
-                )
+            if why := self.why_not_ready(node):
+                return f"node {node + 1} is not ready: {why}"
             self.refusals[node] = 0
             status, repair, cluster = (
                 self.ask_admin(node, f"/v1/admin/{page}")
@@ -166,18 +143,8 @@ class Nodes(Cluster):
 
     def holders(self) -> collections.Counter:
         """On how many nodes each subject is: every node exports what it keeps."""
-        holders = collections.Counter()
-        for node, ports in enumerate(self.ports):
-            # Damage is passed over: that of a healed record is known until its segment is
-            # compacted.
-            status, records = get(ports["BIND"], "/v1/records?damaged=skip", PATIENCE_S)
-            if status != 200:
-                raise Unheld(
-                    f"node {node + 1} exports nothing: "
-                    f"{status} {records[:300].decode(errors='replace')}"
-                )
-            holders.update({json.loads(record).get("subject") for record in records.splitlines()})
-        return holders
+        nodes = range(len(self.ports))
+        return collections.Counter(subject for node in nodes for subject in self.subjects(node))
 
 
 class Trial:
@@ -224,7 +191,7 @@ class Trial:
         before(nodes)
         nodes.found()
         for envelope in self.envelopes[:KNOWN]:
-            if failure := ask_once(Anywhere(nodes), "POST", "/v1/assert", envelope, b'"id"'):
+            if failure := ask_once(Anywhere(nodes), *write(envelope)):
                 raise Unheld(f"the cluster takes no writes before anything is broken: {failure}")
             self.acknowledged[json.loads(envelope)["subject"]] = envelope
         self.start_clients(range(size))

@@ -167,8 +167,7 @@ def watch_nodes():
                 for node in range(NODES):
                     cluster.stop(node)
                 changes |= {"/etc/stemedb/nodes.crt": cluster.speak_tls()}
-                for node in range(NODES):
-                    cluster.start(node)
+                cluster.start_all()
                 cluster.rest()
             watch(processes, changes, key, has_tls)
         print("Prometheus has answers of nodes with access keys, by HTTP and by HTTPS")

@@ -8,7 +8,6 @@ Nothing is ever told to Prometheus but by what it watches. Its rules are those t
 
 import contextlib
 import difflib
-import http.client
 import itertools
 import json
 import re
@@ -25,6 +24,8 @@ from nodes import (  # it is in the folder above
     ROOT,
     Client,
     Cluster,
+    ask_once,
+    connect,
     fail,
     free_ports,
     get,
@@ -34,7 +35,9 @@ from nodes import (  # it is in the folder above
     render,
     run,
     say,
+    start_alone,
     until,
+    upload,
     write,
 )
 
@@ -110,7 +113,7 @@ class World:
         self.balancer.start(days=90)
         self.https_node = HttpsNode(program, processes)
         ports = itertools.cycle([ports["BIND"] for ports in self.cluster.ports])
-        self.client = Client(lambda: connect(next(ports)), self.requests(), rate)
+        self.client = Client(lambda: connect(next(ports), ANSWER_S_MAX), self.requests(), rate)
         stack.enter_context(self.client)
         self.prometheus = Prometheus(
             processes, self.cluster, self.balancer, self.https_node, is_short
@@ -128,21 +131,9 @@ class World:
 
     def send(self, envelopes):
         """Has the first node take signed claims."""
-        with contextlib.closing(connect(self.cluster.ports[0]["BIND"])) as connection:
-            connection.request(
-                "POST",
-                "/v1/records",
-                b"\n".join(envelopes),
-                {"content-type": "application/x-ndjson"},
-            )
-            answer = connection.getresponse()
-            said = answer.read()
-        if answer.status != 200 or b'"error"' in said:
-            fail(f"claims were not taken: {answer.status} {said[:300]}")
-
-
-def connect(port):
-    return http.client.HTTPConnection(HOST, port, timeout=ANSWER_S_MAX)
+        with contextlib.closing(connect(self.cluster.ports[0]["BIND"], ANSWER_S_MAX)) as connection:
+            if failure := ask_once(connection, *upload(envelopes)):
+                fail(f"claims were not taken: {failure}")
 
 
 class Watched(Cluster):
@@ -155,9 +146,6 @@ class Watched(Cluster):
     def group(self, node):
         """The group that a node runs as: by it its packets are told from those of others."""
         return self.ports[node]["RPC"]
-
-    def pid(self, node):
-        return self.processes.running[f"{self.name}-{node + 1}"].pid
 
     def by_id(self):
         """The nodes in the order of their ids: the first that is alive counts what is missing."""
@@ -172,11 +160,8 @@ class Watched(Cluster):
         }
         return super().settings(node) | (clock if self.clock(node).exists() else {})
 
-    def start(self, node):
-        group = ("setpriv", "--regid", self.group(node), "--clear-groups")
-        self.processes.start(
-            f"{self.name}-{node + 1}", [*group, self.program, "serve"], self.settings(node)
-        )
+    def command(self, node):
+        return ["setpriv", "--regid", self.group(node), "--clear-groups", *super().command(node)]
 
 
 @contextlib.contextmanager
@@ -203,20 +188,7 @@ class Balancer:
 
     def start(self, days):
         """Starts it with a certificate that is good for so long."""
-        certificate, key = self.processes.work / "tls.crt", self.processes.work / "tls.key"
-        run(
-            *(
-                "openssl",
-                "req",
-                "-x509",
-                "-newkey",
-                "ec",
-                "-pkeyopt",
-                "ec_paramgen_curve:prime256v1",
-                "-nodes",
-            ),
-            *("-days", days, "-subj", "/CN=stemedb", "-keyout", key, "-out", certificate),
-        )
+        certificate, key = make_certificate(self.processes.work, "tls", f"IP:{HOST}", days)
         where = ("-accept", f"{HOST}:{self.port}", "-cert", certificate, "-key", key)
         self.processes.start("balancer", ("openssl", "s_server", "-quiet", "-www", *where))
 
@@ -230,16 +202,12 @@ class HttpsNode:
 
     def __init__(self, program, processes):
         self.work = processes.work
-        client, self.port = free_ports(2)
         certificate, key = self.renew(days=90)
         settings = {
-            "STEMEDB_DATA_DIR": str(self.work / "https-node"),
-            "STEMEDB_BIND_ADDR": f"{HOST}:{client}",
-            "STEMEDB_ADMIN_ADDR": f"{HOST}:{self.port}",
             "STEMEDB_HTTP_TLS_CERT_FILE": str(certificate),
             "STEMEDB_HTTP_TLS_KEY_FILE": str(key),
         }
-        processes.start("https-node", [program, "serve"], settings)
+        self.port = start_alone(program, processes, "https-node", settings, waits=False)["ADMIN"]
 
     def renew(self, days):
         """Replaces its files with a certificate that is good for so long. It gets no signal."""

@@ -6,8 +6,8 @@ import socketserver
 import threading
 import time
 
-from nodes import HOST, ROOT, ask_once, find_next, get, question, run, stuttering
-from trial import Balancer, Unheld
+from nodes import HOST, ROOT, Unheld, ask_once, find_next, get, question, run, stuttering
+from trial import Balancer
 
 MANY = 10_000  # claims, where few would be over at once
 ADVISORIES = ROOT / "examples/advisories/advisories.ndjson.gz"
@@ -196,7 +196,7 @@ def high_query_latency(trial):
         "the slow node": 1,
         "each node": range(3),
     }
-    with stuttering(site.processes.running[site.unit(1)].pid, stands_s=0.8, runs_s=0.2):
+    with stuttering(site.pid(1), stands_s=0.8, runs_s=0.2):
         trial.count()
         trial.follow(places, "Check")
         slow = trial.slowest(trial.count())

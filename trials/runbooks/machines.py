@@ -18,7 +18,7 @@ import threading
 import time
 from pathlib import Path
 
-from nodes import ACCESS, HOST, PATIENCE_S, Cluster, environment, fail, free_ports, get, run
+from nodes import ACCESS, HOST, PATIENCE_S, Cluster, environment, fail, node_ports, run
 
 STAND_INS = Path(__file__).parent / "stand-ins"
 KEY = "etc/operators.key"  # of operators, on each machine
@@ -117,7 +117,7 @@ class Site(Cluster):
 
     def add(self):
         """One more machine, on which StemeDB is installed and nothing else was done."""
-        self.ports.append(dict(zip(("BIND", "ADMIN", "RPC", "GOSSIP"), free_ports(4))))
+        self.ports.append(node_ports())
         self.furnish(len(self.ports) - 1, is_new=True)
         return len(self.ports) - 1
 
@@ -140,7 +140,7 @@ class Site(Cluster):
             "STEMEDB_ADMIN_URL": f"http://{HOST}:{self.ports[node]['ADMIN']}",
             "STEMEDB_ACCESS_KEY_FILE": "/etc/stemedb/operators.key",
             "HOME": machine / "home",
-            "MACHINE": self.unit(node),
+            "MACHINE": self.name_of(node),
             "PATH": os.pathsep.join([str(STAND_INS), str(machine / "bin"), os.environ["PATH"]]),
         }
         write_settings(machine / "profile", profile)
@@ -178,11 +178,10 @@ class Site(Cluster):
         settings = {"STEMEDB_DATA_DIR": "/var/lib/stemedb"} | CLOCK | settings
         settings["FAKETIME_TIMESTAMP_FILE"] = str(self.folder(node) / "clock")
         self.processes.start(
-            self.unit(node), self.inside(node, self.folder(node) / "bin/stemedb", "serve"), settings
+            self.name_of(node),
+            self.inside(node, self.folder(node) / "bin/stemedb", "serve"),
+            settings,
         )
-
-    def unit(self, node):
-        return f"{self.name}-{node + 1}"
 
     def inside(self, node, *command):
         """A command that is run with the folders of a machine."""
@@ -215,19 +214,15 @@ class Site(Cluster):
 
     def living(self):
         """The nodes that are ready."""
-        return [
-            node
-            for node, ports in enumerate(self.ports)
-            if get(ports["BIND"], "/v1/ready")[0] == 200
-        ]
+        return [node for node in range(len(self.ports)) if self.is_ready(node)]
 
     # -- what `systemctl` does
 
     def is_running(self, node):
-        process = self.processes.running.get(self.unit(node))
+        process = self.processes.running.get(self.name_of(node))
         if process and process.poll() is not None:
             # It ended by itself, which is no error here.
-            del self.processes.running[self.unit(node)]
+            del self.processes.running[self.name_of(node)]
             return False
         return process is not None
 
@@ -236,7 +231,7 @@ class Site(Cluster):
         if not self.is_running(node):
             self.start(node)
         begun = time.monotonic()
-        while waits and get(self.ports[node]["BIND"], "/v1/ready")[0] != 200:
+        while waits and not self.is_ready(node):
             if not self.is_running(node):
                 return 'Job for stemedb.service failed. See "journalctl -u stemedb" for details.'
             if time.monotonic() - begun > PATIENCE_S:
@@ -246,12 +241,12 @@ class Site(Cluster):
 
     def stop_unit(self, node):
         if self.is_running(node):
-            self.processes.end(self.unit(node), signal.SIGTERM)
+            self.processes.end(self.name_of(node), signal.SIGTERM)
 
     def hang_up(self, node):
         if not self.is_running(node):
             return "Failed to kill unit stemedb.service: No main process to kill"
-        self.processes.running[self.unit(node)].send_signal(signal.SIGHUP)
+        self.processes.running[self.name_of(node)].send_signal(signal.SIGHUP)
         return None
 
 

@@ -34,12 +34,11 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 import breaks
 import machines
 import page
-from nodes import Processes, fail, find_stemedb, make_envelopes, say  # it is in the folder above
-from trial import KNOWN, Trial, Unheld
+from nodes import Processes, Unheld, enter_namespace, fail, find_stemedb, make_envelopes, say
+from trial import KNOWN, Trial
 
 CLAIMS = 3_000  # are written by clients; when all are, they are sent again
 PROGRAMS = ("unshare", "bash", "curl", "jq", "mkfs.xfs", "faketime")
-NAMESPACE = "STEMEDB_RUNBOOKS_NAMESPACE"
 
 
 def main():
@@ -56,6 +55,9 @@ def main():
         return print("\n".join(f"{name:22}{how(name)}" for name in page.names()))
     if unknown := set(options.pages) - set(page.names()):
         fail(f"no such page: {', '.join(sorted(unknown))}")
+    missing = [program for program in PROGRAMS if not shutil.which(program)]
+    if missing or os.geteuid() != 0:
+        fail(f"it wants {', '.join(missing) or 'to be root'}")
     enter_namespace()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that child processes are ended
     program = find_stemedb()
@@ -74,17 +76,6 @@ def how(name):
     """How a page's cluster is broken, in a line."""
     test = breaks.TESTS.get(name)
     return " ".join(test.__doc__.split("\n\n")[0].split()) if test else "no test"
-
-
-def enter_namespace():
-    """Begins again where mounts are seen by this program only, and vanish with it."""
-    if os.environ.pop(NAMESPACE, None):
-        return
-    missing = [program for program in PROGRAMS if not shutil.which(program)]
-    if missing or os.geteuid() != 0:
-        fail(f"it wants {', '.join(missing) or 'to be root'}")
-    os.environ[NAMESPACE] = "1"
-    os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv])
 
 
 def follow(names, program, work):

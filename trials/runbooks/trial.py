@@ -12,22 +12,20 @@ from nodes import (
     HOST,
     PATIENCE_S,
     Client,
+    Unheld,
     ask_once,
     get,
     halves,
     import_claims,
     make_claims,
     say,
+    write,
 )
 from page import lacks, read
 
 KNOWN = 200  # claims that are there before anything breaks
 RATE = 20  # requests a second
 NODES_ASKED_MAX = 3  # as the balancers of deploy/ have it
-
-
-class Unheld(Exception):
-    """A page that does not do what it says."""
 
 
 class Trial:
@@ -55,7 +53,7 @@ class Trial:
             RATE,
         )
         for envelope in self.envelopes[:KNOWN]:
-            failure = ask_once(Balancer(self.site), "POST", "/v1/assert", envelope, b'"id"')
+            failure = ask_once(Balancer(self.site), *write(envelope))
             if failure:
                 raise Unheld(f"the cluster takes no writes before anything is broken: {failure}")
         self.client.__enter__()
@@ -121,7 +119,7 @@ class Trial:
                 last = "\n".join(shown.splitlines()[-40:])
                 wanted = f", without `{missing[0]}`" if missing else ""
                 raise Unheld(
-                    f"line {block.line} on {self.site.unit(node)} ended "
+                    f"line {block.line} on {self.site.name_of(node)} ended "
                     f"with {status}{wanted}:\n{last}"
                 )
             time.sleep(1)
@@ -185,17 +183,7 @@ class Trial:
 
     def known(self):
         """The subjects of all records that the cluster has: each node exports its own."""
-        subjects = set()
-        for node in self.site.living():
-            # Damage is passed over: that of a healed record is known until its segment is
-            # compacted.
-            status, records = get(
-                self.site.ports[node]["BIND"], "/v1/records?damaged=skip", PATIENCE_S
-            )
-            if status != 200:
-                raise Unheld(f"{self.site.unit(node)} exports nothing: {status}")
-            subjects |= {json.loads(record).get("subject") for record in records.splitlines()}
-        return subjects
+        return set().union(*map(self.site.subjects, self.site.living()))
 
     def cluster_keys(self):
         """The keys that nodes take from each other, as metrics tell them apart: one line if all

@@ -17,7 +17,6 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 from nodes import (  # it is in the folder above
-    HOST,
     ROOT,
     Processes,
     access,
@@ -25,13 +24,12 @@ from nodes import (  # it is in the folder above
     environment,
     fail,
     find_stemedb,
-    free_ports,
-    get,
     import_claims,
     make_claims,
     run,
     say,
-    until,
+    start_alone,
+    url,
 )
 
 UNITS = ROOT / "deploy/systemd"
@@ -48,19 +46,9 @@ def main():
     ):
         work = Path(work)
         analyze(program, work / "root")
-        backups, (client, admin) = work / "backups", free_ports(2)
-        node = {
-            "STEMEDB_DATA_DIR": str(work / "node"),
-            "STEMEDB_BIND_ADDR": f"{HOST}:{client}",
-            "STEMEDB_ADMIN_ADDR": f"{HOST}:{admin}",
-            "STEMEDB_BACKUP_ADDRESS": str(backups),
-        }
-        processes.start("node", [program, "serve"], node)
-        until(
-            "the node is ready",
-            lambda: None if get(client, "/v1/ready")[0] == 200 else "it is not",
-            processes,
-        )
+        backups = work / "backups"
+        ports = start_alone(program, processes, "node", {"STEMEDB_BACKUP_ADDRESS": str(backups)})
+        client, admin = ports["BIND"], ports["ADMIN"]
         key = work / "operators.key"
         key.write_text(close(program, work / "node", admin))
         make_claims(work / "claims.ndjson", "probe://units", RECORDS)
@@ -69,8 +57,8 @@ def main():
         (work / "cache" / "left over").touch()
         settings = {
             "STEMEDB_BACKUP_ADDRESS": str(backups),
-            "STEMEDB_URL": f"http://{HOST}:{client}",
-            "STEMEDB_ADMIN_URL": f"http://{HOST}:{admin}",
+            "STEMEDB_URL": url(client),
+            "STEMEDB_ADMIN_URL": url(admin),
             "STEMEDB_ACCESS_KEY_FILE": str(key),
             "CACHE_DIRECTORY": str(work / "cache"),
         }
