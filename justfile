@@ -21,6 +21,16 @@ test *args:
     cargo nextest run --workspace {{args}}
     cargo test --workspace --doc
 
+# Needs uv. `just pins --upgrade` also renews the packages that the `.in` files do not name.
+# pin every Python package that CI installs
+pins *args:
+    for files in "cli/tests/support/issuer.in -o cli/tests/support/issuer.txt" \
+        "sdk/python/pyproject.toml sdk/python/tests/requirements.in \
+            -o sdk/python/tests/requirements.txt"; do \
+        uv pip compile --quiet --universal --python-version 3.11 --no-annotate \
+            --custom-compile-command "just pins --upgrade" {{args}} $files || exit; \
+    done
+
 # a node on ./data
 serve *args:
     cargo run --release --bin stemedb -- serve --data-dir data {{args}}

@@ -3,30 +3,21 @@
 
 Lints and type-checks it, runs its tests with a real node, and then the page that people begin with,
 as it is written. The argument is a folder with the wheel; without one it is built from the last
-commit. A node that is built already can be named with STEMEDB.
+commit. Needs uv. A node that is built already can be named with STEMEDB.
 """
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
-import venv
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 sys.path.append(str(ROOT / "trials"))
-from nodes import (
-    HOST,
-    Processes,
-    find_stemedb,
-    free_ports,
-    get,
-    run,
-    say,
-    until,
-)  # it is in that folder
+from nodes import Processes, fail, find_stemedb, say, start_alone, url
 
 PAGE = ROOT / "docs/python.md"
 EXAMPLE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -39,29 +30,21 @@ def main() -> None:
         Processes(Path(work)) as processes,
     ):
         python = install(Path(work), [Path(given) for given in sys.argv[1:]])
-        for command in (["ruff", "check"], ["ruff", "format", "--check"], ["mypy"]):
-            subprocess.run([python, "-m", *command], cwd=HERE, check=True)
-        client, admin = free_ports(2)
-        settings = {
-            "STEMEDB_DATA_DIR": f"{work}/node",
-            "STEMEDB_BIND_ADDR": f"{HOST}:{client}",
-            "STEMEDB_ADMIN_ADDR": f"{HOST}:{admin}",
-        }
-        processes.start("node", [program, "serve"], settings)
-        until(
-            "the node is ready",
-            lambda: None if get(client, "/v1/ready")[0] == 200 else "it is not",
-            processes,
-        )
-        user = os.environ | {
-            "STEMEDB_URL": f"http://{HOST}:{client}",
-            "STEMEDB_KEY_DIR": f"{work}/keys",
-            "STEMEDB": str(program),
-        }
-        tests = [python, "-m", "pytest", "-q", "-p", "no:cacheprovider", HERE / "tests"]
-        subprocess.run(tests, cwd=work, env=user, check=True)
-        (example,) = EXAMPLE.findall(PAGE.read_text())
-        said = subprocess.check_output([python, "-c", example], cwd=work, env=user, text=True)
+        for command in (["check"], ["format", "--check"]):
+            subprocess.run([python, "-m", "ruff", *command], cwd=HERE, check=True)
+        # mypy reads the adapters' libraries for about as long as the tests run: both go at once.
+        with subprocess.Popen([python, "-m", "mypy"], cwd=HERE) as mypy:
+            user = os.environ | {
+                "STEMEDB_URL": url(start_alone(program, processes, "node")["BIND"]),
+                "STEMEDB_KEY_DIR": f"{work}/keys",
+                "STEMEDB": str(program),
+            }
+            tests = [python, "-m", "pytest", "-q", "-p", "no:cacheprovider", HERE / "tests"]
+            subprocess.run(tests, cwd=work, env=user, check=True)
+            (example,) = EXAMPLE.findall(PAGE.read_text())
+            said = subprocess.check_output([python, "-c", example], cwd=work, env=user, text=True)
+        if mypy.returncode:
+            sys.exit("mypy found errors")
         say(said)
         *today, on_tuesday = said.splitlines()
         if "2027-03-01" not in "".join(today) or on_tuesday != "2027-01-15":
@@ -70,27 +53,18 @@ def main() -> None:
 
 def install(work: Path, wheels: list[Path]) -> Path:
     """Return a Python that has the package and what its tests need."""
-    venv.create(work / "venv", with_pip=True)
+    uv = [shutil.which("uv") or fail("first: pip install uv"), "--quiet"]
     python = work / "venv/bin/python"
-    pip = [python, "-m", "pip", "--quiet", "--disable-pip-version-check"]
     if not wheels:
         wheels = [work / "wheels"]
-        run(
-            *pip,
-            "wheel",
-            "--no-deps",
-            "--wheel-dir",
-            *wheels,
-            f"git+file://{ROOT}#subdirectory=sdk/python",
-        )
-    run(
-        *pip,
-        "install",
-        "--no-compile",
-        *wheels[0].glob("stemedb-*.whl"),
-        "-r",
-        HERE / "tests/requirements.txt",
-    )
+        source = f"git+file://{ROOT}#subdirectory=sdk/python"
+        build = ["pip", "wheel", "--quiet", "--no-deps", "--wheel-dir", *wheels, source]
+        subprocess.run([sys.executable, "-m", *build], check=True)
+    subprocess.run([*uv, "venv", "--python", sys.executable, work / "venv"], check=True)
+    # Only pinned packages are installed. `check` fails if one of them needs another.
+    packages = [*wheels[0].glob("stemedb-*.whl"), "-r", HERE / "tests/requirements.txt"]
+    for command in (["install", "--no-deps", *packages], ["check"]):
+        subprocess.run([*uv, "pip", *command, "--python", python], check=True)
     return python
 
 
