@@ -3,8 +3,7 @@
 use crate::index::IndexError;
 use crate::log::{self, LogError, LogPosition};
 use model::clock::ClockError;
-use std::fmt;
-use std::io;
+use std::{fmt, io};
 
 /// How far a rebuild of the index is, in bytes of log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -136,6 +135,16 @@ pub enum ReadError {
     /// The answer has more bytes than the caller can take. Narrow the question.
     #[error("more than {0} bytes of records answer this")]
     TooLarge(u64),
+}
+
+/// The index points to `position`, where `what` it should be.
+pub(super) fn disagrees(what: &str, position: LogPosition) -> IndexError {
+    IndexError::Disagrees(format!("{what} at {position}, where an entry points"))
+}
+
+/// The entry for `of` in table `table` cannot be decoded.
+pub(super) fn unreadable(table: &str, of: &dyn fmt::Display) -> IndexError {
+    IndexError::Disagrees(format!("the {table} entry of {of} cannot be read"))
 }
 
 #[test]

@@ -1,34 +1,84 @@
-//! Opens and closes a store: decides whether the index can be used, and writes the note for the
-//! next start.
+//! Opens a store, and decides whether its index can be used.
 //!
 //! The index is derived and never trusted blindly. After a clean stop its folder must hold, byte
 //! for byte, the files that the note lists. After any other it is opened with panics caught,
 //! brought up to the end of the log, and compared with it. In every other case it is set aside and
 //! rebuilt. No path here can lose a record: the log is opened first, and alone.
 
-use super::append::StoreWriter;
-use super::check::CheckProgress;
-use super::dropped::DroppedHome;
 use super::error::{ReadError, StoreError};
-use super::hints::hints_by_home;
-use super::hours::all_sums;
-use super::note::{IndexCondition, IndexNote};
-use super::rebuild::STEP_FRAMES;
-use super::shared::{IndexWriter, SharedStore, StorePlace, StoreState};
-use super::summary::{IndexSummary, about, only_the_key_differs};
-use super::{OpenReport, RebuildReason, Store, StoreReader, StoreSetup};
-use crate::disk::is_full;
-use crate::index::{Index, IndexError, folder};
+use super::maintenance::index_state::RebuildReason;
+use super::maintenance::rebuild::STEP_FRAMES;
+use super::read::reader::StoreReader;
+use super::shared::check_progress::CheckProgress;
+use super::shared::index_state_file::{IndexCondition, IndexNote};
+use super::shared::settings::StoreSettings;
+use super::shared::state::{IndexWriter, SharedStore, StorePlace, StoreState};
+use super::sums::hourly_sums::all_sums;
+use super::write::append::StoreWriter;
+use crate::disk::Disk;
+use crate::index::{IndexEngine, folder};
 use crate::log::{DamageKind, LogError, LogPosition, LogRecovery, LogWriter};
 use model::clock::HybridClock;
+use model::set::SetKey;
 use model::{Home, Stamp};
 use std::collections::BTreeSet;
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// Of the frames that opening may read, one in so many is read to check an index that is in use
 /// already.
 const CHECKED_SHARE: u64 = 10;
+
+/// Where [`Store::open`] is; it holds nothing.
+#[derive(Debug)]
+pub struct Store;
+
+/// Everything that opening a store takes.
+#[derive(Debug)]
+pub struct StoreSetup {
+    /// The disk of the log. The index engines do their own I/O.
+    pub disk: Arc<dyn Disk>,
+    /// The folder of the log, on `disk`.
+    pub wal_dir: PathBuf,
+    /// The folder below which the index is, on the real disk; not touched with
+    /// [`IndexEngine::Memory`].
+    pub db_dir: PathBuf,
+    /// The index engine. Another one than the last time means a rebuild.
+    pub engine: IndexEngine,
+    /// The settings.
+    pub settings: StoreSettings,
+    /// The id of the store, random, if one is begun; otherwise not used.
+    pub store_id_seed: [u8; 16],
+    /// Whether the caller knows that there was a log: if none is there, it is lost, and not one to
+    /// begin with.
+    pub had_log: bool,
+    /// The secret under which the sums of the homes' sets are made: that of the cluster, unknown to
+    /// clients. Another one than the last time means a rebuild.
+    pub set_key: SetKey,
+    /// The time now, in milliseconds since the Unix epoch.
+    pub wall_ms: u64,
+}
+
+/// What opening found and did.
+#[derive(Debug)]
+pub struct OpenReport {
+    /// What the log says.
+    pub recovery: LogRecovery,
+    /// Why the index was set aside and is rebuilt, if it was.
+    pub rebuilt: Option<RebuildReason>,
+    /// What the store can do now.
+    pub state: StoreState,
+    /// Whether the index is still being compared with the log, after an unclean stop;
+    /// [`StoreMaintenance::step`] goes on.
+    pub checking: bool,
+    /// How many records the index knows that were in segments which are missing. An index that is
+    /// made anew knows of none.
+    pub lost: u64,
+    /// How many records of each home an index counted that was ahead of the log, and was set aside
+    /// for that. Empty otherwise.
+    pub counted_before: Vec<(Home, u64)>,
+}
 
 impl Store {
     /// Opens the store in its two folders, or makes one there.
@@ -230,30 +280,6 @@ impl SharedStore {
         Ok(IndexPlan::Keep { number, trusted })
     }
 
-    /// Notes, durably, how the index folder with this number is left. On a full disk it stays as it
-    /// was noted before, and reads go on: an index that was closed in order has other contents by
-    /// the next start, and is made anew then.
-    fn mark(&self, number: u32, condition: IndexCondition) -> Result<(), StoreError> {
-        let place = &self.place;
-        match self
-            .note(number, condition)
-            .write(&*place.disk, &place.wal_dir)
-        {
-            Err(error) if is_full(&error) => {
-                let error = &error as &dyn std::error::Error;
-                tracing::warn!(
-                    error,
-                    "there is no room to note how the index folder is left"
-                );
-                Ok(())
-            }
-            noted => noted.map_err(|source| StoreError::Folder {
-                doing: "note how the index folder is left",
-                source,
-            }),
-        }
-    }
-
     /// Opens the index that is there; returns why it cannot be used, if it cannot.
     fn open_kept(
         &self,
@@ -292,37 +318,6 @@ impl SharedStore {
         Ok(None)
     }
 
-    /// What the index says of itself; or why it is not one for this store.
-    fn summary_of(
-        &self,
-        index: &dyn Index,
-    ) -> Result<Result<IndexSummary, RebuildReason>, ReadError> {
-        let (key, wanted) = about(self.place.engine, self.log.store_id(), &self.place.set_key);
-        let found = index.get(&key)?.unwrap_or_default();
-        if only_the_key_differs(&found, &wanted) {
-            return Ok(Err(RebuildReason::OtherSetKey));
-        }
-        if found != wanted {
-            return Ok(Err(RebuildReason::OtherFormat));
-        }
-        let summary = index
-            .get(&IndexSummary::key())?
-            .as_deref()
-            .and_then(IndexSummary::decode);
-        Ok(summary.ok_or(RebuildReason::OtherFormat))
-    }
-
-    /// Reads the sums of the homes' sets, how many hints there are for each, and which homes were
-    /// dropped, from an index without a stamp after `newest` or after those that went through
-    /// memory.
-    pub(super) fn load_sums(&self, index: &dyn Index, newest: Stamp) -> Result<(), IndexError> {
-        let sums = all_sums(index)?;
-        let hints = hints_by_home(index)?;
-        let dropped = DroppedHome::all(index)?;
-        self.sums().load(sums, hints, dropped, newest);
-        Ok(())
-    }
-
     /// Catches up and checks until both are done or the budget is used up. Returns `false` if the
     /// index proved unfit.
     fn work_off(&self, writer: &mut IndexWriter, budget: &mut u64) -> Result<bool, StoreError> {
@@ -338,82 +333,6 @@ impl SharedStore {
             *budget = budget.saturating_sub(frames.max(STEP_FRAMES));
         }
         Ok(true)
-    }
-
-    /// One step of what is left to be done to the index, most urgent first; returns 0 when nothing
-    /// is.
-    pub(super) fn step(&self, writer: &mut IndexWriter) -> Result<u64, StoreError> {
-        if self.state() == StoreState::Closed {
-            return Ok(0);
-        }
-        if !self.has_index() {
-            self.start_over(writer)?;
-        }
-        if self.lacks_room() && !self.try_again(writer)? {
-            return Ok(0);
-        }
-        match self.catch_up(writer)? {
-            0 if writer.is_doubted => Ok(self.check_on(writer)?),
-            0 => match self.drop_on(writer)? {
-                0 => Ok(self.check_on(writer)?),
-                dropped => Ok(dropped),
-            },
-            frames => Ok(frames),
-        }
-    }
-
-    /// After an engine found no room: goes on where it stopped if there is room now, or gives it up
-    /// if it does not take it. Returns `false` while there is none.
-    fn try_again(&self, writer: &mut IndexWriter) -> Result<bool, StoreError> {
-        if self.place.engine.has_folder() && !folder::has_room(&self.place.db_dir) {
-            return Ok(false);
-        }
-        self.room_found();
-        // Whether the batch that met the end of the disk was applied, only the index knows.
-        let summary = self.with_index(|index| {
-            index.flush()?;
-            let lost = |reason| {
-                IndexError::Disagrees(format!("it does not know any more how far it is: {reason}"))
-            };
-            let summary = self.summary_of(index)?.map_err(lost)?;
-            self.load_sums(index, Stamp::ZERO)?;
-            Ok(summary)
-        });
-        match summary {
-            Ok(summary) => writer.summary = summary,
-            Err(ReadError::Index(error)) if error.is_no_room() => {
-                self.room_found();
-                self.give_up(&error);
-                self.start_over(writer)?;
-            }
-            Err(error) => return Err(error.into()),
-        }
-        Ok(true)
-    }
-
-    /// Closes the index so that the next start can trust it. Cost: reads the whole folder.
-    pub(super) fn close_index(&self) -> Result<(), StoreError> {
-        let writer = self.writer();
-        let Some(index) = self.close() else {
-            return Ok(());
-        };
-        let place = &self.place;
-        let closed = index.flush();
-        drop(index);
-        if let Err(error) = closed {
-            tracing::error!(
-                error = &error as &dyn std::error::Error,
-                "the index is rebuilt at the next start"
-            );
-            return Ok(());
-        }
-        if !place.engine.has_folder() || writer.is_doubted {
-            return Ok(());
-        }
-        let failed = |doing| move |source| StoreError::Folder { doing, source };
-        let path = folder::folder(&place.db_dir, writer.number);
-        let contents = folder::contents(&path).map_err(failed("read the index folder"))?;
-        self.mark(writer.number, IndexCondition::Clean(contents))
     }
 }
 

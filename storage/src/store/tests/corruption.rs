@@ -1,7 +1,7 @@
 //! An index folder that is damaged, deleted, torn or of another store always ends in a correct
 //! index.
 
-use super::super::note::{IndexCondition, IndexNote};
+use super::super::shared::index_state_file::{IndexCondition, IndexNote};
 use super::super::{IncomingRecord, RebuildReason, RecordSource};
 use super::world::{ExpectedStore, TestStore, record, settle};
 use crate::disk::DiskCrash;

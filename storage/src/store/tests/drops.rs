@@ -1,7 +1,7 @@
 //! Homes that moved away: they go out of index and log in steps, whenever they are cut short, and
 //! nothing else goes.
 
-use super::super::dropped::STEP;
+use super::super::entries::dropped_home::STEP;
 use super::super::{
     AppendOutcome, IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreError, StoreReader,
     StoreWriter,

@@ -405,7 +405,7 @@ fn delivered_hints_leave_the_log_and_others_do_not() {
             keys
         };
         assert_eq!(
-            left(super::super::summary::all_superseded()),
+            left(super::super::entries::summary::all_superseded()),
             0,
             "{engine}: nothing is remembered of what is gone"
         );

@@ -1,7 +1,6 @@
 //! Scenarios of the whole store, on a disk that crashes and fails and with every engine.
 
-mod ahead;
-mod close;
+mod closed_time;
 mod compaction;
 mod corruption;
 mod crashes;
@@ -16,6 +15,7 @@ mod merges;
 mod missing;
 mod purge;
 mod queries;
+mod read_ahead;
 mod records;
 mod room;
 mod sets;

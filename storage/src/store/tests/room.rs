@@ -1,6 +1,6 @@
 //! An index engine whose disk is full: nothing is given up before there is room to rebuild it.
 
-use super::super::summary::about;
+use super::super::entries::summary::about;
 use super::super::{AppendError, IdLookup, ReadError, StoreState};
 use super::world::{ExpectedStore, RECORDS, TestStore, question, record, records, settle};
 use crate::disk::{Disk, DiskCrash, DiskFault};

@@ -1,7 +1,7 @@
 //! The homes' sets: kept by erasures, made anew when they were made under another key or by another
 //! release.
 
-use super::super::summary::about;
+use super::super::entries::summary::about;
 use super::super::{IdLookup, IncomingRecord, ReadError, RebuildReason, RecordSource, StoreReader};
 use super::erasure::log_holds;
 use super::world::{ExpectedStore, RECORDS, TestStore, agent, check_sets, record, records};

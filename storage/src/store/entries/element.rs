@@ -1,0 +1,103 @@
+//! The elements of a partition's set, and scans over their `s` entries.
+
+use crate::index::Index;
+use crate::index::entry::set::{ElementEntry, element, elements_of};
+use crate::store::error::{ReadError, unreadable};
+use crate::stored::StoredRecord;
+use model::set::SetLeaf;
+use model::{Home, RecordId, Stamp};
+use std::ops::ControlFlow;
+
+/// One element of a home's set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct HomeElement {
+    /// The record.
+    pub id: RecordId,
+    /// Its stamp.
+    pub stamp: Stamp,
+    /// What stands for id, stamp and signatures.
+    pub leaf: SetLeaf,
+    /// Whether the record was erased: it has no body to send, and takes none.
+    pub erased: bool,
+}
+
+/// The digest of signatures that cannot be read.
+pub(crate) const UNREADABLE: [u8; 32] = [0; 32];
+
+/// The BLAKE3 of the signatures of a record, if it can be read.
+pub(crate) fn digest_of(record: Option<&StoredRecord>) -> [u8; 32] {
+    record.map_or(UNREADABLE, StoredRecord::signatures_digest)
+}
+
+/// The entry of an element.
+pub(crate) fn element_of(element: &HomeElement) -> ElementEntry {
+    ElementEntry {
+        leaf: element.leaf,
+        erased: element.erased,
+    }
+}
+
+/// Before the key of every element of a home with this stamp or a later one.
+pub(crate) fn from_stamp(home: Home, stamp: Stamp) -> Vec<u8> {
+    ElementEntry::key(home, stamp, &RecordId([0; RecordId::LENGTH]))
+}
+
+/// Just behind the key of an element of a home; before that of every one for `None`.
+pub(crate) fn behind(home: Home, after: Option<(Stamp, RecordId)>) -> Vec<u8> {
+    let Some((stamp, id)) = after else {
+        return Vec::new();
+    };
+    let mut key = ElementEntry::key(home, stamp, &id);
+    key.push(0);
+    key
+}
+
+/// The elements of a home from the key `from` on up to `until`, as the index has them: at most
+/// `limit`.
+pub(crate) fn page(
+    index: &dyn Index,
+    home: Home,
+    from: &[u8],
+    until: Stamp,
+    limit: usize,
+) -> Result<Vec<HomeElement>, ReadError> {
+    let mut found = Vec::new();
+    scan(index, home, from, until, &mut |element| {
+        found.push(element);
+        if found.len() == limit {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
+    })?;
+    Ok(found)
+}
+
+/// Visits the elements of `home` from the key `from` on, with stamps at or before `until`.
+pub(crate) fn scan(
+    index: &dyn Index,
+    home: Home,
+    from: &[u8],
+    until: Stamp,
+    visit: &mut dyn FnMut(HomeElement) -> ControlFlow<()>,
+) -> Result<(), ReadError> {
+    let mut broken = None;
+    index.scan(
+        &elements_of(home),
+        from,
+        &mut |key, value| match element(key).zip(ElementEntry::decode(value)) {
+            Some(((_, stamp, _), _)) if stamp > until => ControlFlow::Break(()),
+            Some(((_, stamp, id), ElementEntry { leaf, erased })) => visit(HomeElement {
+                id,
+                stamp,
+                leaf,
+                erased,
+            }),
+            None => {
+                broken = Some(unreadable("s", &key.escape_ascii()));
+                ControlFlow::Break(())
+            }
+        },
+    )?;
+    broken.map_or(Ok(()), |broken| Err(broken.into()))
+}

@@ -1,0 +1,97 @@
+//! The keys under which a record is indexed, and the record that a posting points to.
+
+use crate::index::entry::{Posting, StatementKey};
+use crate::log::{self, Frame, LogPosition, LogReader};
+use crate::reference::{RecordReference, ReferenceAnchor};
+use crate::store::error::{ReadError, disagrees};
+use crate::stored::StoredRecord;
+use model::record::{Predicate, Subject};
+use model::{AgentId, Question, Timestamp};
+
+/// What a record is filed under.
+pub(crate) struct RecordFiling {
+    /// Of an assertion: its question and the anchors of its authors and its source.
+    pub(crate) claim: Option<(Question, Vec<ReferenceAnchor>)>,
+    /// The same claim as a part of what each author states.
+    statements: Vec<StatementKey>,
+    /// What it refers to.
+    references: Vec<RecordReference>,
+}
+
+impl RecordFiling {
+    /// What `record` is filed under.
+    pub(crate) fn of(record: &StoredRecord) -> Self {
+        let claim = record.assertion().and_then(|signed| {
+            let assertion = &signed.body;
+            let question = Question {
+                subject: Subject::new(assertion.subject.as_str()).ok()?,
+                predicate: Predicate::new(assertion.predicate.as_str()).ok()?,
+            };
+            let authors = assertion
+                .authors
+                .as_slice()
+                .iter()
+                .map(|author| ReferenceAnchor(author.0));
+            Some((
+                question,
+                authors
+                    .chain(
+                        assertion
+                            .source_hash
+                            .as_ref()
+                            .map(|source| ReferenceAnchor(source.0)),
+                    )
+                    .collect(),
+            ))
+        });
+        let statements = record.assertion().map(|signed| {
+            let timestamp = Timestamp::from(&signed.body.timestamp);
+            let authors = signed.body.authors.as_slice().iter().map(AgentId::from);
+            authors
+                .map(|author| StatementKey::new(&author, timestamp))
+                .collect()
+        });
+        Self {
+            claim,
+            statements: statements.unwrap_or_default(),
+            references: record.filed_under(),
+        }
+    }
+
+    /// The keys of its postings.
+    pub(crate) fn posting_keys(&self, position: LogPosition) -> impl Iterator<Item = Vec<u8>> {
+        let on_question = self.claim.iter().flat_map(move |(question, _)| {
+            self.statements
+                .iter()
+                .enumerate()
+                .map(move |(place, statement)| {
+                    Posting::claim_key(question, (statement, place == 0), position)
+                })
+        });
+        let references = self.references.iter();
+        on_question.chain(references.map(move |RecordReference { to, relation }| {
+            Posting::reference_key(to, *relation, position)
+        }))
+    }
+}
+
+/// Reads the record that a posting points to, with the posting's stamp.
+///
+/// # Errors
+///
+/// [`IndexError::Disagrees`] if something else is there.
+pub(crate) fn read_posting(log: &LogReader, posting: &Posting) -> Result<StoredRecord, ReadError> {
+    let Posting {
+        position,
+        length,
+        stamp,
+    } = *posting;
+    let owned = match log.read(position, length) {
+        Err(log::FrameReadError::Gone(_)) => return Err(disagrees("nothing is", position).into()),
+        read => read?,
+    };
+    let Frame::Record(record) = owned.frame() else {
+        return Err(disagrees("no record is", position).into());
+    };
+    StoredRecord::new(&record, stamp).ok_or(ReadError::Archive(position))
+}

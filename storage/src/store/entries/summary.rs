@@ -1,0 +1,328 @@
+//! The metadata of the index: its store, its format, how far it reflects the log, and counts.
+//!
+//! These are the `m` entries. They are written in the batch of the entries they speak of, never
+//! apart from them.
+
+use crate::index::IndexEngine;
+use crate::index::entry::{FORMAT, IndexTable, position_bytes};
+use crate::log::{ArchiveKind, LogPosition};
+use model::set::SetKey;
+use model::{Home, RecordId, Stamp};
+
+/// How many records the store holds, erased ones left out unless named.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct RecordCounts {
+    /// By kind, in the order of [`ArchiveKind::ALL`].
+    by_kind: [u64; ArchiveKind::ALL.len()],
+    /// Ids whose body was erased.
+    pub erased: u64,
+    /// Records kept for owners of their home that have not confirmed them; they are no part of this
+    /// store's own.
+    pub hints: u64,
+}
+
+impl RecordCounts {
+    /// Records that can be read.
+    pub fn records(&self) -> u64 {
+        self.by_kind.iter().sum()
+    }
+
+    /// How many records of one kind there are.
+    pub fn of(&self, kind: ArchiveKind) -> u64 {
+        let counted = ArchiveKind::ALL.into_iter().zip(self.by_kind);
+        counted
+            .filter(|(counted, _)| *counted == kind)
+            .map(|(_, count)| count)
+            .sum()
+    }
+
+    /// The count of one kind.
+    pub(crate) fn count(&mut self, kind: ArchiveKind) -> &mut u64 {
+        let [
+            assertion,
+            vote,
+            alias,
+            retraction,
+            source,
+            epoch,
+            gold_standard,
+            outcome,
+            opaque,
+        ] = &mut self.by_kind;
+        match kind {
+            ArchiveKind::Assertion => assertion,
+            ArchiveKind::Vote => vote,
+            ArchiveKind::Alias => alias,
+            ArchiveKind::Retraction => retraction,
+            ArchiveKind::Source => source,
+            ArchiveKind::Epoch => epoch,
+            ArchiveKind::GoldStandard => gold_standard,
+            ArchiveKind::Outcome => outcome,
+            ArchiveKind::Opaque => opaque,
+        }
+    }
+}
+
+/// How far the index reflects the log, and what it counted on the way: the entry `m` `state`, 104
+/// bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct IndexSummary {
+    /// Every frame before it is reflected in the `i` entries.
+    pub(crate) ids: LogPosition,
+    /// Every frame before it is reflected in the others; never after `ids`.
+    pub(crate) postings: LogPosition,
+    /// The counts, of what `ids` reflects.
+    pub(crate) counts: RecordCounts,
+}
+
+impl IndexSummary {
+    /// Of an index without entries.
+    pub(crate) const EMPTY: Self = Self {
+        ids: LogPosition::START,
+        postings: LogPosition::START,
+        counts: RecordCounts {
+            by_kind: [0; ArchiveKind::ALL.len()],
+            erased: 0,
+            hints: 0,
+        },
+    };
+
+    /// The key it stands at.
+    pub(crate) fn key() -> Vec<u8> {
+        meta_key(b"state")
+    }
+
+    /// The value: two positions of 4 + 4 bytes, then the counts of 8 (one a kind, erased, hints),
+    /// all little-endian.
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut value = Vec::with_capacity(104);
+        for position in [self.ids, self.postings] {
+            value.extend(position.segment.to_le_bytes());
+            value.extend(position.at.to_le_bytes());
+        }
+        let RecordCounts {
+            by_kind,
+            erased,
+            hints,
+        } = self.counts;
+        by_kind
+            .iter()
+            .chain(&[erased, hints])
+            .for_each(|count| value.extend(count.to_le_bytes()));
+        value
+    }
+
+    /// The inverse of [`IndexSummary::encode`].
+    pub(crate) fn decode(value: &[u8]) -> Option<Self> {
+        let (positions, counts) = value.split_at_checked(16)?;
+        let mut positions = positions
+            .as_chunks::<4>()
+            .0
+            .iter()
+            .map(|bytes| u32::from_le_bytes(*bytes));
+        let mut position = || {
+            Some(LogPosition {
+                segment: positions.next()?,
+                at: positions.next()?,
+            })
+        };
+        let ids = position()?;
+        let postings = position()?;
+        let (counts, rest) = counts.as_chunks::<8>();
+        let (by_kind, others) = counts.split_first_chunk()?;
+        let by_kind = by_kind.map(u64::from_le_bytes);
+        let [erased, hints] = <[_; 2]>::try_from(others).ok()?;
+        let counts = RecordCounts {
+            by_kind,
+            erased: u64::from_le_bytes(erased),
+            hints: u64::from_le_bytes(hints),
+        };
+        rest.is_empty().then_some(Self {
+            ids,
+            postings,
+            counts,
+        })
+    }
+}
+
+/// Key and value of the entry `m` `about`: version of the entries (2), engine (1), store id (16),
+/// fingerprint of the key of the sets (8).
+pub(crate) fn about(engine: IndexEngine, store: [u8; 16], set_key: &SetKey) -> (Vec<u8>, Vec<u8>) {
+    let mut value = FORMAT.to_le_bytes().to_vec();
+    value.push(engine.number());
+    value.extend(store);
+    value.extend(set_key.fingerprint());
+    (meta_key(b"about"), value)
+}
+
+/// Whether two values of that entry differ in nothing but the fingerprint.
+pub(crate) fn only_the_key_differs(found: &[u8], wanted: &[u8]) -> bool {
+    let split = |value: &'_ [u8]| value.split_last_chunk::<8>().map(|(rest, _)| rest.to_vec());
+    found != wanted && split(found).is_some() && split(found) == split(wanted)
+}
+
+/// What compaction would gain in one segment: the entry `m` `garbage` segment, 12 bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct SegmentGarbage {
+    /// Bytes of frames that are not needed any more.
+    pub(crate) bytes: u64,
+    /// How many of them are erased bodies, which have to go.
+    pub(crate) erased: u32,
+}
+
+impl SegmentGarbage {
+    /// The prefix of their keys.
+    pub(crate) fn prefix() -> Vec<u8> {
+        meta_key(b"garbage")
+    }
+
+    /// The key for a segment.
+    pub(crate) fn key(segment: u32) -> Vec<u8> {
+        let mut key = Self::prefix();
+        key.extend(segment.to_be_bytes());
+        key
+    }
+
+    /// The segment that a key is for.
+    pub(crate) fn segment(key: &[u8]) -> Option<u32> {
+        key.strip_prefix(Self::prefix().as_slice())?
+            .try_into()
+            .ok()
+            .map(u32::from_be_bytes)
+    }
+
+    /// The value: bytes (8), erased bodies (4).
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut value = self.bytes.to_le_bytes().to_vec();
+        value.extend(self.erased.to_le_bytes());
+        value
+    }
+
+    /// The inverse of [`SegmentGarbage::encode`].
+    pub(crate) fn decode(value: &[u8]) -> Option<Self> {
+        let (bytes, erased) = value.split_first_chunk::<8>()?;
+        Some(Self {
+            bytes: u64::from_le_bytes(*bytes),
+            erased: u32::from_le_bytes(erased.try_into().ok()?),
+        })
+    }
+
+    /// What is left when `other` is gone.
+    pub(crate) fn without(self, other: Self) -> Self {
+        Self {
+            bytes: self.bytes.saturating_sub(other.bytes),
+            erased: self.erased.saturating_sub(other.erased),
+        }
+    }
+}
+
+/// The prefix of all entries `m` `superseded`.
+pub(crate) fn all_superseded() -> Vec<u8> {
+    meta_key(b"superseded")
+}
+
+/// The prefix of the entries `m` `superseded` id: frames with its body that are not needed any
+/// more, because a later one took their place or the hint was delivered.
+pub(crate) fn superseded(id: &RecordId) -> Vec<u8> {
+    let mut key = all_superseded();
+    key.extend_from_slice(id.as_ref());
+    key
+}
+
+/// The key of the entry `m` `superseded` id segment 4 `at` 4. It stays until the id is erased, or
+/// until no file holds bytes of the frame any more. Its value is empty, or, of a frame that was a
+/// hint, what [`RetiredHint::encode`] makes.
+pub(crate) fn superseded_key(id: &RecordId, position: LogPosition) -> Vec<u8> {
+    let mut key = superseded(id);
+    key.extend(position_bytes(position));
+    key
+}
+
+/// What is known of a hint that is not needed any more, whose id may have no other entry: 14 bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct RetiredHint {
+    /// For whose owners it was.
+    pub(crate) home: Home,
+    /// Its stamp.
+    pub(crate) stamp: Stamp,
+    /// The length of its frame.
+    pub(crate) length: u32,
+}
+
+impl RetiredHint {
+    /// Home (2), stamp (8), length (4), little-endian.
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut value = self.home.number().to_le_bytes().to_vec();
+        value.extend(self.stamp.to_bits().to_le_bytes());
+        value.extend(self.length.to_le_bytes());
+        value
+    }
+
+    /// The inverse of [`RetiredHint::encode`].
+    pub(crate) fn decode(value: &[u8]) -> Option<Self> {
+        let (home, rest) = value.split_first_chunk::<2>()?;
+        let (stamp, length) = rest.split_first_chunk::<8>()?;
+        Some(Self {
+            home: Home::from_number(u16::from_le_bytes(*home))?,
+            stamp: Stamp::from_bits(u64::from_le_bytes(*stamp)),
+            length: u32::from_le_bytes(length.try_into().ok()?),
+        })
+    }
+}
+
+/// The position in the key of such an entry.
+pub(crate) fn superseded_position(key: &[u8]) -> Option<LogPosition> {
+    let (segment, at) = key.last_chunk::<8>()?.split_first_chunk::<4>()?;
+    Some(LogPosition {
+        segment: u32::from_be_bytes(*segment),
+        at: u32::from_be_bytes(at.try_into().ok()?),
+    })
+}
+
+/// The key, or the beginning of keys, of that name.
+pub(crate) fn meta_key(name: &[u8]) -> Vec<u8> {
+    let mut key = IndexTable::Meta.prefix();
+    key.extend_from_slice(name);
+    key
+}
+
+#[test]
+fn the_summary_of_the_index_reads_back() {
+    let summary = IndexSummary {
+        ids: LogPosition { segment: 3, at: 64 },
+        postings: LogPosition {
+            segment: 2,
+            at: u32::MAX,
+        },
+        counts: RecordCounts {
+            by_kind: [1, 2, 3, 4, 5, 6, 7, 8, 9],
+            erased: u64::MAX,
+            hints: 5,
+        },
+    };
+    assert_eq!(IndexSummary::decode(&summary.encode()), Some(summary));
+    assert_eq!(IndexSummary::decode(&summary.encode()[1..]), None);
+    let garbage = SegmentGarbage {
+        bytes: 5,
+        erased: 6,
+    };
+    assert_eq!(SegmentGarbage::decode(&garbage.encode()), Some(garbage));
+    assert_eq!(SegmentGarbage::segment(&SegmentGarbage::key(7)), Some(7));
+    let retired = RetiredHint {
+        home: Home::GLOBAL,
+        stamp: Stamp::MAX,
+        length: 77,
+    };
+    assert_eq!(
+        (
+            RetiredHint::decode(&retired.encode()),
+            RetiredHint::decode(&[])
+        ),
+        (Some(retired), None)
+    );
+    let position = LogPosition { segment: 3, at: 65 };
+    assert_eq!(
+        superseded_position(&superseded_key(&RecordId([1; 32]), position)),
+        Some(position)
+    );
+}

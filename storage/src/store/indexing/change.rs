@@ -1,0 +1,436 @@
+//! Derives the changes to the index from the frames of one stretch of the log.
+//!
+//! Only this module decides them: appending, erasing, replay after a crash and rebuild all come
+//! through here, so that they end in the same index. Nothing here writes: it reads the index below
+//! and collects a batch on top of it. Postings, elements of sets and hints have a file each:
+//! [`super::postings`], [`super::elements`], [`super::hint_entries`].
+//!
+//! A rebuild goes twice over the log. [`IndexChanges::note`] settles where each id is and which ids
+//! were erased; then [`IndexChanges::post`] files the remaining records. [`IndexChanges::take`]
+//! does both for one frame, and removes the entries of an earlier frame. Invariant: a record is
+//! filed under its position exactly if its `i` entry names that position.
+
+use crate::index::entry::{IdEntry, Posting};
+use crate::index::{Index, IndexBatch};
+use crate::log::{self, ArchiveKind, Frame, LogPosition, LogReader, LostRecord};
+use crate::store::entries::element::{UNREADABLE, digest_of};
+use crate::store::entries::posting_keys::{RecordFiling, read_posting};
+use crate::store::entries::summary::{
+    RecordCounts, SegmentGarbage, superseded, superseded_key, superseded_position,
+};
+use crate::store::error::{ReadError, unreadable};
+use crate::store::sums::set_sums::{SetChange, SetSums};
+use crate::stored::StoredRecord;
+use model::set::SetKey;
+use model::{Home, RecordId, Stamp};
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+/// Changes of the index that are not applied yet.
+#[derive(Debug)]
+pub(crate) struct IndexChanges<'a> {
+    index: &'a dyn Index,
+    pub(crate) log: &'a LogReader,
+    pub(crate) batch: IndexBatch,
+    /// The counts, with these changes.
+    pub(crate) counts: RecordCounts,
+    /// Under which the sums of the sets are made.
+    pub(crate) set_key: SetKey,
+    /// What changes in the sets of the homes.
+    pub(crate) set: SetChange,
+    /// What has become garbage by these changes, by segment.
+    garbage: BTreeMap<u32, SegmentGarbage>,
+    /// Whether these changes make a record superfluous that is in the log.
+    pub(crate) rewrote: bool,
+    /// Whether they take a hint back.
+    pub(crate) discharged: bool,
+}
+
+impl<'a> IndexChanges<'a> {
+    /// No changes yet.
+    pub(crate) fn new(
+        index: &'a dyn Index,
+        log: &'a LogReader,
+        counts: RecordCounts,
+        set_key: SetKey,
+    ) -> Self {
+        let batch = IndexBatch::default();
+        let set = SetChange::default();
+        let garbage = BTreeMap::new();
+        let rewrote = false;
+        let discharged = false;
+        Self {
+            index,
+            log,
+            batch,
+            counts,
+            set_key,
+            set,
+            garbage,
+            rewrote,
+            discharged,
+        }
+    }
+
+    /// The batch of all changes, and what they change in `sums`, which is to take it up once the
+    /// batch is applied.
+    pub(crate) fn into_batch(
+        mut self,
+        sums: &mut SetSums,
+    ) -> Result<(IndexBatch, SetChange), ReadError> {
+        for (segment, more) in std::mem::take(&mut self.garbage) {
+            let before = self
+                .get(&SegmentGarbage::key(segment))?
+                .as_deref()
+                .and_then(SegmentGarbage::decode)
+                .unwrap_or_default();
+            let bytes = before.bytes + more.bytes;
+            self.batch.put(
+                SegmentGarbage::key(segment),
+                SegmentGarbage {
+                    bytes,
+                    erased: before.erased + more.erased,
+                }
+                .encode(),
+            );
+        }
+        sums.prepare(self.index, &mut self.set, &mut self.batch)?;
+        Ok((self.batch, self.set))
+    }
+
+    /// The `i` entry of `id`, as these changes leave it.
+    pub(crate) fn id_entry(&self, id: &RecordId) -> Result<Option<IdEntry>, ReadError> {
+        let value = self.get(&IdEntry::key(id))?;
+        value
+            .map(|value| IdEntry::decode(&value).ok_or_else(|| unreadable("i", id).into()))
+            .transpose()
+    }
+
+    /// Takes a frame that is new to the whole index.
+    pub(crate) fn take(
+        &mut self,
+        position: LogPosition,
+        frame: &Frame<'_>,
+    ) -> Result<(), ReadError> {
+        self.note_and(position, frame, true)?;
+        self.post(position, frame)
+    }
+
+    /// Takes the frame of a record whose id the caller has looked up: neither the index nor these
+    /// changes know it.
+    pub(crate) fn take_unknown(
+        &mut self,
+        position: LogPosition,
+        record: &log::RecordFrame<'_>,
+    ) -> Result<(), ReadError> {
+        *self.counts.count(record.kind) += 1;
+        let entry = self.put_entry(position, frame_length(&Frame::Record(*record)), record);
+        let digest = self.file(position, record, &entry)?;
+        self.add_element(&record.id, &entry, &digest);
+        Ok(())
+    }
+
+    /// Takes a frame that is new to the `i` entries, while nothing from before it is filed yet.
+    pub(crate) fn note(
+        &mut self,
+        position: LogPosition,
+        frame: &Frame<'_>,
+    ) -> Result<(), ReadError> {
+        self.note_and(position, frame, false)
+    }
+
+    /// Files what the frame at `position` says of an id, if its `i` entry goes by this frame.
+    pub(crate) fn post(
+        &mut self,
+        position: LogPosition,
+        frame: &Frame<'_>,
+    ) -> Result<(), ReadError> {
+        match frame {
+            Frame::Record(record) => match self.id_entry(&record.id)? {
+                Some(entry) if entry.position == position && !entry.erased => {
+                    let digest = self.file(position, record, &entry)?;
+                    self.set_element(&record.id, &entry, &digest)
+                }
+                _ => Ok(()),
+            },
+            // Either copy tells of the signatures.
+            Frame::Erased { id, signatures, .. } => match self.id_entry(id)? {
+                Some(entry) if entry.erased => self.set_element(id, &entry, signatures),
+                _ => Ok(()),
+            },
+            Frame::Lost(lost) => match self.id_entry(&lost.id)? {
+                Some(entry) if entry.position == lost.position => {
+                    self.add_unread_element(&lost.id, &entry)
+                }
+                _ => Ok(()),
+            },
+            Frame::Stamp { .. }
+            | Frame::Close { .. }
+            | Frame::Ceiling { .. }
+            | Frame::HomeDropped { .. }
+            | Frame::Hint(_)
+            | Frame::HintDone { .. }
+            | Frame::Seal { .. }
+            | Frame::Offsets { .. } => Ok(()),
+            #[cfg(feature = "next")]
+            Frame::Version { .. } => Ok(()),
+        }
+    }
+
+    fn note_and(
+        &mut self,
+        position: LogPosition,
+        frame: &Frame<'_>,
+        filed: bool,
+    ) -> Result<(), ReadError> {
+        let length = frame_length(frame);
+        match frame {
+            Frame::Record(record) => self.note_record(position, length, record, filed),
+            Frame::Stamp { id, stamp, .. } => self.note_stamp(id, *stamp, filed),
+            Frame::Erased {
+                id, home, stamp, ..
+            } => self.note_erased(position, length, (*id, *home, *stamp), filed),
+            Frame::Close { .. }
+            | Frame::Ceiling { .. }
+            | Frame::Seal { .. }
+            | Frame::Offsets { .. } => Ok(()),
+            #[cfg(feature = "next")]
+            Frame::Version { .. } => Ok(()),
+            Frame::HomeDropped { home, .. } => self.note_home_dropped(position, frame, *home),
+            Frame::Hint(record) => self.note_hint(position, length, record),
+            Frame::HintDone { home, id, .. } => self.note_hint_done(position, length, (*home, id)),
+            Frame::Lost(lost) => self.note_lost(lost),
+        }
+    }
+
+    /// A damaged frame of which only this is known. A readable frame of the same id takes
+    /// precedence.
+    fn note_lost(&mut self, lost: &LostRecord) -> Result<(), ReadError> {
+        let LostRecord {
+            home,
+            stamp,
+            position,
+            length,
+            kind,
+            id,
+        } = *lost;
+        if self.id_entry(&id)?.is_none() {
+            match kind {
+                Some(kind) => *self.counts.count(kind) += 1,
+                None => self.counts.erased += 1,
+            }
+            let erased = kind.is_none();
+            let kind = kind.unwrap_or(ArchiveKind::Opaque);
+            let entry = IdEntry {
+                position,
+                length,
+                home,
+                stamp,
+                kind,
+                erased,
+            };
+            self.batch.put(IdEntry::key(&id), entry.encode());
+        }
+        Ok(())
+    }
+
+    /// A record that is new, or the same one again: the later frame is the one that counts.
+    fn note_record(
+        &mut self,
+        position: LogPosition,
+        length: u32,
+        record: &log::RecordFrame<'_>,
+        filed: bool,
+    ) -> Result<(), ReadError> {
+        match self.id_entry(&record.id)? {
+            Some(old) if old.position == position => return Ok(()),
+            Some(old) if old.erased => {
+                self.garbage_at(position, length, 1);
+                return Ok(());
+            }
+            Some(old) => {
+                self.garbage_at(old.position, old.length, 0);
+                self.batch
+                    .put(superseded_key(&record.id, old.position), Vec::new());
+                let again = StoredRecord::new(record, record.stamp).filter(|_| filed);
+                if let Some(again) = again {
+                    RecordFiling::of(&again)
+                        .posting_keys(old.position)
+                        .for_each(|key| self.batch.delete(key));
+                }
+                if filed && old.stamp != record.stamp {
+                    self.take_element(&record.id, &old)?;
+                }
+            }
+            None => *self.counts.count(record.kind) += 1,
+        }
+        self.put_entry(position, length, record);
+        Ok(())
+    }
+
+    /// Names `position` as the place of the record.
+    fn put_entry(
+        &mut self,
+        position: LogPosition,
+        length: u32,
+        record: &log::RecordFrame<'_>,
+    ) -> IdEntry {
+        let log::RecordFrame {
+            home, stamp, kind, ..
+        } = *record;
+        let entry = IdEntry {
+            position,
+            length,
+            home,
+            stamp,
+            kind,
+            erased: false,
+        };
+        self.batch.put(IdEntry::key(&record.id), entry.encode());
+        entry
+    }
+
+    /// A stamp only falls; that of an erased record stays.
+    fn note_stamp(&mut self, id: &RecordId, stamp: Stamp, filed: bool) -> Result<(), ReadError> {
+        let Some(old) = self
+            .id_entry(id)?
+            .filter(|old| stamp < old.stamp && !old.erased)
+        else {
+            return Ok(());
+        };
+        let entry = IdEntry { stamp, ..old };
+        self.batch.put(IdEntry::key(id), entry.encode());
+        if !filed {
+            return Ok(());
+        }
+        let posting = Posting {
+            position: entry.position,
+            length: entry.length,
+            stamp,
+        };
+        self.take_element(id, &old)?;
+        match read_posting(self.log, &posting) {
+            Ok(record) => {
+                let filing = RecordFiling::of(&record);
+                filing
+                    .posting_keys(entry.position)
+                    .for_each(|key| self.batch.put(key, posting.value()));
+                self.add_element(id, &entry, &digest_of(Some(&record)));
+            }
+            Err(ReadError::Log(log::FrameReadError::Damaged(_)) | ReadError::Archive(_)) => {
+                self.restamp_unread(&posting)?;
+                self.add_element(id, &entry, &UNREADABLE);
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    fn note_erased(
+        &mut self,
+        position: LogPosition,
+        length: u32,
+        (id, home, stamp): (RecordId, Home, Stamp),
+        filed: bool,
+    ) -> Result<(), ReadError> {
+        let old = self.id_entry(&id)?;
+        match old {
+            Some(old) if old.erased => return Ok(()),
+            Some(old) => {
+                if filed {
+                    self.take_back(&old)?;
+                }
+                if filed && old.stamp != stamp {
+                    self.take_element(&id, &old)?;
+                }
+                self.garbage_at(old.position, old.length, 1);
+                let count = self.counts.count(old.kind);
+                *count = count.saturating_sub(1);
+            }
+            None => {}
+        }
+        self.erase_superseded(&id)?;
+        self.erase_hint(home, &id)?;
+        self.counts.erased += 1;
+        let kind = old.map_or(ArchiveKind::Opaque, |old| old.kind);
+        let entry = IdEntry {
+            position,
+            length,
+            home,
+            stamp,
+            kind,
+            erased: true,
+        };
+        self.batch.put(IdEntry::key(&id), entry.encode());
+        Ok(())
+    }
+
+    /// Every other frame of an erased id is an erased body too; its bytes were counted when it was
+    /// superseded.
+    fn erase_superseded(&mut self, id: &RecordId) -> Result<(), ReadError> {
+        for key in self.entries(&superseded(id), &|_| true)?.into_keys() {
+            if let Some(position) = superseded_position(&key) {
+                self.garbage.entry(position.segment).or_default().erased += 1;
+                self.rewrote = true;
+            }
+            self.batch.delete(key);
+        }
+        Ok(())
+    }
+
+    /// The entries under `prefix` whose keys are `wanted`, as these changes leave them.
+    pub(super) fn entries(
+        &self,
+        prefix: &[u8],
+        wanted: &dyn Fn(&[u8]) -> bool,
+    ) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, ReadError> {
+        let mut found = BTreeMap::new();
+        self.index.scan(prefix, &[], &mut |key, value| {
+            if wanted(key) {
+                found.insert(key.to_vec(), value.to_vec());
+            }
+            ControlFlow::Continue(())
+        })?;
+        for (key, value) in self
+            .batch
+            .changes_under(prefix)
+            .filter(|(key, _)| wanted(key))
+        {
+            match value {
+                Some(value) => found.insert(key.to_vec(), value.to_vec()),
+                None => found.remove(key),
+            };
+        }
+        Ok(found)
+    }
+
+    /// The index below these changes.
+    pub(crate) fn index(&self) -> &dyn Index {
+        self.index
+    }
+
+    pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
+        match self.batch.change(key) {
+            Some(change) => Ok(change.map(<[u8]>::to_vec)),
+            None => Ok(self.index.get(key)?),
+        }
+    }
+
+    /// Counts the frame of a record, or of an id that was erased, as garbage.
+    pub(super) fn garbage_at(&mut self, position: LogPosition, length: u32, erased: u32) {
+        self.rewrote = true;
+        self.count_garbage(position, length, erased);
+    }
+
+    /// Counts a frame as garbage.
+    pub(super) fn count_garbage(&mut self, position: LogPosition, length: u32, erased: u32) {
+        let garbage = self.garbage.entry(position.segment).or_default();
+        garbage.bytes += u64::from(length);
+        garbage.erased += erased;
+    }
+}
+
+/// The length of a whole frame in bytes.
+pub(crate) fn frame_length(frame: &Frame<'_>) -> u32 {
+    u32::try_from(frame.length()).unwrap_or(u32::MAX)
+}

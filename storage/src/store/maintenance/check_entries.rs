@@ -1,0 +1,250 @@
+//! Checks that each entry of the index agrees with the log: the reverse direction of
+//! [`super::check`].
+//!
+//! It looks at one entry at a time and knows nothing of those that are missing.
+
+use super::check::{IndexCheck, STEP};
+use crate::index::IndexError;
+use crate::index::entry::hint::{HintEntry, hint, hint_home};
+use crate::index::entry::set::{ElementEntry, SumEntry, element, home_hour, sum_home, sum_key};
+use crate::index::entry::{
+    self, IdEntry, IndexTable, Posting, claims_on, origin_question, predicate_question,
+};
+use crate::log::{self, Frame};
+use crate::store::entries::element::scan;
+use crate::store::entries::posting_keys::{RecordFiling, read_posting};
+use crate::store::error::{ReadError, unreadable};
+use crate::store::shared::check_progress::CheckProgress;
+use crate::store::sums::hourly_sums::{HomeHours, hour_of, stored_hours};
+use model::set::SetSum;
+use model::tree::TimeSpan;
+use model::{Home, Question, RecordId, Stamp};
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+impl IndexCheck<'_> {
+    pub(super) fn index_step(
+        &self,
+        from: &[u8],
+    ) -> Result<(u64, Option<CheckProgress>), ReadError> {
+        let mut page = Vec::with_capacity(STEP);
+        self.index.scan(&[], from, &mut |key, value| {
+            page.push((key.to_vec(), value.to_vec()));
+            if page.len() == STEP {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        })?;
+        page.iter()
+            .try_for_each(|(key, value)| self.entry(key, value))?;
+        let more = page.last().filter(|_| page.len() == STEP).map(|(key, _)| {
+            let mut after = key.clone();
+            after.push(0);
+            CheckProgress::Index(after)
+        });
+        Ok((
+            page.len() as u64,
+            Some(more.unwrap_or(CheckProgress::Sums(0))),
+        ))
+    }
+
+    /// Whether the sums of a home and its hours are those of its elements, in the index and in
+    /// memory; appends wait meanwhile.
+    pub(super) fn sum_step(
+        &self,
+        number: u16,
+        in_memory: impl Fn(Home) -> HomeHours,
+    ) -> Result<(u64, Option<CheckProgress>), ReadError> {
+        let Some(home) = Home::from_number(number) else {
+            return Ok((0, None));
+        };
+        let mut total = SetSum::ZERO;
+        let mut hours = BTreeMap::<TimeSpan, SetSum>::new();
+        scan(self.index, home, &[], Stamp::MAX, &mut |element| {
+            total.add(self.set_key, element.leaf);
+            hours
+                .entry(hour_of(element.stamp))
+                .or_default()
+                .add(self.set_key, element.leaf);
+            ControlFlow::Continue(())
+        })?;
+        let stored = self
+            .index
+            .get(&sum_key(home))?
+            .as_deref()
+            .map(SumEntry::decode);
+        let is_total = stored.map_or(Some(SetSum::ZERO), |entry| entry.map(|entry| entry.total))
+            == Some(total);
+        if !is_total || stored_hours(self.index, home)? != hours || !in_memory(home).are_of(&hours)
+        {
+            return Err(IndexError::Disagrees(format!(
+                "the sums of home {home} are not those of its elements"
+            ))
+            .into());
+        }
+        Ok((total.count.max(1), Some(CheckProgress::Sums(number + 1))))
+    }
+
+    /// Whether one entry says what the log says.
+    fn entry(&self, key: &[u8], value: &[u8]) -> Result<(), ReadError> {
+        let broken =
+            || IndexError::Disagrees(format!("the entry {} cannot be read", key.escape_ascii()));
+        let truthful = match IndexTable::of(key).ok_or_else(broken)? {
+            IndexTable::Meta => true,
+            IndexTable::Element => {
+                let (home, stamp, id) = element(key).ok_or_else(broken)?;
+                let erased = ElementEntry::decode(value).ok_or_else(broken)?.erased;
+                let known = self.id_entry(&id)?;
+                known.is_some_and(|entry| {
+                    (entry.home, entry.stamp, entry.erased) == (home, stamp, erased)
+                })
+            }
+            IndexTable::Sum => sum_home(key).is_some(),
+            IndexTable::Hour => home_hour(key).is_some(),
+            IndexTable::Hint => {
+                let (home, id) = hint(key).ok_or_else(broken)?;
+                self.hint_is_true(home, &id, &HintEntry::decode(value).ok_or_else(broken)?)?
+            }
+            IndexTable::HintHome => {
+                let (id, home) = hint_home(key, value).ok_or_else(broken)?;
+                self.hint_entry(home, &id)?.is_some()
+            }
+            IndexTable::Id => {
+                let id = entry::entry_id(key).ok_or_else(broken)?;
+                self.id_entry_is_true(&id, &IdEntry::decode(value).ok_or_else(broken)?)?
+            }
+            IndexTable::Question => {
+                let (_, tail) = entry::claim_question(key).ok_or_else(broken)?;
+                let posting = Posting::decode_claim(tail, value).ok_or_else(broken)?;
+                self.posting_is_true(key, &posting)?
+            }
+            IndexTable::Reference => {
+                let tail = entry::reference_tail(key).ok_or_else(broken)?;
+                self.posting_is_true(key, &Posting::decode(tail, value).ok_or_else(broken)?)?
+            }
+            IndexTable::Predicate => {
+                let question = predicate_question(key).ok_or_else(broken)?;
+                self.any_claim(&question, |_| true)?
+            }
+            IndexTable::Origin => {
+                let (origin, question) = origin_question(key).ok_or_else(broken)?;
+                self.any_claim(&question, |filing| {
+                    filing
+                        .claim
+                        .as_ref()
+                        .is_some_and(|(_, origins)| origins.contains(&origin))
+                })?
+            }
+        };
+        if truthful {
+            Ok(())
+        } else {
+            Err(IndexError::Disagrees(key.escape_ascii().to_string()).into())
+        }
+    }
+
+    /// Whether the frame that an `i` entry names is there. A damaged one is the log's business, not
+    /// the index's.
+    fn id_entry_is_true(&self, id: &RecordId, entry: &IdEntry) -> Result<bool, ReadError> {
+        if !entry.erased && entry.position < self.dropped(entry.home)?.out {
+            return Ok(false);
+        }
+        let owned = match self.log.read(entry.position, entry.length) {
+            Err(log::FrameReadError::Damaged(_)) => return Ok(true),
+            Err(log::FrameReadError::Gone(_)) => return Ok(false),
+            read => read?,
+        };
+        let frame = owned.frame();
+        let is_record =
+            matches!(frame, Frame::Record(record) if record.id == *id && record.home == entry.home);
+        let is_erased = matches!(
+            frame,
+            Frame::Erased { id: erased, home, .. } if erased == *id && home == entry.home
+        );
+        let is_there = if entry.erased { is_erased } else { is_record };
+        Ok(is_there || !self.log.vouches_for(entry.position)?)
+    }
+
+    /// Whether the frame that an `h` entry names is there. A damaged one is the log's business, not
+    /// the index's.
+    fn hint_is_true(
+        &self,
+        home: Home,
+        id: &RecordId,
+        entry: &HintEntry,
+    ) -> Result<bool, ReadError> {
+        let owned = match self.log.read(entry.position, entry.length) {
+            Err(log::FrameReadError::Damaged(_)) => return Ok(true),
+            Err(log::FrameReadError::Gone(_)) => return Ok(false),
+            read => read?,
+        };
+        let is_hint =
+            matches!(owned.frame(), Frame::Hint(record) if record.id == *id && record.home == home);
+        Ok(is_hint || !self.log.vouches_for(entry.position)?)
+    }
+
+    /// Whether a posting is where the record it points to is filed, and the record counts.
+    fn posting_is_true(&self, key: &[u8], posting: &Posting) -> Result<bool, ReadError> {
+        let record = match read_posting(self.log, posting) {
+            Err(ReadError::Log(log::FrameReadError::Damaged(_))) => return Ok(true),
+            Err(ReadError::Index(_)) if !self.log.vouches_for(posting.position)? => {
+                return Ok(true);
+            }
+            read => read?,
+        };
+        let filed_here = RecordFiling::of(&record)
+            .posting_keys(posting.position)
+            .any(|filed| filed == key);
+        let entry = self.id_entry(&record.id())?;
+        let is_named = entry.is_some_and(|entry| {
+            entry.position == posting.position && entry.stamp == posting.stamp
+        });
+        Ok((filed_here && is_named) || !self.log.vouches_for(posting.position)?)
+    }
+
+    /// What the claim that a posting on `question` leads to is filed under; `None` if it is
+    /// damaged.
+    fn filing_of_claim(
+        &self,
+        question: &Question,
+        posting: &Posting,
+    ) -> Result<Option<RecordFiling>, ReadError> {
+        let read = read_posting(self.log, posting).map(|record| RecordFiling::of(&record));
+        let is_on_it =
+            |filing: &RecordFiling| filing.claim.as_ref().is_some_and(|(on, _)| on == question);
+        match read {
+            Ok(filing) if is_on_it(&filing) => Ok(Some(filing)),
+            Err(ReadError::Log(log::FrameReadError::Damaged(_))) => Ok(None),
+            Ok(_) | Err(ReadError::Index(_)) if !self.log.vouches_for(posting.position)? => {
+                Ok(None)
+            }
+            read => read.map(Some),
+        }
+    }
+
+    /// Whether a claim on `question` is as wanted. A damaged one might be.
+    fn any_claim(
+        &self,
+        question: &Question,
+        wanted: impl Fn(&RecordFiling) -> bool,
+    ) -> Result<bool, ReadError> {
+        let prefix = claims_on(question);
+        let mut found = false;
+        let mut failed = None;
+        self.index.scan(&prefix, &[], &mut |key, value| {
+            let posting = Posting::decode_claim(key.get(prefix.len()..).unwrap_or_default(), value);
+            match posting.map(|posting| self.filing_of_claim(question, &posting)) {
+                None => failed = Some(unreadable("q", &key.escape_ascii()).into()),
+                Some(Ok(filing)) => found = filing.is_none_or(|filing| wanted(&filing)),
+                Some(Err(error)) => failed = Some(error),
+            }
+            if found || failed.is_some() {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        })?;
+        failed.map_or(Ok(found), Err)
+    }
+}

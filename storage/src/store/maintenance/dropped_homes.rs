@@ -1,0 +1,70 @@
+//! Removes the records of homes that moved away from the index, a bounded step at a time.
+//!
+//! Once the `home dropped` frame is written, the home's earlier records no longer belong to this
+//! store, even before a step removes them. Reads by id, sets and writes go by
+//! [`DroppedHome::before`]. A record that is appended later is new, has its own frame, and stays.
+//! Hints stay, since they must still be delivered. Erased ids are final and keep their `i` entry
+//! and their element, so that no sum changes when the home comes back.
+//!
+//! Only the index records the progress of the steps. A rebuild starts them again and ends with the
+//! same entries.
+
+use crate::index::IndexBatch;
+use crate::store::entries::dropped_home::{DroppedHome, STEP};
+use crate::store::entries::element::{behind, page};
+use crate::store::entries::summary::IndexSummary;
+use crate::store::error::ReadError;
+use crate::store::indexing::change::IndexChanges;
+use crate::store::shared::state::{IndexWriter, SharedStore};
+use model::Stamp;
+
+impl SharedStore {
+    /// Takes one step of the drops that are under way. Returns how much it went over, 0 when none
+    /// is.
+    pub(super) fn drop_on(&self, writer: &mut IndexWriter) -> Result<u64, ReadError> {
+        let Some((home, dropped)) = self.sums().going() else {
+            return Ok(0);
+        };
+        let (summary, rewrote, concerned) = self.with_index(|index| {
+            let (stamp, id) = dropped.after;
+            let page = page(
+                index,
+                home,
+                &behind(home, Some((stamp, id))),
+                Stamp::MAX,
+                STEP,
+            )?;
+            let mut changes =
+                IndexChanges::new(index, &self.log, writer.summary.counts, self.place.set_key);
+            changes.take_out(home, &page, dropped.before)?;
+            let last = page.last().filter(|_| page.len() == STEP);
+            let next = last.map(|last| DroppedHome {
+                after: (last.stamp, last.id),
+                ..dropped
+            });
+            changes.put_dropped(
+                home,
+                next.unwrap_or(DroppedHome {
+                    out: dropped.before,
+                    ..dropped
+                }),
+            );
+            let summary = IndexSummary {
+                counts: changes.counts,
+                ..writer.summary
+            };
+            let rewrote = changes.rewrote;
+            let (mut batch, set): (IndexBatch, _) = changes.into_batch(&mut self.sums())?;
+            batch.put(IndexSummary::key(), summary.encode());
+            let concerned = self.watches.concerned(&batch, writer.summary.postings);
+            index.apply(batch)?;
+            self.sums().publish(set);
+            Ok((summary, rewrote, concerned))
+        })?;
+        writer.summary = summary;
+        writer.rewrites += u64::from(rewrote);
+        self.publish(&summary);
+        self.watches.touch(concerned);
+        Ok(STEP as u64)
+    }
+}

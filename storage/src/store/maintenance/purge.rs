@@ -1,0 +1,210 @@
+//! Purging: what erasures leave outside the log goes from the disk.
+//!
+//! An engine keeps removed keys in its files for as long as it likes, and keys hold subjects and
+//! predicates. So the index is [copied](crate::index::mirror) into a new folder while it is in use,
+//! and every other folder is removed. Copies of damaged bytes that name an erased record go, too.
+//!
+//! The entry `m` `purged` has the number of erased ids when the last purge began, and is written
+//! last. So a purge is due again after a crash, a rebuild, or an erasure that came meanwhile.
+
+use crate::index::entry::{IdEntry, IndexTable, entry_id};
+use crate::index::{Index, IndexBatch, folder};
+use crate::store::entries::summary::{SegmentGarbage, meta_key};
+use crate::store::error::{ReadError, StoreError};
+use crate::store::read::reader::StoreReader;
+use crate::store::shared::index_state_file::IndexCondition;
+use crate::store::shared::state::{IndexNeeds, SharedStore};
+use model::RecordId;
+use std::collections::BTreeSet;
+use std::io;
+use std::ops::ControlFlow;
+use std::sync::PoisonError;
+
+impl StoreReader {
+    /// Whether no file of the store holds anything of an erased record but its remains.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError`] if the index cannot tell now.
+    pub fn is_purged(&self) -> Result<bool, ReadError> {
+        Ok(!self.has_erased_bodies()? && self.shared.due_purge()?.is_none())
+    }
+
+    /// Whether erased bodies are left in the log: compaction has yet to rewrite their segments.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError`] if the index cannot tell now.
+    pub fn has_erased_bodies(&self) -> Result<bool, ReadError> {
+        self.shared.index_with(IndexNeeds::Postings, |index, _| {
+            let mut found = false;
+            index.scan(&SegmentGarbage::prefix(), &[], &mut |_, value| {
+                found = SegmentGarbage::decode(value).is_none_or(|garbage| garbage.erased > 0);
+                if found {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
+                }
+            })?;
+            Ok(found)
+        })
+    }
+}
+
+/// A purge that is to be done.
+#[derive(Clone, Copy, Debug)]
+struct DuePurge {
+    /// How many ids are erased.
+    erased: u64,
+    /// Of the index that counted them.
+    generation: u64,
+}
+
+impl SharedStore {
+    /// See [`crate::store::StoreMaintenance::purge`].
+    pub(crate) fn purge(&self, rest: &mut dyn FnMut()) -> Result<bool, StoreError> {
+        let _only_one = self.purging.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(due) = self.due_purge()? else {
+            return Ok(false);
+        };
+        if self.place.engine.has_folder() {
+            let number = self.rewrite_index(due, rest)?;
+            folder::remove_before(&self.place.db_dir, number)
+                .map_err(failed("remove the earlier folders of the index"))?;
+        }
+        self.remove_damaged_copies()?;
+        let mut batch = IndexBatch::default();
+        batch.put(purged_key(), due.erased.to_le_bytes().to_vec());
+        self.with_same_index(due, |index| Ok(index.apply(batch)?))?;
+        Ok(true)
+    }
+
+    fn due_purge(&self) -> Result<Option<DuePurge>, ReadError> {
+        self.index_with(IndexNeeds::Postings, |index, generation| {
+            let erased = self.counts().erased;
+            let purged = index.get(&purged_key())?;
+            let is_done = erased == 0 || purged.is_some_and(|it| it == erased.to_le_bytes());
+            Ok((!is_done).then_some(DuePurge { erased, generation }))
+        })
+    }
+
+    /// Runs `work` on the index, unless that was rebuilt since the purge began.
+    fn with_same_index<T>(
+        &self,
+        due: DuePurge,
+        work: impl FnOnce(&dyn Index) -> Result<T, ReadError>,
+    ) -> Result<T, ReadError> {
+        self.index_with(IndexNeeds::Postings, |index, generation| {
+            match generation == due.generation {
+                true => work(index),
+                false => Err(ReadError::Rebuilding(self.progress())),
+            }
+        })
+    }
+
+    /// Puts a copy of the index in its place, and returns the number of its folder.
+    fn rewrite_index(&self, due: DuePurge, rest: &mut dyn FnMut()) -> Result<u32, StoreError> {
+        let db_dir = &self.place.db_dir;
+        let writer = self.writer(); // a rebuild takes its number with it
+        let current = writer.number;
+        let made = folder::make_next(db_dir, current);
+        drop(writer);
+        let number = made.map_err(failed("make a folder for the copy of the index"))?;
+        let rewritten = self
+            .must_have_room(current)
+            .and_then(|()| self.copy_index(due, number, rest));
+        if rewritten.is_err() {
+            drop(self.mirror.end());
+            // If this fails too, the next purge removes it.
+            std::fs::remove_dir_all(folder::folder(db_dir, number)).ok();
+        }
+        rewritten.map(|()| number)
+    }
+
+    /// A copy that filled the disk would stop all writes.
+    fn must_have_room(&self, current: u32) -> Result<(), StoreError> {
+        let disk = &self.place.disk;
+        let path = folder::folder(&self.place.db_dir, current);
+        match (disk.used_bytes(&path), disk.room(&path)) {
+            (Ok(used), Ok(room)) if room.free_bytes < used.saturating_mul(2) => {
+                let doing = "copy the index, which takes twice its size in free space";
+                Err(failed(doing)(io::ErrorKind::StorageFull.into()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn copy_index(
+        &self,
+        due: DuePurge,
+        number: u32,
+        rest: &mut dyn FnMut(),
+    ) -> Result<(), StoreError> {
+        let place = &self.place;
+        let path = folder::folder(&place.db_dir, number);
+        let unusable = |source| StoreError::NewIndex {
+            folder: path.display().to_string(),
+            source,
+        };
+        let empty = place.engine.open(&path, &place.settings.index);
+        self.mirror.begin(empty.map_err(unusable)?);
+        while self.with_same_index(due, |index| Ok(self.mirror.copy_page(index)?))? {
+            rest();
+        }
+        let mut writer = self.writer();
+        self.with_same_index(due, |_| Ok(()))?;
+        // Compaction has dropped frames that an index from before the last flush would miss.
+        self.mirror.flush();
+        let original = self.exchange(|| {
+            let copy = self.mirror.end().map_err(unusable)?;
+            let copy = copy.unwrap_or_else(|| unreachable!("its last page is copied"));
+            let note = self.note(number, IndexCondition::Open);
+            note.write(&*place.disk, &place.wal_dir)
+                .map_err(failed("note which folder holds the index"))?;
+            Ok(copy)
+        })?;
+        writer.number = number;
+        drop(writer);
+        drop(original); // which takes a while
+        Ok(())
+    }
+
+    /// Compaction removes the copies from the segment of an erased body. This finds those of a
+    /// write that was cut off, and came again in another segment.
+    fn remove_damaged_copies(&self) -> Result<(), StoreError> {
+        let unreadable = failed("read the copies of damaged bytes");
+        let copies = self.compactor.all_copies().map_err(unreadable)?;
+        if copies.is_empty() {
+            return Ok(());
+        }
+        let mut erased = BTreeSet::new();
+        self.with_index(|index| {
+            index.scan(&IndexTable::Id.prefix(), &[], &mut |key, value| {
+                if IdEntry::decode(value).is_some_and(|entry| entry.erased) {
+                    erased.extend(entry_id(key).map(|id| id.0));
+                }
+                ControlFlow::Continue(())
+            })?;
+            Ok(())
+        })?;
+        let disk = &self.place.disk;
+        for path in copies {
+            let bytes = disk.read_small(&path, u64::MAX).map_err(unreadable)?;
+            let mut places = bytes.windows(RecordId::LENGTH);
+            if places.any(|place| erased.contains(place)) {
+                disk.remove(&path)
+                    .and_then(|()| path.parent().map_or(Ok(()), |dir| disk.sync_dir(dir)))
+                    .map_err(failed("remove a copy of damaged bytes"))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn purged_key() -> Vec<u8> {
+    meta_key(b"purged")
+}
+
+fn failed(doing: &'static str) -> impl Fn(io::Error) -> StoreError + Copy {
+    move |source| StoreError::Folder { doing, source }
+}

@@ -1,0 +1,216 @@
+//! Bringing the index up to the end of the log: after a crash, and from nothing.
+//!
+//! In steps, so that a rebuild may run while reads by id go on. It never writes to the log. A long
+//! rebuild reads the log twice: first every id gets its entry, and from then on reads by id are
+//! exact; then the rest is filed.
+
+use crate::index::{Index, folder};
+use crate::log::{Frame, LogPosition, ScanItem};
+use crate::store::entries::summary::{IndexSummary, about};
+use crate::store::error::{ReadError, StoreError};
+use crate::store::indexing::change::IndexChanges;
+use crate::store::shared::index_state_file::IndexCondition;
+use crate::store::shared::state::{IndexWriter, SharedStore};
+use crate::store::shared::watch_list::ChangedPrefix;
+use std::ops::ControlFlow;
+
+/// How many frames one step reads: some 20 ms of work.
+pub(crate) const STEP_FRAMES: u64 = 512;
+/// Up to this many bytes of log are read once instead of twice: ids would not be known much sooner.
+const ONE_PASS_BYTES_MAX: u64 = if cfg!(test) { 4 << 10 } else { 8 << 20 };
+
+/// Which entries a pass over the log writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum RebuildPass {
+    /// Only the `i` entries.
+    Ids,
+    /// All others.
+    Postings,
+    /// All.
+    All,
+}
+
+/// What one step did.
+struct RebuildStep {
+    frames: u64,
+    summary: IndexSummary,
+    rewrote: bool,
+    discharged: bool,
+    concerned: Vec<ChangedPrefix>,
+}
+
+impl SharedStore {
+    /// Begins a new, empty index, under a new number; the old one is set aside.
+    pub(crate) fn start_over(&self, writer: &mut IndexWriter) -> Result<(), StoreError> {
+        let place = &self.place;
+        let failed = |doing| move |source| StoreError::Folder { doing, source };
+        (writer.check, writer.is_doubted) = (None, false);
+        self.publish_check(writer);
+        writer.summary = IndexSummary::EMPTY;
+        if place.engine.has_folder() {
+            let number = folder::set_aside_all(&place.db_dir)
+                .map_err(failed("set the index folder aside"))?;
+            let note = self.note(number, IndexCondition::Open);
+            note.write(&*place.disk, &place.wal_dir)
+                .map_err(failed("note which folder holds the index"))?;
+            writer.number = number;
+        }
+        let path = folder::folder(&place.db_dir, writer.number);
+        let unusable = |source| StoreError::NewIndex {
+            folder: path.display().to_string(),
+            source,
+        };
+        let index = place
+            .engine
+            .open(&path, &place.settings.index)
+            .map_err(unusable)?;
+        let mut batch = crate::index::IndexBatch::default();
+        let (key, value) = about(place.engine, self.log.store_id(), &place.set_key);
+        batch.put(key, value);
+        batch.put(IndexSummary::key(), IndexSummary::EMPTY.encode());
+        index.apply(batch).map_err(unusable)?;
+        self.sums().clear();
+        self.put(index);
+        self.publish(&writer.summary);
+        Ok(())
+    }
+
+    /// Takes one step towards the end of the log; returns how many frames it read, 0 at the end.
+    pub(super) fn catch_up(&self, writer: &mut IndexWriter) -> Result<u64, StoreError> {
+        let end = self.log.end();
+        if writer.summary.postings >= end {
+            self.publish(&writer.summary);
+            return Ok(0);
+        }
+        let pass = self.next_pass(&writer.summary, end);
+        let before = writer.summary;
+        let ran = self.with_index(|index| self.run(index, pass, before, end))?;
+        writer.summary = ran.summary;
+        writer.rewrites += u64::from(ran.rewrote);
+        writer.discharges += u64::from(ran.discharged);
+        self.publish(&ran.summary);
+        self.watches.touch(ran.concerned);
+        if ran.summary.postings >= end {
+            tracing::info!(
+                records = ran.summary.counts.records(),
+                %end,
+                "the index reflects the whole log"
+            );
+        }
+        Ok(ran.frames)
+    }
+
+    /// [`SharedStore::catch_up`] for the last frames before a stop; `false` when there is nothing
+    /// more to do.
+    pub(crate) fn step_to_the_end(&self) -> Result<bool, StoreError> {
+        match self.catch_up(&mut self.writer()) {
+            Ok(frames) => Ok(frames > 0),
+            Err(StoreError::Read(
+                ReadError::Index(_) | ReadError::Rebuilding(_) | ReadError::Closed,
+            )) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Takes up what an append left in the log although it failed. If that fails too, it is for
+    /// maintenance.
+    pub(crate) fn catch_up_behind(&self, writer: &mut IndexWriter) {
+        loop {
+            match self.catch_up(writer) {
+                Ok(0) => return,
+                Ok(_) => {}
+                Err(error) => {
+                    tracing::warn!(
+                        error = &error as &dyn std::error::Error,
+                        "the index stays behind the log for now"
+                    );
+                    self.publish(&writer.summary);
+                    return;
+                }
+            }
+        }
+    }
+
+    fn next_pass(&self, summary: &IndexSummary, end: LogPosition) -> RebuildPass {
+        let fresh = summary.postings == LogPosition::START;
+        match (summary.ids >= end, summary.ids > summary.postings) {
+            (true, true) => RebuildPass::Postings,
+            (false, true) => RebuildPass::Ids,
+            (_, false) if fresh && self.bytes_before(end) > ONE_PASS_BYTES_MAX => RebuildPass::Ids,
+            (_, false) => RebuildPass::All,
+        }
+    }
+
+    /// Reads up to [`STEP_FRAMES`] frames and applies what they change, with how far it came, in
+    /// one batch.
+    fn run(
+        &self,
+        index: &dyn Index,
+        pass: RebuildPass,
+        mut summary: IndexSummary,
+        end: LogPosition,
+    ) -> Result<RebuildStep, ReadError> {
+        let mut changes = IndexChanges::new(index, &self.log, summary.counts, self.place.set_key);
+        let take = |changes: &mut IndexChanges<'_>, position, frame: &Frame<'_>| match pass {
+            RebuildPass::Ids => changes.note(position, frame),
+            RebuildPass::Postings => changes.post(position, frame),
+            RebuildPass::All => changes.take(position, frame),
+        };
+        let from = if pass == RebuildPass::Postings {
+            summary.postings
+        } else {
+            summary.ids
+        };
+        let mut frames = 0;
+        let mut failed = None;
+        let mut next = self.log.scan(from, &mut |item| {
+            match item {
+                #[cfg(feature = "planted")]
+                ScanItem::Frame(_, Frame::Hint(_))
+                    if planted::is(planted::PlantedBug::HintDroppedAtRestart) =>
+                {
+                    frames += 1
+                }
+                ScanItem::Frame(position, frame) => {
+                    frames += 1;
+                    failed = take(&mut changes, position, &frame).err();
+                }
+                ScanItem::Damage(damage) => {
+                    tracing::error!(%damage, "the log is damaged; the damaged part is not indexed")
+                }
+            }
+            if failed.is_some() || frames == STEP_FRAMES {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        })?;
+        if let Some(error) = failed {
+            return Err(error);
+        }
+        if frames < STEP_FRAMES {
+            next = next.max(end);
+        }
+        if pass != RebuildPass::Postings {
+            summary.ids = next;
+        }
+        if pass != RebuildPass::Ids {
+            summary.postings = next;
+        }
+        summary.counts = changes.counts;
+        let rewrote = changes.rewrote;
+        let discharged = changes.discharged;
+        let (mut batch, set) = changes.into_batch(&mut self.sums())?;
+        batch.put(IndexSummary::key(), summary.encode());
+        let concerned = self.watches.concerned(&batch, from);
+        index.apply(batch)?;
+        self.sums().publish(set);
+        Ok(RebuildStep {
+            frames: frames.max(1),
+            summary,
+            rewrote,
+            discharged,
+            concerned,
+        })
+    }
+}

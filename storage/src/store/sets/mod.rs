@@ -1,0 +1,9 @@
+//! Reads the partitions' sets for anti-entropy: sums, trees, sketches and elements, and the closed
+//! time up to which they are final.
+//!
+//! It compares nothing and knows no other node.
+
+mod closed_time;
+mod set;
+mod sketches;
+mod tree;

@@ -1,0 +1,12 @@
+//! The state that the writer, the readers and maintenance share, and the locks around it.
+//!
+//! [`state::SharedStore`] holds it. Each folder above adds the methods that its job needs.
+
+pub(super) mod check_progress;
+pub(super) mod index_state_file;
+mod read_timestamp;
+pub(super) mod settings;
+pub(super) mod state;
+mod verified_ids;
+pub(super) mod watch;
+pub(super) mod watch_list;

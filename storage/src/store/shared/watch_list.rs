@@ -1,0 +1,109 @@
+//! The prefixes of the index that are watched, and which of them a batch changes.
+//!
+//! Whoever applies a batch tells this list; [`super::watch`] is the readers' side.
+
+use crate::index::IndexBatch;
+use crate::index::entry::{IndexTable, StatementKey, position_at_the_end_of};
+use crate::log::LogPosition;
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// How many bytes of a posting's key are its position.
+const POSITION: usize = 8;
+
+/// Nothing has changed.
+pub(super) const CURRENT: u8 = 0;
+/// Records were added behind all others.
+pub(super) const GROWN: u8 = 1;
+/// Something else has changed.
+pub(super) const CHANGED: u8 = 2;
+
+/// What is watched.
+#[derive(Debug, Default)]
+pub(crate) struct WatchList(Mutex<WatchedPrefix>);
+
+/// The hash of a prefix: an answer rests on thousands of prefixes. Where two have the same, a watch
+/// is stale without need.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct PrefixHash(u64);
+
+impl PrefixHash {
+    pub(crate) fn of(prefix: &[u8]) -> Self {
+        let mut hasher = DefaultHasher::new();
+        prefix.hash(&mut hasher);
+        Self(hasher.finish())
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct WatchedPrefix {
+    /// By prefix: how each watch over it stands.
+    pub(super) by_prefix: BTreeMap<PrefixHash, Vec<Arc<AtomicU8>>>,
+    /// Whether a batch is on its way whose keys no watch needed. A watch that begins meanwhile may
+    /// read the state before that batch.
+    pub(super) is_blind: bool,
+}
+
+/// A prefix under which a batch changes something, and what that makes of a watch.
+#[derive(Debug)]
+pub(crate) struct ChangedPrefix {
+    prefix: PrefixHash,
+    becomes: u8,
+}
+
+impl WatchList {
+    pub(super) fn lock(&self) -> MutexGuard<'_, WatchedPrefix> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// What a batch is about to change, if anybody may want to know. Until now the index reflects
+    /// the log up to `end`.
+    pub(crate) fn concerned(&self, batch: &IndexBatch, end: LogPosition) -> Vec<ChangedPrefix> {
+        let mut watched = self.lock();
+        watched.is_blind = watched.by_prefix.is_empty();
+        if watched.is_blind {
+            return Vec::new();
+        }
+        drop(watched);
+        let postings = [
+            (IndexTable::Question, StatementKey::LENGTH + 1 + POSITION),
+            (IndexTable::Reference, POSITION),
+        ];
+        let tables = postings.into_iter().chain([(IndexTable::Id, 0)]);
+        let changes = |(table, tail): (IndexTable, usize)| {
+            let under = table.prefix();
+            let concerned = batch.changes_under(&under).filter_map(|(key, value)| {
+                let is_behind =
+                    tail > 0 && position_at_the_end_of(key).is_some_and(|position| position >= end);
+                let becomes = if is_behind && value.is_some() {
+                    GROWN
+                } else {
+                    CHANGED
+                };
+                Some(ChangedPrefix {
+                    prefix: PrefixHash::of(key.get(..key.len().checked_sub(tail)?)?),
+                    becomes,
+                })
+            });
+            concerned.collect::<Vec<_>>()
+        };
+        tables.flat_map(changes).collect()
+    }
+
+    /// It has changed.
+    pub(crate) fn touch(&self, concerned: Vec<ChangedPrefix>) {
+        let mut watched = self.lock();
+        watched.is_blind = false;
+        for ChangedPrefix { prefix, becomes } in concerned {
+            let watching = match becomes {
+                GROWN => watched.by_prefix.get(&prefix).cloned(),
+                _ => watched.by_prefix.remove(&prefix),
+            };
+            for state in watching.into_iter().flatten() {
+                state.fetch_max(becomes, Ordering::AcqRel);
+            }
+        }
+    }
+}
