@@ -1,36 +1,78 @@
 #!/usr/bin/env python3
-"""Whether the folders of a crate import each other one way only.
+"""Whether the modules in a folder import each other one way only.
 
-Each can then be read after those below it. Prints them from the lowest to the highest. Exits 1 and
-names the imports where two need each other.
+Each can then be read after those below it. Checks the crate `node`, the store, and each folder of
+the store, and prints their modules from the lowest to the highest. Exits 1 and names the imports
+that form a circle. An import through a folder's own re-export counts as a circle, since it could
+hide one.
 """
 
 import re
 import subprocess
 import sys
+from collections.abc import Iterator
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
-SOURCE = Path("node/src")
-IMPORT = re.compile(r"^[^/\n]*\bcrate::(\w+)", re.MULTILINE)
-UNIT_TESTS = "#[cfg(test)]\nmod tests"
+NODE = Path("node/src")
+STORE = Path("storage/src/store")
+COMMENT = re.compile(r"//.*")
+PATH = re.compile(r"\b(?:crate|super)(?:::\w+)+|\b(?:crate|super)(?=::[{*])")
+UNIT_TESTS = "#[cfg(test)]\nmod tests {"
+ROOT = "(root)"
+# The one circle that is left: `gossip` imports `AdvertisedAddresses`, which should move into it.
+TOLERATED = (NODE, "gossip", "advertise")
+
+Module = tuple[str, ...]
+
+
+def module_of(path: Path) -> Module:
+    """The path of a file or folder within its crate: `a/src/b/mod.rs` is `("b",)`."""
+    parts = path.with_suffix("").parts[2:]
+    return parts[:-1] if path.name in ("mod.rs", "lib.rs") else parts
+
+
+def imports(file: Path) -> Iterator[Module]:
+    """What a file names in its own crate, outside comments and unit tests."""
+    code = COMMENT.sub("", file.read_text().split(UNIT_TESTS)[0])
+    for path in PATH.findall(code):
+        named = module_of(file)
+        for name in path.split("::"):
+            named = () if name == "crate" else named[:-1] if name == "super" else (*named, name)
+        yield named
+
+
+def needs_in(folder: Path) -> dict[str, set[str]]:
+    """For each module of a folder, the others that it imports."""
+    base = module_of(folder)
+    depth = len(base)
+    listed = subprocess.check_output(["git", "ls-files", f"{folder}/*.rs"], text=True).split()
+    files = {file: module_of(file)[depth:] for file in map(Path, listed)}
+    rooms = {file: inner[0] for file, inner in files.items() if inner and "tests" not in inner}
+    needs: dict[str, set[str]] = {room: set() for room in rooms.values()}
+    for file, room in rooms.items():
+        for named in imports(file):
+            if named[:depth] == base:
+                other = named[depth] if len(named) > depth else ROOT
+                if (folder, room, other) != TOLERATED:
+                    needs[room] |= {other if other in needs else ROOT} - {room}
+    return needs
+
+
+def check(folder: Path) -> None:
+    needs = needs_in(folder)
+    graph = {room: sorted(others) for room, others in needs.items()} | {ROOT: sorted(needs)}
+    try:
+        order = TopologicalSorter(graph).static_order()
+        print(f"{folder}:", " ".join(room for room in order if room != ROOT))
+    except CycleError as error:
+        sys.exit(f"{folder}: imported in a circle: {' <- '.join(error.args[1])}")
 
 
 def main() -> None:
-    needs: dict[str, set[str]] = {}
-    for file in map(
-        Path, subprocess.check_output(["git", "ls-files", f"{SOURCE}/*.rs"], text=True).split()
-    ):
-        parts = file.relative_to(SOURCE).with_suffix("").parts
-        if "tests" in parts or parts == ("lib",):
-            continue
-        code = file.read_text().split(UNIT_TESTS)[0]
-        needs.setdefault(parts[0], set()).update(set(IMPORT.findall(code)) - {parts[0]})
-    try:
-        order = TopologicalSorter(needs).static_order()
-        print(f"{SOURCE}:", " ".join(room for room in order if room in needs))
-    except CycleError as error:
-        sys.exit(f"{SOURCE}: imported in a circle: {' <- '.join(error.args[1])}")
+    store_folders = (path for path in STORE.iterdir() if path.is_dir() and path.name != "tests")
+    for folder in [NODE, STORE, *sorted(store_folders)]:
+        check(folder)
 
 
 if __name__ == "__main__":
