@@ -70,7 +70,7 @@ pub struct OpenReport {
     /// What the store can do now.
     pub state: StoreState,
     /// Whether the index is still being compared with the log, after an unclean stop;
-    /// [`StoreMaintenance::step`] goes on.
+    /// [`super::StoreMaintenance::step`] goes on.
     pub checking: bool,
     /// How many records the index knows that were in segments which are missing. An index that is
     /// made anew knows of none.

@@ -79,7 +79,7 @@ impl RecordFiling {
 ///
 /// # Errors
 ///
-/// [`IndexError::Disagrees`] if something else is there.
+/// [`crate::index::IndexError::Disagrees`] if something else is there.
 pub(crate) fn read_posting(log: &LogReader, posting: &Posting) -> Result<StoredRecord, ReadError> {
     let Posting {
         position,

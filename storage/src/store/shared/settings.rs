@@ -10,8 +10,8 @@ pub struct StoreSettings {
     /// Of the index engine.
     pub index: crate::index::IndexSettings,
     /// How many frames of log opening reads before it returns and leaves the rest of a rebuild or a
-    /// check to [`StoreMaintenance::step`]. Default 20,000, a second or two; [`u64::MAX`] to always
-    /// finish.
+    /// check to [`crate::store::StoreMaintenance::step`]. Default 20,000, a second or two;
+    /// [`u64::MAX`] to always finish.
     pub open_frames_max: u64,
     /// `clock_offset_max` in milliseconds; see [`model::clock`]. Default 10,000.
     pub clock_offset_ms_max: u64,
