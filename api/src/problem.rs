@@ -176,10 +176,10 @@ pub(crate) struct Problem {
     /// The status of the answer.
     #[schema(value_type = i32, minimum = 400, maximum = 599, examples(422))]
     status: u16,
-    /// What a program should look at; never changes its meaning.
+    /// The error code for programs; its meaning never changes.
     #[schema(examples("bad_hex"))]
     code: &'static str,
-    /// What happened this time, for people.
+    /// A human-readable description of this occurrence.
     #[schema(examples("signatures[0].agent_id: 64 lower-case hex digits"))]
     detail: String,
     /// The field or parameter at fault, as a path in what was sent; `body` for the whole.
@@ -190,11 +190,11 @@ pub(crate) struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("64 lower-case hex digits"))]
     expected: Option<Cow<'static, str>>,
-    /// Of a node that is not ready: every part that must hold, the failing ones included.
+    /// For a node that is not ready: every readiness check, including the failing ones.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     parts: Vec<ReadinessPart>,
-    /// Of a node that is not ready: what is not well with it, the worst first, and what helps.
+    /// For a node that is not ready: its problems, the worst first, with their remedies.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     findings: Vec<ReportedFinding>,

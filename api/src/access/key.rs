@@ -36,9 +36,9 @@ impl fmt::Display for KeyId {
 /// What a key is made of.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewKey {
-    /// What people call it.
+    /// The name of the key, for people.
     pub name: String,
-    /// What it allows.
+    /// The scopes that the key grants.
     pub scopes: Vec<KeyScope>,
     /// What it may use.
     pub limits: KeyLimits,
@@ -64,7 +64,7 @@ pub struct KeyUpdate {
 pub struct ClientKey {
     /// Its id, 16 hex digits.
     pub id: String,
-    /// What people call it.
+    /// The name of the key, for people.
     pub name: String,
     /// The BLAKE3 of its secret, in hex.
     pub hash: String,
@@ -80,9 +80,9 @@ pub struct ClientKey {
     /// Who logged in with it, as the issuer knows them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<String>,
-    /// When it was made, in milliseconds since the Unix epoch.
+    /// When the key was created, in milliseconds since the Unix epoch.
     pub created_at: u64,
-    /// When it ends by itself.
+    /// When the key expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<u64>,
     /// When it was revoked.
@@ -93,21 +93,21 @@ pub struct ClientKey {
     pub more: BTreeMap<String, serde_json::Value>,
 }
 
-/// A new key, with what its holder sends. That is told once.
+/// A new key with its token. The token is shown only once.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
 #[schema(as = IssuedKey)]
 pub struct IssuedKey {
     /// Its id, 16 hex digits.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     pub id: String,
-    /// What people call it.
+    /// The name of the key, for people.
     pub name: String,
     /// What requests send as `Authorization: Bearer …`. It cannot be shown again.
     #[schema(examples(
         "sdb_3b6a27bcceb6a42d_62a3a8d02a6f0d73653215771de243a63ac048a18b59da2962a3a8d02a6f0d73"
     ))]
     pub token: String,
-    /// When it ends by itself, in milliseconds since the Unix epoch.
+    /// When the key expires, in milliseconds since the Unix epoch.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub expires_at: Option<u64>,

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 pub struct TokenIssuer {
     /// Its address, as its tokens name it.
     pub issuer: String,
-    /// What the cluster is called there.
+    /// The client id of the cluster at the issuer.
     pub client_id: String,
     /// What the issuer wants from a program besides; empty for most. It is no secret.
     pub client_secret: String,

@@ -27,34 +27,35 @@ const REFUSED_MAX: u32 = 100;
 /// It is answered with 429 for so long. If the next request is refused, too, it goes on.
 const CLOSED_FOR: Duration = Duration::from_secs(10);
 
-/// What a client may use. A limit that is left out does not apply.
+/// A client's usage limits. An omitted limit does not apply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct KeyLimits {
-    /// Requests a second.
+    /// Requests per second.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, nullable = false)]
     pub requests: Option<u64>,
-    /// Bytes a second, sent and received.
+    /// Bytes per second, sent and received.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 65536, nullable = false)]
     pub bytes: Option<u64>,
-    /// Milliseconds a second that its requests take until they are answered, together.
+    /// Total time spent answering the client's requests, in milliseconds per second.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, nullable = false)]
     pub time_ms: Option<u64>,
-    /// Requests under way at once at one node, feeds among them.
+    /// Concurrent requests at one node, including feeds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, nullable = false)]
     pub parallel: Option<u64>,
-    /// Bytes of new records that it may store in all.
+    /// Total bytes of new records that the client may store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, nullable = false)]
     pub storage_bytes: Option<u64>,
-    /// Records a second of each agent that signs under it: of each record its first author.
+    /// Records per second for each agent that signs under this key. A record counts against its
+    /// first author.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, nullable = false)]
     pub agent_records: Option<u64>,
-    /// Bytes of records a second of each such agent.
+    /// Bytes of records per second for each such agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 65536, nullable = false)]
     pub agent_bytes: Option<u64>,

@@ -55,20 +55,20 @@ impl Serialize for Decimal {
     }
 }
 
-/// What was asked for, resolved, and how that came about.
+/// The resolved result of a query, and how it was produced.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct QueryAnswer {
-    /// A function of the records alone: the same for the same parameters and `as_of` on every node.
+    /// Depends only on the records: identical on every node for the same parameters and `as_of`.
     pub(crate) result: QueryResult,
-    /// How this node came by it.
+    /// How this node produced the result.
     pub(crate) meta: Meta,
 }
 
 /// One page of answers.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct QueryResult {
-    /// One answer a question, in ascending order of (subject, predicate); where claims are searched
-    /// by likeness, the nearest first.
+    /// One answer per question, in ascending order of (subject, predicate); in a similarity search,
+    /// the most similar first.
     #[schema(value_type = Vec<Answer>)]
     pub(crate) answers: Vec<Arc<RawValue>>,
 }
@@ -114,33 +114,34 @@ impl QueryResult {
     }
 }
 
-/// How a node came by an answer.
+/// How a node produced an answer.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Meta {
-    /// The lens that was named. Without one: that of a single answer, else the cluster's default.
+    /// The requested lens. If none was requested: the lens of the answer if there is only one,
+    /// otherwise the cluster's default.
     #[schema(value_type = String, examples("evidence"))]
     pub(crate) lens: &'static str,
     /// The version of the lens rules.
     pub(crate) lens_version: u32,
-    /// Up to when accepted records were seen: `<ms>.<counter>`.
+    /// The answer reflects the records accepted up to this time: `<ms>.<counter>`.
     #[schema(examples("1785000000000.0"))]
     pub(crate) as_of: String,
     /// The epoch of the placement table.
     pub(crate) placement_epoch: u64,
     /// How many copies were consulted.
     pub(crate) copies_consulted: u16,
-    /// How stale the answer may be: it includes every write acknowledged longer ago, even if nodes
-    /// were away meanwhile. Null where that is not known: the answering node has not been in sync
-    /// with another owner since it came back, and none could be reached.
+    /// How stale the answer may be: it includes every write acknowledged longer ago than this, even
+    /// if nodes were down in between. Null if unknown: the answering node has not been in sync with
+    /// another owner since it came back, and could reach none.
     pub(crate) freshness_ms: Option<u64>,
-    /// The `result` of the same question with an `as_of` at or before this never changes again, on
-    /// any node, but that an erased claim is listed as erased: `<ms>.<counter>`. It follows the
-    /// time by some seconds while all owners are up, and stands still while one is down. Null where
-    /// it is not known: an owner that answered has not compared its copy with every other owner
-    /// since it came back.
+    /// The stable time: `<ms>.<counter>`. With an `as_of` at or before it, the `result` of the same
+    /// question never changes on any node, except that an erased claim is listed as erased. It
+    /// trails the current time by a few seconds while all owners are up, and stops advancing while
+    /// one is down. Null if unknown: an owner that answered has not compared its copy with every
+    /// other owner since it came back.
     #[schema(examples("1784999997000.0"))]
     pub(crate) stable_at: Option<String>,
-    /// Where the next page begins; null on the last.
+    /// Where the next page begins; null on the last page.
     pub(crate) cursor: Option<String>,
     /// Questions of this page that are not answered, because a claim on them is damaged on this
     /// node's disk.
@@ -150,27 +151,28 @@ pub(crate) struct Meta {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     pub(crate) may_be_incomplete: bool,
-    /// Questions of this page on which more is said than one answer takes: only the newest claims
-    /// on them count.
+    /// Questions on this page with more claims than one answer can take: only their newest claims
+    /// count.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) abridged: Vec<Abridged>,
-    /// Questions of this page of which `claims`, or a limit of the node, leaves some out.
+    /// Questions on this page whose lists of claims were shortened by `claims` or by a limit of the
+    /// node.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) more_claims: Vec<MoreClaims>,
-    /// What the sources are called that claims of this page rest on (`source_hash`), by their ids:
-    /// the first hundred.
+    /// The names of the sources that claims on this page cite (`source_hash`), by id: the first
+    /// hundred.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false, value_type = BTreeMap<String, NamedSource>)]
     pub(crate) sources: BTreeMap<String, Arc<NamedSource>>,
-    /// With `names`, what authors of this page call themselves, by their ids: the first hundred.
-    /// Anybody may take any name.
+    /// With `names`, the self-declared names of the authors on this page, by id: the first hundred.
+    /// Anybody can take any name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false)]
     pub(crate) agents: BTreeMap<String, String>,
-    /// Where aliases were followed, the names under which claims were looked for; the first is the
-    /// one asked for.
+    /// If aliases were followed, the subject names that were searched for claims; the first is the
+    /// requested one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) names: Vec<String>,
@@ -181,67 +183,66 @@ pub(crate) struct Meta {
 pub(crate) struct MoreClaims {
     /// What the question is about.
     pub(crate) subject: String,
-    /// Which property.
+    /// The predicate.
     pub(crate) predicate: String,
-    /// The `claims_from` that goes on in each list, with the `as_of` of this answer.
+    /// The `claims_from` that continues each list; pass it with the `as_of` of this answer.
     pub(crate) claims_from: usize,
-    /// How many claims the answer rests on.
+    /// How many claims the answer is based on.
     pub(crate) claims: usize,
 }
 
-/// A question on which more is said than one answer takes: at most 100,000 claims, or 24 MiB of
-/// them.
+/// A question with more claims than one answer can take: at most 100,000 claims, or 24 MiB of them.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Abridged {
     /// What the question is about.
     pub(crate) subject: String,
-    /// Which property.
+    /// The predicate.
     pub(crate) predicate: String,
-    /// How many claims on it do not count. They are the oldest of the authors who say most; an
-    /// earlier `as_of` finds them.
+    /// How many of its claims do not count. They are the oldest claims of the most prolific
+    /// authors; an earlier `as_of` finds them.
     pub(crate) claims_left_out: u64,
 }
 
-/// A question that is not answered: a claim on it is damaged, and an answer without that claim
-/// might be another one.
+/// A question that is not answered: one of its claims is damaged, and the answer might be different
+/// without that claim.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Unanswered {
     /// What the question is about.
     pub(crate) subject: String,
-    /// Which property.
+    /// The predicate.
     pub(crate) predicate: String,
     /// Where in the log the damage is.
     #[schema(examples("3:120"))]
     pub(crate) position: String,
 }
 
-/// What a lens made of one question; which of these it is follows from the lens.
+/// The answer of a lens to one question. The lens determines its form.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(untagged)]
 pub(crate) enum Answer {
-    /// Of `none`.
+    /// From the lens `none`.
     Candidates(Candidates),
-    /// Of `evidence`, `recency`, `confidence`, `consensus`, `vote_aware_consensus`, `authority`,
-    /// `trust_aware_authority`.
+    /// From the lenses `evidence`, `recency`, `confidence`, `consensus`, `vote_aware_consensus`,
+    /// `authority` and `trust_aware_authority`.
     Decision(Box<Decided>),
-    /// Of `skeptic`.
+    /// From the lens `skeptic`.
     Conflict(Contested),
-    /// Of `layered`.
+    /// From the lens `layered`.
     Layers(Box<Layered>),
-    /// Of `constraints`.
+    /// From the lens `constraints`.
     Constraints(Ruled),
 }
 
-/// Every candidate, nothing decided.
+/// All candidates, with no winner chosen.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Candidates {
     /// What the question is about.
     pub(crate) subject: String,
-    /// Which property.
+    /// The predicate.
     pub(crate) predicate: String,
     /// Newest first, then by id.
     pub(crate) candidates: Vec<Claim>,
-    /// The claims that were no candidates.
+    /// The claims that were not candidates.
     pub(crate) excluded: Vec<Excluded>,
 }
 
@@ -250,7 +251,7 @@ pub(crate) struct Candidates {
 pub(crate) struct Decided {
     /// What the question is about.
     pub(crate) subject: String,
-    /// Which property.
+    /// The predicate.
     pub(crate) predicate: String,
     /// The lens that resolved it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -258,24 +259,24 @@ pub(crate) struct Decided {
     pub(crate) lens: Option<&'static str>,
     /// The winner; null if there was no candidate.
     pub(crate) winner: Option<Claim>,
-    /// How sure the lens is of it, 0 to 1; null without a winner.
+    /// The lens's confidence in the winner, 0 to 1; null without a winner.
     #[schema(value_type = Option<f64>)]
     pub(crate) confidence: Option<Decimal>,
     /// Which comparison decided; null without a winner.
     #[schema(value_type = Option<String>, examples("higher_tier"))]
     pub(crate) reason: Option<&'static str>,
-    /// The same as a sentence for people.
+    /// A human-readable explanation.
     pub(crate) explanation: String,
     /// Who supports it, and who opposes it.
     #[serde(flatten)]
     pub(crate) support: AnswerSupport,
-    /// Other values that stand beside the winner's and do not contradict it, each by its best
-    /// claim: those that the same authors state at the same moment, and where the predicate has
-    /// many values, every other one. Under `evidence`, only those with enough support.
+    /// Other values that hold alongside the winner's without contradicting it, each shown by its
+    /// best claim: those that the same authors state at the same moment or, if the predicate has
+    /// many values, all others. Under `evidence`, only those with enough support.
     pub(crate) beside: Vec<Claim>,
     /// The other candidates, best first: those that support the winner, and those that oppose it.
     pub(crate) runners_up: Vec<Claim>,
-    /// The claims that were no candidates.
+    /// The claims that were not candidates.
     pub(crate) excluded: Vec<Excluded>,
 }
 
@@ -284,7 +285,7 @@ pub(crate) struct Decided {
 pub(crate) struct Contested {
     /// What the question is about.
     pub(crate) subject: String,
-    /// Which property.
+    /// The predicate.
     pub(crate) predicate: String,
     /// The conflict.
     pub(crate) conflict: Conflict,
@@ -292,7 +293,7 @@ pub(crate) struct Contested {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) decision: Option<ShownDecision>,
-    /// The claims that were no candidates.
+    /// The claims that were not candidates.
     pub(crate) excluded: Vec<Excluded>,
 }
 
@@ -301,7 +302,7 @@ pub(crate) struct Contested {
 pub(crate) struct Layered {
     /// What the question is about.
     pub(crate) subject: String,
-    /// Which property.
+    /// The predicate.
     pub(crate) predicate: String,
     /// The winner of the strongest populated tier; null if there was no candidate.
     pub(crate) winner: Option<Claim>,
@@ -309,27 +310,27 @@ pub(crate) struct Layered {
     pub(crate) tiers: Vec<Tier>,
     /// The conflict between the winners of the tiers.
     pub(crate) cross_tier: Conflict,
-    /// The claims that were no candidates.
+    /// The claims that were not candidates.
     pub(crate) excluded: Vec<Excluded>,
 }
 
 /// What one tier says.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Tier {
-    /// The class of sources.
+    /// The tier.
     #[schema(value_type = String, examples("regulatory"))]
     pub(crate) tier: &'static str,
     /// Its winner.
     pub(crate) winner: Claim,
-    /// How sure the lens is of it, 0 to 1.
+    /// The lens's confidence in the winner, 0 to 1.
     #[schema(value_type = f64)]
     pub(crate) confidence: Decimal,
     /// Which comparison decided.
     #[schema(value_type = String, examples("only_candidate"))]
     pub(crate) reason: &'static str,
-    /// The same as a sentence for people.
+    /// A human-readable explanation.
     pub(crate) explanation: String,
-    /// Other values of the tier that stand beside the winner's and do not contradict it.
+    /// Other values of the tier that hold alongside the winner's without contradicting it.
     pub(crate) beside: Vec<Claim>,
     /// The other candidates of the tier, best first.
     pub(crate) runners_up: Vec<Claim>,
@@ -342,43 +343,43 @@ pub(crate) struct Tier {
 pub(crate) struct Ruled {
     /// What the question is about.
     pub(crate) subject: String,
-    /// Which property.
+    /// The predicate.
     pub(crate) predicate: String,
-    /// One row a value, strongest tier first.
+    /// One row per value, strongest tier first.
     pub(crate) constraints: Vec<Constraint>,
-    /// The claims that were no candidates.
+    /// The claims that were not candidates.
     pub(crate) excluded: Vec<Excluded>,
 }
 
-/// What binds an agent that is about to act, and how that was found.
+/// The rules that bind an agent that is about to act, and how they were found.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ConstraintsAnswer {
-    /// A function of the records alone: the same for the same parameters and `as_of` on every node.
+    /// Depends only on the records: identical on every node for the same parameters and `as_of`.
     pub(crate) result: Constraints,
-    /// How this node came by it; of several questions that which holds of all.
+    /// How this node produced the result; with several questions, what holds for all of them.
     pub(crate) meta: Meta,
 }
 
-/// What binds an agent that is about to act. Nothing is decided between rules that contradict each
-/// other.
+/// The rules that bind an agent that is about to act. Contradictions between rules are not
+/// resolved.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Constraints {
-    /// What it is about to act on.
+    /// The subject that the agent is about to act on.
     pub(crate) context: String,
     /// What must be used: strongest tier first, then nearest to the context.
     pub(crate) must_use: Vec<Binding>,
-    /// What must not be, in the same order.
+    /// What must not be used, in the same order.
     pub(crate) forbidden: Vec<Binding>,
-    /// Claims that would bind, but do not.
+    /// Claims that would be binding rules, but are excluded.
     pub(crate) excluded: Vec<Unbinding>,
 }
 
 /// One rule.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Binding {
-    /// What it is said of: the context, or a subject above it.
+    /// The subject of the rule: the context, or a subject above it.
     pub(crate) subject: String,
-    /// Whether the same value is both required and forbidden: then somebody has to decide.
+    /// Whether the same value is both required and forbidden, in which case somebody has to decide.
     pub(crate) is_conflicting: bool,
     /// The rule and who states it.
     #[serde(flatten)]
@@ -388,11 +389,11 @@ pub(crate) struct Binding {
 /// A claim that would be a rule, but does not bind.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Unbinding {
-    /// What it is said of.
+    /// The subject of the claim.
     pub(crate) subject: String,
     /// `must_use` or `forbidden`.
     pub(crate) predicate: String,
-    /// The claim, and why it does not.
+    /// The claim, and why it does not bind.
     #[serde(flatten)]
     pub(crate) excluded: Excluded,
 }
@@ -405,11 +406,11 @@ pub(crate) struct Constraint {
     /// The strongest tier that states it.
     #[schema(value_type = String, examples("regulatory"))]
     pub(crate) tier: &'static str,
-    /// Who says so, as a sentence for people.
+    /// Who states it, as a human-readable sentence.
     pub(crate) explanation: String,
     /// The authors that state it, ascending.
     pub(crate) authors: Vec<String>,
-    /// The claims that do, strongest first.
+    /// The claims that state it, strongest first.
     pub(crate) claims: Vec<Claim>,
 }
 
@@ -419,17 +420,17 @@ pub(crate) struct Conflict {
     /// `silent`, `unanimous`, `agreed` or `contested`.
     #[schema(value_type = String, examples("contested"))]
     pub(crate) verdict: &'static str,
-    /// How the claims differ: `spelling`, `near_numbers` or `substance`; left out if they do not.
+    /// How the claims differ: `spelling`, `near_numbers` or `substance`; omitted if they do not.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("substance"))]
     pub(crate) kind: Option<&'static str>,
-    /// How far authors disagree, from 0 (all state the same) to 1 (each says something else, and
-    /// all weigh the same); null without any weight.
+    /// How much the authors disagree, from 0 (all state the same value) to 1 (each states a
+    /// different value, and all have equal weight); null if no author has any weight.
     #[schema(value_type = Option<f64>)]
     pub(crate) score: Option<Decimal>,
-    /// The same as a sentence for people.
+    /// A human-readable explanation.
     pub(crate) explanation: String,
-    /// One row a value, largest share first.
+    /// One row per value, largest share first.
     pub(crate) values: Vec<Position>,
 }
 
@@ -442,7 +443,7 @@ pub(crate) struct Position {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) variants: Vec<ClaimObject>,
-    /// The part of all authors that state it, by weight, 0 to 1; null without any weight.
+    /// The weighted share of authors that state it, 0 to 1; null if no author has any weight.
     #[schema(value_type = Option<f64>)]
     pub(crate) share: Option<Decimal>,
     /// The sum of its authors' weights.
@@ -450,24 +451,24 @@ pub(crate) struct Position {
     pub(crate) weight: Decimal,
     /// The authors that hold it, ascending.
     pub(crate) authors: Vec<String>,
-    /// The claims that say so and count, newest first.
+    /// The claims that state it and count, newest first.
     pub(crate) claims: Vec<Claim>,
 }
 
-/// A claim that was no candidate.
+/// A claim that was not a candidate.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Excluded {
     /// `blocked`, `not_admitted`, `retracted`, `quarantined`, `source_withdrawn`, `superseded`,
-    /// `superseded_epoch`, `inactive`, `not_valid` or `outdated`: the first that holds.
+    /// `superseded_epoch`, `inactive`, `not_valid` or `outdated`: the first that applies.
     #[schema(value_type = String, examples("superseded"))]
     pub(crate) reason: &'static str,
-    /// The same as a sentence for people.
+    /// A human-readable explanation.
     pub(crate) explanation: String,
     /// The retraction of the claim, or of its source.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) retracted_by: Option<String>,
-    /// What that retraction of the claim says.
+    /// The reason given in the retraction of the claim.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) retraction_reason: Option<String>,
@@ -475,7 +476,7 @@ pub(crate) struct Excluded {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) superseded_by: Option<String>,
-    /// Of an outdated claim, what its authors have said since.
+    /// For an outdated claim, what its authors have stated since.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) outdated_by: Option<String>,
@@ -487,7 +488,7 @@ pub(crate) struct Excluded {
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(tag = "type", content = "value")]
 pub(crate) enum ClaimObject {
-    /// A text.
+    /// A string.
     Text(String),
     /// A number.
     #[schema(value_type = f64)]
@@ -500,49 +501,50 @@ pub(crate) enum ClaimObject {
 
 /// A claim as answers show it. Its signatures and its vector, if any, are at `/v1/records/{id}`.
 ///
-/// With `detail=brief` one that did not win has its id, object, confidence, tier that counts,
-/// weight, authors and timestamp, and nothing else.
+/// With `detail=brief`, a claim that did not win has only its id, object, confidence, effective
+/// tier, weight, authors and timestamp.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Claim {
-    /// Its name.
+    /// The id of the claim.
     pub(crate) id: String,
     /// What it says.
     pub(crate) object: ClaimObject,
-    /// How sure its authors are, 0 to 1.
+    /// The confidence of its authors, 0 to 1.
     #[schema(value_type = f64)]
     pub(crate) confidence: Decimal,
-    /// The class, hence the tier, that it claims.
+    /// The tier that the claim declares.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("community"))]
     pub(crate) source_class: Option<&'static str>,
-    /// The class of the source that it rests on, if that is known.
+    /// The tier of the source that it cites, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("community"))]
     pub(crate) source_tier: Option<&'static str>,
-    /// The strongest tier that is open to its authors, of several the weakest; left out if every
-    /// tier is.
+    /// The strongest tier that its authors may use (the weakest of these, with several authors);
+    /// omitted if they may use every tier.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("community"))]
     pub(crate) granted_tier: Option<&'static str>,
     /// The tier that counts: the weakest of `source_class`, `source_tier` and `granted_tier`.
     #[schema(value_type = String, examples("community"))]
     pub(crate) effective_tier: &'static str,
-    /// The trust in its authors, 0 to 1: that in the least trusted.
+    /// The trust in its least trusted author, 0 to 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     pub(crate) trust: Option<Decimal>,
-    /// How it was voted on; left out without votes.
+    /// The votes on the claim; omitted if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) votes: Option<Votes>,
-    /// What the lens compared, where it placed it by a number that stands nowhere else. Of
-    /// `consensus` how many authors hold its value; of `vote_aware_consensus` that and the votes on
-    /// the claims by which they do; of `confidence` the confidence after decay; of `evidence` that
-    /// times reliability; of all others that times trust.
+    /// The number by which the lens ranked the claim, if no other field shows it. For `consensus`:
+    /// how many authors hold its value. For `vote_aware_consensus`: that number plus the votes on
+    /// their claims of the value. For `confidence`: the confidence after decay. For `evidence`: the
+    /// decayed confidence times reliability. For all other lenses: the decayed confidence times
+    /// trust.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     pub(crate) weight: Option<Decimal>,
-    /// The place of its value in `values`.
+    /// The index of its value in `values`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) value_row: Option<usize>,
@@ -550,24 +552,24 @@ pub(crate) struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("supporting"))]
     pub(crate) stance: Option<&'static str>,
-    /// Under `evidence`, what was learned of its most reliable author.
+    /// Under `evidence`, the learned reliability of its most reliable author.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) reliability: Option<ShownReliability>,
-    /// Of a search by likeness, how like it is, 0 to 1: of vectors the cosine, of images the share
-    /// of equal bits.
+    /// In a similarity search, the similarity, 0 to 1: the cosine for vectors, the share of equal
+    /// bits for images.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     pub(crate) similarity: Option<Decimal>,
-    /// Where it stands in its life.
+    /// Its lifecycle state.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("proposed"))]
     pub(crate) lifecycle: Option<&'static str>,
     /// Its authors, ascending.
     pub(crate) authors: Vec<String>,
-    /// When they claim it, in milliseconds since the Unix epoch.
+    /// When its authors made the claim, by their own account, in milliseconds since the Unix epoch.
     pub(crate) timestamp: u64,
-    /// The same as lenses count it: never later than five minutes after `received_at`.
+    /// The timestamp that lenses use: never later than five minutes after `received_at`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) timestamp_counted: Option<u64>,
@@ -587,7 +589,7 @@ pub(crate) struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) parent_hash: Option<String>,
-    /// The source it rests on.
+    /// The source it cites.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) source_hash: Option<String>,
@@ -599,7 +601,7 @@ pub(crate) struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) visual_hash: Option<String>,
-    /// Whatever else.
+    /// Free-form metadata.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) meta: BTreeMap<String, String>,
 }
@@ -658,7 +660,7 @@ pub(crate) struct Votes {
     /// The sum of the votes, each from -1 to 1.
     #[schema(value_type = f64)]
     pub(crate) weight: Decimal,
-    /// How many agents voted on it last of all claims on the question.
+    /// How many agents cast their latest vote on the question for this claim.
     pub(crate) voters: u32,
 }
 

@@ -10,11 +10,11 @@ use model::lens::{
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// Who supports the winner and who opposes it. Left out where `meta.lens_version` is 4.
+/// Who supports the winner and who opposes it. Omitted if `meta.lens_version` is 4.
 #[derive(Debug, Default, Serialize, ToSchema)]
 pub(crate) struct AnswerSupport {
-    /// What `confidence` is: the winner's `share` of all support, a `probability` that gold
-    /// standards calibrated, what its authors `stated`, or 1 because a curator `decided`.
+    /// What `confidence` means: the winner's `share` of all support, a `probability` calibrated by
+    /// gold standards, what its authors `stated`, or 1 because a curator `decided`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("share"))]
     confidence_kind: Option<&'static str>,
@@ -22,7 +22,7 @@ pub(crate) struct AnswerSupport {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     tie: Option<bool>,
-    /// How the claims differ: `spelling`, `near_numbers` or `substance`; left out if they do not.
+    /// How the claims differ: `spelling`, `near_numbers` or `substance`; omitted if they do not.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("substance"))]
     conflict_kind: Option<&'static str>,
@@ -30,7 +30,7 @@ pub(crate) struct AnswerSupport {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     supporting: Option<usize>,
-    /// How many do not.
+    /// How many runners-up disagree.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     opposing: Option<usize>,
@@ -43,7 +43,7 @@ pub(crate) struct AnswerSupport {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     decision: Option<ShownDecision>,
-    /// Of a weighted median, how far the numbers lie apart.
+    /// For a weighted median, the spread of the numbers.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     spread: Option<ShownSpread>,
@@ -67,7 +67,7 @@ pub(crate) struct SupportedValue {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     weight: Option<Decimal>,
-    /// That as a part of the weight of all sources there, 0 to 1.
+    /// That weight as a share of the weight of all sources in the tier, 0 to 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     share: Option<Decimal>,
@@ -76,7 +76,7 @@ pub(crate) struct SupportedValue {
 /// The decision of curators on a question.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ShownDecision {
-    /// The record; retract it to take the decision back.
+    /// The id of the record; retract it to undo the decision.
     id: String,
     /// `decision` or `gold_standard`.
     #[schema(value_type = String, examples("decision"))]
@@ -89,16 +89,16 @@ pub(crate) struct ShownDecision {
     challenged: bool,
 }
 
-/// How far the numbers of a question lie apart.
+/// The spread of the numbers claimed for a question.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ShownSpread {
     /// The smallest.
     #[schema(value_type = f64)]
     min: Decimal,
-    /// A quarter of the weight lies up to this one.
+    /// The weighted lower quartile.
     #[schema(value_type = f64)]
     lower_quartile: Decimal,
-    /// Three quarters do.
+    /// The weighted upper quartile.
     #[schema(value_type = f64)]
     upper_quartile: Decimal,
     /// The largest.
@@ -106,14 +106,14 @@ pub(crate) struct ShownSpread {
     max: Decimal,
 }
 
-/// What was learned of an author.
+/// The learned reliability of an author.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ShownReliability {
-    /// In how many questions it was right, as far as that could be estimated.
+    /// The estimated number of questions on which the author was right.
     right: u32,
-    /// Of how many.
+    /// Out of how many questions.
     of: u32,
-    /// What its word weighs.
+    /// The weight of the author's claims.
     #[schema(value_type = f64)]
     weight: Decimal,
 }

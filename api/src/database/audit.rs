@@ -23,7 +23,7 @@ pub struct AskedQuestion {
     pub key: Option<String>,
     /// Path and parameters: repeating this request gives the same answer, as far as it was stable.
     pub question: String,
-    /// The subject that was asked about, if it was one.
+    /// The subject of the query, if it named one.
     pub subject: Option<String>,
     /// The lens.
     pub lens: &'static str,
@@ -105,14 +105,14 @@ impl PartialEq for PrintedIds {
 
 impl Eq for PrintedIds {}
 
-/// A question that was answered, as it is kept.
+/// An answered question, as the audit log records it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Audited)]
 pub struct AuditedAnswer {
     /// When, in milliseconds since the Unix epoch.
     #[schema(examples(1_785_000_000_000_u64))]
     pub at: u64,
-    /// Where it came from: a client, or the proxy before it.
+    /// The address of the client, or of the proxy in front of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("10.0.0.7"))]
     pub address: Option<String>,
@@ -121,18 +121,18 @@ pub struct AuditedAnswer {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub agent: Option<String>,
-    /// The name of the client's key; none where the cluster had none.
+    /// The name of the client's key; absent if the cluster had no keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub key: Option<String>,
-    /// Path and parameters, sorted, with what the node filled in. Asked again like this, the answer
-    /// has the same digest if `as_of` is at or before its `stable_at`. `*` stands for what is not
-    /// kept: searched words, and all parameters of a question about an erased subject.
+    /// The path and sorted parameters, including those that the node filled in. Repeating this
+    /// request gives the same digest if `as_of` is at or before its `stable_at`. `*` replaces what
+    /// is not recorded: search words, and all parameters of a question about an erased subject.
     #[schema(examples(
         "/v1/query?as_of=1785000000000.0&lens=authority&limit=100&subject=Tesla_Inc"
     ))]
     pub question: String,
-    /// The subject that was asked about, if it was one.
+    /// The subject of the query, if it named one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub subject: Option<String>,
@@ -144,13 +144,13 @@ pub struct AuditedAnswer {
     pub as_of: String,
     /// How many claims were in the answer.
     pub claims: u64,
-    /// Their ids, the first 64.
+    /// The ids of the first 64 claims.
     #[schema(value_type = Vec<String>)]
     pub ids: PrintedIds,
-    /// The BLAKE3 of `result`, byte for byte as it was sent, in hex.
+    /// The BLAKE3 hash of `result`, exactly as it was sent, in hex.
     pub digest: String,
-    /// The version of the rules and fields of the answer; none if an earlier release gave it. Under
-    /// another version the same claims have another digest.
+    /// The version of the answer's rules and fields; absent if an earlier release answered. The
+    /// same claims have a different digest under another version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples(5))]
     pub lens_version: Option<u32>,
@@ -178,14 +178,15 @@ pub struct ServedRequest {
     pub records: Vec<RecordId>,
 }
 
-/// Such a request, as it is kept. Requests of the same second that are alike are one.
+/// A request, as the audit log records it. Identical requests within a second are logged once, with
+/// a count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = AuditedRequest)]
 pub struct AuditedRequest {
-    /// When the first of them came, in milliseconds since the Unix epoch.
+    /// When the first of these requests arrived, in milliseconds since the Unix epoch.
     #[schema(examples(1_785_000_000_000_u64))]
     pub at: u64,
-    /// Where it came from: a client, or the proxy before it.
+    /// The address of the client, or of the proxy in front of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("10.0.0.7"))]
     pub address: Option<String>,
@@ -194,8 +195,8 @@ pub struct AuditedRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub agent: Option<String>,
-    /// The name of the client's key, `(this machine)` on that of the node; none where there are no
-    /// keys.
+    /// The name of the client's key, or `(this machine)` for the operator's key on the node's own
+    /// machine; absent if the cluster has no keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub key: Option<String>,
@@ -206,13 +207,14 @@ pub struct AuditedRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub body: Option<String>,
-    /// The status of the answer; 499 if the client left before it.
+    /// The response status; 499 if the client disconnected first.
     #[schema(examples(200))]
     pub status: u16,
-    /// How many there were; 0 in an entry that only names more of their records.
+    /// The number of requests; 0 in an entry that only lists more of their records.
     pub count: u64,
-    /// The ids of the records that they sent and that may be stored, or that they erased with a
-    /// subject. When the audit is full, the oldest ids go before their entries do.
+    /// The ids of the records that the requests sent and that may have been stored, or that they
+    /// erased with a subject. When the audit log is full, the oldest ids are dropped before their
+    /// entries are.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub records: Vec<String>,

@@ -36,31 +36,31 @@ pub enum OperatorRuling {
     OpenAgents(bool),
 }
 
-/// Whose word counts for more now, and how it came to that.
+/// The current curators, granted tiers and admitted agents, with their history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = Authorities)]
 pub struct CurrentAuthorities {
-    /// Whether the claims of agents without a grant have the tier that they say; else they are
+    /// Whether claims of agents without a grant have the tier that they declare; otherwise they are
     /// anecdotal.
     pub tiers_open: bool,
-    /// Who is a curator, ascending by agent.
+    /// The curators, ascending by agent.
     pub curators: Vec<DatedRuling>,
-    /// Which tiers are granted, ascending by agent.
+    /// The granted tiers, ascending by agent.
     pub tiers: Vec<DatedRuling>,
-    /// Whether everybody's records count; else only those of admitted agents.
+    /// Whether all agents' records count; otherwise only those of admitted agents do.
     pub agents_open: bool,
-    /// Who is admitted, and who is blocked, ascending by agent.
+    /// The admitted and the blocked agents, ascending by agent.
     pub agents: Vec<DatedRuling>,
-    /// All that was ever decided, in its order.
+    /// All rulings ever made, in order.
     pub history: Vec<DatedRuling>,
 }
 
-/// A ruling, and since when it counts.
+/// A ruling, and when it took effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = Ruled)]
 pub struct DatedRuling {
-    /// The first `as_of` for which it counts, `<ms>.<counter>`; null of what is so since nothing
-    /// was ever decided.
+    /// The first `as_of` to which it applies, `<ms>.<counter>`; null for a default that no ruling
+    /// has changed.
     #[schema(examples("1785000000000.0"))]
     pub since: Option<String>,
     /// `appoint`, `dismiss`, `grant`, `revoke`, `open_tiers`, `close_tiers`, `admit`, `expel`,
@@ -68,11 +68,11 @@ pub struct DatedRuling {
     #[schema(pattern = "^(appoint|dismiss|grant|revoke|open_tiers|close_tiers|\
                         admit|expel|block|unblock|open_agents|close_agents)$")]
     pub ruling: &'static str,
-    /// Whom it is about; left out of what is about all.
+    /// The agent concerned; omitted if the ruling concerns all agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, pattern = "^[0-9a-f]{64}$")]
     pub agent_id: Option<String>,
-    /// The prefixes of a curator; left out of one of all subjects.
+    /// The prefixes of a curator; omitted for a curator of all subjects.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub prefixes: Vec<String>,
@@ -80,7 +80,7 @@ pub struct DatedRuling {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("clinical"))]
     pub tier: Option<&'static str>,
-    /// Of a blocked agent: records accepted after this time do not count, `<ms>.<counter>`.
+    /// For a blocked agent: records accepted after this time do not count, `<ms>.<counter>`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub blocked_after: Option<String>,

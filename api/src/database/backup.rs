@@ -10,13 +10,13 @@ pub struct BackupSummary {
     /// Where backups are kept.
     #[schema(examples("s3://backups/stemedb"))]
     pub address: String,
-    /// When it was begun, in milliseconds since the Unix epoch: every record that the node had
-    /// acknowledged by then is in it.
+    /// When the backup started, in milliseconds since the Unix epoch. It contains every record that
+    /// the node had acknowledged by then.
     pub taken_at_ms: u64,
-    /// How many records the node had then, erased ones not counted.
+    /// How many records the node had then, excluding erased ones.
     pub records: u64,
     /// Bytes of the log.
     pub bytes: u64,
-    /// How many of them were not there yet.
+    /// How many of those bytes had to be copied.
     pub bytes_copied: u64,
 }

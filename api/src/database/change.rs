@@ -43,16 +43,16 @@ pub enum MembershipChange {
     Activate(u16),
 }
 
-/// What a change comes to.
+/// The effect of a change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = Changed)]
 pub struct ChangeReceipt {
-    /// Whether it was made; else it is only what it would come to.
+    /// Whether the change was applied; otherwise this is only a plan.
     pub is_made: bool,
-    /// How many homes are still to move then, those in transit included.
+    /// How many partitions remain to be moved after the change, including those in transit.
     #[schema(maximum = 257)]
     pub homes_to_move: u16,
-    /// The version of formats and protocol that is active then.
+    /// The active version of formats and protocol after the change.
     #[schema(minimum = 1)]
     pub active_version: u16,
     /// Every node concerned, ascending by name.
@@ -63,16 +63,16 @@ pub struct ChangeReceipt {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = Share)]
 pub struct NodeShare {
-    /// Its name.
+    /// The id of the node.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
-    /// How many homes it owns before the change, the global one included.
+    /// How many partitions it owns before the change, including the global one.
     #[schema(maximum = 257)]
     pub homes_now: u16,
-    /// How many it is to own when all have moved.
+    /// How many partitions it will own once all have moved.
     #[schema(maximum = 257)]
     pub homes_then: u16,
-    /// Which versions of formats and protocol it speaks.
+    /// The versions of formats and protocol that it supports.
     pub speaks: Option<Speaks>,
 }
 
@@ -101,16 +101,16 @@ pub enum LoginError {
     Change(ChangeError),
 }
 
-/// How far a cluster is on its way to where its members and settings lead it.
+/// The progress of rebalancing toward the placement that members and settings call for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = Moves)]
 pub struct PendingMoves {
-    /// Homes that are not yet where they are to be, those in transit included.
+    /// Partitions that are not yet on their target nodes, including those in transit.
     #[schema(maximum = 257)]
     pub homes_left: u16,
-    /// Homes that are being taken over now.
+    /// Partitions that are being moved now.
     #[schema(maximum = 257)]
     pub homes_in_transit: u16,
-    /// Whether no further home sets out.
+    /// Whether rebalancing is paused, so that no further partition starts to move.
     pub is_paused: bool,
 }

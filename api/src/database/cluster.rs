@@ -18,51 +18,51 @@ pub struct Cluster {
     pub leader: Option<String>,
     /// The version of formats and protocol that is active; nothing before the founding.
     pub active_version: Option<u16>,
-    /// Everybody who belongs to it, ascending by name.
+    /// The members of the cluster, ascending by name.
     pub members: Vec<Member>,
-    /// What holds for the whole cluster.
+    /// The cluster-wide settings.
     pub settings: ClusterSettings,
     /// How far it is on its way to where these lead it.
     pub moves: PendingMoves,
-    /// Nodes that wait to be made members, ascending by name.
+    /// Nodes that are waiting to join, ascending by name.
     pub candidates: Vec<Candidate>,
 }
 
-/// A fresh node that has the cluster's key and was heard of.
+/// A new node that has the cluster key and has been discovered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Candidate {
-    /// Its name.
+    /// The id of the node.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
-    /// Where it is.
+    /// Its addresses.
     pub addresses: Addresses,
-    /// The zone it stands in; null if it names none.
+    /// Its zone; null if it has none.
     pub zone: Option<String>,
-    /// The member that had these addresses, if one has: a node that lost its disk comes back as
-    /// another.
+    /// The member that had these addresses, if any: a node that lost its disk comes back as a new
+    /// node.
     pub in_place_of: Option<String>,
 }
 
 /// A node that belongs to the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Member {
-    /// Its name, 16 hex digits, for ever.
+    /// The node's permanent id, 16 hex digits.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
-    /// Where it is, as it says itself.
+    /// The addresses that it advertises.
     pub addresses: Addresses,
-    /// The zone it stands in; null if it names none.
+    /// Its zone; null if it has none.
     pub zone: Option<String>,
-    /// How many homes it owns by the placement table, the global one included.
+    /// How many partitions the placement table assigns to it, including the global one.
     #[schema(maximum = 257)]
     pub homes: u16,
-    /// Whether it gives away what it owns, and is removed then.
+    /// Whether it is handing over its partitions, after which it is removed.
     pub is_draining: bool,
-    /// Which versions of formats and protocol it speaks, as it said when it started.
+    /// The versions of formats and protocol that it supports, as reported when it started.
     pub speaks: Speaks,
 }
 
-/// The versions of formats and protocol that a node speaks, from the oldest to the newest.
+/// The range of versions of formats and protocol that a node supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Speaks {
     /// The oldest.
@@ -82,7 +82,7 @@ pub struct Versions {
     pub active: Option<u16>,
 }
 
-/// Where a node is; null where that is not known.
+/// The addresses of a node; null where unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Addresses {
     /// For clients.
@@ -101,21 +101,21 @@ pub struct Addresses {
 pub const REPLICATION_FACTORS: RangeInclusive<NonZeroU8> =
     NonZeroU8::new(2).expect("not 0")..=NonZeroU8::new(7).expect("not 0");
 
-/// What holds for the whole cluster.
+/// The cluster-wide settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct ClusterSettings {
-    /// On how many nodes a record is to be kept; on fewer where there are fewer.
+    /// How many nodes should store each record; fewer do if the cluster is smaller.
     #[schema(minimum = 1)]
     pub replication_factor: u8,
-    /// Whether the claims of agents without a granted tier have the tier that they say; else they
-    /// are anecdotal.
+    /// Whether claims of agents without a granted tier have the tier that they declare; otherwise
+    /// they are anecdotal.
     pub tiers_open: bool,
-    /// Whether everybody's records count; else only those of admitted agents.
+    /// Whether all agents' records count; otherwise only those of admitted agents do.
     pub agents_open: bool,
-    /// The lens of a query that names none, unless the predicate's definition does.
+    /// The lens used when neither the query nor the predicate's definition names one.
     #[schema(value_type = String, examples("evidence"))]
     pub default_lens: &'static str,
-    /// The version of the rules of the lenses: the newest that every member has.
+    /// The version of the lens rules: the newest that every member supports.
     pub lens_version: u32,
 }
 
@@ -150,13 +150,13 @@ pub struct NewSettings {
 pub struct NodeView {
     /// Who.
     pub member: Member,
-    /// Whether it lives, by gossip.
+    /// Whether the node is alive, according to gossip.
     pub state: NodeState,
     /// What it says of itself; nothing if it did not answer.
     pub figures: Option<NodeFigures>,
 }
 
-/// Whether a node lives, by gossip: advice, never a verdict that moves data.
+/// Whether a node is alive, according to gossip. This is advisory and never causes data to move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(rename_all = "snake_case")]
@@ -178,19 +178,19 @@ pub struct NodeFigures {
     pub version: String,
     /// How far it is behind the other owners of its homes, in milliseconds: the longest lag.
     pub replication_lag_ms: u64,
-    /// Records that it keeps for others until they have them.
+    /// Records that it holds for other nodes until they have them.
     pub hints_pending: u64,
-    /// Records not yet on all their owners, of the homes that it counts for.
+    /// Records not yet on all their owners, in the partitions that this node counts.
     pub under_replicated: Shortfall,
     /// The version that its log was raised to, if it was asked for that and answered.
     #[cfg(feature = "next")]
     pub log_version: Option<u16>,
 }
 
-/// How many records are not on as many nodes as they should be.
+/// How many records are under-replicated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Shortfall {
-    /// How many; at least so many if it is not exact.
+    /// The number of records; a lower bound if it is not exact.
     pub records: u64,
     /// Whether the count is exact, and not only a lower bound.
     pub is_exact: bool,

@@ -18,15 +18,15 @@ pub struct FileCopies {
 /// All that is said about a subject is to be erased.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SubjectErasureOrder {
-    /// That very subject, and none below it.
+    /// Exactly this subject, and none below it.
     pub subject: Subject,
-    /// Only tells what would be erased.
+    /// Only reports what would be erased.
     pub dry_run: bool,
     /// Whether backups are rewritten without the records.
     pub backups: bool,
 }
 
-/// How far the erasure of a subject is.
+/// The progress of a subject's erasure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SubjectErasureStatus {
@@ -39,20 +39,21 @@ pub enum SubjectErasureStatus {
     Erased,
 }
 
-/// What was found about a subject when the request began, and where something may be left.
+/// What was found about a subject when the request began, and where data may remain.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 pub struct SubjectErasure {
-    /// How far it is.
+    /// The progress of the erasure.
     pub status: SubjectErasureStatus,
     /// How many records are about the subject.
     pub records: u64,
-    /// The same by kind.
+    /// The number of records by kind.
     pub kinds: BTreeMap<String, u64>,
     /// Its claims and gold standards by predicate, for the first 1,000 predicates.
     pub predicates: BTreeMap<String, u64>,
     /// The ids of the first 1,000 records.
     pub ids: Vec<String>,
-    /// How many records of learned models go with them, since they hold what no other claim says.
+    /// How many records of learned models are erased with them, because they contain something that
+    /// no other claim states.
     pub learned_records: usize,
     /// The ids of damaged records that may be about the subject. Erase them by id.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -62,11 +63,12 @@ pub struct SubjectErasure {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub still_at: Vec<String>,
-    /// The nodes whose log, indexes or audit may still hold something of them.
+    /// The nodes whose log, indexes or audit log may still contain traces of the records.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub in_files_of: Vec<String>,
-    /// The nodes of an earlier release, whose index and audit keep names until they are upgraded.
+    /// The nodes on an earlier release, whose index and audit log keep names until they are
+    /// upgraded.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub not_purged_at: Vec<String>,
@@ -74,8 +76,8 @@ pub struct SubjectErasure {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub in_backups_of: Vec<String>,
-    /// When the last backup that may hold them expires, in milliseconds since the Unix epoch. Not
-    /// there without backups, or if `backups` asked to rewrite them.
+    /// When the last backup that may hold the records expires, in milliseconds since the Unix
+    /// epoch. Absent if there are no backups, or if `backups` asked to rewrite them.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub in_backups_until_ms: Option<u64>,

@@ -81,7 +81,7 @@ pub enum FeedNotice {
 /// A record as all subscribers are told of it.
 #[derive(Debug)]
 pub struct FeedRecord {
-    /// Its name.
+    /// The id of the record.
     pub id: RecordId,
     /// When it was accepted, as far as is known: provisional until a cursor comes.
     pub received_at: Stamp,

@@ -4,7 +4,7 @@
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// Something that is not well, with what works meanwhile and what helps.
+/// A health problem, with what still works and how to fix it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = Finding)]
 pub struct ReportedFinding {
@@ -13,18 +13,18 @@ pub struct ReportedFinding {
     pub code: String,
     /// How much it matters.
     pub severity: ReportedSeverity,
-    /// The node that it is about; null if it is the cluster.
+    /// The node concerned; null if the finding concerns the cluster.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: Option<String>,
-    /// What is wrong, for people.
+    /// A human-readable description of the problem.
     pub what: String,
-    /// What works all the same.
+    /// What still works.
     pub meanwhile: String,
     /// The command or runbook that helps.
     pub remedy: String,
 }
 
-/// How much a finding matters.
+/// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(rename_all = "snake_case")]
@@ -49,17 +49,17 @@ impl ReportedSeverity {
     }
 }
 
-/// Of how many homes, the partitions of all records, reads and writes go on.
+/// How many partitions are available for reads and for writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = Service)]
 pub struct ServedHomes {
-    /// All the homes that there are.
+    /// The total number of partitions.
     #[schema(maximum = 257)]
     pub homes: u16,
-    /// Those that an owner answers for.
+    /// Partitions for which an owner answers reads.
     #[schema(maximum = 257)]
     pub reads: u16,
-    /// Those that take writes with as many copies as are acknowledged by default.
+    /// Partitions that accept writes with the default number of acknowledged copies.
     #[schema(maximum = 257)]
     pub writes: u16,
 }

@@ -4,7 +4,7 @@ use model::record::Subject;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// What to learn from, and what becomes of the result.
+/// What to learn from, and what to do with the result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LearningOrder {
     /// Only the subjects that begin so; none: all.
@@ -24,7 +24,7 @@ pub enum LearningMode {
     Check,
 }
 
-/// What came of an order to learn.
+/// The outcome of a learning run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LearningStatus {
@@ -45,7 +45,7 @@ pub enum LearningStatus {
 /// What was learned.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct LearningReport {
-    /// What became of it.
+    /// The outcome of the run.
     pub status: LearningStatus,
     /// The id of the run that is in force for the prefix now.
     pub run: Option<String>,
@@ -55,43 +55,44 @@ pub struct LearningReport {
     pub method: String,
     /// It was learned from the records accepted up to this time, `<ms>.<counter>`.
     pub as_of: String,
-    /// What the subjects begin with; null for all.
+    /// The prefix of the subjects; null for all subjects.
     pub prefix: Option<String>,
-    /// The questions that it was learned from.
+    /// How many questions the run learned from.
     pub questions: u64,
-    /// Their claims.
+    /// How many claims those questions have.
     pub claims: u64,
-    /// Those of the questions whose truth a curator gave.
+    /// How many of those questions have a true value given by a curator.
     pub gold_questions: u64,
-    /// 1, or how many questions were read for each that fitted `learn.memory_bytes_max`.
+    /// The sampling rate: one question in this many fitted into `learn.memory_bytes_max`; 1 if all
+    /// did.
     pub sampled_one_in: u64,
     /// How many new records were stored.
     pub records_stored: u64,
-    /// On how many questions other values have the most support than before. Null where there are
-    /// too many claims to read them twice.
+    /// On how many questions the best-supported values changed. Null if there are too many claims
+    /// to read twice.
     pub answers_changed: Option<u64>,
-    /// How many authors have a record.
+    /// How many authors have a track record.
     pub authors_total: u64,
-    /// The 10,000 of them with the longest records, the most reliable first.
+    /// The 10,000 authors with the longest track records, the most reliable first.
     pub authors: Vec<ReportedAuthor>,
     /// Predicates whose numbers often differ only a little. A proposal changes nothing.
     pub tolerances: Vec<ProposedTolerance>,
 }
 
-/// The record of an author.
+/// The track record of an author.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ReportedAuthor {
     /// Its key.
     pub agent_id: String,
-    /// The title of the one source that all its claims rest on, or else what it calls itself.
+    /// The title of the single source that all its claims cite, or else its self-declared name.
     pub name: Option<String>,
-    /// In how many questions it was right, by estimate.
+    /// The estimated number of questions on which the author was right.
     pub right: u32,
     /// How many of its questions could be checked.
     pub of: u32,
-    /// How much its word counts.
+    /// The weight of its claims.
     pub weight: f64,
-    /// The same by the run before, if that knew it.
+    /// Its weight in the previous run, if that run included it.
     pub weight_before: Option<f64>,
 }
 
@@ -100,7 +101,7 @@ pub struct ReportedAuthor {
 pub struct ProposedTolerance {
     /// The predicate.
     pub predicate: String,
-    /// As a definition takes it.
+    /// The tolerance, in the format of a predicate definition.
     #[schema(examples("0.5%"))]
     pub tolerance: String,
 }

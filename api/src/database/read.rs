@@ -374,7 +374,7 @@ impl PartialEq for PrintedAnswer {
 /// A claim as an answer shows it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClaimView {
-    /// Its name.
+    /// The id of the claim.
     pub id: RecordId,
     /// When a node accepted it.
     pub received_at: Stamp,

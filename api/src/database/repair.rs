@@ -7,47 +7,48 @@ use utoipa::ToSchema;
 /// How fast a node may be told to take over records, in bytes a second.
 pub const REPAIR_RATES: RangeInclusive<u64> = 64 << 10..=64 << 30;
 
-/// How far a node is with having the same as others.
+/// The progress of repair between a node and its peers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 #[schema(as = Repair)]
 pub struct RepairStatus {
-    /// Whether nothing is fetched or given now. Comparisons go on.
+    /// Whether repair is paused: no records are fetched or sent, but comparisons continue.
     pub is_paused: bool,
-    /// How fast this node takes over records at most.
+    /// The maximum rate at which this node fetches records.
     #[schema(minimum = 65536, maximum = 68719476736u64)]
     pub bytes_per_second: u64,
-    /// Every node that shares homes with this one, ascending by name.
+    /// Every node that shares partitions with this one, ascending by name.
     pub peers: Vec<RepairPeer>,
-    /// What comparisons came to since this node started.
+    /// Totals of the comparisons since this node started.
     pub totals: RepairTotals,
 }
 
-/// How far this node and another one are with having the same.
+/// The progress of repair between this node and one peer.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
 pub struct RepairPeer {
-    /// The other one's name.
+    /// The id of the peer.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
-    /// Whether the other one lives, by gossip.
+    /// Whether the peer is alive, according to gossip.
     pub is_up: bool,
-    /// How the two stand to each other.
+    /// Whether the two nodes are in sync.
     pub state: RepairState,
-    /// How old that is up to which they were last found to have the same, in seconds; null before
-    /// the first time.
+    /// The age, in seconds, of the latest time up to which the two nodes are known to be in sync;
+    /// null until they first are.
     pub same_age_seconds: Option<f64>,
-    /// How many records are to travel between them, either way, as far as is known.
+    /// How many records need to be transferred between them, in either direction, as far as is
+    /// known.
     pub records_wanted: u64,
-    /// How many of those have.
+    /// How many of those have been transferred.
     pub records_moved: u64,
-    /// How many travel in a second.
+    /// Records transferred per second.
     pub records_per_second: u64,
-    /// How many bytes those have.
+    /// Bytes transferred per second.
     pub bytes_per_second: u64,
-    /// How long the rest takes at that rate; null if nothing travels.
+    /// The remaining time at that rate; null if nothing is being transferred.
     pub seconds_left: Option<f64>,
 }
 
-/// How two nodes stand to each other.
+/// Whether two nodes are in sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(rename_all = "snake_case")]
@@ -63,16 +64,16 @@ pub enum RepairState {
     Unknown,
 }
 
-/// What comparisons came to since a node started.
+/// Totals of the comparisons since a node started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 pub struct RepairTotals {
-    /// Those that this node held. Of each pair one compares for both.
+    /// Comparisons that this node ran. In each pair of nodes, one compares for both.
     pub comparisons: u64,
-    /// What they cost on the wire, both ways, without the records.
+    /// Their network traffic in both directions, excluding the records.
     pub metadata_bytes: u64,
-    /// Records that came to this node by comparisons, from any peer.
+    /// Records that this node received through comparisons, from any peer.
     pub bodies: u64,
-    /// Those of them that were here already.
+    /// How many of those records the node already had.
     pub needless_bodies: u64,
     /// Records that cannot be read here and are being fetched from others.
     pub damaged_records: u64,
@@ -81,17 +82,17 @@ pub struct RepairTotals {
 /// Records that a node has lost, and that an operator no longer waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct AcceptedLoss {
-    /// The node's name.
+    /// The id of the node.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
-    /// How many records they are at least. Other nodes may have lost the same ones.
+    /// A lower bound on the number of lost records. Other nodes may have lost the same ones.
     pub records: u64,
 }
 
 /// What an operator changes of repair, on one node and until it stops.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RepairSteering {
-    /// Whether nothing is to be fetched or given from now on.
+    /// Whether to stop fetching and sending records.
     pub paused: Option<bool>,
     /// How fast records are to be taken over at most, one of [`REPAIR_RATES`].
     pub bytes_per_second: Option<u64>,

@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 pub struct NodeIdentity {
     /// The version of the program, as in `0.1.0`.
     pub version: String,
-    /// The node's name, for ever.
+    /// The node's permanent id.
     pub node_id: String,
 }
 
@@ -23,7 +23,7 @@ pub struct ReadinessPart {
     pub name: String,
     /// Whether it holds.
     pub ok: bool,
-    /// How it stands, for people.
+    /// Its state, as human-readable text.
     #[schema(examples("rebuilding from the log, 41 %"))]
     pub detail: String,
 }
@@ -35,19 +35,19 @@ pub struct NodeStatus {
     /// The version of the program.
     #[schema(examples("0.1.0"))]
     pub version: String,
-    /// The node's name, for ever.
+    /// The node's permanent id.
     pub node_id: String,
     /// What must hold before the node should get traffic.
     pub parts: Vec<ReadinessPart>,
     /// The index engine in use.
     #[schema(examples("sled"))]
     pub index_engine: String,
-    /// Records stored, erased ones not counted.
+    /// Records stored, excluding erased ones.
     pub records: u64,
     /// Records erased.
     pub erased: u64,
-    /// Records that were found damaged, and that no other node has sent whole yet. They are not
-    /// served here.
+    /// Damaged records of which no other node has sent an intact copy yet. This node does not serve
+    /// them.
     pub damaged: u64,
     /// Segments of the log.
     pub segments: u64,
@@ -65,9 +65,9 @@ pub struct NodeStatus {
 pub struct CompactionReport {
     /// Segments rewritten.
     pub segments: u64,
-    /// Their bytes before.
+    /// Their size in bytes before compaction.
     pub bytes_before: u64,
-    /// Their bytes after.
+    /// Their size in bytes after compaction.
     pub bytes_after: u64,
 }
 

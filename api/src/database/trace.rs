@@ -18,7 +18,7 @@ pub struct RecordTrace {
     pub votes: Vec<StoredEnvelope>,
     /// How many votes on it count: the newest of each voter on the question.
     pub votes_in_all: u32,
-    /// What says that it no longer stands.
+    /// The retractions of the record.
     pub retractions: Vec<JudgingRecord>,
     /// The source that it rests on.
     pub source: Option<NamedEvidence>,
@@ -40,7 +40,7 @@ pub enum HiddenAncestors {
 /// A source or an epoch that a claim names.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NamedEvidence {
-    /// Its name.
+    /// The id of the record.
     pub id: RecordId,
     /// The record, if it is known.
     pub record: Option<StoredEnvelope>,

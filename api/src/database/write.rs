@@ -41,7 +41,7 @@ impl AckLevel {
 /// The answer to an envelope that was taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WriteReceipt {
-    /// Its name.
+    /// The id of the record.
     pub id: RecordId,
     /// What became of it.
     pub outcome: SubmitOutcome,

@@ -12,24 +12,24 @@ use utoipa::IntoParams;
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "it describes what is read by hand")]
 pub(crate) struct AuditQuery {
-    /// Only what was asked at that time or later: milliseconds since the Unix epoch, or an RFC 3339
-    /// time.
+    /// Only questions asked at or after this time: milliseconds since the Unix epoch, or an RFC
+    /// 3339 time.
     since: Option<String>,
-    /// Only what was asked before that time.
+    /// Only questions asked before this time.
     until: Option<String>,
-    /// Only what was asked about this subject.
+    /// Only questions about this subject.
     subject: Option<String>,
     /// Only from clients that give this agent name.
     agent: Option<String>,
-    /// Only with the key of that name.
+    /// Only requests made with the key of this name.
     key: Option<String>,
-    /// Only where this claim was in the answer, among the first 64.
+    /// Only questions whose answer had this claim among its first 64.
     #[param(pattern = "^[0-9a-f]{64}$")]
     id: Option<String>,
-    /// The most questions on a page; 100 if not given.
+    /// The maximum number of questions per page; 100 by default.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<u32>,
-    /// The `cursor` of the page before.
+    /// The `cursor` of the previous page.
     cursor: Option<String>,
 }
 
@@ -38,22 +38,22 @@ pub(crate) struct AuditQuery {
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "it describes what `audited_requests` reads")]
 pub(crate) struct AuditedRequestsQuery {
-    /// Only what came at that time or later: milliseconds since the Unix epoch, or an RFC 3339
-    /// time.
+    /// Only requests received at or after this time: milliseconds since the Unix epoch, or an RFC
+    /// 3339 time.
     since: Option<String>,
-    /// Only what came before that time.
+    /// Only requests received before this time.
     until: Option<String>,
     /// Only from clients that give this agent name.
     agent: Option<String>,
-    /// Only with the key of that name.
+    /// Only requests made with the key of this name.
     key: Option<String>,
     /// Only requests that sent this record.
     #[param(pattern = "^[0-9a-f]{64}$")]
     id: Option<String>,
-    /// The most requests on a page; 100 if not given.
+    /// The maximum number of requests per page; 100 by default.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<u32>,
-    /// The `cursor` of the page before.
+    /// The `cursor` of the previous page.
     cursor: Option<String>,
 }
 

@@ -140,29 +140,29 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: REQUIRED,
         takes: Takes::Text { bytes_max: 1024 },
-        what: "The subject to act on. What is said of those above it counts, too: `geo://country` \
-               and `geo://` stand above `geo://country/BO`.",
+        what: "The subject to act on. Rules on the subjects above it apply too: `geo://country` \
+               and `geo://` are above `geo://country/BO`.",
     },
     Described {
         name: "q",
         takes: Takes::Text { bytes_max: 1024 },
         what: "Words of subject, predicate, value, notes or source, in any order and language. \
-               Words that occur nowhere are taken as the beginning of others, or as misspelt.",
+               Words that occur nowhere are treated as prefixes or as misspellings.",
     },
     Described {
         name: "id",
         takes: Takes::Pattern("^[0-9a-f]{4,64}$"),
-        what: "Only the claims whose ids begin so.",
+        what: "Only claims whose ids have this prefix.",
     },
     Described {
         name: "by",
         takes: Takes::Words(COUNTED),
-        what: "By what claims are counted; `predicate` if not given.",
+        what: "What to group claims by; `predicate` if not given.",
     },
     Described {
         name: "min",
         takes: Takes::Text { bytes_max: 64 },
-        what: "Only values from this on: numbers, or days and times.",
+        what: "Only values from this one up: numbers, or days and times.",
     },
     Described {
         name: "max",
@@ -172,18 +172,18 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "since",
         takes: Takes::Text { bytes_max: 64 },
-        what: "Only claims that were accepted since then: milliseconds since the Unix epoch, an \
-               RFC 3339 time, or a day in UTC.",
+        what: "Only claims accepted since this time: milliseconds since the Unix epoch, an RFC \
+               3339 time, or a day in UTC.",
     },
     Described {
         name: "after",
         takes: Takes::Text { bytes_max: 1024 },
-        what: "Only names behind this one: `cursor` of the page before.",
+        what: "Only names after this one: the `cursor` of the previous page.",
     },
     Described {
         name: "subject",
         takes: Takes::Text { bytes_max: 1024 },
-        what: "The subject itself; not with `prefix`.",
+        what: "The exact subject; not with `prefix`.",
     },
     Described {
         name: "predicate",
@@ -193,13 +193,13 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "prefix",
         takes: Takes::Text { bytes_max: 1024 },
-        what: "What the subject begins with.",
+        what: "A prefix of the subject.",
     },
     Described {
         name: "aliases",
         takes: Takes::Words(ALIASES),
-        what: "With `follow`, what is said of other names of the subject answers too: up to 32 \
-               names, by the aliases that curators signed.",
+        what: "With `follow`, claims under other names of the subject count too: up to 32 names, \
+               from the aliases that curators signed.",
     },
     Described {
         name: "agent",
@@ -209,12 +209,12 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "source_class",
         takes: Takes::Words(CLASSES),
-        what: "Only claims of this class.",
+        what: "Only claims of this tier.",
     },
     Described {
         name: "lifecycle",
         takes: Takes::Words(LIFECYCLES),
-        what: "Only claims in this state; without it deprecated and rejected ones are no \
+        what: "Only claims in this state; by default, deprecated and rejected claims are not \
                candidates.",
     },
     Described {
@@ -225,29 +225,30 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "source",
         takes: Takes::Pattern(HEX_64_PATTERN),
-        what: "Only claims that rest on this source.",
+        what: "Only claims that cite this source.",
     },
     Described {
         name: "quarantined",
         takes: Takes::Words(TRUTH),
-        what: "With `true`, only questions with claims that a curator has set aside; those stand \
-               in `excluded`.",
+        what: "With `true`, only questions with claims that a curator has quarantined; those are \
+               listed in `excluded`.",
     },
     Described {
         name: "vector",
         takes: Takes::Text { bytes_max: 65_536 },
-        what: "Only claims whose vector points the same way: up to 4,096 numbers, parted by \
-               commas. The nearest thousand of each node are looked at.",
+        what: "Only claims with a similar vector: up to 4,096 comma-separated numbers. The \
+               nearest thousand on each node are considered.",
     },
     Described {
         name: "similarity",
         takes: Takes::Text { bytes_max: 32 },
-        what: "The least cosine between `vector` and a claim's, 0 to 1; 0.9 if not given.",
+        what: "The minimum cosine similarity between `vector` and a claim's vector, 0 to 1; 0.9 \
+               if not given.",
     },
     Described {
         name: "visual_hash",
         takes: Takes::Pattern("^[0-9a-f]{16}$"),
-        what: "Only claims whose image has a hash like this one.",
+        what: "Only claims whose image has a similar hash.",
     },
     Described {
         name: "bits",
@@ -258,15 +259,15 @@ const PARAMETERS: &[Described] = &[
         name: "verdict",
         takes: Takes::Words(VERDICTS),
         what: "Only questions with this verdict; a decided one is not `contested` until a new \
-               claim disagrees. A page may be empty though `meta.cursor` says that there may be \
-               more.",
+               claim disagrees. A page may be empty even though `meta.cursor` indicates that \
+               there may be more.",
     },
     Described {
         name: "lens",
         takes: Takes::Lens,
         what: "How contradictions are resolved; if not given, by the lens of the predicate or the \
-               cluster's default. After `epoch_aware:` claims of superseded epochs are dropped \
-               first.",
+               cluster's default. With the prefix `epoch_aware:`, claims of superseded epochs are \
+               dropped first.",
     },
     Described {
         name: "kind",
@@ -277,27 +278,27 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "compare",
         takes: Takes::Words(COMPARE),
-        what: "With `exact`, the spellings of a value stay apart. If not given, as the predicate \
-               is defined, else `natural`.",
+        what: "With `exact`, different spellings count as different values. Defaults to the \
+               predicate's definition, or else to `natural`.",
     },
     Described {
         name: "tolerance",
         takes: Takes::Text { bytes_max: 32 },
-        what: "How far numbers may differ and still agree: `2`, `0.5%` or `none`. If not given, as \
-               the predicate is defined, else not at all.",
+        what: "How much numbers may differ and still agree: `2`, `0.5%` or `none`. Defaults to \
+               the predicate's definition, or else to `none`.",
     },
     Described {
         name: "as_of",
         takes: Takes::Text { bytes_max: 64 },
-        what: "Only what was accepted until then: `<ms>.<counter>`, an RFC 3339 time, which means \
-               the end of its millisecond, or a day in UTC, which means its end.",
+        what: "Only records accepted up to this time: `<ms>.<counter>`, an RFC 3339 time, which \
+               means the end of its millisecond, or a day in UTC, which means its end.",
     },
     Described {
         name: "valid_at",
         takes: Takes::Text { bytes_max: 64 },
         what: "Only claims that hold at that moment: milliseconds since the Unix epoch, an RFC \
-               3339 time, or a day in UTC. If not given, the time of `as_of`, so now for a \
-               question about now; `any` takes claims of every time.",
+               3339 time, or a day in UTC. Defaults to the time of `as_of`, which is now unless \
+               set; `any` includes claims regardless of when they hold.",
     },
     Described {
         name: "half_life",
@@ -307,30 +308,30 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "consistency",
         takes: Takes::Words(CONSISTENCY),
-        what: "How many owners must be heard; `one` if not given.",
+        what: "How many owners must answer; `one` if not given.",
     },
     Described {
         name: "detail",
         takes: Takes::Words(DETAIL),
-        what: "With `brief`, claims that did not win say only who says what, when, how sure, and \
-               how much it counts for.",
+        what: "With `brief`, claims that did not win show only their id, object, confidence, \
+               effective tier, weight, authors and timestamp.",
     },
     Described {
         name: "claims",
         takes: Takes::Count,
-        what: "The most claims in each list of an answer, the strongest first; all if not given. \
-               `meta.more_claims` says where there are more.",
+        what: "The maximum number of claims in each list of an answer, the strongest first; all \
+               if not given. `meta.more_claims` says where there are more.",
     },
     Described {
         name: "claims_from",
         takes: Takes::Place,
-        what: "How many claims each list passes over: goes on where an answer with `claims` \
-               ended, with its `as_of`.",
+        what: "How many claims to skip in each list. Continues an answer that `claims` shortened; \
+               pass its `as_of` too.",
     },
     Described {
         name: "names",
         takes: Takes::Words(TRUTH),
-        what: "With `true`, `meta.agents` says what the authors call themselves.",
+        what: "With `true`, `meta.agents` lists the authors' self-declared names.",
     },
     Described {
         name: "limit",
@@ -340,8 +341,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "cursor",
         takes: Takes::Pattern("^[0-9a-f]+$"),
-        what: "`meta.cursor` of the page before, with all other parameters the same but `limit` \
-               and `consistency`.",
+        what: "`meta.cursor` of the previous page. All other parameters except `limit` and \
+               `consistency` must be unchanged.",
     },
 ];
 

@@ -37,18 +37,19 @@ const OWN: [(&str, Takes, &str); 4] = [
         "from",
         Takes::Text,
         "Where to begin: `now` (if not given), `start`, a time, or the last cursor of a feed; \
-         with any filters, at any node. The header `Last-Event-ID` says the same, and wins.",
+         with any filters, at any node. The header `Last-Event-ID` has the same meaning, and \
+         takes precedence.",
     ),
     (
         "follow",
         Takes::Switch,
-        "Whether to go on when everything there is was told; `true` if not given.",
+        "Whether to keep streaming after all existing records are sent; `true` if not given.",
     ),
     (
         "format",
         Takes::Words(FORMATS),
-        "`sse`, server-sent events, or `ndjson`, a JSON object a line; if not given, as `Accept` \
-         says, and `sse` without it.",
+        "`sse`, server-sent events, or `ndjson`, one JSON object per line; if not given, `Accept` \
+         decides, and without that it is `sse`.",
     ),
 ];
 

@@ -11,13 +11,13 @@ use utoipa::IntoParams;
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "it describes what is read by hand")]
 pub(crate) struct GoldQuery {
-    /// The most gold standards on a page; 100 if not given.
+    /// The maximum number of gold standards per page; 100 by default.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<u32>,
-    /// The `cursor` of the page before.
+    /// The `cursor` of the previous page.
     cursor: Option<String>,
-    /// Only those by which this curator may judge authors: their signers are curators of all its
-    /// subjects.
+    /// Only gold standards by which this curator may judge authors: those signed by curators of all
+    /// this curator's subjects.
     #[param(pattern = "^[0-9a-f]{64}$")]
     curator: Option<String>,
 }

@@ -36,12 +36,13 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(accept_loss))
 }
 
-/// Erase the body of a record for ever.
+/// Permanently erase the body of a record.
 ///
-/// Its id and stamp remain, so that it never comes back. Each node then purges its files, and is
-/// listed in `in_files_of` until it has. Nodes that are down follow when they return: until then
-/// the status is `under_way`, and asking again lists the nodes that are left. Backups hold the
-/// record until they expire, unless `backups` has them rewritten.
+/// The record's id and stamp remain, so that it can never be stored again. Each node then purges
+/// its files, and is listed in `in_files_of` until it has finished. Nodes that are down catch up
+/// when they return: until then the status is `under_way`, and repeating the request lists the
+/// remaining nodes. Backups hold the record until they expire, unless `backups` asks to rewrite
+/// them.
 #[utoipa::path(
     post, path = "/v1/admin/erase", tag = "admin", request_body = Naming,
     responses((status = 200, description = "The record is erased.", body = Erased), EraseProblems),
@@ -81,7 +82,7 @@ pub(crate) async fn erase(
     }))
 }
 
-/// Rewrite sealed segments of the log without what is no longer needed.
+/// Compact the log: rewrite sealed segments without the data that is no longer needed.
 ///
 /// After an erasure the index is rewritten, too.
 #[utoipa::path(
@@ -96,10 +97,10 @@ pub(crate) async fn compact(app: App) -> Result<Json<CompactionReport>, RequestF
     Ok(Json(database.compact().await?))
 }
 
-/// Copy what is new in the log to where backups are kept.
+/// Back up the new part of the log.
 ///
-/// The node does so by itself every `backup.every_ms`; this does it now, and answers when it is
-/// there.
+/// The node does this automatically every `backup.every_ms`. This request does it now, and returns
+/// when the backup is stored.
 #[utoipa::path(
     post, path = "/v1/admin/backup", tag = "admin",
     responses((status = 200, description = "The backup.", body = BackupSummary), BackupProblems),
@@ -109,11 +110,11 @@ pub(crate) async fn backup(app: App) -> Result<Json<BackupSummary>, RequestFault
     Ok(Json(database.backup().await?))
 }
 
-/// Figures of this node, and its cluster at a glance.
+/// Statistics of this node, and a summary of its cluster.
 #[utoipa::path(
     get, path = "/v1/admin/status", tag = "admin",
     responses(
-        (status = 200, description = "Figures of this node.", body = StatusShape),
+        (status = 200, description = "Statistics of this node.", body = StatusShape),
         AdminProblems,
     ),
 )]
@@ -135,7 +136,7 @@ pub(crate) async fn status(app: App) -> Result<Json<StatusShape>, RequestFault> 
     }))
 }
 
-/// The cluster as this node has it: who belongs to it, and what holds for all of it.
+/// The cluster as this node knows it: its members and settings.
 #[utoipa::path(
     get, path = "/v1/admin/cluster", tag = "admin",
     responses((status = 200, description = "The cluster.", body = ClusterShape), AdminProblems),
@@ -145,16 +146,17 @@ pub(crate) async fn cluster(app: App) -> Result<Json<ClusterShape>, RequestFault
     Ok(Json(database.cluster().await?.into()))
 }
 
-/// Change what holds for the whole cluster.
+/// Change cluster-wide settings.
 ///
-/// It is decided when this answers. The placement table follows within moments, and the data by
-/// itself; reads and writes go on meanwhile. Before another change of copies, wait until nothing is
-/// under-replicated. A default lens counts from now on: answers as of an earlier time stay as they
-/// are. It is refused while a member runs a release without version 5 of the lenses.
+/// The change is committed when the request returns. The placement table is updated within moments,
+/// and data moves automatically; reads and writes continue meanwhile. Before changing the number of
+/// copies again, wait until nothing is under-replicated. A new default lens applies from now on:
+/// answers as of an earlier time do not change. Setting it is refused while a member runs a release
+/// without version 5 of the lenses.
 #[utoipa::path(
     post, path = "/v1/admin/settings", tag = "admin", request_body = SettingsChange,
     responses(
-        (status = 200, description = "The settings from now on.", body = ClusterSettings),
+        (status = 200, description = "The new settings.", body = ClusterSettings),
         ChangeProblems,
     ),
 )]
@@ -200,7 +202,7 @@ pub(crate) async fn settings(
     Ok(Json(settings))
 }
 
-/// Whose word counts for more: curators, granted tiers, and how it came to that.
+/// List curators and granted tiers, with the history of rulings.
 #[utoipa::path(
     get, path = "/v1/admin/authorities", tag = "admin",
     responses(
@@ -217,15 +219,15 @@ pub(crate) async fn authorities(app: App) -> Result<Json<CurrentAuthorities>, Re
     Ok(Json(database.authorities()))
 }
 
-/// Appoint or dismiss a curator, grant an agent a tier, admit or block one, or take that back.
+/// Appoint or dismiss a curator, grant an agent a tier, admit or block an agent, or undo that.
 ///
-/// Curators may retract what others claim, and judge their claims, on all subjects or under their
-/// `prefixes`. An agent's claims have no stronger tier than the one that it was granted. A ruling
-/// counts from now on: answers as of an earlier time stay as they are. To ask again is harmless.
+/// Curators may retract and judge the claims of others, on all subjects or under their `prefixes`.
+/// An agent's claims never have a stronger tier than it was granted. A ruling applies from now on:
+/// answers as of an earlier time do not change. The request is safe to repeat.
 #[utoipa::path(
     post, path = "/v1/admin/authorities", tag = "admin", request_body = RulingShape,
     responses(
-        (status = 200, description = "The ruling, and since when it counts.", body = DatedRuling),
+        (status = 200, description = "The ruling, and when it took effect.", body = DatedRuling),
         ChangeProblems,
     ),
 )]
@@ -239,15 +241,15 @@ pub(crate) async fn rule(
     Ok(Json(database.rule(ruling).await?))
 }
 
-/// Change who is in the cluster, what moves in it, or the active version.
+/// Change the cluster's membership, its rebalancing, or the active version.
 ///
-/// It is decided when this answers, or only planned. The data follows by itself, a few homes at a
-/// time; reads and writes go on meanwhile. `GET /v1/admin/cluster` tells how far it is. To ask
-/// again is harmless.
+/// The change is committed when the request returns, unless only a plan was requested. Data moves
+/// automatically, a few partitions at a time; reads and writes continue meanwhile.
+/// `GET /v1/admin/cluster` shows the progress. The request is safe to repeat.
 #[utoipa::path(
     post, path = "/v1/admin/changes", tag = "admin", request_body = ChangeShape,
     responses(
-        (status = 200, description = "What it comes to.", body = ChangeReceipt),
+        (status = 200, description = "The effect of the change.", body = ChangeReceipt),
         ChangeProblems,
     ),
 )]
@@ -261,9 +263,9 @@ pub(crate) async fn change(
     Ok(Json(database.change(change, plan_only).await?))
 }
 
-/// How every node of the cluster is.
+/// The status of every node in the cluster.
 ///
-/// All of them are asked. One that does not answer is there, with what this node knows of it.
+/// Every node is queried. One that does not answer is listed with what this node knows about it.
 #[utoipa::path(
     get, path = "/v1/admin/nodes", tag = "admin",
     responses((status = 200, description = "Every node.", body = NodesShape), AdminProblems),
@@ -279,15 +281,15 @@ pub(crate) async fn nodes(app: App) -> Result<Json<NodesShape>, RequestFault> {
     )))
 }
 
-/// How far this node is with having the same records as others.
+/// The progress of repair between this node and its peers.
 ///
-/// Nodes that share homes compare them all the time, and send each other what is missing.
+/// Nodes that share partitions compare them continuously, and send each other missing records.
 #[utoipa::path(
     get, path = "/v1/admin/repair", tag = "admin",
     responses(
         (
             status = 200,
-            description = "How this node does with each other one.",
+            description = "The state of repair with each peer.",
             body = RepairStatus
         ),
         AdminProblems,
@@ -298,15 +300,15 @@ pub(crate) async fn repair(app: App) -> Result<Json<RepairStatus>, RequestFault>
     Ok(Json(database.repair()))
 }
 
-/// Pause, limit or force repair, on this node and until it stops.
+/// Pause, throttle or force repair on this node, until the node stops.
 ///
-/// While it is paused, comparisons go on and this node neither takes nor gives records by them;
-/// homes that move from or to it wait. It still receives the hints that other nodes kept while it
-/// was away, and copies of records that are damaged here.
+/// While repair is paused, comparisons continue, but this node neither fetches nor sends the
+/// records that they find; partitions that are moving from or to it wait. It still receives the
+/// hints that other nodes kept while it was away, and copies of its damaged records.
 #[utoipa::path(
     post, path = "/v1/admin/repair", tag = "admin", request_body = SteeringShape,
     responses(
-        (status = 200, description = "How this node does from now on.", body = RepairStatus),
+        (status = 200, description = "The new state of repair.", body = RepairStatus),
         SteeringProblems,
     ),
 )]
@@ -329,8 +331,8 @@ pub(crate) struct AcceptedLosses {
 
 /// Accept that records are lost.
 ///
-/// This ends the finding `records_lost` and the mark `may_be_incomplete` on all nodes, for the
-/// losses that this node knows of now. Records that turn up later are still taken.
+/// This clears the finding `records_lost` and the flag `may_be_incomplete` on all nodes, for the
+/// losses that this node currently knows of. Records that turn up later are still accepted.
 #[utoipa::path(
     post, path = "/v1/admin/repair/accept-loss", tag = "admin",
     responses(

@@ -150,15 +150,15 @@ pub(crate) fn noted(
     Ok((headers, body).into_response())
 }
 
-/// Some questions that a node answered.
+/// A page of questions that a node answered.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Questions)]
 pub(crate) struct AuditedQuestions {
     /// The node that answered them.
     node_id: String,
-    /// The last first.
+    /// Newest first.
     questions: Vec<AuditedAnswer>,
-    /// Where to go on, if there may be more.
+    /// Where the next page begins, if there may be one.
     cursor: Option<String>,
 }
 
@@ -171,13 +171,13 @@ pub(super) fn routes() -> DescribedRoutes {
 
 /// Who asked this node what, and which claims they were shown.
 ///
-/// The last questions first. Each node keeps its own, for as long and as many as `audit.keep_days`
-/// and `audit.bytes_max` allow; ask every node for those of the cluster, as `stemedb audit` does. A
-/// page may be empty though `cursor` says that there may be more.
+/// Newest first. Each node keeps its own audit log, within the limits of `audit.keep_days` and
+/// `audit.bytes_max`; to cover the cluster, ask every node, as `stemedb audit` does. A page may be
+/// empty even though `cursor` indicates that there may be more.
 #[utoipa::path(
     get, path = "/v1/audit", tag = "read", params(AuditQuery),
     responses(
-        (status = 200, description = "Some questions.", body = AuditedQuestions),
+        (status = 200, description = "A page of questions.", body = AuditedQuestions),
         ExportProblems,
     ),
 )]
@@ -197,27 +197,27 @@ pub(crate) async fn audit(
     }))
 }
 
-/// Some requests that a node answered and that are no questions.
+/// A page of requests, other than questions, that a node answered.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Requests)]
 pub(crate) struct AuditedRequests {
     /// The node that answered them.
     node_id: String,
-    /// The last first.
+    /// Newest first.
     requests: Vec<AuditedRequest>,
-    /// Where to go on, if there may be more.
+    /// Where the next page begins, if there may be one.
     cursor: Option<String>,
 }
 
 /// Who did what else at this node.
 ///
-/// Writes, exports, feeds, records by id, changes by operators, and whatever was refused for who
-/// sent it; the last first. Writes name their records. Otherwise like `/v1/audit`. A key needs
-/// `audit` and `read *`.
+/// Writes, exports, feeds, reads of records by id, changes by operators, and all requests refused
+/// because of who sent them; newest first. Writes list their records. Otherwise like `/v1/audit`. A
+/// key needs `audit` and `read *`.
 #[utoipa::path(
     get, path = "/v1/audit/requests", tag = "read", params(AuditedRequestsQuery),
     responses(
-        (status = 200, description = "Some requests.", body = AuditedRequests),
+        (status = 200, description = "A page of requests.", body = AuditedRequests),
         ExportProblems,
     ),
 )]

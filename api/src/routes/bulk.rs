@@ -30,16 +30,16 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// Store many records of any kind.
 ///
-/// One envelope a line, `kind` included; one result a line, in the same order, blank lines skipped.
-/// A line that is refused affects no other. If no line at all could be stored for now, the answer
-/// is that of a single write: 503 or 507.
+/// The request has one envelope per line, including `kind`. The response has one result per line,
+/// in the same order; blank lines are skipped. A refused line does not affect the others. If no
+/// line can be stored at the moment, the response is that of a single write: 503 or 507.
 ///
-/// **When the answer begins.** A request with a `Content-Length` is answered once all of it has
-/// arrived, so it passes any client and load balancer. One without is a stream: its results flow
-/// back while lines are still being sent, from a second after it began at the latest; a client that
-/// does not read them is not read from either. `answer` says otherwise. A client that pauses for
-/// two seconds, or has more results waiting than `http.results_bytes_max`, gets them early in any
-/// case.
+/// **When the response begins.** A request with a `Content-Length` is answered once it has fully
+/// arrived, so it works with any client and load balancer. A request without one is a stream:
+/// results flow back while lines are still being sent, starting within a second, and the node stops
+/// reading from a client that does not read them. `answer` overrides this choice. A client that
+/// pauses for two seconds, or has more results waiting than `http.results_bytes_max`, gets them
+/// early in any case.
 #[utoipa::path(
     post, path = "/v1/records", tag = "write",
     params(
@@ -48,18 +48,18 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
         (
             "answer" = inline(Option<ResultStart>),
             Query,
-            description = "When the answer begins: `late`, when the request is whole, or `early`."
+            description = "When to respond: `late`, once the request is complete, or `early`."
         ),
     ),
     request_body(
         content = EnvelopeLines,
         content_type = "application/x-ndjson",
-        description = "One envelope a line."
+        description = "One envelope per line."
     ),
     responses(
         (
             status = 200,
-            description = "One `LineResult` a line.",
+            description = "One `LineResult` per line.",
             body = String,
             content_type = "application/x-ndjson"
         ),

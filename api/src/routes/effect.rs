@@ -16,32 +16,32 @@ use utoipa::ToSchema;
 /// The most claims that are listed as replaced.
 const REPLACED_MAX: usize = 20;
 
-/// What came of a record.
+/// The effect of a record.
 #[derive(Debug, PartialEq, Serialize, ToSchema)]
 #[schema(as = Effect)]
 pub(crate) struct WriteEffect {
     /// Whether it counts in answers now.
     counts: bool,
-    /// The same as a sentence for people.
+    /// A human-readable explanation.
     explanation: String,
-    /// The author's earlier claims that it replaces, some 20 at most.
+    /// The author's earlier claims that it replaces, up to about 20.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     replaces: Vec<ReplacedClaim>,
-    /// Of a claim with the meta key `decision`: whether a curator signed it. If not, it is an
+    /// For a claim with the meta key `decision`: whether a curator signed it. If not, it is an
     /// ordinary claim.
     #[serde(skip_serializing_if = "Option::is_none")]
     by_curator: Option<bool>,
 }
 
-/// A claim that counts no more.
+/// A claim that no longer counts.
 #[derive(Debug, PartialEq, Serialize, ToSchema)]
 pub(crate) struct ReplacedClaim {
-    /// Its name.
+    /// The id of the claim.
     id: String,
-    /// What it said, as a text for people.
+    /// Its value, as human-readable text.
     value: String,
-    /// When it was made, in milliseconds since the Unix epoch.
+    /// When the claim was made, in milliseconds since the Unix epoch.
     timestamp: u64,
 }
 

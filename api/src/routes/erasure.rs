@@ -18,10 +18,10 @@ use utoipa::ToSchema;
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SubjectErasureRequest {
-    /// That very subject, and none below it.
+    /// Exactly this subject, and none below it.
     #[schema(min_length = 1, examples("hr://team-a/ada"))]
     subject: String,
-    /// Only tells what would be erased.
+    /// Only reports what would be erased.
     #[schema(nullable = false)]
     dry_run: Option<bool>,
     /// Whether every node rewrites its backups without the records.
@@ -29,11 +29,11 @@ pub(crate) struct SubjectErasureRequest {
     backups: Option<bool>,
 }
 
-/// Erase all that is said about a subject, or preview that.
+/// Erase all records about a subject, or preview the erasure.
 ///
-/// Its claims, votes, retractions, gold standards and aliases are erased, and the audit forgets its
-/// name. Each request erases some of them: ask again until the status is `erased`. A key needs
-/// `operate` and `read *`. While a node has lost records, the answer has the header
+/// Its claims, votes, retractions, gold standards and aliases are erased, and its name is removed
+/// from the audit log. Each request erases some of them: repeat it until the status is `erased`. A
+/// key needs `operate` and `read *`. While a node has lost records, the answer has the header
 /// `stemedb-may-be-incomplete: true`.
 #[utoipa::path(
     post, path = "/v1/admin/erase/subject", tag = "admin", request_body = SubjectErasureRequest,

@@ -20,13 +20,13 @@ use utoipa::ToSchema;
 /// How many records are read at once.
 const STRETCH: usize = 256;
 
-/// All records as signed envelopes, one a line.
+/// Export all records as signed envelopes, one per line.
 ///
-/// In the order in which this node stored them, without those erased. `POST /v1/records` takes them
-/// anywhere, byte for byte. If the node cannot go on, or if damage on its disk keeps records out,
-/// the answer breaks off instead of ending, so that no client takes it for complete; with
-/// `damaged=skip` damage is passed over. While a node has lost records, the answer has the header
-/// `stemedb-may-be-incomplete: true`.
+/// Records come in the order in which this node stored them, excluding erased ones.
+/// `POST /v1/records` accepts them on any node, byte for byte. If the node cannot continue, or if
+/// disk damage makes records unreadable, the response is aborted so that no client mistakes it for
+/// complete; `damaged=skip` skips damaged records instead. While a node has lost records, the
+/// response has the header `stemedb-may-be-incomplete: true`.
 #[utoipa::path(
     get, path = "/v1/records", tag = "read",
     params(
@@ -39,7 +39,7 @@ const STRETCH: usize = 256;
     responses(
         (
             status = 200,
-            description = "One envelope a line.",
+            description = "One envelope per line.",
             body = String,
             content_type = "application/x-ndjson"
         ),

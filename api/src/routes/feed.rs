@@ -26,20 +26,21 @@ const NOT_BUFFERED: (HeaderName, &str) = (HeaderName::from_static("x-accel-buffe
 /// How long a browser waits before it connects again, in milliseconds.
 const RETRY: &[u8] = b"retry: 500\n\n";
 
-/// Follow what is accepted anywhere in the cluster.
+/// Follow the records accepted anywhere in the cluster.
 ///
-/// Records come within milliseconds, each at least once, and seldom twice: their `id` tells them
-/// apart. Now and then comes a `cursor`: everything up to there was sent. A client that resumes
-/// from the last cursor (`from`, or `Last-Event-ID`), at this node or any other, after any time,
-/// misses nothing; records sent after that cursor come again. `received_at` is provisional until
-/// then.
+/// Records arrive within milliseconds, each at least once and rarely twice: deduplicate them by
+/// `id`. From time to time a `cursor` confirms that everything up to it has been sent. A client
+/// that resumes from the last cursor (`from`, or `Last-Event-ID`), on any node and after any delay,
+/// misses nothing; records sent after that cursor are sent again. `received_at` is provisional
+/// until then.
 ///
-/// In lines, an object is a record (`id`, `received_at`, `record`), or has one of these keys:
-/// `cursor`, `erased` (the id of a record whose body was erased; forget it), `missing` (the id of
-/// one that no node can read), `notice` with `detail` (`restarted`, `behind`, `waiting`). As
-/// server-sent events the same objects are the data; records are messages, and for the others the
-/// key is the name of the event. The stream ends when the node stops: go on elsewhere. While a
-/// node has lost records, the answer has the header `stemedb-may-be-incomplete: true`.
+/// In NDJSON, each object is a record (`id`, `received_at`, `record`), or has one of these keys:
+/// `cursor`, `erased` (the id of a record whose body was erased; forget it), `missing` (the id of a
+/// record that no node can read), `notice` with `detail` (`restarted`, `behind`, `waiting`).
+/// Server-sent events carry the same objects as their data; records are messages, and for the
+/// others the key is the name of the event. The stream ends when the node stops: resume on another
+/// node. While a node has lost records, the response has the header
+/// `stemedb-may-be-incomplete: true`.
 #[utoipa::path(
     get, path = "/v1/feed", tag = "read", params(FeedQuery),
     responses(

@@ -28,16 +28,16 @@ pub(crate) struct KeyShape {
     /// Its id.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     id: String,
-    /// What people call it.
+    /// The name of the key, for people.
     name: String,
-    /// What it allows.
+    /// The scopes that the key grants.
     #[schema(examples(json!(["read geo://", "feed"])))]
     scopes: Vec<String>,
-    /// What it may use, where it has limits.
+    /// Its limits, if it has any.
     #[serde(skip_serializing_if = "KeyLimits::is_empty")]
     #[schema(required = false)]
     limits: KeyLimits,
-    /// How many bytes of records it has stored, with the keys that it replaces, if that has a
+    /// How many bytes of records the key and its predecessors have stored, if it has a storage
     /// limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -45,9 +45,9 @@ pub(crate) struct KeyShape {
     /// `active`, `expired` or `revoked`.
     #[schema(value_type = String, pattern = "^(active|expired|revoked)$")]
     state: &'static str,
-    /// When it was made, in milliseconds since the Unix epoch.
+    /// When the key was created, in milliseconds since the Unix epoch.
     created_at: u64,
-    /// When it ends by itself.
+    /// When the key expires.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     expires_at: Option<u64>,
@@ -57,25 +57,25 @@ pub(crate) struct KeyShape {
     revoked_at: Option<u64>,
 }
 
-/// A key that is to be made.
+/// A key to create.
 #[derive(Deserialize, ToSchema)]
 #[schema(as = NewKey)]
 #[expect(dead_code, reason = "it describes what `parse_new_key` reads")]
 pub(crate) struct NewKeyShape {
-    /// What people call it.
+    /// The name of the key, for people.
     #[schema(min_length = 1, max_length = 64)]
     name: String,
     /// What it allows: `read PREFIX`, `write PREFIX` (`*` for all subjects), `sign AGENT`,
     /// `enrol NUMBER`, `feed`, `export`, `audit`, `metrics`, `operate` or `root`.
     #[schema(min_items = 1, max_items = 32, examples(json!(["read geo://", "feed"])))]
     scopes: Vec<String>,
-    /// What it may use; without limits unless it says so.
+    /// Its limits; none by default.
     limits: Option<KeyLimits>,
-    /// When it ends by itself, in milliseconds since the Unix epoch.
+    /// When the key expires, in milliseconds since the Unix epoch.
     expires_at: Option<u64>,
 }
 
-/// A key that is to end.
+/// A key to revoke.
 #[derive(Deserialize, ToSchema)]
 #[schema(as = EndingKey)]
 #[expect(dead_code, reason = "it describes what `parse_ending_key` reads")]
@@ -83,7 +83,7 @@ pub(crate) struct EndingKeyShape {
     /// Its id.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     id: String,
-    /// For how long it still holds, in milliseconds.
+    /// How long the key remains valid, in milliseconds.
     grace_ms: Option<u64>,
 }
 
@@ -95,14 +95,14 @@ pub(crate) struct RotatedKeyShape {
     /// The id of the key.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     id: String,
-    /// For how long the earlier secrets still hold, in milliseconds.
+    /// How long the previous secrets remain valid, in milliseconds.
     grace_ms: Option<u64>,
-    /// When the new key ends, in milliseconds since the Unix epoch; `null` for never. Without this
-    /// field it ends when the old one would have.
+    /// When the new key expires, in milliseconds since the Unix epoch; `null` for never. If
+    /// omitted, it expires when the old key would have.
     expires_at: Option<u64>,
 }
 
-/// New rights or limits of a key.
+/// New scopes or limits for a key.
 #[derive(Deserialize, ToSchema)]
 #[schema(as = UpdatedKey)]
 #[expect(dead_code, reason = "it describes what `parse_key_update` reads")]
@@ -128,7 +128,7 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(revoke_key))
 }
 
-/// The keys of clients, and what each allows.
+/// List the access keys and their scopes.
 #[utoipa::path(
     get, path = "/v1/admin/keys", tag = "admin",
     responses((status = 200, description = "All keys.", body = KeyList), AdminProblems),
@@ -142,14 +142,14 @@ pub(crate) async fn keys(app: App) -> Result<Json<KeyList>, RequestFault> {
     Ok(Json(KeyList { keys }))
 }
 
-/// Make a key. Its token is told in this answer alone.
+/// Create a key. Its token is shown only in this response.
 ///
-/// The first key must have the scope `root`, and is made on the machine of a node. From then on the
-/// cluster takes no request without a key.
+/// The first key must have the scope `root`, and must be created on a node's own machine. From then
+/// on, the cluster accepts no request without a key.
 #[utoipa::path(
     post, path = "/v1/admin/keys", tag = "admin", request_body = NewKeyShape,
     responses(
-        (status = 200, description = "The key, and what requests send.", body = IssuedKey),
+        (status = 200, description = "The key and its token.", body = IssuedKey),
         ChangeProblems,
     ),
 )]
@@ -173,14 +173,14 @@ pub(crate) async fn create_key(
     Ok(Json(database.issue_key(new).await?))
 }
 
-/// Change the scopes or limits of a key. Its secret stays.
+/// Change the scopes or limits of a key. Its secret does not change.
 ///
-/// Earlier secrets that still hold after a rotation change with it. A feed, export or upload ends
-/// if the key loses a right or gets a lower limit.
+/// The change also applies to previous secrets that are still valid after a rotation. A feed,
+/// export or upload ends if the key loses a right or gets a lower limit.
 #[utoipa::path(
     post, path = "/v1/admin/keys/update", tag = "admin", request_body = UpdatedKeyShape,
     responses(
-        (status = 200, description = "The key as it is now.", body = KeyShape),
+        (status = 200, description = "The updated key.", body = KeyShape),
         ChangeProblems,
     ),
 )]
@@ -205,11 +205,11 @@ pub(crate) async fn update_key(
     Ok(Json(KeyShape::of(updated, &app.meter().storage, now)))
 }
 
-/// Make a key anew: the same with another secret. All earlier ones hold for `grace_ms` yet at most.
+/// Rotate a key: give it a new secret. Previous secrets remain valid for at most `grace_ms`.
 #[utoipa::path(
     post, path = "/v1/admin/keys/rotate", tag = "admin", request_body = RotatedKeyShape,
     responses(
-        (status = 200, description = "The new key, and what requests send.", body = IssuedKey),
+        (status = 200, description = "The new key and its token.", body = IssuedKey),
         ChangeProblems,
     ),
 )]
@@ -247,11 +247,11 @@ pub(crate) async fn rotate_key(
     Ok(Json(issued))
 }
 
-/// Revoke a key: no node takes it any more, and streams with it end.
+/// Revoke a key: no node accepts it any more, and its streams end.
 #[utoipa::path(
     post, path = "/v1/admin/keys/revoke", tag = "admin", request_body = EndingKeyShape,
     responses(
-        (status = 200, description = "The key as it is now.", body = KeyShape),
+        (status = 200, description = "The updated key.", body = KeyShape),
         ChangeProblems,
     ),
 )]

@@ -15,11 +15,11 @@ use utoipa::ToSchema;
 /// Of so many authors at each end of the list, the names that they gave themselves are looked up.
 const NAMED_MAX: usize = 50;
 
-/// What to learn from, and what becomes of the result.
+/// What to learn from, and what to do with the result.
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LearningRequest {
-    /// Learns from the subjects that begin so, and for them. Without it: all.
+    /// Learns from, and for, the subjects with this prefix. If omitted: all subjects.
     #[schema(nullable = false, min_length = 1, examples("geo://"))]
     prefix: Option<String>,
     /// Stores nothing.
@@ -33,10 +33,10 @@ pub(crate) struct LearningRequest {
 
 /// Learn how reliable each author is, from how claims agree and from gold standards.
 ///
-/// The node reads all questions as of now, and stores the result as records that it signs with a
-/// key of its own. It appoints that key as a curator. The lens `evidence` goes by the result from
-/// then on; answers as of an earlier time stay as they are. The answer comes when the run is done,
-/// and a node makes one run at a time. A key with prefixes learns for one of them alone.
+/// The node reads all questions as of now, and stores the result as records signed with its own
+/// key, which it appoints as a curator. The lens `evidence` uses the result from then on; answers
+/// as of an earlier time do not change. The request returns when the run is finished, and a node
+/// does one run at a time. A key with prefixes can learn only for one of them.
 #[utoipa::path(
     post, path = "/v1/admin/learn", tag = "admin", request_body = LearningRequest,
     responses(

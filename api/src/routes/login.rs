@@ -24,31 +24,32 @@ pub(crate) struct IssuerShape {
     /// An `OpenID` Connect issuer.
     #[schema(examples("https://login.example.com"))]
     issuer: String,
-    /// What the cluster is called there.
+    /// The client id of the cluster at the issuer.
     #[schema(examples("stemedb"))]
     client_id: String,
-    /// What the issuer wants besides, if it does.
+    /// The client secret, if the issuer requires one.
     #[serde(skip_serializing_if = "String::is_empty")]
     #[schema(required = false)]
     client_secret: String,
-    /// The loopback addresses that a command may have the browser sent back to. Without them: any
+    /// The loopback addresses to which a command may have the browser redirected. If absent: any
     /// port of `http://127.0.0.1/`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     redirect_uris: Vec<String>,
-    /// The scopes to ask for. Without them: `openid`, `profile`, `email`, and `groups` if the
-    /// issuer has it.
+    /// The scopes to request. If absent: `openid`, `profile`, `email`, and `groups` if the issuer
+    /// supports it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     scopes: Vec<String>,
 }
 
-/// Somebody who logs in.
+/// A login request.
 #[derive(Deserialize, ToSchema)]
 #[schema(as = Login)]
 #[expect(dead_code, reason = "it describes what `parse_login` reads")]
 pub(crate) struct LoginShape {
-    /// An `OpenID` Connect ID token of the issuer for people or for jobs, made for the cluster.
+    /// An `OpenID` Connect ID token issued for the cluster, by the issuer for people or the one for
+    /// jobs.
     id_token: String,
     /// The access token that came with it. The node uses it once, if a grant is about a claim that
     /// only the issuer's `UserInfo` endpoint has.
@@ -56,7 +57,7 @@ pub(crate) struct LoginShape {
     access_token: Option<String>,
 }
 
-/// Where people get the token to log in with.
+/// The issuer from which people get a login token.
 #[utoipa::path(
     get, path = "/v1/login", tag = "access",
     responses((status = 200, description = "The issuer.", body = IssuerShape), LoginProblems),
@@ -72,13 +73,13 @@ pub(crate) async fn issuer(app: App) -> Result<Json<IssuerShape>, RequestFault> 
     }))
 }
 
-/// Log in: an access key for a token of the issuer.
+/// Log in: exchange a token from the issuer for an access key.
 ///
-/// The key allows what `login.grants` says of the person, and ends after `login.hours`.
+/// The key has the rights that `login.grants` gives the person, and expires after `login.hours`.
 #[utoipa::path(
     post, path = "/v1/login", tag = "access", request_body = LoginShape,
     responses(
-        (status = 200, description = "The key, and what requests send.", body = IssuedKey),
+        (status = 200, description = "The key and its token.", body = IssuedKey),
         LoginProblems,
     ),
 )]
@@ -96,10 +97,10 @@ pub(crate) async fn login(
     Ok(Json(app.login(tokens).await?))
 }
 
-/// Log out: the key of the request ends, if somebody logged in with it.
+/// Log out: revoke the key of the request, if it came from a login.
 #[utoipa::path(
     post, path = "/v1/logout", tag = "access",
-    responses((status = 204, description = "The key has ended."), ChangeProblems),
+    responses((status = 204, description = "The key is no longer valid."), ChangeProblems),
 )]
 pub(crate) async fn logout(app: App) -> Result<StatusCode, RequestFault> {
     app.database()?.log_out().await?;

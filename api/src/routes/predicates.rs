@@ -19,14 +19,14 @@ pub(crate) struct Predicates {
     predicates: Vec<PredicateShape>,
 }
 
-/// What a curator says of a predicate.
+/// A curator's definition of a predicate.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Predicate)]
 pub(crate) struct PredicateShape {
-    /// Its name.
+    /// The name of the predicate.
     predicate: String,
     /// `one`: an author's new value replaces its earlier one. `many`: each value stands until it is
-    /// taken back.
+    /// retracted.
     #[schema(value_type = String, examples("many"))]
     cardinality: &'static str,
     /// What it means.
@@ -45,11 +45,11 @@ pub(crate) struct PredicateShape {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("recency"))]
     lens: Option<&'static str>,
-    /// `exact`, if the spellings of a value stay apart.
+    /// `exact`, if different spellings count as different values.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("exact"))]
     compare: Option<&'static str>,
-    /// How far numbers may differ and still agree.
+    /// How much numbers may differ and still agree.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("0.5%"))]
     tolerance: Option<String>,
@@ -63,11 +63,12 @@ pub(crate) struct PredicateShape {
     authors: Vec<String>,
 }
 
-/// The predicates that curators defined: the words in use.
+/// List the predicates that curators have defined.
 ///
-/// Anybody may sign a definition; it counts if a curator did, until it is retracted or a newer one
-/// takes its place. That of a curator with prefixes counts under them alone. Without parameters the
-/// definitions are those on all subjects that the key writes or, if there are none, reads.
+/// Anybody may sign a definition, but it counts only if a curator did, and until it is retracted or
+/// replaced by a newer one. The definition of a curator with prefixes applies only under those
+/// prefixes. Without parameters, this lists the definitions on all subjects that the key may write
+/// or, if there are none, that it may read.
 #[utoipa::path(
     get, path = "/v1/predicates", tag = "read",
     params(

@@ -52,8 +52,8 @@ pub(super) fn routes() -> DescribedRoutes {
 
 /// Ask questions, resolved by a lens.
 ///
-/// All questions (subject and predicate) that match `subject`, `prefix` and `predicate` are
-/// answered, page by page. Without any of them that is every question there is.
+/// Answers all questions (subject and predicate) that match `subject`, `prefix` and `predicate`,
+/// page by page. Without any of these parameters, it answers every question.
 #[utoipa::path(
     get, path = "/v1/query", tag = "read", params(Query),
     responses(
@@ -69,10 +69,10 @@ pub(crate) async fn query(
     resolve(&app, who, QUERY, query.as_deref(), None).await
 }
 
-/// Ask the same with the parameters in the body.
+/// Ask questions, with the parameters in the body.
 ///
-/// For what is too long for an address: `vector` of some hundred numbers behind a load balancer. As
-/// JSON, where `vector` is an array of numbers, or as a form.
+/// For parameters too long for a URL, such as a `vector` of a few hundred numbers behind a load
+/// balancer. Send JSON, where `vector` is an array of numbers, or a form.
 #[utoipa::path(
     post, path = "/v1/query", tag = "read", request_body = QueryBody,
     responses(
@@ -108,7 +108,7 @@ pub(crate) async fn long_query(
     resolve(&app, who, QUERY, Some(&query), None).await
 }
 
-/// How contested each question is: one row a value, with its share.
+/// How contested each question is: one row per value, with its share.
 #[utoipa::path(
     get, path = "/v1/skeptic", tag = "read", params(SkepticQuery),
     responses(
@@ -156,8 +156,8 @@ pub(crate) async fn layered(
 
 /// What an agent that is about to act must use, and what it must not.
 ///
-/// Claims with the predicate `must_use` or `forbidden` are rules. Those on `context` bind, and
-/// those on every subject above it. Rules of superseded epochs do not.
+/// Claims with the predicate `must_use` or `forbidden` are rules. Rules on `context` and on every
+/// subject above it are binding, except those of superseded epochs.
 #[utoipa::path(
     get, path = "/v1/constraints", tag = "read", params(ConstraintsQuery),
     responses(
@@ -336,10 +336,10 @@ pub(super) async fn ask(app: &App, plan: QueryPlan) -> Result<AnswerPage, Reques
 
 /// One record as it was signed, verifiable offline.
 ///
-/// The header `stemedb-received-at` says when a node accepted it; of a vote, `stemedb-target` says
-/// whether its target is `known` here, `unknown` (it may come later), `misrouted` (under another
-/// subject: the vote never counts) or `erased`. While a node has lost records, a 404 has the
-/// header `stemedb-may-be-incomplete: true`.
+/// The header `stemedb-received-at` says when a node accepted the record. For a vote,
+/// `stemedb-target` says whether its target is `known` here, `unknown` (it may arrive later),
+/// `misrouted` (under another subject: the vote never counts) or `erased`. While a node has lost
+/// records, a 404 has the header `stemedb-may-be-incomplete: true`.
 #[utoipa::path(
     get, path = "/v1/records/{id}", tag = "read",
     params(
@@ -347,7 +347,7 @@ pub(super) async fn ask(app: &App, plan: QueryPlan) -> Result<AnswerPage, Reques
         (
             "subject" = Option<String>,
             Query,
-            description = "Its subject, if known: then only those who keep it are asked.",
+            description = "Its subject, if known: then only its owners are asked.",
             min_length = 1,
             max_length = 1024
         ),

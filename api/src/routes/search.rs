@@ -42,24 +42,24 @@ pub(crate) struct SearchAnswer {
 /// Some of what was found.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SearchResult {
-    /// The best first; without words the latest first.
+    /// Best first; newest first if the search has no words.
     hits: Vec<SearchHit>,
 }
 
 /// A question on which a claim was found.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SearchHit {
-    /// How well its best claim fits, next to the others of this search.
+    /// How well its best claim matches, relative to the other hits of this search.
     #[schema(value_type = f64)]
     score: Decimal,
-    /// Whether that claim has every word, or one that stands for it.
+    /// Whether that claim matches every search word, exactly or by a variant of it.
     all_words: bool,
     /// The id of that claim. It counts in the answer, though another one may have won.
     claim: String,
     /// The question with its answer, as `GET /v1/query` gives it.
     #[schema(value_type = answer::shape::Answer)]
     answer: Arc<RawValue>,
-    /// If the answer lists only its strongest claims: where a query goes on in each list.
+    /// If the answer lists only its strongest claims: where a query continues each list.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     claims_from: Option<usize>,
@@ -71,11 +71,11 @@ pub(crate) struct SearchMeta {
     /// How contradictions were resolved.
     #[schema(value_type = String, examples("authority"))]
     lens: &'static str,
-    /// What the sources are called that claims of this page rest on (`source_hash`), by their ids.
+    /// The names of the sources that claims on this page cite (`source_hash`), by id.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false, value_type = BTreeMap<String, NamedSource>)]
     sources: BTreeMap<String, Arc<NamedSource>>,
-    /// With `names`, what authors of this page call themselves, by their ids.
+    /// With `names`, the self-declared names of the authors on this page, by id.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false)]
     agents: BTreeMap<String, String>,
@@ -84,7 +84,7 @@ pub(crate) struct SearchMeta {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     may_be_incomplete: bool,
-    /// Where the next page begins; null on the last.
+    /// Where the next page begins; null on the last page.
     cursor: Option<String>,
 }
 
@@ -97,8 +97,8 @@ pub(super) fn routes() -> DescribedRoutes {
 
 /// Search claims by their words, and by ranges of their values.
 ///
-/// Finds the thousand questions with the best claims, and answers each like `GET /v1/query`. Claims
-/// that were replaced or taken back find nothing. A new claim is found within two seconds.
+/// Finds the thousand questions with the best claims, and answers each like `GET /v1/query`.
+/// Replaced and retracted claims do not match. A new claim is searchable within two seconds.
 #[utoipa::path(
     get, path = "/v1/search", tag = "read", params(SearchQuery),
     responses(
@@ -299,17 +299,17 @@ async fn standing(
 /// The names in use.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Terms {
-    /// By what claims were counted.
+    /// What the claims were grouped by.
     #[schema(value_type = String, examples("predicate"))]
     by: &'static str,
-    /// In the order of their bytes.
+    /// In byte order.
     terms: Vec<CountedTerm>,
     /// True if a node has lost records that this answer may depend on, until other nodes have sent
     /// them back or an operator has accepted the loss.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     may_be_incomplete: bool,
-    /// Where the next page begins: the `after` to ask for; null on the last.
+    /// The `after` value for the next page; null on the last page.
     cursor: Option<String>,
 }
 
@@ -318,7 +318,7 @@ pub(crate) struct Terms {
 pub(crate) struct CountedTerm {
     /// A subject, a predicate, or the id of an agent or a source.
     name: String,
-    /// How many claims have it, those that were replaced included.
+    /// How many claims have it, including replaced ones.
     claims: u64,
     /// The title of a source.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -328,7 +328,7 @@ pub(crate) struct CountedTerm {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     url: Option<String>,
-    /// The class of a source, unless each claim says that for itself.
+    /// The tier of a source, unless each claim declares its own.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("expert"))]
     source_class: Option<&'static str>,

@@ -23,7 +23,7 @@ const LOOKED_AT_MAX: usize = 1 << 20;
 const FIELD: &str = "\"source_hash\":\"";
 const ID_CHARS: usize = 64;
 
-/// A source, as people know it.
+/// The human-readable details of a source.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = Source)]
 pub(crate) struct NamedSource {
@@ -33,7 +33,7 @@ pub(crate) struct NamedSource {
     #[serde(skip_serializing_if = "String::is_empty")]
     #[schema(required = false)]
     pub(super) url: String,
-    /// What kind of source it is: no claim that rests on it weighs more.
+    /// The tier of the source: no claim that cites it has a stronger one.
     #[schema(value_type = String, examples("expert"))]
     pub(super) source_class: &'static str,
     #[serde(skip)]

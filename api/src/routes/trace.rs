@@ -25,24 +25,25 @@ use utoipa_axum::routes;
 /// A record as it was signed.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SignedRecord {
-    /// Its name: the BLAKE3 hash of the canonical bytes of the envelope without `signatures`.
+    /// The id of the record: the BLAKE3 hash of the canonical bytes of the envelope without
+    /// `signatures`.
     id: String,
     /// When a node accepted it: `<ms>.<counter>`. Not signed.
     received_at: String,
     /// The record, verifiable offline.
     #[schema(value_type = AnyEnvelope)]
     envelope: Value,
-    /// Never there: it is in `envelope.signatures`. Earlier descriptions named it here.
+    /// Never present: see `envelope.signatures`. Earlier versions of this document listed it here.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     agent_id: Option<String>,
-    /// Never there: it is in `envelope.signatures`. Earlier descriptions named it here.
+    /// Never present: see `envelope.signatures`. Earlier versions of this document listed it here.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     signature: Option<String>,
 }
 
-/// A record that says something of another.
+/// A record that refers to another record.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Judgement {
     /// Whether it counts: an author of the other record, or a curator, signed it.
@@ -59,11 +60,11 @@ pub(crate) struct Named {
     id: String,
     /// The record; null if it is not known here.
     record: Option<SignedRecord>,
-    /// Of a source, what withdraws it; of an epoch, what supersedes it.
+    /// For a source, the records that withdraw it; for an epoch, those that supersede it.
     judgements: Vec<Judgement>,
 }
 
-/// A record with all that it rests on and that speaks about it, each as it was signed.
+/// A record with everything that it depends on and that refers to it, each as it was signed.
 /// `stemedb verify --bundle` checks such an answer without a node.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct TraceShape {
@@ -71,19 +72,19 @@ pub(crate) struct TraceShape {
     record: SignedRecord,
     /// The claims that it follows, the nearest first.
     ancestry: Vec<SignedRecord>,
-    /// What comes behind the last of them: `nothing`, `unknown` (not known here, or erased) or
-    /// `more` (ask for its trace).
+    /// What precedes the last listed ancestor: `nothing`, `unknown` (not known here, or erased) or
+    /// `more` (request its trace).
     #[schema(value_type = String, examples("nothing"))]
     beyond: &'static str,
-    /// The id of what comes behind them.
+    /// The id of the record that precedes the last listed ancestor.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     beyond_id: Option<String>,
     /// The newest votes on it, newest first.
     votes: Vec<SignedRecord>,
-    /// How many votes count: of each voter the newest on the question.
+    /// How many votes count: each voter's newest vote on the question.
     votes_in_all: u32,
-    /// What says that it no longer stands.
+    /// The retractions of the record.
     retractions: Vec<Judgement>,
     /// The source that it rests on.
     source: Option<Named>,
@@ -91,12 +92,12 @@ pub(crate) struct TraceShape {
     epoch: Option<Named>,
 }
 
-/// Some gold standards.
+/// A page of gold standards.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct GoldStandards {
     /// The earliest first.
     gold_standards: Vec<SignedRecord>,
-    /// Where to go on, if there may be more.
+    /// Where the next page begins, if there may be one.
     cursor: Option<String>,
 }
 
@@ -107,8 +108,7 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(impact))
 }
 
-/// Where a record comes from and what became of it: the claims that it follows, its source and
-/// epoch, votes, retractions.
+/// Trace a record: the claims that it follows, its source and epoch, votes and retractions.
 #[utoipa::path(
     get, path = "/v1/trace/{id}", tag = "read",
     params(
@@ -116,7 +116,7 @@ pub(super) fn routes() -> DescribedRoutes {
         (
             "subject" = Option<String>,
             Query,
-            description = "Its subject, if known: then only those who keep it are asked.",
+            description = "Its subject, if known: then only its owners are asked.",
             min_length = 1,
             max_length = 1024
         ),
@@ -135,13 +135,13 @@ pub(crate) async fn trace(
     )?))
 }
 
-/// What curators know to be true, by which claims are measured.
+/// List gold standards: values that curators know to be true, against which claims are judged.
 ///
 /// Anybody may sign a gold standard; it is listed if a curator did, and until it is retracted.
 #[utoipa::path(
     get, path = "/v1/gold", tag = "read", params(GoldQuery),
     responses(
-        (status = 200, description = "Some gold standards.", body = GoldStandards),
+        (status = 200, description = "A page of gold standards.", body = GoldStandards),
         QueryProblems,
     ),
 )]
@@ -162,10 +162,11 @@ pub(crate) async fn gold_standards(
     }))
 }
 
-/// What rests on a source: the claims that would fall if it was withdrawn, and those that fell.
+/// List the claims that cite a source: those that withdrawing it would exclude, and those already
+/// excluded.
 ///
-/// Candidates would fall; claims that are no candidates any more are listed as excluded, with the
-/// reason.
+/// Withdrawing the source would exclude the candidates. Claims that are no longer candidates are
+/// listed as excluded, with the reason.
 #[utoipa::path(
     get, path = "/v1/sources/{id}/impact", tag = "read",
     params(
@@ -173,21 +174,21 @@ pub(crate) async fn gold_standards(
         (
             "limit" = Option<u32>,
             Query,
-            description = "The most questions on a page; 100 if not given.",
+            description = "The maximum number of questions per page; 100 by default.",
             minimum = 1,
             maximum = 1000
         ),
         (
             "cursor" = Option<String>,
             Query,
-            description = "`meta.cursor` of the page before.",
+            description = "`meta.cursor` of the previous page.",
             pattern = "^[0-9a-f]+$"
         ),
     ),
     responses(
         (
             status = 200,
-            description = "One page of questions with claims that rest on it.",
+            description = "One page of questions with claims that cite the source.",
             body = QueryAnswer
         ),
         QueryProblems,

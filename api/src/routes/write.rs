@@ -38,15 +38,15 @@ pub(super) fn routes() -> DescribedRoutes {
 
 /// Store one claim.
 ///
-/// Answered once the claim is durable on as many nodes as `ack` asks for and visible to queries
-/// here. Sending the same claim again is safe: it is the same record.
+/// Returns once the claim is durable on as many nodes as `ack` requires and visible to queries on
+/// this node. Sending the same claim again is safe: it is the same record.
 #[utoipa::path(
     post, path = "/v1/assert", tag = "write",
     params(WriteParameters),
     request_body = AssertionEnvelope,
     responses(
         (status = 201, description = "The claim is new.", body = Receipt),
-        (status = 200, description = "The claim was there already.", body = Receipt),
+        (status = 200, description = "The claim already exists.", body = Receipt),
         WriteProblems,
     ),
 )]
@@ -68,14 +68,15 @@ pub(crate) async fn assert(
 
 /// Store one vote on a claim.
 ///
-/// The claim need not be known yet; `target_known` says whether it is, if the key may read all.
+/// The claim need not be known yet; `target_known` says whether it is, if the key may read all
+/// subjects.
 #[utoipa::path(
     post, path = "/v1/vote", tag = "write",
     params(WriteParameters),
     request_body = VoteEnvelope,
     responses(
         (status = 201, description = "The vote is new.", body = Receipt),
-        (status = 200, description = "The vote was there already.", body = Receipt),
+        (status = 200, description = "The vote already exists.", body = Receipt),
         WriteProblems,
     ),
 )]
@@ -90,14 +91,14 @@ pub(crate) async fn vote(
 
 /// Store one alias: two subjects that name one thing.
 ///
-/// Every node keeps it, whatever the homes of the two subjects are.
+/// Every node stores the alias, regardless of the partitions of the two subjects.
 #[utoipa::path(
     post, path = "/v1/aliases", tag = "write",
     params(WriteParameters),
     request_body = AliasEnvelope,
     responses(
         (status = 201, description = "The alias is new.", body = Receipt),
-        (status = 200, description = "The alias was there already.", body = Receipt),
+        (status = 200, description = "The alias already exists.", body = Receipt),
         WriteProblems,
     ),
 )]
@@ -112,15 +113,15 @@ pub(crate) async fn alias(
 
 /// Retract a claim, or withdraw a source.
 ///
-/// It counts if an author of the target or a curator signed it. Claims that rest on a withdrawn
-/// source fall with it.
+/// The retraction counts if an author of the target or a curator signed it. Claims that cite a
+/// withdrawn source are excluded with it.
 #[utoipa::path(
     post, path = "/v1/retract", tag = "write",
     params(WriteParameters),
     request_body = RetractionEnvelope,
     responses(
         (status = 201, description = "The retraction is new.", body = Receipt),
-        (status = 200, description = "The retraction was there already.", body = Receipt),
+        (status = 200, description = "The retraction already exists.", body = Receipt),
         WriteProblems,
     ),
 )]
@@ -142,14 +143,14 @@ pub(crate) async fn retract(
 
 /// Declare an epoch: a state of knowledge that claims can belong to.
 ///
-/// Lenses that heed epochs leave out the claims of those that it supersedes.
+/// Epoch-aware lenses exclude the claims of the epochs that it supersedes.
 #[utoipa::path(
     post, path = "/v1/epoch", tag = "write",
     params(WriteParameters),
     request_body = EpochEnvelope,
     responses(
         (status = 201, description = "The epoch is new.", body = Receipt),
-        (status = 200, description = "The epoch was there already.", body = Receipt),
+        (status = 200, description = "The epoch already exists.", body = Receipt),
         WriteProblems,
     ),
 )]
@@ -162,16 +163,16 @@ pub(crate) async fn epoch(
     take(&app, query.as_deref(), &headers, body, RecordKind::Epoch).await
 }
 
-/// Store one source: what claims rest on.
+/// Store one source that claims can cite.
 ///
-/// A claim names it by its id, in `source_hash`. Every node keeps it.
+/// A claim cites it by its id, in `source_hash`. Every node stores it.
 #[utoipa::path(
     post, path = "/v1/sources", tag = "write",
     params(WriteParameters),
     request_body = SourceEnvelope,
     responses(
         (status = 201, description = "The source is new.", body = Receipt),
-        (status = 200, description = "The source was there already.", body = Receipt),
+        (status = 200, description = "The source already exists.", body = Receipt),
         WriteProblems,
     ),
 )]
@@ -186,14 +187,14 @@ pub(crate) async fn source(
 
 /// Store one gold standard: known truth.
 ///
-/// By it curators measure claims, and sign an outcome for each.
+/// Curators judge claims against it, and sign an outcome for each.
 #[utoipa::path(
     post, path = "/v1/gold", tag = "write",
     params(WriteParameters),
     request_body = GoldStandardEnvelope,
     responses(
         (status = 201, description = "The gold standard is new.", body = Receipt),
-        (status = 200, description = "The gold standard was there already.", body = Receipt),
+        (status = 200, description = "The gold standard already exists.", body = Receipt),
         WriteProblems,
     ),
 )]
@@ -213,16 +214,16 @@ pub(crate) async fn gold(
     .await
 }
 
-/// Store the outcome of one claim, measured by a gold standard.
+/// Store the outcome of one claim, judged against a gold standard.
 ///
-/// It changes how far the agent is trusted, if a curator signed it.
+/// If a curator signed the outcome, it changes the trust in the agent.
 #[utoipa::path(
     post, path = "/v1/outcomes", tag = "write",
     params(WriteParameters),
     request_body = OutcomeEnvelope,
     responses(
         (status = 201, description = "The outcome is new.", body = Receipt),
-        (status = 200, description = "The outcome was there already.", body = Receipt),
+        (status = 200, description = "The outcome already exists.", body = Receipt),
         WriteProblems,
     ),
 )]
@@ -245,7 +246,7 @@ pub(crate) async fn outcome(
     request_body = PredicateEnvelope,
     responses(
         (status = 201, description = "The definition is new.", body = Receipt),
-        (status = 200, description = "The definition was there already.", body = Receipt),
+        (status = 200, description = "The definition already exists.", body = Receipt),
         WriteProblems,
     ),
 )]

@@ -7,29 +7,29 @@ use crate::database::{
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// The cluster as the control plane of this node has it.
+/// The cluster as this node's control plane knows it.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ClusterShape {
-    /// The cluster's name, for ever; null before the founding.
+    /// The cluster's permanent id; null until the cluster is founded.
     #[schema(pattern = "^[0-9a-f]{32}$")]
     cluster_id: Option<String>,
     /// The epoch of the placement table in use; 0 before the first.
     epoch: u64,
-    /// The node that leads the control plane, if this node knows one; reads and writes go on
-    /// without.
+    /// The leader of the control plane, if this node knows one; reads and writes continue without a
+    /// leader.
     leader: Option<String>,
-    /// The version of formats and protocol that is active; null before the founding.
+    /// The active version of formats and protocol; null until the cluster is founded.
     active_version: Option<u16>,
-    /// On how many nodes a record is kept: what is set, or as many nodes as there are if they are
-    /// fewer.
+    /// How many nodes store each record: the replication factor, or the number of nodes if that is
+    /// smaller.
     copies: u8,
-    /// Everybody who belongs to it, ascending by name.
+    /// The members of the cluster, ascending by name.
     members: Vec<Member>,
-    /// What holds for the whole cluster.
+    /// The cluster-wide settings.
     settings: ClusterSettings,
-    /// How far it is on its way to where members and settings lead it.
+    /// The progress of rebalancing.
     moves: PendingMoves,
-    /// Nodes that wait to be made members, ascending by name.
+    /// Nodes that are waiting to join, ascending by name.
     candidates: Vec<Candidate>,
 }
 
@@ -88,39 +88,40 @@ impl NodesShape {
     }
 }
 
-/// How one node is. The figures that only it can report are null if it did not answer.
+/// The status of one node. Figures that only the node itself can report are null if it did not
+/// answer.
 #[derive(Debug, Serialize, ToSchema)]
 struct NodeShape {
-    /// Its name, 16 hex digits, for ever.
+    /// The node's permanent id, 16 hex digits.
     #[schema(examples("3b6a27bcceb6a42d"))]
     node_id: String,
-    /// Whether it lives, by gossip.
+    /// Whether the node is alive, according to gossip.
     state: NodeState,
     /// Whether it is the node that was asked.
     is_self: bool,
     /// Whether it leads the control plane.
     is_leader: bool,
-    /// Where it is.
+    /// Its addresses.
     addresses: Addresses,
-    /// The zone it stands in; null if it names none.
+    /// Its zone; null if it has none.
     zone: Option<String>,
-    /// How many homes it owns, the global one included.
+    /// How many partitions it owns, including the global one.
     #[schema(maximum = 257)]
     homes: u16,
-    /// Whether it gives away what it owns, and is removed then.
+    /// Whether it is handing over its partitions, after which it is removed.
     is_draining: bool,
-    /// Which versions of formats and protocol it speaks, as it said when it started.
+    /// The versions of formats and protocol that it supports, as reported when it started.
     speaks: Speaks,
     /// The version of its program.
     version: Option<String>,
-    /// How far it is behind the other owners of its homes: the longest lag.
+    /// Its longest lag behind the other owners of its partitions.
     replication_lag_seconds: Option<f64>,
-    /// Records that it keeps for others until they have them.
+    /// Records that it holds for other nodes until they have them.
     hints_pending: Option<u64>,
-    /// Records not yet on all their owners, of the homes that it counts for.
+    /// Records not yet on all their owners, in the partitions that this node counts.
     under_replicated: Option<Shortfall>,
-    /// The version that its log was raised to; left out as long as the node that was asked does not
-    /// go by version 2, or if the listed node did not answer.
+    /// The version that its log was upgraded to; omitted until the queried node uses version 2, or
+    /// if the listed node did not answer.
     #[cfg(feature = "next")]
     #[serde(skip_serializing_if = "Option::is_none")]
     log_version: Option<u16>,
@@ -164,45 +165,45 @@ impl NodeShape {
     }
 }
 
-/// Figures of this node, and its cluster at a glance.
+/// Statistics of this node, and a summary of its cluster.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct StatusShape {
-    /// Of this node.
+    /// The status of this node.
     #[serde(flatten)]
     pub(crate) node: NodeStatus,
-    /// Of the cluster; null if this node cannot tell now.
+    /// A summary of the cluster; null if this node cannot provide one now.
     pub(crate) cluster: Option<Glance>,
-    /// What is not well with the cluster and its nodes, the worst first; none if all was looked at
-    /// and is well.
+    /// Problems of the cluster and its nodes, the worst first; empty if everything was checked and
+    /// is healthy.
     pub(crate) findings: Vec<ReportedFinding>,
     /// What works for clients; null before there is a cluster.
     pub(crate) works: Option<ServedHomes>,
 }
 
-/// A cluster at a glance.
+/// A summary of a cluster.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Glance {
-    /// The cluster's name, for ever; null before the founding.
+    /// The cluster's permanent id; null until the cluster is founded.
     cluster_id: Option<String>,
     /// The epoch of the placement table in use.
     epoch: u64,
     /// The node that leads the control plane, if this node knows one.
     leader: Option<String>,
-    /// The version of formats and protocol that is active; null before the founding.
+    /// The active version of formats and protocol; null until the cluster is founded.
     active_version: Option<u16>,
     /// How many nodes belong to it.
     nodes: usize,
-    /// How many of them live.
+    /// How many of them are up.
     nodes_up: usize,
-    /// On how many nodes a record is kept.
+    /// How many nodes store each record.
     copies: u8,
-    /// On how many it is to be kept.
+    /// How many nodes should store each record.
     replication_factor: u8,
-    /// Records that nodes keep for others; of the nodes that said.
+    /// Records that nodes hold for other nodes, summed over the nodes that reported.
     hints_pending: u64,
     /// Records not yet on all their owners.
     under_replicated: Shortfall,
-    /// Whether requests need no key: any client that reaches a node may do all that it offers.
+    /// Whether requests need no key, so that any client that reaches a node may do anything.
     is_open: bool,
 }
 

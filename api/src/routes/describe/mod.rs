@@ -37,17 +37,17 @@ pub fn openapi() -> OpenApi {
     tags(
         (
             name = "write",
-            description = "Records in. Each author signs the text `stemedb-v1-sign:` and the 32 \
-                           bytes of the id with Ed25519; the id is the BLAKE3 of the canonical \
-                           JSON (RFC 8785) without `signatures`. The example of \
-                           `POST /v1/assert` is signed, and can be sent as it is."
+            description = "Writing records. Each author uses Ed25519 to sign the text \
+                           `stemedb-v1-sign:` followed by the 32 bytes of the id; the id is the \
+                           BLAKE3 hash of the canonical JSON (RFC 8785) without `signatures`. The \
+                           example of `POST /v1/assert` is signed, and can be sent as it is."
         ),
-        (name = "read", description = "Answers out."),
+        (name = "read", description = "Reading answers and records."),
         (
             name = "probe",
             description = "For load balancers, Prometheus and readers of this document."
         ),
-        (name = "admin", description = "For operators, on a listener of their own."),
+        (name = "admin", description = "For operators, on a separate listener."),
     ),
 )]
 struct Head;
@@ -140,25 +140,25 @@ impl IntoResponses for ProbeProblems {
 fn problem(status: u16) -> Response {
     let what = match status {
         400 => {
-            "The request is not well-formed: not JSON, a key twice, a parameter that is not known \
-             or not well spelt."
+            "The request is malformed: invalid JSON, a duplicate key, or an unknown or malformed \
+             parameter."
         }
-        401 => "The cluster has keys, and the request has none that counts.",
+        401 => "The cluster has keys, and the request has no valid one.",
         403 => "The key does not allow that.",
         404 => "There is no such record.",
-        409 => "The cluster as it is does not allow it; the detail says why and what to do.",
+        409 => "The cluster's state does not allow it; the detail says why and what to do.",
         408 => "The body took too long to arrive.",
         410 => "The record was erased.",
         413 => "The body is too large.",
         415 => "The body is of another media type.",
         422 => "The content of the request breaks a rule.",
-        429 => "The client used more than it may. `Retry-After` says when to try again.",
+        429 => "The client exceeded a limit. `Retry-After` says when to try again.",
         500 => "A fault of the node.",
         503 => {
-            "Not now: not ready, overloaded, or too few copies in time. `Retry-After` says when to \
-             try again."
+            "Unavailable: not ready, overloaded, or too few copies in time. `Retry-After` says \
+             when to try again."
         }
-        507 => "The disk is full, or the key has stored all that it may.",
+        507 => "The disk is full, or the key has reached its storage limit.",
         _ => "Something went wrong.",
     };
     let content = Content::new(Some(Ref::from_schema_name("Problem")));

@@ -8,49 +8,50 @@ use model::StorageProof;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// What became of a record that was sent.
+/// The result of writing a record.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Receipt {
-    /// Its name.
+    /// The id of the record.
     id: String,
     /// `created`, `exists`, or `would_create` in a dry run.
     #[schema(value_type = String, examples("created"))]
     status: &'static str,
-    /// On how many different nodes it is durable, at least.
+    /// A lower bound on the number of distinct nodes on which the record is durable.
     copies: u16,
-    /// When a node first accepted it: `<ms>.<counter>`; not in a dry run of a new record.
+    /// When a node first accepted the record: `<ms>.<counter>`; absent in a dry run of a new
+    /// record.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("1785000000000.0"))]
     received_at: Option<String>,
-    /// Of a vote: whether the claim voted on is known here. If not, the vote is kept; the claim may
-    /// come later.
+    /// For a vote: whether this node knows the claim voted on. If not, the vote is kept, since the
+    /// claim may arrive later.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     target_known: Option<bool>,
-    /// What came of it, if that was asked for: whether it counts, and what it replaces.
+    /// The effect of the record, if requested: whether it counts, and what it replaces.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     effect: Option<WriteEffect>,
-    /// The nodes that have it on their disks, if that was asked for. With it the receipt proves by
-    /// itself that the cluster took the record.
+    /// The signatures of the nodes that have the record on disk, if requested. With them, the
+    /// receipt alone proves that the cluster accepted the record.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     signed_by: Vec<NodeSignature>,
 }
 
-/// The word of a node that it has synced a record.
+/// A node's signed statement that it has synced a record to disk.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct NodeSignature {
     /// The public key of the node. Its first 16 digits are the node's id.
     #[schema(value_type = request::Hex64)]
     node: String,
-    /// When the record was accepted, as this node has it: `<ms>.<counter>`.
+    /// When the record was accepted, according to this node: `<ms>.<counter>`.
     #[schema(examples("1785000000000.0"))]
     received_at: String,
-    /// The epoch of the placement table that the node went by.
+    /// The epoch of the placement table that the node used.
     epoch: u64,
-    /// Over `stemedb-v1-receipt:`, the 32 bytes of the id, and stamp and epoch with 8 bytes each,
-    /// big-endian. The stamp is its milliseconds times 65,536, plus its counter.
+    /// Covers `stemedb-v1-receipt:`, the 32 bytes of the id, and the stamp and the epoch as 8
+    /// big-endian bytes each. The stamp is its milliseconds times 65,536, plus its counter.
     #[schema(pattern = "^[0-9a-f]{128}$")]
     signature: String,
 }
@@ -95,12 +96,12 @@ impl From<database::WriteReceipt> for Receipt {
     }
 }
 
-/// Envelopes, one a line.
+/// Envelopes, one per line.
 #[derive(Serialize, ToSchema)]
 #[schema(format = Binary)]
 pub(crate) struct EnvelopeLines(String);
 
-/// A line that was taken. Generators of clients want a name for it.
+/// An accepted line. It has a schema of its own because client generators need a name.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct TakenLine {
     /// The number of the line, from 1.
@@ -110,23 +111,24 @@ pub(crate) struct TakenLine {
     receipt: Receipt,
 }
 
-/// What became of one line.
+/// The result of one line.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(untagged)]
 pub(crate) enum LineResult {
-    /// It was taken.
+    /// The line was accepted.
     Taken(TakenLine),
-    /// It was not.
+    /// The line was not accepted.
     NotTaken {
         /// The number of the line, from 1.
         line: u64,
-        /// `refused`: it will never be taken as it is. `failed`: sending it again may help.
+        /// `refused`: the line will never be accepted as it is. `failed`: sending it again may
+        /// help.
         #[schema(value_type = String, examples("refused"))]
         status: &'static str,
-        /// What a program should look at; as in problem details.
+        /// The error code for programs, as in problem details.
         #[schema(value_type = String, examples("bad_hex"))]
         code: &'static str,
-        /// What happened, for people.
+        /// A human-readable description of the error.
         detail: String,
         /// The field at fault.
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -173,12 +175,12 @@ pub(crate) struct Health {
     /// The version of the program.
     #[schema(examples("0.1.0"))]
     pub(crate) version: String,
-    /// The node's name, for ever.
+    /// The node's permanent id.
     pub(crate) node_id: String,
-    /// Which versions of formats and protocol it speaks.
+    /// The versions of formats and protocol that it supports.
     pub(crate) speaks: Speaks,
-    /// Which of them it goes by; null before there is a cluster, and while it speaks none that is
-    /// active.
+    /// The version that the node uses; null before there is a cluster, and while the node does not
+    /// support the active version.
     pub(crate) active_version: Option<u16>,
 }
 
@@ -188,9 +190,9 @@ pub(crate) struct Readiness {
     /// `ready`.
     #[schema(value_type = String, examples("ready"))]
     pub(crate) status: &'static str,
-    /// Every part that must hold.
+    /// Every readiness check.
     pub(crate) parts: Vec<ReadinessPart>,
-    /// What is not well all the same, the worst first.
+    /// Problems that do not affect readiness, the worst first.
     pub(crate) findings: Vec<ReportedFinding>,
 }
 
@@ -206,27 +208,28 @@ pub(crate) struct Erased {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) still_at: Vec<String>,
-    /// How many records of learned models this request erased with it, since they held what no
-    /// other claim says. Learn again then.
+    /// How many records of learned models this request also erased, because they contained
+    /// something that no other claim states. If there were any, run learning again.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) learned_records: Option<usize>,
-    /// Once no node has it: the nodes whose log, indexes or audit may still hold something of it.
+    /// Once no node has the record: the nodes whose log, indexes or audit log may still contain
+    /// traces of it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) in_files_of: Vec<String>,
-    /// The nodes of an earlier release, whose index and audit keep words of it. Ask again once they
-    /// are upgraded.
+    /// The nodes on an earlier release, whose index and audit log keep words from the record.
+    /// Repeat the request once they are upgraded.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) not_purged_at: Vec<String>,
-    /// The nodes whose backups are to be rewritten and may still hold it. To ask again tells how
-    /// far they are.
+    /// The nodes whose backups are to be rewritten and may still hold the record. Repeat the
+    /// request to see their progress.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(crate) in_backups_of: Vec<String>,
-    /// When the last backup that may hold it expires, in milliseconds since the Unix epoch. Not
-    /// there if none does, or if `backups` asked to rewrite them.
+    /// When the last backup that may hold the record expires, in milliseconds since the Unix epoch.
+    /// Absent if none holds it, or if `backups` asked to rewrite them.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) in_backups_until_ms: Option<u64>,

@@ -16,11 +16,11 @@ pub(crate) struct WriteParameters {
     /// one is kept.
     #[param(pattern = "^(default|1|all)$")]
     ack: Option<String>,
-    /// Whether the receipt says what came of the record: whether it counts, what it replaces, and
-    /// why not. It costs a look at what the record is about.
+    /// Whether the receipt reports the effect of the record: whether it counts, why not if it does
+    /// not, and what it replaces. This costs a read of what the record is about.
     effect: Option<bool>,
-    /// Whether the nodes that have the record on their disks sign the receipt. Then it proves by
-    /// itself that the cluster took the record.
+    /// Whether the nodes that have the record on disk sign the receipt. A signed receipt alone
+    /// proves that the cluster accepted the record.
     signed: Option<bool>,
 }
 
@@ -71,30 +71,30 @@ pub(crate) struct AssertionEnvelope {
     /// `assertion`; may be left out where the path says it.
     #[schema(required = false, pattern = "^assertion$")]
     kind: String,
-    /// The public keys of the authors, ascending; may be left out: they are those who signed.
+    /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
-    /// When the authors claim it, in milliseconds since the Unix epoch.
+    /// When the authors make the claim, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
     /// What it is about, 1 to 1,024 bytes of UTF-8 without control characters.
     #[schema(min_length = 1, max_length = 1024)]
     subject: String,
-    /// Which property, 1 to 256 bytes of UTF-8 without control characters.
+    /// The predicate, 1 to 256 bytes of UTF-8 without control characters.
     #[schema(min_length = 1, max_length = 256)]
     predicate: String,
-    /// What they say it is.
+    /// The claimed value.
     object: crate::answer::shape::ClaimObject,
-    /// How sure they are.
+    /// The confidence of the authors.
     #[schema(minimum = 0, maximum = 1)]
     confidence: f64,
-    /// What it rests on.
+    /// The tier of the claim's source.
     #[schema(pattern = "^(regulatory|clinical|observational|expert|community|anecdotal)$")]
     source_class: String,
-    /// Where it stands in its life.
+    /// Its lifecycle state.
     #[schema(pattern = "^(proposed|under_review|approved|deprecated|rejected)$")]
     lifecycle: String,
-    /// The source it rests on.
+    /// The source it cites.
     #[schema(nullable = false)]
     source_hash: Option<Hex64>,
     /// The claim it follows.
@@ -115,7 +115,7 @@ pub(crate) struct AssertionEnvelope {
     /// The first moment at which it no longer holds.
     #[schema(nullable = false, maximum = 9007199254740991u64)]
     valid_to: Option<u64>,
-    /// Whatever else: at most 32 entries of at most 1,024 bytes, key and value together.
+    /// Free-form metadata: at most 32 entries of at most 1,024 bytes, key and value together.
     #[schema(nullable = false)]
     meta: Option<BTreeMap<String, String>>,
     /// One signature for each author, ascending by `agent_id`.
@@ -133,7 +133,7 @@ pub(crate) struct VoteEnvelope {
     /// `vote`; may be left out where the path says it.
     #[schema(required = false, pattern = "^vote$")]
     kind: String,
-    /// The public keys of the voters, ascending; may be left out: they are those who signed.
+    /// The public keys of the voters, ascending; if left out, the signers are the voters.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
     /// When they vote, in milliseconds since the Unix epoch.
@@ -144,7 +144,7 @@ pub(crate) struct VoteEnvelope {
     subject: String,
     /// The claim voted on.
     target: Hex64,
-    /// How far they agree.
+    /// How strongly the voters agree.
     #[schema(minimum = -1, maximum = 1)]
     weight: f64,
     /// One signature for each voter, ascending by `agent_id`.
@@ -162,7 +162,7 @@ pub(crate) struct AliasEnvelope {
     /// `alias`; may be left out where the path says it.
     #[schema(required = false, pattern = "^alias$")]
     kind: String,
-    /// The public keys of the authors, ascending; may be left out: they are those who signed.
+    /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
     /// When the authors state it, in milliseconds since the Unix epoch.
@@ -171,7 +171,7 @@ pub(crate) struct AliasEnvelope {
     /// A subject, 1 to 1,024 bytes of UTF-8 without control characters.
     #[schema(min_length = 1, max_length = 1024)]
     from: String,
-    /// Another subject: the name of the same thing.
+    /// Another subject that names the same thing.
     #[schema(min_length = 1, max_length = 1024)]
     to: String,
     /// One signature for each author, ascending by `agent_id`.
@@ -190,13 +190,13 @@ pub(crate) struct RetractionEnvelope {
     /// `retraction`; may be left out where the path says it.
     #[schema(required = false, pattern = "^retraction$")]
     kind: String,
-    /// The public keys of the authors, ascending; may be left out: they are those who signed.
+    /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
     /// When the authors state it, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
-    /// The claim or the source that no longer stands.
+    /// The claim to retract, or the source to withdraw.
     target: Hex64,
     /// The subject of the claim; left out where a source is withdrawn.
     #[schema(nullable = false, min_length = 1, max_length = 1024)]
@@ -219,7 +219,7 @@ pub(crate) struct SourceEnvelope {
     /// `source`; may be left out where the path says it.
     #[schema(required = false, pattern = "^source$")]
     kind: String,
-    /// The public keys of the authors, ascending; may be left out: they are those who signed.
+    /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
     /// When the authors state it, in milliseconds since the Unix epoch.
@@ -234,7 +234,7 @@ pub(crate) struct SourceEnvelope {
     /// What it says, at most 1,048,576 bytes of UTF-8; may be empty.
     #[schema(max_length = 1048576)]
     content: String,
-    /// What kind of source it is: no claim that rests on it weighs more.
+    /// The tier of the source: no claim that cites it has a stronger one.
     #[schema(pattern = "^(regulatory|clinical|observational|expert|community|anecdotal)$")]
     source_class: String,
     /// One signature for each author, ascending by `agent_id`.
@@ -252,7 +252,7 @@ pub(crate) struct EpochEnvelope {
     /// `epoch`; may be left out where the path says it.
     #[schema(required = false, pattern = "^epoch$")]
     kind: String,
-    /// The public keys of the authors, ascending; may be left out: they are those who signed.
+    /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
     /// When the authors state it, in milliseconds since the Unix epoch.
@@ -283,7 +283,7 @@ pub(crate) struct GoldStandardEnvelope {
     /// `gold_standard`; may be left out where the path says it.
     #[schema(required = false, pattern = "^gold_standard$")]
     kind: String,
-    /// The public keys of the authors, ascending; may be left out: they are those who signed.
+    /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
     /// When the authors state it, in milliseconds since the Unix epoch.
@@ -292,10 +292,10 @@ pub(crate) struct GoldStandardEnvelope {
     /// What it is about, 1 to 1,024 bytes of UTF-8 without control characters.
     #[schema(min_length = 1, max_length = 1024)]
     subject: String,
-    /// Which property, 1 to 256 bytes of UTF-8 without control characters.
+    /// The predicate, 1 to 256 bytes of UTF-8 without control characters.
     #[schema(min_length = 1, max_length = 256)]
     predicate: String,
-    /// What is true.
+    /// The true value.
     object: crate::answer::shape::ClaimObject,
     /// One signature for each author, ascending by `agent_id`.
     #[schema(min_items = 1, max_items = 16)]
@@ -313,15 +313,15 @@ pub(crate) struct OutcomeEnvelope {
     /// `outcome`; may be left out where the path says it.
     #[schema(required = false, pattern = "^outcome$")]
     kind: String,
-    /// The public keys of the authors, ascending; may be left out: they are those who signed.
+    /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
     /// When the authors state it, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
-    /// Whose claim it is.
+    /// The author of the claim.
     agent: Hex64,
-    /// Whether it says what the gold standard says.
+    /// Whether the claim agrees with the gold standard.
     correct: bool,
     /// The claim.
     claim: Hex64,
@@ -343,7 +343,7 @@ pub(crate) struct PredicateEnvelope {
     /// `predicate`; may be left out where the path says it.
     #[schema(required = false, pattern = "^predicate$")]
     kind: String,
-    /// The public keys of the authors, ascending; may be left out: they are those who signed.
+    /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
     /// When the authors state it, in milliseconds since the Unix epoch.
@@ -353,7 +353,7 @@ pub(crate) struct PredicateEnvelope {
     #[schema(min_length = 1, max_length = 256)]
     predicate: String,
     /// `one`: an author's new value replaces its earlier one. `many`: each value stands until it is
-    /// taken back.
+    /// retracted.
     #[schema(pattern = "^(one|many)$")]
     cardinality: String,
     /// What it means; left out if empty.
@@ -366,13 +366,13 @@ pub(crate) struct PredicateEnvelope {
     /// The unit of its values; left out if empty.
     #[schema(required = false, min_length = 1, max_length = 1024)]
     unit: String,
-    /// The lens of queries that name none; one that picks a winner.
+    /// The lens for queries that name none; it must pick a winner.
     #[schema(required = false, examples("recency"))]
     lens: String,
-    /// With `exact`, the spellings of a value stay apart.
+    /// With `exact`, different spellings count as different values.
     #[schema(required = false, pattern = "^exact$")]
     compare: String,
-    /// How far numbers may differ and still agree: a number, or a percentage.
+    /// How much numbers may differ and still agree: a number, or a percentage.
     #[schema(required = false, examples("0.5%"))]
     tolerance: String,
     /// With `median`, `evidence` answers with the weighted median.
@@ -429,50 +429,50 @@ pub(crate) struct Naming {
     backups: Option<bool>,
 }
 
-/// Settings of the cluster that are to be others; at least one of these.
+/// The cluster settings to change; at least one is required.
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SettingsChange {
-    /// On how many nodes a record is to be kept; on fewer where there are fewer.
+    /// How many nodes should store each record; fewer do if the cluster is smaller.
     #[schema(nullable = false, minimum = 2, maximum = 7)]
     replication_factor: Option<u8>,
-    /// Whether the claims of agents without a granted tier have the tier that they say; else they
-    /// are anecdotal.
+    /// Whether claims of agents without a granted tier have the tier that they declare; otherwise
+    /// they are anecdotal.
     #[schema(nullable = false)]
     tiers_open: Option<bool>,
     /// Whether everybody's records count, or only those of admitted agents.
     #[schema(nullable = false)]
     agents_open: Option<bool>,
-    /// The lens of a query that names none, unless the predicate's definition does: one that picks
+    /// The lens used when neither the query nor the predicate's definition names one; it must pick
     /// a winner.
     #[schema(nullable = false, examples("evidence"))]
     default_lens: Option<String>,
 }
 
-/// A ruling on whose word counts for more.
+/// A ruling on an agent's authority.
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RulingShape {
-    /// `appoint` makes the agent a curator, `dismiss` makes it one no longer; `grant` lets its
-    /// claims have `tier` and no stronger one, `revoke` takes that back; `admit` lets its records
-    /// count where only those of admitted agents do, `expel` takes that back; `block` has nothing
-    /// count that it sends after `since`, `unblock` takes that back.
+    /// `appoint` makes the agent a curator, and `dismiss` undoes that; `grant` allows its claims
+    /// tiers up to `tier`, and `revoke` undoes that; `admit` makes its records count where only
+    /// those of admitted agents do, and `expel` undoes that; `block` excludes everything that it
+    /// sends after `since`, and `unblock` undoes that.
     #[schema(pattern = "^(appoint|dismiss|grant|revoke|admit|expel|block|unblock)$")]
     ruling: String,
-    /// Whom it is about.
+    /// The agent concerned.
     agent_id: Hex64,
-    /// The subjects of a curator, as the prefixes of a key name them; for `appoint` alone. They
-    /// replace those that it had. Without them: all.
+    /// The curator's subjects, written like the prefixes of a key; only for `appoint`. They replace
+    /// its previous prefixes. If omitted: all subjects.
     #[schema(nullable = false, min_items = 1, max_items = 16)]
     prefixes: Option<Vec<String>>,
-    /// Which tier; for `grant` alone.
+    /// The tier; only for `grant`.
     #[schema(
         nullable = false,
         pattern = "^(regulatory|clinical|observational|expert|community|anecdotal)$"
     )]
     tier: Option<String>,
-    /// From when on a blocked agent does not count, `<ms>.<counter>` or RFC 3339: now if not given;
-    /// for `block` alone.
+    /// The time from which a blocked agent does not count, `<ms>.<counter>` or RFC 3339; now by
+    /// default. Only for `block`.
     #[schema(nullable = false)]
     since: Option<String>,
 }
@@ -481,34 +481,34 @@ pub(crate) struct RulingShape {
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ChangeShape {
-    /// `join` makes a node that waits a member; `drain` has one give away what it owns and then
-    /// removes it, and `keep` stops that; `remove` removes a dead one at once; `replace` removes a
-    /// dead one and takes in `by` for it; `pause` and `resume` concern what moves; `activate` makes
-    /// `version` the active version of formats and protocol, for ever.
+    /// `join` makes a waiting node a member; `drain` moves a node's partitions away and then
+    /// removes it, and `keep` cancels that; `remove` removes a dead node at once; `replace` removes
+    /// a dead node and adds `by` in its place; `pause` and `resume` control rebalancing; `activate`
+    /// permanently makes `version` the active version of formats and protocol.
     #[schema(pattern = "^(join|drain|keep|remove|replace|pause|resume|activate)$")]
     change: String,
     /// Which node; not for `pause`, `resume` and `activate`.
     #[schema(nullable = false, pattern = "^[0-9a-f]{16}$")]
     node: Option<String>,
-    /// Who takes its place; for `replace` alone.
+    /// The replacement node; only for `replace`.
     #[schema(nullable = false, pattern = "^[0-9a-f]{16}$")]
     by: Option<String>,
-    /// Which version; for `activate` alone.
+    /// The version; only for `activate`.
     #[schema(nullable = false, minimum = 1)]
     version: Option<u16>,
-    /// Whether it is only to be shown what it would come to; false if left out.
+    /// Whether to only show the effect, without applying the change; false by default.
     #[schema(required = false)]
     plan: bool,
 }
 
-/// What is to change of repair; at least one of these.
+/// The changes to repair; at least one is required.
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SteeringShape {
-    /// Whether nothing is to be fetched or given from now on.
+    /// Whether to stop fetching and sending records.
     #[schema(nullable = false)]
     paused: Option<bool>,
-    /// How fast this node takes over records at most.
+    /// The maximum rate at which this node fetches records.
     #[schema(nullable = false, minimum = 65536, maximum = 68719476736u64)]
     bytes_per_second: Option<u64>,
     /// Whether to compare with every other node at once.
