@@ -41,15 +41,15 @@ impl KeyCounters {
     fn new() -> Result<Self, prometheus::Error> {
         let requests = Opts::new(
             "stemedb_key_requests_total",
-            "Requests with an access key, by its name and whether they were within its limits.",
+            "Requests with an access key, by key name and whether they were within its limits.",
         );
         let bytes = Opts::new(
             "stemedb_key_bytes_total",
-            "Bytes of the bodies that clients with an access key sent and got, by its name.",
+            "Bytes of request and response bodies of clients with an access key, by key name.",
         );
         let seconds = Opts::new(
             "stemedb_key_seconds_total",
-            "Seconds until requests with an access key were answered, by its name.",
+            "Seconds until requests with an access key were answered, by key name.",
         );
         Ok(Self {
             requests: IntCounterVec::new(requests, &["key", "outcome"])?,

@@ -44,7 +44,7 @@ pub struct NodeMetrics {
     pub disk_bytes: IntGaugeVec,
     /// Free bytes on the file system of a part.
     pub disk_free: IntGaugeVec,
-    /// Size in bytes of the file system of a part.
+    /// Size of the file system in bytes, by part.
     pub disk_size: IntGaugeVec,
     /// When the certificate for clients expires; without a series if there is none.
     certificate_expiry: GaugeVec,
@@ -60,7 +60,7 @@ pub struct NodeMetrics {
     pub scrub_passes: IntCounter,
     /// Bytes that the scrubber has read.
     pub scrub_bytes: IntCounter,
-    /// Damaged places of the log, which are never served.
+    /// Damaged regions of the log, which are never served.
     pub scrub_damaged: IntGauge,
     /// Records that cannot be read.
     damaged_records: IntGauge,
@@ -138,11 +138,11 @@ impl RepairMetrics {
             )?,
             bodies: IntCounter::new(
                 "stemedb_repair_bodies_total",
-                "Records that anti-entropy brought to this node.",
+                "Records received through anti-entropy.",
             )?,
             needless_bodies: IntCounter::new(
                 "stemedb_repair_needless_bodies_total",
-                "Records that anti-entropy brought and the node already had.",
+                "Records received through anti-entropy that the node already had.",
             )?,
             refused_bodies: IntCounter::new(
                 "stemedb_repair_refused_bodies_total",
@@ -150,7 +150,7 @@ impl RepairMetrics {
             )?,
             metadata_bytes: IntCounter::new(
                 "stemedb_repair_metadata_bytes_total",
-                "Bytes of anti-entropy sessions in both directions, without the records.",
+                "Bytes of anti-entropy sessions in both directions, excluding the records.",
             )?,
             paused: IntGauge::new(
                 "stemedb_repair_paused",
@@ -166,7 +166,7 @@ impl RepairMetrics {
             left_seconds: GaugeVec::new(
                 Opts::new(
                     "stemedb_repair_left_seconds",
-                    "Seconds until all records left to send are sent, at the present rate.",
+                    "Seconds until the remaining records are sent, at the current rate.",
                 ),
                 &["peer"],
             )?,
@@ -237,7 +237,7 @@ impl RepairMetrics {
 pub struct ReaderMetrics {
     /// Subscribers of the feed.
     pub feed: IntGauge,
-    /// Times that a subscriber read too slowly and went on from its cursor.
+    /// Times that a subscriber read too slowly and resumed from its cursor.
     pub feed_behind: IntCounter,
     /// Answered queries for the audit, by outcome: `written`, `dropped`.
     pub audit: IntCounterVec,
@@ -249,12 +249,12 @@ impl ReaderMetrics {
             feed: IntGauge::new("stemedb_feed_readers", "Subscribers of the feed.")?,
             feed_behind: IntCounter::new(
                 "stemedb_feed_behind_total",
-                "Times that a subscriber read too slowly and went on from its cursor.",
+                "Times that a subscriber read too slowly and resumed from its cursor.",
             )?,
             audit: IntCounterVec::new(
                 Opts::new(
                     "stemedb_audit_questions_total",
-                    "Answered queries, by whether the audit recorded them.",
+                    "Answered queries, by whether the audit log recorded them.",
                 ),
                 &["outcome"],
             )?,
@@ -342,7 +342,7 @@ impl NodeMetrics {
             http_latency: HistogramVec::new(
                 latency(
                     "stemedb_http_latency_seconds",
-                    "Seconds until an HTTP answer began, by route.",
+                    "Seconds until an HTTP response began, by route.",
                 ),
                 &["route"],
             )?,
@@ -352,24 +352,24 @@ impl NodeMetrics {
             )?,
             disk_free: by_part(
                 "stemedb_disk_free_bytes",
-                "Bytes free on the file system of a part.",
+                "Free bytes on the file system, by part.",
             )?,
             disk_size: by_part(
                 "stemedb_disk_size_bytes",
-                "Size in bytes of the file system of a part.",
+                "Size of the file system in bytes, by part.",
             )?,
             certificate_expiry: at_times(
                 "stemedb_certificate_expiry_timestamp_seconds",
-                "When the certificate for clients expires, in seconds since the Unix epoch.",
+                "When the HTTPS certificate expires, in seconds since the Unix epoch.",
             )?,
             clock_offset: at_times(
                 "stemedb_clock_offset_seconds",
-                "Seconds by which this clock is ahead of the median of the others.",
+                "Seconds by which this node's clock is ahead of the median of the others.",
             )?,
             backed_up_at_ms: AtomicU64::new(0),
             backup_age: at_times(
                 "stemedb_backup_age_seconds",
-                "Seconds since the newest complete backup was begun.",
+                "Seconds since the newest complete backup started.",
             )?,
             index_checks: IntCounter::new(
                 "stemedb_index_checks_total",
@@ -385,7 +385,7 @@ impl NodeMetrics {
             )?,
             scrub_damaged: IntGauge::new(
                 "stemedb_scrub_damaged",
-                "Damaged places of the log, which are never served.",
+                "Damaged regions of the log, which are never served.",
             )?,
             scrub_damaged_this_pass: IntGauge::new("scrub_damaged_this_pass", "Not exported.")?,
             damaged_records: IntGauge::new(
@@ -439,7 +439,7 @@ impl NodeMetrics {
             )?,
             under_replicated: IntGauge::new(
                 "stemedb_under_replicated_records",
-                "Records on too few live nodes, in the partitions that this node counts, at least.",
+                "Under-replicated records in the partitions that this node counts; a lower bound.",
             )?,
             stable_age: at_times(
                 "stemedb_stable_age_seconds",
@@ -447,11 +447,11 @@ impl NodeMetrics {
             )?,
             hints_pending: IntGauge::new(
                 "stemedb_hints_pending",
-                "Hints that this node holds for others.",
+                "Hints: records that this node holds for owners that were away.",
             )?,
             former_homes: IntGauge::new(
                 "stemedb_strays_homes",
-                "Partitions that moved away and of which this node still holds records.",
+                "Partitions that moved away but still have records on this node.",
             )?,
             raft_is_leader: IntGauge::new(
                 "stemedb_raft_is_leader",
