@@ -97,54 +97,54 @@ macro_rules! settings {
 }
 
 settings! {
-    /// The folder of everything a node keeps. The claim log is in `wal/` and the index in `db/`
-    /// below it.
+    /// The directory for all of a node's data. The claim log is in its `wal/` subdirectory and the
+    /// index in `db/`.
     data_dir: PathBuf = "./data", "data_dir", SettingKind::Path;
-    /// The folder of the claim log, the only one that cannot be rebuilt. Without it: `wal` below
+    /// The directory of the claim log, the only data that cannot be rebuilt. Default: `wal` in
     /// data_dir.
     wal_dir: Option<PathBuf> = "", "wal_dir", SettingKind::Path;
-    /// The folder of the index, rebuilt from the claim log at will. Without it: `db` below
+    /// The directory of the index, which can always be rebuilt from the claim log. Default: `db` in
     /// data_dir.
     db_dir: Option<PathBuf> = "", "db_dir", SettingKind::Path;
-    /// Where clients connect. Only this machine by default; `0.0.0.0:18180` listens on every
-    /// interface.
+    /// The listen address for clients. By default only this machine can connect; `0.0.0.0:18180`
+    /// listens on every interface.
     bind_addr: SocketAddr = "127.0.0.1:18180", "bind_addr", SettingKind::Address;
-    /// Where operators connect. It can erase claims: never let it be reached from outside.
+    /// The listen address for operators. It can erase claims: never expose it to the outside.
     admin_addr: SocketAddr = "127.0.0.1:18181", "admin_addr", SettingKind::Address;
-    /// Where other nodes call this one. The node listens there only if it has a cluster key. If
+    /// The listen address for calls from other nodes, used only if the node has a cluster key. If
     /// this is not set, the host is that of bind_addr.
     rpc_addr: SocketAddr = "127.0.0.1:18182", "rpc_addr", SettingKind::Address;
-    /// Where other nodes gossip with this one, by UDP. Otherwise like rpc_addr.
+    /// The UDP address for gossip with other nodes. Otherwise like rpc_addr.
     gossip_addr: SocketAddr = "127.0.0.1:18183", "gossip_addr", SettingKind::Address;
-    /// The host under which others reach this node, at the ports it listens on. Without it: the
-    /// addresses on which it listens.
+    /// The host at which others reach this node, on the ports that it listens on. Default: its
+    /// listen addresses.
     advertise_host: Option<HostAddress> = "", "advertise_host", SettingKind::Host;
     /// The gossip addresses of nodes to contact first, comma-separated; this node may be among
-    /// them. With seeds a node never founds a cluster alone.
+    /// them. A node with seeds never founds a cluster alone.
     seeds: SeedAddresses = "", "seeds", SettingKind::Seeds;
-    /// How many fresh nodes found a cluster together. Without it a fresh node with seeds only
-    /// joins.
+    /// How many new nodes found a cluster together. If unset, a new node with seeds only joins an
+    /// existing cluster.
     bootstrap_expect: Option<u64> = "", "bootstrap_expect", SettingKind::Count { min: 2, max: 64 };
-    /// The file with the key of the cluster, the same on every node: `stemedb keygen --cluster`
-    /// makes one and changes it. It lies outside data_dir, and is read again at SIGHUP.
+    /// The file with the cluster key, identical on every node; `stemedb keygen --cluster` creates
+    /// and rotates it. Keep it outside data_dir. It is reloaded on SIGHUP.
     cluster_key_file: Option<PathBuf> = "", "cluster_key_file", SettingKind::Path;
     /// The zone of this node, such as a rack or a data centre: copies are spread over zones.
     zone: Option<ZoneName> = "", "zone", SettingKind::Name;
-    /// On how many nodes each claim is kept, if the cluster has that many. It applies when the
-    /// cluster is founded; `stemedb settings` changes it later.
+    /// How many nodes store each claim, if the cluster has that many. It applies when the cluster
+    /// is founded; `stemedb settings` changes it later.
     replication_factor: u64 = "2", "replication_factor", SettingKind::Count { min: 1, max: 7 };
-    /// How long a shutdown waits for requests in flight before it ends them.
+    /// How long a shutdown waits for requests in flight before it aborts them.
     shutdown_deadline_ms: u64 = "10s", "shutdown_deadline_ms",
         SettingKind::Millis { min: 0, max: 600_000 };
-    /// How long a node that is asked to stop goes on serving while `/v1/ready` says 503: as long as
-    /// a load balancer in front of it takes to notice.
+    /// How long a node that is asked to stop keeps serving while `/v1/ready` returns 503. Set it to
+    /// the time that its load balancer takes to notice.
     shutdown_notice_ms: u64 = "0", "shutdown_notice_ms",
         SettingKind::Millis { min: 0, max: 600_000 };
-    /// How far clocks may differ: a wall clock further off than this makes the node refuse writes.
+    /// The maximum clock offset: a node whose wall clock is off by more than this refuses writes.
     clock_offset_max_ms: u64 = "10s", "clock_offset_max_ms",
         SettingKind::Millis { min: 100, max: 3_600_000 };
-    /// Goes on although the wall clock jumped or lies behind the stamps already given. Use it once,
-    /// then remove it.
+    /// Continues even though the wall clock jumped or is behind the stamps already issued. Use it
+    /// once, then remove it.
     accept_clock_jump: bool = "false", "accept_clock_jump", SettingKind::Switch;
     /// The engine of the index. Changing it rebuilds the index from the claim log at the next
     /// start.
@@ -152,83 +152,85 @@ settings! {
     /// Memory the index may use for its cache.
     index_cache_bytes: u64 = "64MiB", "index.cache_bytes",
         SettingKind::Bytes { min: MIB, max: 1024 * GIB };
-    /// The size at which a segment of the claim log is sealed and the next one begun.
+    /// The size at which a segment of the claim log is sealed and the next one is started.
     log_segment_bytes_max: u64 = "64MiB", "log.segment_bytes_max",
         SettingKind::Bytes { min: MIB, max: GIB };
-    /// How much must be free on the disks of log and index. With less, other nodes store new
-    /// records; if none can, writes get 507.
+    /// The minimum free space on the disks of the log and the index. Below it, other nodes store
+    /// new records; if none can, writes get 507.
     disk_free_bytes_min: u64 = "256MiB", "disk.free_bytes_min",
         SettingKind::Bytes { min: 0, max: 1 << 50 };
     /// How fast the scrubber re-reads the claim log, per second; 0 switches it off.
     scrub_bytes_per_second: u64 = "2MiB", "scrub.bytes_per_second",
         SettingKind::Bytes { min: 0, max: 64 * GIB };
-    /// How fast this node fetches records that it lacks, per second. Most of them belong to homes
-    /// that it has just been given.
+    /// How fast this node fetches missing records, per second. Most of them belong to partitions
+    /// that were just assigned to it.
     repair_bytes_per_second: u64 = "16MiB", "repair.bytes_per_second", REPAIR_RATE;
-    /// How much of a sealed segment may be garbage, in percent, before it is rewritten; with 100 it
-    /// is rewritten only after an erasure.
+    /// The percentage of garbage allowed in a sealed segment before it is rewritten; with 100 it is
+    /// rewritten only after an erasure.
     compaction_garbage_percent: u64 = "50", "compaction.garbage_percent",
         SettingKind::Count { min: 1, max: 100 };
-    /// Where this node keeps copies of its log: a folder on another disk, or s3://bucket/folder
-    /// with the usual AWS_ variables. All nodes of a cluster may share one. Without it there are
-    /// none.
+    /// Where this node backs up its log: a directory on another disk, or s3://bucket/folder with
+    /// the usual AWS_ variables. All nodes of a cluster may share one address. If unset, there are
+    /// no backups.
     backup_address: String = "", "backup.address", SettingKind::Text;
-    /// The file with the key that encrypts backups: `stemedb keygen --backup` makes one. Further
-    /// keys in it only open older backups. Keep a copy elsewhere: no restore works without it.
+    /// The file with the key that encrypts backups; `stemedb keygen --backup` creates one.
+    /// Additional keys in it only decrypt older backups. Keep a copy elsewhere: no restore works
+    /// without it.
     backup_key_file: Option<PathBuf> = "", "backup.key_file", SettingKind::Path;
-    /// How often new records are backed up. If all nodes of a cluster are lost at once, the
-    /// records since the last copy are lost too.
+    /// How often new records are backed up. If all nodes of a cluster are lost at once, the records
+    /// since the last backup are lost too.
     backup_every_ms: u64 = "5s", "backup.every_ms",
         SettingKind::Millis { min: 100, max: 86_400_000 };
-    /// For how many days the last backup of each day is kept; the newest backup is kept in any
-    /// case.
+    /// For how many days the last backup of each day is kept; the newest backup is always kept.
     backup_keep_days: u64 = "7", "backup.keep_days", SettingKind::Count { min: 0, max: 3_650 };
-    /// The most records that wait to be written; beyond it writes get 503 with `Retry-After`.
+    /// The maximum number of records waiting to be written; beyond it, writes get 503 with
+    /// `Retry-After`.
     write_queue_max: u64 = "8192", "write.queue_max", SettingKind::Count { min: 1, max: 1_000_000 };
     /// How long a write may take before it is answered with 503. The record may still become
     /// durable.
     write_deadline_ms: u64 = "5s", "write.deadline_ms",
         SettingKind::Millis { min: 10, max: 600_000 };
-    /// The longest that an owner may take to sync a write before another node stands in for it;
-    /// less where owners are quicker.
+    /// The maximum time that an owner may take to sync a write before another node stands in for
+    /// it; the wait is shorter when owners are faster.
     write_owner_deadline_ms: u64 = "100ms", "write.owner_deadline_ms",
         SettingKind::Millis { min: 1, max: 60_000 };
-    /// How long a read waits for the node that it asked before it asks another one as well.
+    /// How long a read waits for one node before it also asks another.
     read_hedge_ms: u64 = "20ms", "read.hedge_ms", SettingKind::Millis { min: 1, max: 60_000 };
-    /// How long a read waits for other nodes at all; then it is answered with 503.
+    /// How long a read waits for other nodes in total before it gets 503.
     read_deadline_ms: u64 = "2s", "read.deadline_ms", SettingKind::Millis { min: 10, max: 600_000 };
-    /// The most subscribers of `GET /v1/feed` at once; more get 503 with `Retry-After`.
+    /// The maximum number of concurrent subscribers to `GET /v1/feed`; further ones get 503 with
+    /// `Retry-After`.
     feed_readers_max: u64 = "1024", "feed.readers_max",
         SettingKind::Count { min: 0, max: 1_000_000 };
-    /// Whether this node keeps a text index of its claims, in `search/` below data_dir, for
-    /// `stemedb search` and `stemedb list`. It takes a moment after each start.
+    /// Whether this node keeps a text index of its claims, in `search/` in data_dir, for
+    /// `stemedb search` and `stemedb list`. The index is ready a moment after each start.
     search_enabled: bool = "true", "search.enabled", SettingKind::Switch;
-    /// How much memory `stemedb learn` may take on this node for the questions that it compares.
-    /// If they need more, it learns from a sample of them.
+    /// How much memory `stemedb learn` may use on this node for the questions that it compares. If
+    /// they need more, it learns from a sample of them.
     learn_memory_bytes_max: u64 = "256MiB", "learn.memory_bytes_max",
         SettingKind::Bytes { min: MIB, max: 1024 * GIB };
-    /// How often the cluster learns by itself, as by `stemedb learn`; 0 switches it off. The leader
-    /// does it if there are new records, so set it on every node.
+    /// How often the cluster runs `stemedb learn` automatically; 0 switches it off. The leader runs
+    /// it if there are new records, so set it on every node.
     learn_every_ms: u64 = "0", "learn.every_ms", SettingKind::Millis { min: 0, max: 2_592_000_000 };
-    /// How much the audit log (`GET /v1/audit`) may take on disk, in `audit/` below data_dir; a
-    /// quarter more is for requests that are no questions. 0 switches it off.
+    /// The disk space for the audit log (`GET /v1/audit`), in `audit/` in data_dir; requests other
+    /// than questions get an additional quarter of this. 0 switches it off.
     audit_bytes_max: u64 = "64MiB", "audit.bytes_max",
         SettingKind::Bytes { min: 0, max: 1024 * GIB };
-    /// For how many days entries of the audit log are kept at most.
+    /// The maximum age of audit log entries, in days.
     audit_keep_days: u64 = "30", "audit.keep_days", SettingKind::Count { min: 1, max: 3_650 };
     /// The id of the cluster that this node must belong to; a node of another cluster does not
-    /// start. Without it any cluster will do.
+    /// start. If unset, any cluster is accepted.
     cluster_id: Option<ClusterId> = "", "cluster.id", SettingKind::Cluster;
-    /// The longest body of a request with one envelope.
+    /// The maximum body size of a request with one envelope.
     http_body_bytes_max: u64 = "256KiB", "http.body_bytes_max",
         SettingKind::Bytes { min: KIB, max: GIB };
-    /// The longest body of a request with a source.
+    /// The maximum body size of a request with a source.
     http_source_bytes_max: u64 = "2400KiB", "http.source_bytes_max",
         SettingKind::Bytes { min: KIB, max: GIB };
-    /// The longest line of `POST /v1/records`, which may hold a source.
+    /// The maximum size of a line of `POST /v1/records`, which may hold a source.
     http_line_bytes_max: u64 = "2400KiB", "http.line_bytes_max",
         SettingKind::Bytes { min: KIB, max: GIB };
-    /// The most lines of `POST /v1/records` that are verified and written together.
+    /// The maximum number of lines of `POST /v1/records` that are verified and written together.
     http_batch_lines_max: u64 = "512", "http.batch_lines_max",
         SettingKind::Count { min: 1, max: 100_000 };
     /// A batch of `POST /v1/records` is written once its lines have this many bytes.
@@ -237,114 +239,115 @@ settings! {
     /// How long a batch of `POST /v1/records` that is not full waits for more lines.
     http_batch_linger_ms: u64 = "2ms", "http.batch_linger_ms",
         SettingKind::Millis { min: 0, max: 60_000 };
-    /// The most batches of one `POST /v1/records` that are under way at once.
+    /// The maximum number of batches in flight for one `POST /v1/records`.
     http_batches_in_flight_max: u64 = "4", "http.batches_in_flight_max",
         SettingKind::Count { min: 1, max: 64 };
-    /// How much of the results of one `POST /v1/records` is held back until the whole request has
-    /// come. Beyond that the answer begins earlier, and some load balancers then stop sending the
-    /// request.
+    /// How much of the results of one `POST /v1/records` is buffered until the request has fully
+    /// arrived. Beyond that the response begins early, and some load balancers then stop sending
+    /// the request.
     http_results_bytes_max: u64 = "64MiB", "http.results_bytes_max",
         SettingKind::Bytes { min: KIB, max: GIB };
-    /// How long a connection of HTTP/1.1 may wait for its next request. Keep it above the idle
-    /// timeout of the load balancer in front: if the node closes first, a request that is on its
-    /// way is lost.
+    /// How long an HTTP/1.1 connection may wait for its next request. Keep it above the idle
+    /// timeout of the load balancer: if the node closes first, a request in transit is lost.
     http_idle_ms_max: u64 = "100s", "http.idle_ms_max",
         SettingKind::Millis { min: 100, max: 3_600_000 };
-    /// The most connections at once on each of the two addresses. To make room for a new one, the
-    /// connection that was idle for longest is closed.
+    /// The maximum number of open connections on each of the two listeners. To make room for a new
+    /// one, the connection that has been idle longest is closed.
     http_connections_max: u64 = "4096", "http.connections_max",
         SettingKind::Count { min: 1, max: 1_000_000 };
-    /// The most requests under way at once; more get 503 with `Retry-After`. Health and metrics do
-    /// not count, and uploads and exports take half of them at most. Once only a quarter is free, a
-    /// body that comes slower than 1 KiB a second is refused, and of several client addresses one
-    /// that has a quarter gets no more.
+    /// The maximum number of concurrent requests; further ones get 503 with `Retry-After`. Health
+    /// and metrics requests do not count, and uploads and exports use at most half of the slots.
+    /// Once only a quarter of the slots is free, a body that arrives at less than 1 KiB per second
+    /// is refused and, if there are several client addresses, one that holds a quarter gets no
+    /// more.
     http_inflight_requests_max: u64 = "1024", "http.inflight_requests_max",
         SettingKind::Count { min: 1, max: 1_000_000 };
-    /// How long a request may take until its answer begins; then it gets 503. Streams are not bound
-    /// by it.
+    /// How long a request may take until its response begins; after that it gets 503. Streams are
+    /// exempt.
     http_request_ms_max: u64 = "30s", "http.request_ms_max",
         SettingKind::Millis { min: 100, max: 3_600_000 };
     /// How long a client may pause while it sends a body; then it gets 408.
     http_body_pause_ms_max: u64 = "30s", "http.body_pause_ms_max",
         SettingKind::Millis { min: 100, max: 3_600_000 };
-    /// How long a client may take nothing of an answer that is sent to it; then its connection is
-    /// closed, since the answer stays in memory.
+    /// How long a client may pause while it reads a response; then its connection is closed,
+    /// because the response occupies memory.
     http_answer_pause_ms_max: u64 = "30s", "http.answer_pause_ms_max",
         SettingKind::Millis { min: 100, max: 3_600_000 };
-    /// The certificate of this node for clients and operators, with its chain, in PEM: both
-    /// listeners speak only HTTPS then. A renewed one is read within 5 s, or at SIGHUP. Without
-    /// it they speak HTTP.
+    /// This node's certificate for clients and operators, with its chain, in PEM. If set, both
+    /// listeners serve only HTTPS; otherwise they serve HTTP. A renewed certificate is loaded
+    /// within 5 s, or on SIGHUP.
     http_tls_cert_file: Option<PathBuf> = "", "http.tls_cert_file", SettingKind::Path;
     /// The private key of that certificate, in PEM. Only this node may read it.
     http_tls_key_file: Option<PathBuf> = "", "http.tls_key_file", SettingKind::Path;
     /// The origins of web pages that may call this node from a browser, comma-separated, like
-    /// `https://app.example.com`; `*` allows all. Without it there are none.
+    /// `https://app.example.com`; `*` allows all. If unset, none are allowed.
     http_cors_origins: String = "", "http.cors_origins", SettingKind::Origins;
-    /// The names by which clients and operators reach this node, comma-separated, like
-    /// `db.example.com,db-1`. A request for another name gets 403, so no web page reads an open
-    /// cluster by DNS rebinding. IP addresses and `localhost` always count. Without it all do.
+    /// The host names by which clients and operators reach this node, comma-separated, like
+    /// `db.example.com,db-1`. A request for another name gets 403, so no web page can read an open
+    /// cluster by DNS rebinding. IP addresses and `localhost` are always allowed. If unset, all
+    /// names are.
     http_hosts: String = "", "http.hosts", SettingKind::Hosts;
     /// The load balancers in front of this node, as addresses or networks, comma-separated, like
-    /// `10.0.0.7,192.168.0.0/16`. Their `X-Forwarded-For` header counts as the address of a
-    /// client: in the audit, and wherever clients are told apart by their address.
+    /// `10.0.0.7,192.168.0.0/16`. Their `X-Forwarded-For` header is trusted as the client's
+    /// address: in the audit log, and wherever clients are identified by address.
     http_proxies: String = "", "http.proxies", SettingKind::Networks;
-    /// How many questions a page of an answer holds unless the query says otherwise.
+    /// The default number of questions per page of an answer.
     http_page_default: u64 = "100", "http.page_default",
         SettingKind::Count { min: 1, max: 100_000 };
-    /// The most questions that a query may ask for in one page.
+    /// The maximum number of questions per page that a query may ask for.
     http_page_max: u64 = "1000", "http.page_max", SettingKind::Count { min: 1, max: 100_000 };
-    /// The most bytes of the answer to one question, like `4MiB`; the same on every node. A longer
-    /// answer lists its strongest claims, and `meta.more_claims` says where it goes on. 0 sets no
-    /// limit, as programs expect that do not read that field.
+    /// The maximum size of the answer to one question, like `4MiB`; the same on every node. A
+    /// longer answer lists only its strongest claims, and `meta.more_claims` says where to
+    /// continue. 0 sets no limit, which programs that ignore that field expect.
     http_answer_bytes_max: u64 = "0", "http.answer_bytes_max",
         SettingKind::Bytes { min: 0, max: GIB };
-    /// Counts what each client address uses in a cluster without access keys, and answers those
-    /// over the next three limits with 429. An address also gets at most a quarter of
-    /// `http.inflight_requests_max`. Clients behind a load balancer have its address, unless
-    /// `http.proxies` names it. Keys have limits of their own.
+    /// Meters the usage of each client address in a cluster without access keys, and returns 429 to
+    /// those over the next three limits. An address also gets at most a quarter of
+    /// `http.inflight_requests_max`. Clients behind a load balancer share its address, unless
+    /// `http.proxies` names it. Keys have their own limits.
     meter_enabled: bool = "false", "meter.enabled", SettingKind::Switch;
-    /// The most requests a second of a client address; 0 sets no limit.
+    /// The maximum requests per second for a client address; 0 sets no limit.
     meter_requests: u64 = "1000", "meter.requests",
         SettingKind::Count { min: 0, max: 1_000_000_000 };
-    /// The most bytes a second that a client address sends and gets; 0 sets no limit.
+    /// The maximum bytes per second that a client address sends and receives; 0 sets no limit.
     meter_bytes: u64 = "64MiB", "meter.bytes", SettingKind::Bytes { min: 0, max: 1024 * GIB };
-    /// For how long in each second the requests of a client address may be answered, all together;
-    /// 0 sets no limit.
+    /// The maximum total time per second spent answering the requests of a client address; 0 sets
+    /// no limit.
     meter_time_ms: u64 = "2s", "meter.time_ms", SettingKind::Millis { min: 0, max: 3_600_000 };
-    /// The `OpenID` Connect issuer that vouches for people who log in with `stemedb login`, like
-    /// `https://login.example.com`; the same on every node. Without it login is off.
+    /// The `OpenID` Connect issuer that authenticates people for `stemedb login`, like
+    /// `https://login.example.com`; the same on every node. If unset, login is off.
     login_issuer: String = "", "login.issuer", SettingKind::Issuer;
-    /// What the cluster is called there: its client id.
+    /// The client id of the cluster at the issuer.
     login_client_id: String = "stemedb", "login.client_id", SettingKind::Text;
-    /// The secret that some issuers want even from programs on people's own machines. A node gives
-    /// it to every client that asks how to log in.
+    /// The client secret, which some issuers require even from programs on people's own machines. A
+    /// node gives it to every client that asks how to log in.
     login_client_secret: String = "", "login.client_secret", SettingKind::Text;
-    /// The redirect URIs that are registered there for `stemedb login`, comma-separated, like
-    /// `http://127.0.0.1:18184/callback`; it takes the first whose port is free. Without it: any
-    /// port of `http://127.0.0.1/`.
+    /// The redirect URIs registered at the issuer for `stemedb login`, comma-separated, like
+    /// `http://127.0.0.1:18184/callback`; the command uses the first whose port is free. Default:
+    /// any port of `http://127.0.0.1/`.
     login_redirect_uris: String = "", "login.redirect_uris", SettingKind::Redirects;
-    /// The scopes that a login asks the issuer for besides `openid`, comma-separated. Without it:
-    /// `profile`, `email`, and `groups` if the issuer has it.
+    /// The scopes that a login requests besides `openid`, comma-separated. Default: `profile`,
+    /// `email`, and `groups` if the issuer supports it.
     login_scopes: String = "", "login.scopes", SettingKind::Text;
-    /// What people may do who log in, by what the issuer says of them. Rights and limits are those
-    /// of keys: `groups=dba: root; realm_access.roles=sales: read crm://, feed, rate 200`.
+    /// The rights of people who log in, based on what the issuer says about them. Rights and limits
+    /// are those of keys:
+    /// `groups=dba: root; realm_access.roles=sales: read crm://, feed, rate 200`.
     login_grants: String = "", "login.grants", SettingKind::Grants;
     /// For how many hours a login lasts.
     login_hours: u64 = "12", "login.hours", SettingKind::Count { min: 1, max: 720 };
     /// A second issuer, whose tokens jobs send with `stemedb login --token`, like
     /// `https://token.actions.githubusercontent.com`; the same on every node.
     login_job_issuer: String = "", "login.job_issuer", SettingKind::Issuer;
-    /// The audience that the tokens of jobs must be made for.
+    /// The audience that the tokens of jobs must be issued for.
     login_job_audience: String = "stemedb", "login.job_audience", SettingKind::Text;
     /// What jobs may do, in the form of `login.grants`: `repository=acme/maps: write geo://`.
     login_job_grants: String = "", "login.job_grants", SettingKind::Grants;
     /// For how many hours the login of a job lasts.
     login_job_hours: u64 = "1", "login.job_hours", SettingKind::Count { min: 1, max: 720 };
-    /// How log lines look: for people or one JSON object a line.
+    /// The log format: human-readable text, or one JSON object per line.
     logging_format: LogFormat = "text", "logging.format", SettingKind::Word(LogFormat::WORDS);
-    /// Which log lines are written, as `level` or `target=level`, comma-separated. The library of
-    /// the control plane is off by default, since it logs every heartbeat; the node itself logs who
-    /// leads.
+    /// Which log lines are written, as `level` or `target=level`, comma-separated. The Raft library
+    /// is off by default, since it logs every heartbeat; the node itself logs changes of leader.
     logging_filter: String = "info,openraft=off", "logging.filter", SettingKind::Text;
 }
 
