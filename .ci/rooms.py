@@ -20,8 +20,6 @@ COMMENT = re.compile(r"//.*")
 PATH = re.compile(r"\b(?:crate|super)(?:::\w+)+|\b(?:crate|super)(?=::[{*])")
 UNIT_TESTS = "#[cfg(test)]\nmod tests {"
 ROOT = "(root)"
-# The one circle that is left: `gossip` imports `AdvertisedAddresses`, which should move into it.
-TOLERATED = (NODE, "gossip", "advertise")
 
 Module = tuple[str, ...]
 
@@ -54,8 +52,7 @@ def needs_in(folder: Path) -> dict[str, set[str]]:
         for named in imports(file):
             if named[:depth] == base:
                 other = named[depth] if len(named) > depth else ROOT
-                if (folder, room, other) != TOLERATED:
-                    needs[room] |= {other if other in needs else ROOT} - {room}
+                needs[room] |= {other if other in needs else ROOT} - {room}
     return needs
 
 

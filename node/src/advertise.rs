@@ -5,7 +5,7 @@
 //! advertised to nodes on other machines, though `/etc/hosts` often gives one for the machine's own
 //! name. The node then advertises the address from which this machine reaches the others.
 
-use crate::gossip;
+use crate::gossip::{self, AdvertisedAddresses};
 use crate::settings::{HostAddress, SeedAddresses, Settings};
 use crate::world::Network;
 use std::io;
@@ -19,17 +19,6 @@ use tokio::time::{sleep, timeout};
 const LOOK_UP_PERIOD: Duration = Duration::from_secs(5);
 /// How long a look-up may take.
 const LOOK_UP_MAX: Duration = Duration::from_secs(5);
-
-/// The addresses under which others reach this node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AdvertisedAddresses {
-    /// For clients.
-    pub clients: SocketAddr,
-    /// For calls from other nodes.
-    pub rpc: SocketAddr,
-    /// For gossip with other nodes.
-    pub gossip: SocketAddr,
-}
 
 /// The host to advertise cannot be resolved. Correct `advertise_host`, or the name service.
 #[derive(Debug, thiserror::Error)]

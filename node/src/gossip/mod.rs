@@ -11,7 +11,6 @@ mod tests;
 
 pub use view::GossipView;
 
-use crate::advertise::AdvertisedAddresses;
 use crate::clock::NodeClock;
 use crate::metrics::NodeMetrics;
 use crate::settings::SeedAddresses;
@@ -52,6 +51,17 @@ pub struct GossipWatch {
     pub control: watch::Receiver<Arc<ControlState>>,
     /// The addresses at which others reach this node.
     pub own: watch::Receiver<AdvertisedAddresses>,
+}
+
+/// The addresses under which others reach this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AdvertisedAddresses {
+    /// For clients.
+    pub clients: SocketAddr,
+    /// For calls from other nodes.
+    pub rpc: SocketAddr,
+    /// For gossip with other nodes.
+    pub gossip: SocketAddr,
 }
 
 /// An order to the gossip task.

@@ -1,7 +1,6 @@
 //! Tests with nodes that gossip over loopback sockets.
 
-use super::{GossipHandle, GossipView, GossipWatch};
-use crate::advertise::AdvertisedAddresses;
+use super::{AdvertisedAddresses, GossipHandle, GossipView, GossipWatch};
 use crate::metrics::NodeMetrics;
 use crate::settings::{SeedAddresses, SettingSources};
 use crate::world::{DatagramSocket, World};

@@ -3,7 +3,7 @@
 //! It judges nothing. The founding decides what a node's state leads to, and the findings what a
 //! clock or an address means.
 
-use crate::advertise::AdvertisedAddresses;
+use crate::gossip::AdvertisedAddresses;
 use crate::lock;
 use crate::membership::LocalNode;
 use ::cluster::founding::{FoundingList, FoundingState};

@@ -6,14 +6,14 @@
 
 use super::StartError;
 use crate::access::{openness, stored_bytes};
-use crate::advertise::{AdvertisedAddresses, Advertiser};
+use crate::advertise::Advertiser;
 use crate::anti_entropy::{corruption_repair, handover, hint_delivery, salvage, sessions};
 use crate::audit::AuditSender;
 use crate::cluster_key::ClusterKeyFile;
 use crate::consensus::founder::{self, ClusterBelonging};
 use crate::erasure;
 use crate::founding_file;
-use crate::gossip::{GossipHandle, GossipWatch};
+use crate::gossip::{AdvertisedAddresses, GossipHandle, GossipWatch};
 use crate::identity::NodeSecret;
 use crate::membership::handshake::{NodeInfo, ReceivedGreeting};
 use crate::membership::reachability::{MembershipView, detect_failures};
