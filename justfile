@@ -11,6 +11,11 @@ demo *args:
 ci:
     .ci/run
 
+# the checks that need no build of the tests
+check: && lint
+    cargo fmt --all --check
+    .ci/width.py && .ci/names.py && .ci/rooms.py && .ci/pages.py --links
+
 fmt:
     cargo fmt --all
 
