@@ -469,7 +469,7 @@ impl From<SubmitError> for Problem {
                 "The key has stored all that it may",
                 format!(
                     "at most {max} bytes of records, in all; reads go on, and retractions within \
-                     a bound; an operator can raise the limit with `stemedb key update`"
+                     a bound; an operator can raise the limit with `stemedb key set`"
                 ),
             ),
             SubmitError::DiskFull => Self::new(

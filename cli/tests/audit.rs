@@ -8,7 +8,7 @@ use cli::client::NodeClient;
 use serde_json::Value;
 use std::process::Command;
 
-/// What `stemedb audit` prints for programs, a question a line.
+/// What `stemedb cluster audit` prints for programs, a question a line.
 fn audit(server: &NodeServer, arguments: &[&str]) -> Vec<Value> {
     let at = [
         "--json",

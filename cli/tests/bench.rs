@@ -1,4 +1,4 @@
-//! `stemedb bench` against a real node: its counts match the records on the node.
+//! `stemedb cluster bench` against a real node: its counts match the records on the node.
 
 use crate::support::NodeServer;
 use cli::client::NodeClient;

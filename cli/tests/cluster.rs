@@ -504,7 +504,8 @@ fn missing_records_arrive_only_after_paused_repair_resumes() {
     cluster.stop();
 }
 
-/// What `stemedb doctor` makes of the cluster, and whether it is content with so many points.
+/// What `stemedb cluster doctor` makes of the cluster, and whether it is content with so many
+/// points.
 fn examined(cluster: &ProcessCluster, min: u32) -> (Value, bool) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_stemedb"));
     command.args([

@@ -153,7 +153,7 @@ fn a_key_that_is_no_curators_decides_nothing_and_is_told_the_next_step() {
     node.claim("A,geo://BO,capital,LaPaz\n");
     let stranger = node.says("keygen --out other.key");
     let step = format!(
-        "stemedb curator add {}",
+        "stemedb agent curator add {}",
         stranger["agent_id"].as_str().unwrap()
     );
     let told = node.refuses("decide geo://BO capital Sucre --reason so --key other.key");

@@ -1,5 +1,5 @@
-//! Erased means gone: once `stemedb erase` has ended, no byte of any folder or backup holds a
-//! marked string, on either engine, on one node and on three.
+//! Erased means gone: once `stemedb record erase` has ended, no byte of any folder or backup holds
+//! a marked string, on either engine, on one node and on three.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{alias, claim, key, vote};

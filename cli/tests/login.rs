@@ -78,7 +78,7 @@ impl Person<'_> {
         command
     }
 
-    /// What `stemedb login` ends with.
+    /// What `stemedb key login` ends with.
     fn login(&self, person: &str) -> Result<String, String> {
         let mut command = self.command(0, &["login", "--no-browser"]);
         let mut login = command

@@ -1,4 +1,4 @@
-# One node, for a pilot. It is open to this machine, until `stemedb key create NAME --root` in the
+# One node, for a pilot. It is open to this machine, until `stemedb key add NAME --root` in the
 # container:
 #
 #   docker compose -f deploy/compose/single-node.yml up -d --wait

@@ -10,7 +10,7 @@
 //! old-sets 4567... like `next` and `old`, and only beside them
 //! ```
 //!
-//! Nodes only read it: `stemedb keygen --cluster` makes and rotates it, and the operator gives
+//! Nodes only read it: `stemedb cluster keygen` makes and rotates it, and the operator gives
 //! every node a copy. It is never printed. A key changes in three steps, and nodes that are one
 //! step apart can still talk to each other: see decision record 11.
 
@@ -84,7 +84,7 @@ pub enum ClusterKeyError {
     /// The file holds no key. Put the right one there.
     #[error("cluster_key_file: {0} holds no cluster key: one line of 64 lower-case hex digits")]
     Malformed(PathBuf),
-    /// A second key was added by hand. Let `stemedb keygen` do it.
+    /// A second key was added by hand. Let `stemedb identity add` do it.
     #[error(
         "cluster_key_file: {0} holds a second key but no line `sets`: change keys with `stemedb \
          keygen --cluster --rotate`"
@@ -396,7 +396,7 @@ mod tests {
         let text = format!("{}\nold {}\n", "ab".repeat(32), "cd".repeat(32));
         let refused = on_disk(&text).unwrap_err().to_string();
         assert!(
-            refused.contains("stemedb keygen --cluster --rotate"),
+            refused.contains("stemedb cluster keygen --rotate"),
             "{refused}"
         );
     }

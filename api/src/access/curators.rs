@@ -129,7 +129,7 @@ impl GuardedDatabase<'_> {
             }
             let why = "its signer is a curator of subjects on which the key may not write, and it \
                        would count there too: send it with a wider key, or have an operator \
-                       confine the curator with `stemedb curator add AGENT --prefix PREFIX`";
+                       confine the curator with `stemedb agent curator add AGENT --prefix PREFIX`";
             *refusal = match self.stays_within(body).await {
                 Ok(true) => None,
                 Ok(false) | Err(RecordError::NotFound | RecordError::Erased) => {

@@ -560,7 +560,7 @@ impl<'a> GuardedDatabase<'a> {
     fn lacks(self, scope: &str) -> RequestFault {
         RequestFault::Forbidden(match self.key_name() {
             Some(name) => format!("the key `{name}` lacks the scope `{scope}`"),
-            None => "the first key is made on the machine of a node: `stemedb key create NAME \
+            None => "the first key is made on the machine of a node: `stemedb key add NAME \
                      --root` there"
                 .to_owned(),
         })

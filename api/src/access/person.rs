@@ -14,7 +14,8 @@ pub struct TokenIssuer {
     pub client_id: String,
     /// What the issuer wants from a program besides; empty for most. It is no secret.
     pub client_secret: String,
-    /// The loopback addresses that are registered there for `stemedb login`; none if any port is.
+    /// The loopback addresses that are registered there for `stemedb key login`; none if any port
+    /// is.
     pub redirect_uris: Vec<String>,
     /// The scopes to ask for; none for the usual ones.
     pub scopes: Vec<String>,

@@ -140,7 +140,7 @@ impl HandlerState {
     /// As [`Database::log_in`]. A cluster without keys stays open.
     pub(crate) async fn login(&self, tokens: LoginTokens) -> Result<IssuedKey, RequestFault> {
         if self.database.key_ring().is_open() {
-            let why = "the cluster is open, and no client needs a key; `stemedb key create --root` \
+            let why = "the cluster is open, and no client needs a key; `stemedb key add --root` \
                        on the machine of a node closes it";
             return Err(RequestFault::Conflict(why.to_owned()));
         }

@@ -143,7 +143,7 @@ fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteE
         let flags: Vec<_> = prefixes.map(|one| format!(" --prefix {one}")).collect();
         return Some(WriteEffect::none(format_args!(
             "only a curator's record of this kind counts. Sign it with a curator's key, or have an \
-             operator run `stemedb curator add {}{}`",
+             operator run `stemedb agent curator add {}{}`",
             signers.first()?,
             flags.concat()
         )));

@@ -65,7 +65,7 @@ pub(crate) struct Named {
 }
 
 /// A record with everything that it depends on and that refers to it, each as it was signed.
-/// `stemedb verify --bundle` checks such an answer without a node.
+/// `stemedb record verify --bundle` checks such an answer without a node.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct TraceShape {
     /// The record.

@@ -114,8 +114,8 @@ codes! {
     /// Records are gone with a part of the log, and no other node sends them back.
     RecordsLost: "records_lost", Log, NeedsAttention,
         "reads and writes; answers that may lack these records say so",
-        "start the nodes that are down; else import a backup, and `stemedb repair --accept-loss`: \
-         docs/runbooks/restore-from-backup.md";
+        "start the nodes that are down; else import a backup, and `stemedb node repair \
+         --accept-loss`: docs/runbooks/restore-from-backup.md";
     /// Records are damaged here, and no other owner has sent an intact copy yet.
     RecordsDamaged: "records_damaged", Log, NeedsAttention,
         "the other owners answer for these records, and send them",
@@ -231,7 +231,7 @@ codes! {
     /// An operator paused repair.
     RepairPaused: "repair_paused", Cluster, Note,
         "reads and writes; this node does not receive the records that it lacks",
-        "`stemedb repair --resume`";
+        "`stemedb node repair --resume`";
 
     // Findings on the cluster, as the queried node sees it.
 
@@ -273,7 +273,7 @@ codes! {
     /// A member lacks records that others have had for a long time.
     CopiesLate: "copies_late", Cluster, NeedsAttention,
         "reads and writes; some records have one copy less",
-        "`stemedb repair` shows what travels: docs/runbooks/high-replication-lag.md";
+        "`stemedb node repair` shows what travels: docs/runbooks/high-replication-lag.md";
     /// Records are not on all their owners yet.
     CopiesMissing: "copies_missing", Cluster, Note,
         "reads and writes",
@@ -285,7 +285,7 @@ codes! {
     /// Access keys end within two weeks.
     KeyExpires: "key_expires", Cluster, NeedsAttention,
         "everything; afterwards its holder gets 401",
-        "`stemedb key rotate NAME --expires 90d`, or `key revoke NAME`: \
+        "`stemedb key rotate NAME --expires 90d`, or `key remove NAME`: \
          docs/runbooks/rotate-keys.md";
     /// Access keys end that were made for two weeks or less.
     TemporaryKeyExpires: "temporary_key_expires", Cluster, Note,
@@ -294,7 +294,7 @@ codes! {
     /// The cluster has keys, and every root key has ended.
     NoRootKey: "no_root_key", Cluster, Note,
         "all other keys, and logins",
-        "`stemedb key create NAME --root` on the machine of a node: docs/access.md";
+        "`stemedb key add NAME --root` on the machine of a node: docs/access.md";
     /// There are fewer nodes than the replication factor.
     TooFewNodes: "too_few_nodes", Cluster, Note,
         "reads and writes; one lost disk loses records",

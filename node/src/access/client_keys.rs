@@ -74,7 +74,7 @@ pub(crate) async fn warn_if_open(this: Arc<ClientAccess>) {
     if this.key_ring().is_open() {
         tracing::warn!(
             "this node listens beyond its own machine, and the cluster has no access keys: any \
-             client that reaches it may read, write and erase everything; `stemedb key create` \
+             client that reaches it may read, write and erase everything; `stemedb key add` \
              makes the first one"
         );
     }

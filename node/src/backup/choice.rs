@@ -97,7 +97,7 @@ pub(crate) fn accept(
     match (clusters.pop_first(), clusters.pop_first()) {
         (Some(one), Some(other)) => Err(format!(
             "--nodes names backups of two clusters, {one} and {other}: restore each by itself, \
-             and move records with `stemedb export` and `stemedb import`"
+             and move records with `stemedb record export` and `stemedb import`"
         )),
         (cluster, _) => Ok(chosen(cluster.as_deref(), named, found)),
     }

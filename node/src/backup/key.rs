@@ -37,8 +37,8 @@ pub(crate) struct BackupKey {
 pub enum BackupKeyError {
     /// The file holds something else. Put the right one there.
     #[error(
-        "backup.key_file: {0} holds no key: lines of 64 lower-case hex digits, as `stemedb keygen \
-         --backup` makes them"
+        "backup.key_file: {0} holds no key: lines of 64 lower-case hex digits, as `stemedb cluster \
+         keygen --backup` makes them"
     )]
     Malformed(PathBuf),
     /// The file is missing or cannot be read, or everybody may read it. Check its permissions.

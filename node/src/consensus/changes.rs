@@ -46,7 +46,7 @@ impl ConsensusMember {
                 MembershipChange::Join(_) | MembershipChange::Replace { .. }
             )
         {
-            let what = "this node is alone: give it a cluster key (`stemedb keygen --cluster`, \
+            let what = "this node is alone: give it a cluster key (`stemedb cluster keygen`, \
                         cluster_key_file) and start it again before others join";
             return Err(ChangeError::Refused(what.to_owned()));
         }

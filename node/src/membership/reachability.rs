@@ -298,7 +298,7 @@ fn misfit(this: &LocalNode, seen: &gossip::GossipView) -> Option<String> {
     }
     Some(format!(
         "{misfit}. This node founded a cluster by itself, as one does that is started before it \
-         is configured: if it holds nothing, stop it, run `stemedb init --undo`, and start it \
+         is configured: if it holds nothing, stop it, run `stemedb node init --undo`, and start it \
          again"
     ))
 }

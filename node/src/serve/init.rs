@@ -1,4 +1,5 @@
-//! `stemedb init`: makes the first node of a cluster, before its first start. Others join it later.
+//! `stemedb node init`: makes the first node of a cluster, before its first start. Others join it
+//! later.
 //!
 //! A node with a cluster key founds no cluster by itself, since it may have lost its disk. So the
 //! operator has to say once that there is no cluster yet.

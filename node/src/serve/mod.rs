@@ -153,7 +153,7 @@ pub enum StartError {
     #[error(
         "seeds: this node has a cluster key and belongs to no cluster yet; name nodes of the \
          cluster that it is to join, or of those that it is to found with (bootstrap_expect). To \
-         begin with one node, run `stemedb init` first"
+         begin with one node, run `stemedb node init` first"
     )]
     NothingToJoin,
     /// The folder of the log is empty, though the node had a log there. Mount its disk, or replace

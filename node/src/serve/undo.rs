@@ -1,5 +1,5 @@
-//! `stemedb init --undo`: the way back for a node that founded a cluster by itself, for example
-//! because it was started before its `seeds` were set.
+//! `stemedb node init --undo`: the way back for a node that founded a cluster by itself, for
+//! example because it was started before its `seeds` were set.
 //!
 //! It empties the folder of such a node, and refuses if anything would be lost: a record, a
 //! decision, or another member.
@@ -96,7 +96,7 @@ pub fn undo_init(settings: Settings) -> Result<String, CommandFailure> {
     let read = reader.verify(&mut |_| {}).map_err(|error| failed(&error))?;
     if read.records > 0 || !read.damages.is_empty() {
         return Err(refuse(
-            "there are records in the log, or damaged places; `stemedb verify` names them"
+            "there are records in the log, or damaged places; `stemedb record verify` names them"
                 .to_owned(),
         ));
     }
@@ -147,7 +147,8 @@ fn what_would_be_lost(
     let records = held.records() + held.erased + held.hints;
     (records > 0).then(|| {
         format!(
-            "the node holds {records} records; to move them, `stemedb export` and `stemedb import`"
+            "the node holds {records} records; to move them, `stemedb record export` and \
+             `stemedb import`"
         )
     })
 }

@@ -1,4 +1,4 @@
-//! `stemedb verify`: reads and checks everything in a data folder while no node runs on it.
+//! `stemedb record verify`: reads and checks everything in a data folder while no node runs on it.
 
 use crate::backup::BackupKeys;
 pub use crate::backup::verify::VerifyReport;

@@ -22,7 +22,7 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
     let has_seeds = !settings.seeds.0.is_empty();
     match &settings.cluster_key_file {
         None => {
-            let needs_key = "needs cluster_key_file: make a key with `stemedb keygen --cluster` \
+            let needs_key = "needs cluster_key_file: make a key with `stemedb cluster keygen` \
                              and give every node a copy";
             if has_seeds {
                 wrong("seeds", needs_key.to_owned());

@@ -68,7 +68,7 @@ impl Args for GivenFlags {
             .env("STEMEDB_CONFIG")
             .value_name("FILE")
             .value_parser(clap::value_parser!(PathBuf))
-            .help("A settings file in TOML; `stemedb config` prints one");
+            .help("A settings file in TOML; `stemedb node config` prints one");
         ALL.iter().fold(command.arg(config), |command, setting| {
             let docs = setting
                 .docs

@@ -2,8 +2,8 @@
 //!
 //! A [`Settings`] is plain values; it never holds a clock, a socket or a secret. The table below
 //! gives each setting its field, key, kind, default and documentation; the TOML reader, the names
-//! of environment variables, the flags of `stemedb serve` and the output of `stemedb config` are
-//! all read from [`ALL`], so they cannot disagree.
+//! of environment variables, the flags of `stemedb serve` and the output of `stemedb node config`
+//! are all read from [`ALL`], so they cannot disagree.
 //!
 //! [`SettingSources::load`] also finds settings that contradict each other. Checks that need the
 //! disk or the cluster come later.
@@ -72,7 +72,7 @@ macro_rules! settings {
             $($(#[doc = $doc])+ pub $field: $type,)+
         }
 
-        /// Every setting, in the order in which `stemedb config` prints them.
+        /// Every setting, in the order in which `stemedb node config` prints them.
         pub const ALL: &[SettingRow] = &[
             $(SettingRow {
                 key: $key,
@@ -125,13 +125,13 @@ settings! {
     /// How many new nodes found a cluster together. If unset, a new node with seeds only joins an
     /// existing cluster.
     bootstrap_expect: Option<u64> = "", "bootstrap_expect", SettingKind::Count { min: 2, max: 64 };
-    /// The file with the cluster key, identical on every node; `stemedb keygen --cluster` creates
+    /// The file with the cluster key, identical on every node; `stemedb cluster keygen` creates
     /// and rotates it. Keep it outside data_dir. It is reloaded on SIGHUP.
     cluster_key_file: Option<PathBuf> = "", "cluster_key_file", SettingKind::Path;
     /// The zone of this node, such as a rack or a data centre: copies are spread over zones.
     zone: Option<ZoneName> = "", "zone", SettingKind::Name;
     /// How many nodes store each claim, if the cluster has that many. It applies when the cluster
-    /// is founded; `stemedb settings` changes it later.
+    /// is founded; `stemedb cluster config` changes it later.
     replication_factor: u64 = "2", "replication_factor", SettingKind::Count { min: 1, max: 7 };
     /// How long a shutdown waits for requests in flight before it aborts them.
     shutdown_deadline_ms: u64 = "10s", "shutdown_deadline_ms",
@@ -173,7 +173,7 @@ settings! {
     /// the usual AWS_ variables. All nodes of a cluster may share one address. If unset, there are
     /// no backups.
     backup_address: String = "", "backup.address", SettingKind::Text;
-    /// The file with the key that encrypts backups; `stemedb keygen --backup` creates one.
+    /// The file with the key that encrypts backups; `stemedb cluster keygen --backup` creates one.
     /// Additional keys in it only decrypt older backups. Keep a copy elsewhere: no restore works
     /// without it.
     backup_key_file: Option<PathBuf> = "", "backup.key_file", SettingKind::Path;
@@ -203,7 +203,7 @@ settings! {
     feed_readers_max: u64 = "1024", "feed.readers_max",
         SettingKind::Count { min: 0, max: 1_000_000 };
     /// Whether this node keeps a text index of its claims, in `search/` in data_dir, for
-    /// `stemedb search` and `stemedb list`. The index is ready a moment after each start.
+    /// `stemedb search` and `stemedb show names`. The index is ready a moment after each start.
     search_enabled: bool = "true", "search.enabled", SettingKind::Switch;
     /// How much memory `stemedb learn` may use on this node for the questions that it compares. If
     /// they need more, it learns from a sample of them.
@@ -314,7 +314,7 @@ settings! {
     /// The maximum total time per second spent answering the requests of a client address; 0 sets
     /// no limit.
     meter_time_ms: u64 = "2s", "meter.time_ms", SettingKind::Millis { min: 0, max: 3_600_000 };
-    /// The `OpenID` Connect issuer that authenticates people for `stemedb login`, like
+    /// The `OpenID` Connect issuer that authenticates people for `stemedb key login`, like
     /// `https://login.example.com`; the same on every node. If unset, login is off.
     login_issuer: String = "", "login.issuer", SettingKind::Issuer;
     /// The client id of the cluster at the issuer.
@@ -322,7 +322,7 @@ settings! {
     /// The client secret, which some issuers require even from programs on people's own machines. A
     /// node gives it to every client that asks how to log in.
     login_client_secret: String = "", "login.client_secret", SettingKind::Text;
-    /// The redirect URIs registered at the issuer for `stemedb login`, comma-separated, like
+    /// The redirect URIs registered at the issuer for `stemedb key login`, comma-separated, like
     /// `http://127.0.0.1:18184/callback`; the command uses the first whose port is free. Default:
     /// any port of `http://127.0.0.1/`.
     login_redirect_uris: String = "", "login.redirect_uris", SettingKind::Redirects;
@@ -335,7 +335,7 @@ settings! {
     login_grants: String = "", "login.grants", SettingKind::Grants;
     /// For how many hours a login lasts.
     login_hours: u64 = "12", "login.hours", SettingKind::Count { min: 1, max: 720 };
-    /// A second issuer, whose tokens jobs send with `stemedb login --token`, like
+    /// A second issuer, whose tokens jobs send with `stemedb key login --token`, like
     /// `https://token.actions.githubusercontent.com`; the same on every node.
     login_job_issuer: String = "", "login.job_issuer", SettingKind::Issuer;
     /// The audience that the tokens of jobs must be issued for.

@@ -44,7 +44,7 @@ pub enum SettingProblem {
     },
     /// A name that no setting has.
     #[error(
-        "there is no setting {name} ({origin}){}; `stemedb config` lists all settings",
+        "there is no setting {name} ({origin}){}; `stemedb node config` lists all settings",
         hint(nearest)
     )]
     Unknown {

@@ -1,5 +1,5 @@
 //! A client that follows the feed: when its node goes away, or is silent for too long, it goes on
-//! at the next one from its last cursor, as `stemedb feed --follow` does.
+//! at the next one from its last cursor, as `stemedb show feed --follow` does.
 
 use super::http::HttpClient;
 use model::RecordId;

@@ -18,7 +18,7 @@ impl SimCluster {
             .set_zone(ZoneName::parse(zone).expect("a name"));
     }
 
-    /// Takes the next step in changing the cluster's key, as `stemedb keygen --cluster --rotate`
+    /// Takes the next step in changing the cluster's key, as `stemedb cluster keygen --rotate`
     /// does; with `--sets` if the secret for sums of sets is to change, too. No node has the file
     /// yet.
     pub fn rotate_key(&mut self, with_sets: bool) {

@@ -209,7 +209,7 @@ class Receipt:
         return self.ids[0]
 
     def to_json(self) -> str:
-        """Return a signed receipt as a file has it that `stemedb verify --bundle` reads."""
+        """Return a signed receipt as a file has it that `stemedb record verify --bundle` reads."""
         receipt = {"id": self.id, "received_at": self.received_at, "signed_by": self.signed_by}
         return json.dumps(receipt, indent=2)
 
