@@ -11,6 +11,7 @@ use super::key_file::{KeyPlace, ShowKey, close_to_others};
 use super::key_terms::{self, KeyTerms, warn};
 use super::output_file::OutputFile;
 use super::text::{counted, harmless, span};
+use super::time_flags::duration_ms;
 use api::access::{AccessToken, KEY_WARNING_MS, KeyLimits, KeyScope, LOGIN_NAME};
 use clap::builder::PossibleValuesParser;
 use comfy_table::ColumnConstraint;
@@ -83,7 +84,7 @@ impl AccessKey {
         };
         let token = text.trim().to_owned();
         if AccessToken::parse(&token).is_none() {
-            let what = "an access key begins with sdb_: `stemedb key create` makes one";
+            let what = "an access key begins with sdb_: `stemedb key add` makes one";
             return Err(CommandFailure::Usage(what.to_owned()));
         }
         let is_local = false;
@@ -138,19 +139,25 @@ pub(super) fn is_here(url: &str) -> bool {
 /// Commands for the access keys of clients.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum KeyCommand {
-    /// Makes a key and prints it, once. From the first one on, the cluster takes no request without
-    /// a key; make that with --root, on the machine of a node
+    /// Creates an access key and prints it once
+    ///
+    /// Once a key exists, the cluster refuses requests without one. Create the first key with
+    /// --root, on a node's machine.
+    #[command(name = "add", alias = "create")]
     Create(Box<CreateKey>),
-    /// Shows all keys and their rights
+    /// Lists the access keys and their rights
     List,
-    /// Prints the key in a file, which only its owner can read: for images without a shell
+    /// Prints the key stored in a file, for container images without a shell
     Show(ShowKey),
-    /// Changes the rights or limits of a key, which keeps its secret. Each flag replaces what the
-    /// key has of that kind: --read replaces all its read prefixes
+    /// Changes the rights or limits of a key, keeping its secret
+    ///
+    /// Each flag replaces the key's value of that kind: --read replaces all its read prefixes.
+    #[command(name = "set", alias = "update")]
     Update(Box<UpdateKey>),
-    /// Makes a key anew: the same rights with another secret
+    /// Replaces a key with one that has the same rights and a new secret
     Rotate(RotateKey),
-    /// Ends a key: within a second no node takes it any more
+    /// Revokes a key; all nodes refuse it within a second
+    #[command(name = "remove", alias = "revoke")]
     Revoke(NamedAccessKey),
 }
 
@@ -162,11 +169,11 @@ pub struct CreateKey {
     /// Its rights and limits.
     #[command(flatten)]
     pub terms: KeyTerms,
-    /// After how long it ends, like 90d or 12h [default: never]
-    #[arg(long, value_name = "SPAN", value_parser = span_ms)]
+    /// Its lifetime, like 90d or 12h [default: unlimited]
+    #[arg(long, value_name = "DURATION", value_parser = duration_ms)]
     pub expires: Option<u64>,
-    /// Writes the key to this empty file, for scripts that run at each start. Makes no key if the
-    /// file is missing or has one, or if the cluster is open and the key is not for root
+    /// Writes the key to this empty file, for start-up scripts. Creates no key if the file is
+    /// missing or filled, or if the cluster is open and the key is not --root
     #[arg(long, value_name = "FILE", conflicts_with = "out")]
     pub fill: Option<PathBuf>,
     /// Where to write the key.
@@ -177,7 +184,7 @@ pub struct CreateKey {
 /// Where a new key goes.
 #[derive(Clone, Debug, clap::Args)]
 pub struct KeyOutput {
-    /// Writes the key to a file that only you can read, and does not print it
+    /// Writes the key to a private file instead of printing it
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
 }
@@ -191,7 +198,7 @@ pub struct UpdateKey {
     /// What replaces its rights and limits of the same kind.
     #[command(flatten)]
     pub terms: KeyTerms,
-    /// Takes a right or a limit away; may be given several times
+    /// Removes a right or a limit; repeatable
     #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(key_terms::words()))]
     pub without: Vec<String>,
 }
@@ -211,11 +218,11 @@ pub struct RotateKey {
     /// Which one.
     #[command(flatten)]
     pub key: NamedAccessKey,
-    /// For how long the old secret still counts, like 1h
-    #[arg(long, value_name = "SPAN", value_parser = span_ms, default_value = "1h")]
+    /// How long the old secret stays valid
+    #[arg(long, value_name = "DURATION", value_parser = duration_ms, default_value = "1h")]
     pub grace: u64,
-    /// After how long the new key ends, like 90d, or `never` [default: when the old one would have]
-    #[arg(long, value_name = "SPAN", value_parser = key_end)]
+    /// The new key's lifetime, like 90d, or `never` [default: it expires with the old one]
+    #[arg(long, value_name = "DURATION", value_parser = key_end)]
     pub expires: Option<KeyEnd>,
     /// Where to write the key.
     #[command(flatten)]
@@ -225,7 +232,7 @@ pub struct RotateKey {
 /// A key that there is.
 #[derive(Clone, Debug, clap::Args)]
 pub struct NamedAccessKey {
-    /// Its name, its id, or the beginning of that
+    /// Its name, its id, or a prefix of the id
     #[arg(value_name = "KEY")]
     pub key: String,
 }
@@ -233,24 +240,8 @@ pub struct NamedAccessKey {
 fn key_end(text: &str) -> Result<KeyEnd, String> {
     match text {
         "never" => Ok(KeyEnd::Never),
-        span => span_ms(span).map(KeyEnd::After),
+        span => duration_ms(span).map(KeyEnd::After),
     }
-}
-
-/// A span of time in milliseconds: a number with `s`, `m`, `h` or `d`.
-fn span_ms(text: &str) -> Result<u64, String> {
-    let read = || {
-        let (number, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
-        let unit_ms = match unit {
-            "s" => 1_000,
-            "m" => 60_000,
-            "h" => 3_600_000,
-            "d" => 86_400_000,
-            _ => return None,
-        };
-        number.parse::<u64>().ok()?.checked_mul(unit_ms)
-    };
-    read().ok_or_else(|| "a whole number with a unit, like 90d, 12h, 30m or 10s".to_owned())
 }
 
 /// A key as a node shows it.
@@ -436,7 +427,7 @@ fn warn_if_last_root(keys: &[KeyAnswer], ended: &[KeyAnswer]) {
     let is_left = |key: &KeyAnswer| key.is_root() && ended.iter().all(|gone| gone.id != key.id);
     if ended.iter().any(KeyAnswer::is_root) && !keys.iter().any(is_left) {
         warn(&format!(
-            "that was the last root key: `stemedb key create NAME --root` makes another. \
+            "that was the last root key: `stemedb key add NAME --root` makes another. \
              {MACHINE_HINT}"
         ));
     }
@@ -538,7 +529,7 @@ impl KeyOutput {
         written.map_err(|error| {
             // It counts already, and would be lost.
             CommandFailure::Failed(format!(
-                "cannot write {}: {error}. The key was made: `stemedb key revoke {}`",
+                "cannot write {}: {error}. The key was made: `stemedb key remove {}`",
                 path.display(),
                 field("id")
             ))
@@ -649,15 +640,6 @@ fn day(ms: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn spans_have_a_unit() {
-        assert_eq!(span_ms("90d"), Ok(90 * 86_400_000));
-        assert_eq!(span_ms("10s"), Ok(10_000));
-        for wrong in ["", "d", "90", "1y", "-1d", "é", "99999999999999999999d"] {
-            assert!(span_ms(wrong).is_err(), "{wrong}");
-        }
-    }
 
     #[test]
     fn only_a_node_on_this_machine_gets_its_own_secret() {

@@ -1,20 +1,22 @@
-//! Every command with its help. The settings of `serve` come from the table of settings.
+//! Every command with its summary, as a tree. `help` adds groups and examples, and `former` has the
+//! names of earlier releases.
 
 use super::access::KeyCommand;
 use super::audit::AuditCommand;
 use super::backup::{BackupCommand, RestoreCommand};
 use super::bench::BenchCommand;
 use super::cluster::{
-    AgentCommand, CuratorCommand, DoctorCommand, NodeCommand, REPAIR_HELP, RepairCommand,
-    SettingsCommand as ClusterSettings, StatusCommand, TierCommand,
+    AgentCommand, CuratorCommand, DoctorCommand, NodeCommand, RepairCommand, SettingsCommand,
+    StatusCommand, TierCommand,
 };
 use super::decide::DecideCommand;
 use super::demo::DemoCommand;
 use super::erase::EraseCommand;
 use super::export::ExportCommand;
 use super::feed::FeedCommand;
+use super::former::FormerCommand;
 use super::gold::GoldCommand;
-use super::import::{ImportCommand, ImportsCommand};
+use super::import::ImportAction;
 use super::learn::LearnCommand;
 use super::login::LoginCommand;
 use super::mcp::McpCommand;
@@ -23,8 +25,7 @@ use super::own_keys::KeysCommand;
 use super::predicate::PredicateCommand;
 use super::quarantine::QuarantineCommand;
 use super::read::{
-    ConstraintsCommand, ContestedCommand, LayeredCommand, ListCommand, QueryCommand, ReportCommand,
-    SearchCommand, SkepticCommand,
+    ConstraintsCommand, ContestedCommand, ListCommand, QueryCommand, ReportCommand, SearchCommand,
 };
 use super::settings::ConfigCommand;
 use super::sizing::SizingCommand;
@@ -36,15 +37,9 @@ use clap_complete::Shell;
 use node::settings::GivenFlags;
 use std::path::PathBuf;
 
-const EXIT_CODES: &str = "Exit codes:
-  0  done
-  1  failed: no node was reached, or something went wrong on the way
-  2  wrong usage or settings
-  3  refused: the input was looked at and will never be taken as it is";
-
 /// A database of signed claims that may contradict each other
 #[derive(Clone, Debug, Parser)]
-#[command(name = "stemedb", version, after_help = EXIT_CODES, after_long_help = EXIT_CODES)]
+#[command(name = "stemedb", version)]
 #[command(
     max_term_width = 100,
     subcommand_required = true,
@@ -54,10 +49,10 @@ pub struct CliArguments {
     /// Which node to talk to.
     #[command(flatten)]
     pub at: NodeArguments,
-    /// Prints JSON, for programs
+    /// Prints JSON
     #[arg(long, global = true)]
     pub json: bool,
-    /// Where secret keys are kept, one per source [default: $XDG_DATA_HOME/stemedb/keys]
+    /// Folder of signing keys [default: $XDG_DATA_HOME/stemedb/keys]
     #[arg(
         long,
         global = true,
@@ -74,12 +69,12 @@ pub struct CliArguments {
 /// Which node to talk to.
 #[derive(Clone, Debug, Args)]
 pub struct NodeArguments {
-    /// The node to talk to
+    /// The node
     // Its id is its own: `source` has a --url that is the source's.
     #[arg(
         id = "node_url",
         long = "url",
-        visible_alias = "node",
+        alias = "node",
         global = true,
         value_name = "URL"
     )]
@@ -89,8 +84,7 @@ pub struct NodeArguments {
         default_value = "http://127.0.0.1:18180"
     )]
     pub url: String,
-    /// The admin listener of the node, for `agent`, `backup`, `curator`, `doctor`, `erase`, `key`,
-    /// `learn`, `node`, `repair`, `settings`, `status` and `tier`
+    /// Admin listener
     #[arg(
         long,
         global = true,
@@ -100,8 +94,7 @@ pub struct NodeArguments {
     )]
     #[arg(default_value = "http://127.0.0.1:18181")]
     pub admin_url: String,
-    /// The authorities to trust with https://, as certificates in PEM [default: those that the
-    /// system trusts]
+    /// CA certificates (PEM) to trust, not the system's
     #[arg(
         long,
         global = true,
@@ -110,8 +103,7 @@ pub struct NodeArguments {
         hide_env_values = true
     )]
     pub ca: Option<PathBuf>,
-    /// The file with the access key to send, where the cluster has keys [default: the key in
-    /// STEMEDB_ACCESS_KEY; on the machine of a node, the key from its data folder]
+    /// File with the access key, else $STEMEDB_ACCESS_KEY
     #[arg(
         long = "access-key",
         global = true,
@@ -129,134 +121,215 @@ pub struct NodeArguments {
 /// The commands of `stemedb`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum CliCommand {
-    /// Runs a node on a data folder; nothing else is needed
-    Serve(GivenFlags),
-    /// Makes the first node of a cluster that others join later; once, before its first start
-    ///
-    /// Nodes that found a cluster together do not need this command, nor does a node that stays
-    /// alone.
-    Init(InitCommand),
-    /// Starts three nodes on this machine, kills one while claims are written, and shows that no
-    /// claim was lost
-    Demo(DemoCommand),
-    /// Prints every setting with its documentation, default and current value
-    Config(ConfigCommand),
-    /// Makes a secret key and prints the agent it signs as
-    Keygen(KeygenCommand),
-    /// The secret keys that sign on this machine
-    #[command(subcommand)]
-    Keys(KeysCommand),
-    /// Signs one claim and sends it
-    Assert(AssertCommand),
-    /// Signs a verdict on a claim and sends it
-    Vote(VoteCommand),
-    /// Retracts a claim, or withdraws a source with all that rests on it
-    Retract(RetractCommand),
-    /// Signs a source that claims can rest on
-    Source(SourceCommand),
-    /// Signs an epoch that claims can belong to
-    Epoch(EpochCommand),
-    /// Signs that two subjects name one thing
-    Alias(AliasCommand),
-    /// Defines and lists predicates: their meaning, and how many values they have
-    #[command(subcommand)]
-    Predicate(PredicateCommand),
-    /// Signs a curator's decision on a question, with its reason
-    Decide(DecideCommand),
-    /// Known truth, and how claims measure up to it
-    #[command(subcommand)]
-    Gold(GoldCommand),
-    /// Learns which sources to believe, from how their claims agree, on the admin listener
-    ///
-    /// The node estimates how often each source is right, also by gold standards if there are any.
-    /// It stores the result as signed records, and the lens `evidence` goes by it from then on.
-    /// Answers as of an earlier time stay as they were.
-    Learn(LearnCommand),
-    /// Claims that a curator has set aside: they are shown, and do not count
-    #[command(subcommand)]
-    Quarantine(QuarantineCommand),
-    /// Shows the origin and the history of a claim, with proofs that can be checked elsewhere
-    Trace(TraceCommand),
-    /// Finds claims by their words, or by ranges of their values
-    Search(SearchCommand),
-    /// Lists the subjects, predicates, agents or sources in use, with the number of their claims
-    List(ListCommand),
-    /// Shows the claim that wins under a lens, and why it won
+    /// Answers a question: the value that wins under a lens, and why
     Query(QueryCommand),
-    /// Shows how contested a question is: every value, its share and its supporters
-    Skeptic(SkepticCommand),
+    /// Finds claims by words or by a range of values
+    Search(SearchCommand),
     /// Lists the questions on which sources disagree, the most contested first
     Contested(ContestedCommand),
-    /// Writes the claims on a subject, with their sources, as a page in HTML or Markdown
-    Report(ReportCommand),
-    /// Shows the answer of each tier of sources
-    Layered(LayeredCommand),
-    /// Shows the rules for an agent that is about to act: the things it must and must not use
-    Constraints(ConstraintsCommand),
-    /// Shows records as they are accepted anywhere in the cluster
-    Feed(FeedCommand),
-    /// Shows the questions that clients asked, and the claims that each was shown
-    Audit(AuditCommand),
-    /// Signs and sends claims from a file, or sends signed envelopes
-    Import(ImportCommand),
-    /// Lists and undoes the imports made with the keys of this machine
+    /// Shows names in use, reports, constraints, a claim's history or the feed
     #[command(subcommand)]
-    Imports(ImportsCommand),
-    /// Writes one node's records (in a cluster, its share) as signed envelopes that `import` takes
-    /// anywhere
-    Export(ExportCommand),
-    /// Serves agents over the Model Context Protocol: they remember, ask and search with tools
+    Show(ShowCommand),
+    /// Serves tools to AI agents over the Model Context Protocol
     Mcp(McpCommand),
+    /// Signs one claim and sends it
+    Assert(AssertCommand),
+    /// Retracts a claim, or a source with all claims that cite it
+    Retract(RetractCommand),
+    /// Imports claims from a file; lists or undoes earlier imports
+    Import(ImportAction),
+    /// Adds votes, sources, epochs and aliases; exports, verifies and erases records
+    #[command(subcommand)]
+    Record(RecordCommand),
+    /// Signs a curator's decision on a question, with its reason
+    Decide(DecideCommand),
+    /// Learns how reliable each source is from how the sources agree
+    ///
+    /// The node estimates how often each source is right, using gold standards if there are any. It
+    /// stores the result as signed records, which the lens `evidence` uses from then on. Answers as
+    /// of an earlier time do not change.
+    Learn(LearnCommand),
+    /// Defines predicates: their meaning, type and number of values
+    #[command(subcommand)]
+    Predicate(PredicateCommand),
+    /// Manages gold standards (values known to be true) and checks claims against them
+    #[command(subcommand)]
+    Gold(GoldCommand),
+    /// Sets suspect claims aside, so that they are shown but do not count
+    #[command(subcommand)]
+    Quarantine(QuarantineCommand),
+    /// Manages access keys, which say what a client may do; logs in and out
+    #[command(subcommand)]
+    Key(KeyOrLoginCommand),
+    /// Manages the identities on this machine: the secret keys that sign claims
+    #[command(subcommand)]
+    Identity(IdentityCommand),
+    /// Sets whose claims count: admitted and blocked agents, curators and tiers
+    #[command(subcommand)]
+    Agent(AgentRoleCommand),
+    /// Starts three local nodes, kills one under load, and checks that nothing is lost
+    Demo(DemoCommand),
+    /// Runs a node on a data folder
+    Serve(GivenFlags),
     /// Shows the state of the cluster and the node, problems first
     Status(StatusCommand),
-    /// Tells whether the cluster is fit for production: a score, and a remedy for each problem
-    Doctor(DoctorCommand),
-    /// Shows the nodes of the cluster
+    /// Sets up, lists, adds, removes and repairs nodes
     #[command(subcommand)]
-    Node(NodeCommand),
-    /// Shows how far a node is in sync with the others; pauses, limits or forces repair, on the
-    /// admin listener
-    #[command(long_about = REPAIR_HELP)]
-    Repair(RepairCommand),
-    /// Shows or changes the settings of the whole cluster, on the admin listener
+    Node(NodeTaskCommand),
+    /// Configures, checks, audits, benchmarks and sizes the cluster
     #[command(subcommand)]
-    Settings(ClusterSettings),
-    /// Manages the access keys of the cluster and their rights, on the admin listener
+    Cluster(ClusterCommand),
+    /// Copies a node's new data to its backups
+    Backup(BackupCommand),
+    /// Restores a node from a cluster's backups, up to any point in time
+    ///
+    /// Other nodes then join the restored node as usual.
+    Restore(RestoreCommand),
+    /// A name of an earlier release.
+    #[command(flatten)]
+    Former(FormerCommand),
+}
+
+/// The commands below `show`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum ShowCommand {
+    /// Lists the subjects, predicates, agents or sources in use, with their number of claims
+    Names(ListCommand),
+    /// Writes the claims on a subject, with their sources, as HTML or Markdown
+    Report(ReportCommand),
+    /// Shows what an agent must and must not use when it acts on a subject
+    Constraints(ConstraintsCommand),
+    /// Shows the origin and history of a claim, with proofs that can be verified offline
+    Trace(TraceCommand),
+    /// Shows records as they are accepted anywhere in the cluster
+    Feed(FeedCommand),
+    /// Prints a completion script for a shell
+    Completions {
+        /// The shell
+        shell: Shell,
+    },
+}
+
+/// The commands below `record`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum RecordCommand {
+    /// Signs and sends a vote, a source, an epoch or an alias
     #[command(subcommand)]
-    Key(KeyCommand),
-    /// Logs you in at the issuer of the cluster: for some hours, commands need no key of yours
+    Add(AddRecordCommand),
+    /// Writes one node's records (in a cluster, its share) as signed envelopes for `import`
+    Export(ExportCommand),
+    /// Verifies a stopped node's data folder, backups, or a file of proofs
+    Verify(VerifyCommand),
+    /// Permanently erases a record, or everything about a subject
+    Erase(EraseCommand),
+}
+
+/// The commands below `record add`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum AddRecordCommand {
+    /// Votes for or against a claim
+    Vote(VoteCommand),
+    /// Adds a source that claims can cite
+    Source(SourceCommand),
+    /// Adds an epoch that claims can belong to
+    Epoch(EpochCommand),
+    /// States that two subjects name the same thing
+    Alias(AliasCommand),
+}
+
+/// The commands below `key`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum KeyOrLoginCommand {
+    /// Those on the keys of the cluster.
+    #[command(flatten)]
+    Manage(KeyCommand),
+    /// Logs in with OpenID Connect and stores a temporary key
     Login(LoginCommand),
     /// Ends your login
     Logout,
-    /// Manages curators, the agents that may retract and judge the claims of others, on the admin
-    /// listener
+}
+
+/// The commands below `identity`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum IdentityCommand {
+    /// Generates a signing key and prints the id of its agent
+    #[command(mut_args(KeygenCommand::for_identity))]
+    Add(KeygenCommand),
+    /// Those on existing identities.
+    #[command(flatten)]
+    Manage(KeysCommand),
+}
+
+/// The commands below `agent`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum AgentRoleCommand {
+    /// Those that admit and block.
+    #[command(flatten)]
+    Admission(AgentCommand),
+    /// Manages curators, the agents that may retract and judge the claims of others
     #[command(subcommand)]
     Curator(CuratorCommand),
-    /// Says which agents' claims may have which tier, on the admin listener
+    /// Sets the strongest tier that an agent's claims may have
     #[command(subcommand)]
     Tier(TierCommand),
-    /// Admits or blocks agents, which decides whether their records count, on the admin listener
+}
+
+/// The commands below `node`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum NodeTaskCommand {
+    /// Sets up the first node of a cluster that others join later
+    ///
+    /// Run it once, before the node's first start. Nodes that found a cluster together do not need
+    /// it, nor does a node that stays alone.
+    Init(InitCommand),
+    /// Prints every setting of a node with its documentation, default and current value
+    Config(ConfigCommand),
+    /// Those on the members of the cluster.
+    #[command(flatten)]
+    Membership(NodeCommand),
+    /// Shows how far a node is in sync with the others; pauses, limits or forces repair
+    ///
+    /// Nodes compare their shared records every second or two and send each other the missing ones.
+    /// A change made here applies to the node at --admin-url until it stops.
+    ///
+    /// A node stays out of sync: look at State. `unknown` means that the two nodes cannot reach
+    /// each other; see `stemedb node list`. `differs` for more than a few seconds means that repair
+    /// is paused on one of them, or that records are refused: the log of the node that lacks them
+    /// says why.
+    ///
+    /// Repair slows clients down: use `--limit 4MiB`, or `--pause` until the load drops.
+    /// Comparisons continue, since reads depend on them. While repair is paused, partitions that
+    /// move from or to this node wait too, and a returning node serves no reads until it has caught
+    /// up.
+    ///
+    /// After an outage, or before stopping another node: `--now` succeeds only when this node and
+    /// every other live node have exchanged all that they had when it started, and no partition is
+    /// left to move.
+    Repair(RepairCommand),
+}
+
+/// The commands below `cluster`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum ClusterCommand {
+    /// Shows or changes the settings of the whole cluster
     #[command(subcommand)]
-    Agent(AgentCommand),
-    /// Copies a node's new data to its backups, on the admin listener
-    Backup(BackupCommand),
-    /// Makes a node from the backups of a cluster, up to any point in time; others join it as
-    /// always
-    Restore(RestoreCommand),
-    /// Sends requests at a steady rate, and shows how long answers take; or finds the highest rate
-    /// that holds
-    #[command(long_about = super::bench::HELP)]
+    Config(SettingsCommand),
+    /// Generates or rotates the key that nodes share, or generates a key for backups
+    #[command(mut_args(KeygenCommand::for_cluster))]
+    Keygen(KeygenCommand),
+    /// Checks whether the cluster is fit for production: a score, and a remedy for each problem
+    Doctor(DoctorCommand),
+    /// Shows the questions that clients asked, and the claims that each was shown
+    Audit(AuditCommand),
+    /// Measures latency at a steady request rate, or finds the highest sustainable rate
+    ///
+    /// Requests are due at fixed times, whether or not earlier ones were answered, and latency
+    /// counts from then. Claims are signed before the clock starts. Their subjects begin with
+    /// bench:// and they stay in the database.
     Bench(BenchCommand),
-    /// Tells how much processor, memory, disk and network each node takes, from measured costs
-    #[command(long_about = super::sizing::HELP)]
+    /// Estimates the CPU, memory, disk and network that each node needs
+    ///
+    /// Each figure comes with its formula. The costs were measured on one kind of machine
+    /// (docs/sizing.md): `stemedb cluster bench` shows how far yours differs.
     Sizing(SizingCommand),
-    /// Checks a data folder that no node has open, or backups where they are
-    Verify(VerifyCommand),
-    /// Erases a record for ever, or all that is said about a subject, on the admin listener
-    Erase(EraseCommand),
-    /// Prints a completion script for a shell
-    Completions {
-        /// Which shell
-        shell: Shell,
-    },
 }

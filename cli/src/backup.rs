@@ -51,14 +51,15 @@ impl BackupCommand {
 /// The options of a restore.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RestoreCommand {
-    /// Where the backups are: a folder, or s3://bucket/folder with AWS_ACCESS_KEY_ID and its like
+    /// The location of the backups: a folder, or s3://bucket/folder with AWS_ACCESS_KEY_ID and
+    /// related variables
     #[arg(long, value_name = "ADDRESS")]
     pub from: String,
     /// Leaves out records received later: a time like 2026-12-17T09:30:00Z, a day, or a
     /// `received_at`
     #[arg(long, value_name = "TIME", value_parser = moment)]
     pub until: Option<Stamp>,
-    /// The id of the cluster, or its beginning, if the place has the backups of several
+    /// The id of the cluster, or a prefix of it, if the location holds backups of several
     #[arg(long, value_name = "ID")]
     pub cluster: Option<String>,
     /// Restores only the backups of these nodes, comma-separated. NODE/SNAPSHOT names an earlier
@@ -200,7 +201,7 @@ fn access(keys: Option<(u64, u64)>) -> (TextTone, String) {
         None => (
             TextTone::Warning,
             "the new node is open: these backups do not say whether there were access keys. Make \
-             the first one before clients reach it: `stemedb key create operators --root`"
+             the first one before clients reach it: `stemedb key add operators --root`"
                 .to_owned(),
         ),
         Some((0, _)) => (
@@ -262,6 +263,8 @@ pub(super) fn time(ms: u64) -> String {
 fn moment(text: &str) -> Result<Stamp, String> {
     const EXPECTED: &str = "a time like 2026-12-17T09:30:00Z, a day like 2026-12-17, or a \
                             `received_at` like 1785000000000.0";
+    let Ok(text) = crate::time_flags::for_stamp_parameter(text);
+    let text = text.as_str();
     let stamp = text.parse().ok().or_else(|| {
         let ms = text.parse::<Timestamp>().ok()?.as_millisecond();
         Some(Stamp::end_of_ms(u64::try_from(ms).ok()?))

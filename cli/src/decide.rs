@@ -25,12 +25,12 @@ use std::path::Path;
 pub struct DecideCommand {
     /// The subject, like geo://country/BO
     pub subject: String,
-    /// Which property, like capital
+    /// The predicate, like capital
     pub predicate: String,
     /// The value, as in `assert`; several make a list, which replaces the one decided before
     #[arg(value_name = "VALUE", required = true, allow_negative_numbers = true)]
     pub values: Vec<String>,
-    /// Why; answers show it
+    /// The reason, which answers show
     #[arg(long, value_name = "TEXT", value_parser = reason)]
     pub reason: String,
     /// Takes the values as this type
@@ -226,8 +226,8 @@ pub(super) fn no_curator(consequence: &str, key: &NamedKey) -> CommandFailure {
     let agent = key.agent_id();
     CommandFailure::Refused(format!(
         "{consequence}, since this key is no curator of that subject: name a curator's with \
-         --key, or have an operator run `stemedb curator add {agent}`, with --prefix for each \
-         prefix that it is to curate"
+         --key, or have an operator run `stemedb agent curator add {agent}`, with --prefix for \
+         each prefix that it is to curate"
     ))
 }
 

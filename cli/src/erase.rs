@@ -1,5 +1,5 @@
-//! `stemedb erase`: erases a record, or all that is said about a subject, and waits until no file
-//! holds anything of it.
+//! `stemedb record erase`: erases a record, or all that is said about a subject, and waits until no
+//! file holds anything of it.
 
 use super::backup::time;
 use super::client::NodeClient;
@@ -35,13 +35,13 @@ pub struct EraseCommand {
     /// Only shows what would be erased, even with --yes
     #[arg(long, conflicts_with = "id")]
     pub dry_run: bool,
-    /// Says that you mean it: nothing brings an erased record back
+    /// Confirms the erasure, which cannot be undone
     #[arg(long)]
     pub yes: bool,
     /// Returns once it is decided. Nodes that are down erase the record when they return
     #[arg(long)]
     pub no_wait: bool,
-    /// Has every node rewrite its backups without the record. Otherwise they hold it until they
+    /// Makes every node rewrite its backups without the record; otherwise they keep it until they
     /// expire
     #[arg(long)]
     pub backups: bool,

@@ -1,4 +1,4 @@
-//! `stemedb feed`: prints records as they are accepted anywhere in the cluster.
+//! `stemedb show feed`: prints records as they are accepted anywhere in the cluster.
 //!
 //! It goes on when a node goes away: [`FeedStream`] sees to that.
 
@@ -19,25 +19,25 @@ use std::path::Path;
 pub struct FeedCommand {
     /// Only records about this subject, like geo://country/BO
     pub subject: Option<String>,
-    /// Only records about this property, like capital
+    /// Only records with this predicate, like capital
     pub predicate: Option<String>,
-    /// Goes on with new records, until Ctrl-C
+    /// Waits for new records until Ctrl-C
     #[arg(long, short)]
     pub follow: bool,
     /// Where to begin: now, start, a time, or the last cursor of another feed [default: now with
     /// --follow, else start]
     #[arg(long, value_name = "CURSOR")]
     pub from: Option<String>,
-    /// Every subject that begins so, in place of one subject
+    /// All subjects with this prefix, instead of one subject
     #[arg(long, conflicts_with = "subject")]
     pub prefix: Option<String>,
     /// Only records of this agent
     #[arg(long, value_name = "AGENT_ID")]
     pub agent: Option<String>,
-    /// Only claims and sources of this class
+    /// Only claims and sources of this tier
     #[arg(long, value_name = "CLASS")]
     pub source_class: Option<String>,
-    /// Only claims at this point of their life
+    /// Only claims in this lifecycle stage
     #[arg(long)]
     pub lifecycle: Option<String>,
     /// Only claims of this epoch

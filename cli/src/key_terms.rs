@@ -1,4 +1,4 @@
-//! The rights and limits of a key as flags, for `stemedb key create` and `stemedb key update`.
+//! The rights and limits of a key as flags, for `stemedb key add` and `stemedb key set`.
 
 use super::failure::CommandFailure;
 use api::access::{KeyLimits, KeyScope, LimitKind, SubjectPrefix, SubjectScope};
@@ -13,55 +13,55 @@ const RIGHTS: [&str; 10] = [
 /// What a key may do, and how much of it.
 #[derive(Clone, Debug, clap::Args)]
 pub struct KeyTerms {
-    /// Lets it read about a subject and all below it, like geo://; `*` for every subject
+    /// May read this subject and all below it, like geo://; `*` for all
     #[arg(long, value_name = "PREFIX", value_parser = prefix)]
     pub read: Vec<SubjectPrefix>,
-    /// Lets it write about a subject and all below it; `*` for every subject
+    /// May write this subject and all below it; `*` for all
     #[arg(long, value_name = "PREFIX", value_parser = prefix)]
     pub write: Vec<SubjectPrefix>,
-    /// Lets it send only what this agent signs, by its id; may be given several times
+    /// May send only records signed by this agent id; repeatable
     #[arg(long, value_name = "AGENT", value_parser = agent)]
     pub sign: Vec<AgentId>,
-    /// Lets this many new agents sign under it; each belongs to the key from its first record on
+    /// May enrol this many agents; each belongs to the key from its first record on
     #[arg(long, value_name = "NUMBER")]
     pub enrol: Option<u32>,
-    /// Lets it follow the feed of accepted records, as far as it may read them
+    /// May follow the feed, within its read prefixes
     #[arg(long)]
     pub feed: bool,
-    /// Lets it export all that it may read
+    /// May export, within its read prefixes
     #[arg(long)]
     pub export: bool,
-    /// Lets it see the audit log of questions, as far as it may read them
+    /// May read the audit log, within its read prefixes
     #[arg(long)]
     pub audit: bool,
-    /// Lets it read metrics
+    /// May read metrics
     #[arg(long)]
     pub metrics: bool,
-    /// Lets it do all on the admin listener but make keys
+    /// May use the admin listener, except to create keys
     #[arg(long)]
     pub operate: bool,
-    /// Lets it do everything, and make keys for others
+    /// May do everything, including creating keys
     #[arg(long)]
     pub root: bool,
-    /// The most requests a second, over all nodes
+    /// Maximum requests per second, over all nodes
     #[arg(long, value_name = "NUMBER")]
     pub rate: Option<u64>,
-    /// The most bytes a second that it sends and gets, over all nodes: at least 65536
+    /// Maximum bytes per second in and out, over all nodes; at least 65536
     #[arg(long, value_name = "NUMBER")]
     pub bytes: Option<u64>,
-    /// For how many milliseconds in each second its requests may be answered, all together
-    #[arg(long, value_name = "MS")]
+    /// Maximum time per second spent on its requests, like 200ms
+    #[arg(long, value_name = "DURATION", value_parser = crate::time_flags::milliseconds)]
     pub time: Option<u64>,
-    /// The most requests under way at once at each node, feeds among them
+    /// Maximum concurrent requests per node, including feeds
     #[arg(long, value_name = "NUMBER")]
     pub parallel: Option<u64>,
-    /// The most bytes of new records that it may store in all, like 10GiB
+    /// Maximum total size of the records it stores, like 10GiB
     #[arg(long, value_name = "SIZE", value_parser = size)]
     pub storage: Option<u64>,
-    /// The most records a second that each agent may send under it, over all nodes
+    /// Maximum records per second for each of its agents
     #[arg(long, value_name = "NUMBER")]
     pub agent_rate: Option<u64>,
-    /// The most bytes of records a second that each agent may send under it, like 1MiB
+    /// Maximum bytes per second for each of its agents, like 1MiB
     #[arg(long, value_name = "SIZE", value_parser = size)]
     pub agent_bytes: Option<u64>,
 }

@@ -17,13 +17,13 @@ const LAST_SHOWN: usize = 10;
 /// The options of learning.
 #[derive(Clone, Debug, clap::Args)]
 pub struct LearnCommand {
-    /// Learns from the subjects that begin so, and for them alone
+    /// Learns only from and for subjects with this prefix
     #[arg(long)]
     pub prefix: Option<String>,
     /// Shows what would be learned, and stores nothing
     #[arg(long)]
     pub dry_run: bool,
-    /// Recomputes the run in force from the records of its time, and fails if the result differs
+    /// Recomputes the current result from the records of its time, and fails if it differs
     #[arg(long, conflicts_with = "dry_run")]
     pub check: bool,
 }

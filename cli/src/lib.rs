@@ -25,7 +25,9 @@ mod escaping;
 mod export;
 mod feed;
 mod feed_stream;
+mod former;
 mod gold;
+mod help;
 mod key_file;
 mod key_terms;
 mod learn;
@@ -43,18 +45,23 @@ mod settings;
 mod signing;
 mod sizing;
 mod statements;
+mod time_flags;
 mod tls;
 mod trace;
 mod whole_answer;
 mod write;
 
 use access::AccessKey;
-use arguments::{CliArguments, CliCommand};
+use arguments::{
+    AddRecordCommand, AgentRoleCommand, CliArguments, CliCommand, ClusterCommand, IdentityCommand,
+    KeyOrLoginCommand, NodeTaskCommand, RecordCommand, ShowCommand,
+};
 pub use backup::{NodeRestorer, RestoreCommand};
-use clap::Parser as _;
 use client::NodeClient;
 use console::CommandConsole;
 use failure::CommandFailure;
+use former::FormerCommand;
+use import::ImportAction;
 use login::LoginPlace;
 use node::serve::VerifyReport;
 use node::settings::Settings;
@@ -84,7 +91,7 @@ pub struct NodeFunctions {
 pub fn run(arguments: impl IntoIterator<Item = OsString>, node: NodeFunctions) -> ExitCode {
     // Without this thread there is one way less to end it, and that is all.
     stop::end_by_signals().ok();
-    let arguments = match CliArguments::try_parse_from(arguments) {
+    let arguments = match help::parse(arguments) {
         Ok(arguments) => arguments,
         Err(message) => {
             // Where not even this can be printed, the exit code still tells.
@@ -111,6 +118,20 @@ fn act(
     node: NodeFunctions,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
+    use AddRecordCommand::{Alias, Epoch, Source, Vote};
+    use AgentRoleCommand::{Admission, Curator, Tier};
+    use CliCommand::{
+        Agent, Assert, Backup, Cluster, Contested, Decide, Demo, Former, Gold, Identity, Import,
+        Key, Learn, Mcp, Node, Predicate, Quarantine, Query, Record, Restore, Retract, Search,
+        Serve, Show, Status,
+    };
+    use ClusterCommand::{Audit, Bench, Doctor, Keygen, Sizing};
+    use FormerCommand as Old;
+    use KeyOrLoginCommand::{Login, Logout};
+    use NodeTaskCommand::{Init, Membership, Repair};
+    use RecordCommand::{Add, Erase, Export, Verify};
+    use ShowCommand::{Completions, Constraints, Feed, Names, Report, Trace};
+
     let CliArguments {
         at,
         json,
@@ -130,85 +151,89 @@ fn act(
     let client = || reach(&at.url);
     let admin = || reach(&at.admin_url);
     match command {
-        CliCommand::Serve(flags) => (node.serve)(settings::load(&flags)?.settings),
-        CliCommand::Init(init) => init.run(node.init, node.undo_init, json, console),
-        CliCommand::Config(config) => config.run(json, console),
-        CliCommand::Keygen(keygen) => keygen.run(&keys, json, console),
-        CliCommand::Keys(command) => command.run(client, &keys, json, console),
-        CliCommand::Assert(assert) => assert.run(&client()?, &keys, json, console),
-        CliCommand::Vote(vote) => vote.run(&client()?, &keys, json, console),
-        CliCommand::Retract(retract) => retract.run(&client()?, &keys, json, console),
-        CliCommand::Source(source) => source.run(&client()?, &keys, json, console),
-        CliCommand::Epoch(epoch) => epoch.run(&client()?, &keys, json, console),
-        CliCommand::Alias(alias) => alias.run(&client()?, &keys, json, console),
-        CliCommand::Decide(decide) => decide.run(&client()?, &keys, json, console),
-        CliCommand::Gold(gold) => gold.run(&client()?, &keys, json, console),
-        CliCommand::Learn(learn) => learn.run(&admin()?, json, console),
-        CliCommand::Predicate(predicate) => predicate.run(&client()?, &keys, json, console),
-        CliCommand::Quarantine(quarantine) => {
-            quarantine.run((&client()?, &admin()?), &keys, json, console)
+        Query(it) => it.run(&client()?, &keys, json, console),
+        Former(Old::Skeptic(it)) => it.run(&client()?, &keys, json, console),
+        Former(Old::Layered(it)) => it.run(&client()?, &keys, json, console),
+        Search(it) => it.run(&client()?, &keys, json, console),
+        Contested(it) => it.run(&client()?, &keys, json, console),
+        Show(Names(it)) | Former(Old::List(it)) => it.run(&client()?, &keys, json, console),
+        Show(Report(it)) | Former(Old::Report(it)) => it.run(&client()?, &keys, console),
+        Show(Constraints(it)) | Former(Old::Constraints(it)) => {
+            it.run(&client()?, &keys, json, console)
         }
-        CliCommand::Trace(trace) => trace.run(&client()?, json, console),
-        CliCommand::Query(query) => query.run(&client()?, &keys, json, console),
-        CliCommand::Search(search) => search.run(&client()?, &keys, json, console),
-        CliCommand::List(list) => list.run(&client()?, &keys, json, console),
-        CliCommand::Skeptic(skeptic) => skeptic.run(&client()?, &keys, json, console),
-        CliCommand::Contested(contested) => contested.run(&client()?, &keys, json, console),
-        CliCommand::Report(report) => report.run(&client()?, &keys, console),
-        CliCommand::Layered(layered) => layered.run(&client()?, &keys, json, console),
-        CliCommand::Constraints(constraints) => constraints.run(&client()?, &keys, json, console),
-        CliCommand::Import(import) => match import.run(&client()?, &keys, json, console)?.refused {
-            0 => Ok(()),
-            1 => Err(CommandFailure::Refused("1 line was refused".to_owned())),
-            refused => Err(CommandFailure::Refused(format!(
-                "{} lines were refused",
-                text::grouped(refused)
-            ))),
-        },
-        CliCommand::Imports(imports) => imports.run(&client()?, &keys, json, console),
-        CliCommand::Export(export) => export.run(&client()?, console),
-        CliCommand::Mcp(mcp) => mcp.run(at.clone(), &keys, node),
-        CliCommand::Audit(audit) => audit.run(&client()?, &admin()?, json, console),
-        CliCommand::Feed(feed) => feed.run(&client()?, &admin()?, &keys, json, console),
-        CliCommand::Demo(demo) => demo.run(json, console),
-        CliCommand::Status(status) => status.run(&client()?, &admin()?, json, console),
-        CliCommand::Doctor(doctor) => doctor.run(&admin()?, json, console),
-        CliCommand::Node(node) => node.run(&admin()?, json, console),
-        CliCommand::Repair(repair) => repair.run(&admin()?, json, console),
-        CliCommand::Settings(settings) => settings.run(&admin()?, json, console),
-        CliCommand::Key(key) => key.run(&admin()?, json, console),
-        CliCommand::Login(login) => {
-            let client = &client()?;
-            let admin = &admin()?;
-            let keys = keys.as_path();
-            let place = LoginPlace {
-                client,
-                admin,
-                keys,
-            };
-            login.run(place, at.ca.as_deref(), json, console)
+        Show(Trace(it)) | Former(Old::Trace(it)) => it.run(&client()?, json, console),
+        Show(Feed(it)) | Former(Old::Feed(it)) => {
+            it.run(&client()?, &admin()?, &keys, json, console)
         }
-        CliCommand::Logout => {
-            let client = &client()?;
-            let admin = &admin()?;
-            let keys = keys.as_path();
-            LoginPlace {
-                client,
-                admin,
-                keys,
-            }
-            .log_out(console)
+        Show(Completions { shell }) | Former(Old::Completions { shell }) => {
+            operate::completions(shell, console)
         }
-        CliCommand::Curator(curator) => curator.run(&admin()?, &keys, json, console),
-        CliCommand::Agent(agent) => agent.run(&admin()?, &keys, json, console),
-        CliCommand::Tier(tier) => tier.run(&admin()?, &keys, json, console),
-        CliCommand::Bench(bench) => bench.run(&client()?, json, console),
-        CliCommand::Sizing(sizing) => sizing.run(json, console),
-        CliCommand::Verify(verify) => verify.run(node.verify, node.verify_backup, json, console),
-        CliCommand::Backup(backup) => backup.run(&admin()?, json, console),
-        CliCommand::Restore(restore) => restore.run(node.restore, json, console),
-        CliCommand::Erase(erase) => erase.run(&admin()?, json, console),
-        CliCommand::Completions { shell } => operate::completions(shell, console),
+        Mcp(it) => it.run(at.clone(), &keys, node),
+
+        Assert(it) => it.run(&client()?, &keys, json, console),
+        Retract(it) => it.run(&client()?, &keys, json, console),
+        Import(ImportAction::File(it)) => it.run(&client()?, &keys, json, console)?.verdict(),
+        Import(ImportAction::Past(it)) | Former(Old::Imports(it)) => {
+            it.run(&client()?, &keys, json, console)
+        }
+        Record(Add(Vote(it))) | Former(Old::Vote(it)) => it.run(&client()?, &keys, json, console),
+        Record(Add(Source(it))) | Former(Old::Source(it)) => {
+            it.run(&client()?, &keys, json, console)
+        }
+        Record(Add(Epoch(it))) | Former(Old::Epoch(it)) => it.run(&client()?, &keys, json, console),
+        Record(Add(Alias(it))) | Former(Old::Alias(it)) => it.run(&client()?, &keys, json, console),
+        Record(Export(it)) | Former(Old::Export(it)) => it.run(&client()?, console),
+        Record(Verify(it)) | Former(Old::Verify(it)) => {
+            it.run(node.verify, node.verify_backup, json, console)
+        }
+        Record(Erase(it)) | Former(Old::Erase(it)) => it.run(&admin()?, json, console),
+
+        Decide(it) => it.run(&client()?, &keys, json, console),
+        Learn(it) => it.run(&admin()?, json, console),
+        Predicate(it) => it.run(&client()?, &keys, json, console),
+        Gold(it) => it.run(&client()?, &keys, json, console),
+        Quarantine(it) => it.run((&client()?, &admin()?), &keys, json, console),
+
+        Key(KeyOrLoginCommand::Manage(it)) => it.run(&admin()?, json, console),
+        Key(Login(it)) | Former(Old::Login(it)) => {
+            let (client, admin) = (client()?, admin()?);
+            it.run(
+                LoginPlace::new(&client, &admin, &keys),
+                at.ca.as_deref(),
+                json,
+                console,
+            )
+        }
+        Key(Logout) | Former(Old::Logout) => {
+            LoginPlace::new(&client()?, &admin()?, &keys).log_out(console)
+        }
+        Identity(IdentityCommand::Add(it)) | Former(Old::Keygen(it)) => {
+            it.run(&keys, json, console)
+        }
+        Identity(IdentityCommand::Manage(it)) | Former(Old::Keys(it)) => {
+            it.run(client, &keys, json, console)
+        }
+        Agent(Admission(it)) => it.run(&admin()?, &keys, json, console),
+        Agent(Curator(it)) | Former(Old::Curator(it)) => it.run(&admin()?, &keys, json, console),
+        Agent(Tier(it)) | Former(Old::Tier(it)) => it.run(&admin()?, &keys, json, console),
+
+        Demo(it) => it.run(json, console),
+        Serve(flags) => (node.serve)(settings::load(&flags)?.settings),
+        Status(it) => it.run(&client()?, &admin()?, json, console),
+        Node(Init(it)) | Former(Old::Init(it)) => it.run(node.init, node.undo_init, json, console),
+        Node(NodeTaskCommand::Config(it)) | Former(Old::Config(it)) => it.run(json, console),
+        Node(Membership(it)) => it.run(&admin()?, json, console),
+        Node(Repair(it)) | Former(Old::Repair(it)) => it.run(&admin()?, json, console),
+        Cluster(ClusterCommand::Config(it)) | Former(Old::Settings(it)) => {
+            it.run(&admin()?, json, console)
+        }
+        Cluster(Keygen(it)) => it.of_cluster().run(&keys, json, console),
+        Cluster(Doctor(it)) | Former(Old::Doctor(it)) => it.run(&admin()?, json, console),
+        Cluster(Audit(it)) | Former(Old::Audit(it)) => it.run(&client()?, &admin()?, json, console),
+        Cluster(Bench(it)) | Former(Old::Bench(it)) => it.run(&client()?, json, console),
+        Cluster(Sizing(it)) | Former(Old::Sizing(it)) => it.run(json, console),
+        Backup(it) => it.run(&admin()?, json, console),
+        Restore(it) => it.run(node.restore, json, console),
     }
 }
 

@@ -1,10 +1,8 @@
 //! Commands for the operator of a node: `init`, `verify`, `completions`.
 
-use super::arguments::CliArguments;
 use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
 use super::text::grouped;
-use clap::CommandFactory as _;
 use clap_complete::Shell;
 use node::serve::VerifyReport;
 use node::settings::{GivenFlags, Settings};
@@ -14,8 +12,7 @@ use std::path::{Path, PathBuf};
 /// Makes the first node of a cluster.
 #[derive(Clone, Debug, clap::Args)]
 pub struct InitCommand {
-    /// Undoes the cluster that a node founded by itself when it started unconfigured; only if the
-    /// node holds nothing
+    /// Undoes the cluster that an unconfigured node founded by itself; only if the node is empty
     #[arg(long)]
     pub undo: bool,
     /// The settings of the node; `--data-dir` and `--cluster-key-file` are enough
@@ -50,7 +47,7 @@ impl InitCommand {
         }
         if settings.cluster_key_file.is_none() {
             let why = "cluster_key_file: no node can join without the key of the cluster; make one \
-                       by `stemedb keygen --cluster --out FILE`. A node that stays alone is just \
+                       by `stemedb cluster keygen --out FILE`. A node that stays alone is just \
                        started";
             return Err(CommandFailure::Usage(why.to_owned()));
         }
@@ -70,11 +67,11 @@ const NODE_ID_DIGITS: usize = 16;
 /// Checks a data folder that no node has open, or backups.
 #[derive(Clone, Debug, clap::Args)]
 pub struct VerifyCommand {
-    /// Checks the newest backups there, every byte of them, and no data folder
+    /// Verifies every byte of the newest backups at this address instead of a data folder
     #[arg(long, value_name = "ADDRESS")]
     pub backup: Option<String>,
-    /// Checks every signature in a file from `trace --out` or `assert --receipt`, without a node,
-    /// instead of a data folder
+    /// Verifies, without a node, every signature in a file from `show trace --out` or `assert
+    /// --receipt`
     #[arg(long, value_name = "FILE", conflicts_with = "backup")]
     pub bundle: Option<PathBuf>,
     /// The settings of the node that the folder belongs to; `--data-dir` is enough for most
@@ -158,6 +155,6 @@ pub(super) fn completions(
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut CliArguments::command(), "stemedb", &mut script);
+    clap_complete::generate(shell, &mut super::help::command(), "stemedb", &mut script);
     Ok(console.out.write_all(&script)?)
 }

@@ -1,4 +1,4 @@
-//! `stemedb keys`: the secret keys in the folder of keys, to look at and to carry to another
+//! `stemedb identity`: the secret keys in the folder of keys, to look at and to carry to another
 //! machine.
 //!
 //! Several keys travel in one file: key files behind each other, each with the name that it has in
@@ -24,28 +24,30 @@ const DIGITS_MIN: usize = 4;
 /// Commands for the keys that sign on this machine.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum KeysCommand {
-    /// Lists the keys and the agents that they sign for
+    /// Lists the signing keys and their agents
     List,
-    /// Shows one key, but for its secret
+    /// Shows a signing key, without its secret
     Show {
-        /// Its name, or the beginning of its agent's id
+        /// Its name, or a prefix of its agent's id
         key: String,
     },
-    /// Tells the cluster an agent's name: the agent signs it, and others then see it beside its key
+    /// Publishes an agent's name, so that others see it beside its id
     Publish {
-        /// Its name, or the beginning of its id
+        /// Its name, or a prefix of its agent's id
         key: String,
     },
-    /// Writes keys into a file, for another machine or a backup. The file lets its holder sign as
-    /// these agents
+    /// Writes signing keys to a file, for another machine or a backup
+    ///
+    /// Whoever holds the file can sign as these agents.
     Export {
-        /// Their names, or the beginnings of their agents' ids [default: all]
+        /// Their names, or prefixes of their agents' ids [default: all]
         keys: Vec<String>,
         /// The file, which only you can read
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
     },
-    /// Adds the keys of such a file, or of a key file, to the folder
+    /// Adds the keys of an exported file, or a key file, to the key folder
+    #[command(name = "import", alias = "take")]
     Take {
         /// The file
         file: PathBuf,
@@ -135,7 +137,7 @@ fn list(
         return Ok(console.json(&json!({ "keys": keys }))?);
     }
     if stored.is_empty() {
-        return Ok(console.line("there are no keys yet: `stemedb keygen` makes one")?);
+        return Ok(console.line("there are no keys yet: `stemedb identity add` makes one")?);
     }
     let mut table = console.table(&["name", "agent"]);
     for StoredKey { key, .. } in stored {
@@ -169,7 +171,7 @@ fn find<'a>(stored: &'a [StoredKey], wanted: &str) -> Result<&'a StoredKey, Comm
     match (by_id.next(), by_id.next()) {
         (Some(key), None) => Ok(key),
         (None, _) => Err(CommandFailure::Refused(format!(
-            "there is no key {}: `stemedb keys list` shows those that there are",
+            "there is no key {}: `stemedb identity list` shows those that there are",
             harmless(wanted)
         ))),
         (Some(_), Some(_)) => Err(CommandFailure::Refused(format!(

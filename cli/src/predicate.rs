@@ -16,11 +16,12 @@ use std::path::Path;
 /// Defines and lists predicates: their meaning, and how many values they have
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum PredicateCommand {
-    /// Signs the definition of a predicate; it counts if a curator signs it
+    /// Defines a predicate; only a curator's definition counts
     Set(Box<SetPredicate>),
     /// Lists the curators' definitions
     List {
-        /// Those that count on this subject and below it [default: wherever the access key writes]
+        /// Only definitions that apply to this subject and below it [default: wherever the access
+        /// key may write]
         #[arg(long)]
         prefix: Option<String>,
     },
@@ -31,7 +32,7 @@ pub enum PredicateCommand {
 pub struct SetPredicate {
     /// The predicate, like capital
     pub predicate: String,
-    /// Keeps each value of an author until it is taken back
+    /// Keeps each of an author's values until it is retracted
     #[arg(long)]
     pub many: bool,
     /// Lets an author's newer claim replace its older ones: the default
@@ -47,13 +48,13 @@ pub struct SetPredicate {
     /// The unit of its values, like mg
     #[arg(long)]
     pub unit: Option<String>,
-    /// The lens of queries that name none, like recency; `default` for that of the cluster
+    /// The default lens for this predicate, like recency; `default` for the cluster's
     #[arg(long, value_parser = lens)]
     pub lens: Option<String>,
     /// Whether spellings of a value agree (natural, the default) or stay apart (exact)
     #[arg(long, value_parser = ["natural", "exact"], conflicts_with = "tolerance")]
     pub compare: Option<String>,
-    /// How far numbers may differ and still agree, like 2 or 0.5%; `none` for not at all
+    /// How far numbers may differ and still agree, like 2, 0.5% or `none`
     #[arg(long, value_parser = tolerance)]
     pub tolerance: Option<String>,
     /// Whether the answer is the weighted median of the numbers, or the best supported value

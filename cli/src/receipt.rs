@@ -1,5 +1,5 @@
-//! Signed receipts: the nodes that have a record on their disks sign for it, and `verify --bundle`
-//! checks that without a node.
+//! Signed receipts: the nodes that have a record on their disks sign for it, and `record verify
+//! --bundle` checks that without a node.
 
 use super::failure::CommandFailure;
 use model::{AgentId, RecordId, Signature, StorageProof};

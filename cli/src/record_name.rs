@@ -94,7 +94,7 @@ pub fn whole_id(client: &NodeClient, kind: &str, text: &str) -> Result<String, C
     match ids.as_slice() {
         [only] => Ok((*only).to_owned()),
         [] => Err(CommandFailure::Refused(format!(
-            "no {kind} has an id that begins with {begin}: `stemedb list {kind}s` shows them"
+            "no {kind} has an id that begins with {begin}: `stemedb show names {kind}s` shows them"
         ))),
         _ => Err(CommandFailure::Refused(format!(
             "several {kind}s have an id that begins with {begin}; type more of it"

@@ -1,4 +1,4 @@
-//! `stemedb config`, and how commands load settings.
+//! `stemedb node config`, and how commands load settings.
 
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
@@ -26,7 +26,7 @@ pub(super) fn load(flags: &GivenFlags) -> Result<LoadedSettings, CommandFailure>
 /// Prints every setting.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ConfigCommand {
-    /// Prints an .env file in place of TOML
+    /// Prints an .env file instead of TOML
     #[arg(long, conflicts_with = "json")]
     pub env: bool,
     /// The settings to print the values of.

@@ -1,4 +1,5 @@
-//! `stemedb sizing`: how much hardware a cluster takes, from the measured costs of its work.
+//! `stemedb cluster sizing`: how much hardware a cluster takes, from the measured costs of its
+//! work.
 //!
 //! [`WorkCosts`] are the measurements, [`needs`] the formulas; docs/sizing.md says how each was
 //! measured and a test keeps both alike. It never guesses what was not measured: it says up to
@@ -9,14 +10,6 @@ use super::failure::CommandFailure;
 use super::text::grouped;
 use comfy_table::{Cell, CellAlignment};
 use serde_json::json;
-
-/// The long help text of the command.
-pub(super) const HELP: &str = "\
-Tells how much processor, memory, disk and network each node takes, from measured costs, with the \
-                               formula of each figure
-
-The costs were measured on one kind of machine (docs/sizing.md): `stemedb bench` tells how far \
-                               yours differs.";
 
 /// A node is planned to be busy for so much of the time at most: the rest is for bursts, repair and
 /// the loss of another node.
@@ -70,10 +63,10 @@ pub struct SizingCommand {
     /// How many records there will be
     #[arg(long, value_name = "NUMBER")]
     assertions: u64,
-    /// Questions a second, at the busiest time
+    /// Peak queries per second
     #[arg(long, value_name = "NUMBER", default_value_t = 100)]
     query_rate: u32,
-    /// Writes a second, at the busiest time
+    /// Peak writes per second
     #[arg(long, value_name = "NUMBER", default_value_t = 10)]
     ingest_rate: u32,
     /// Copies of each record
@@ -95,7 +88,7 @@ pub struct SizingCommand {
     /// The length of a record in bytes, as JSON
     #[arg(long, value_name = "BYTES", default_value_t = 600)]
     record_bytes: u32,
-    /// The disk of each node in GB: tells when it is full at this rate
+    /// The disk size of each node in GB, to estimate when it fills up
     #[arg(long, value_name = "GB")]
     disk: Option<u32>,
 }
@@ -238,7 +231,9 @@ impl SizingCommand {
             what: "full after",
             value: (disk * 0.8 - value_of("disk")).max(0.0) / value_of("growth"),
             unit: "days",
-            formula: format!("until 80 % of {disk} GB are taken; `stemedb doctor` tells before"),
+            formula: format!(
+                "until 80 % of {disk} GB are taken; `stemedb cluster doctor` tells before"
+            ),
         });
         needs.extend(full.filter(|need| need.value.is_finite()));
         (needs, records)

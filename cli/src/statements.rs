@@ -22,15 +22,15 @@ const CLASS_DEFAULT: &str = "community";
 /// Retracts claims, or withdraws a source.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RetractCommand {
-    /// The id of the claim or the source; or a subject, and a predicate behind it
+    /// The id of a claim or a source; or a subject, followed by a predicate
     #[arg(value_name = "ID|SUBJECT")]
     pub target: String,
-    /// Takes back all that you said of this property of the subject
+    /// Retracts all your claims with this predicate on the subject
     pub predicate: Option<String>,
-    /// Takes back this value alone
+    /// Retracts only this value
     #[arg(allow_hyphen_values = true)]
     pub value: Option<String>,
-    /// Why
+    /// The reason
     #[arg(long, default_value = "")]
     pub reason: String,
     /// The signing key, of an author of the record or of a curator, and the time.
@@ -52,7 +52,7 @@ pub struct SourceCommand {
     /// A file with the content of the source, at most 1 MiB of text
     #[arg(long, value_name = "FILE")]
     pub content: Option<PathBuf>,
-    /// The class of the source: regulatory, clinical, observational, expert, community or anecdotal
+    /// The tier of the source: regulatory, clinical, observational, expert, community or anecdotal
     #[arg(
         long = "class",
         value_name = "CLASS",
@@ -73,7 +73,7 @@ pub struct EpochCommand {
     /// An epoch that it supersedes; may be repeated
     #[arg(long, value_name = "ID", value_parser = record_id)]
     pub supersedes: Vec<RecordId>,
-    /// How: it replaces, refines or corrects them
+    /// How it supersedes them: replaces, refines or corrects
     #[arg(long, value_name = "HOW", default_value = "replaces", value_parser = supersession)]
     pub how: Supersession,
     /// The signing key and the time.

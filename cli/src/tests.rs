@@ -2,20 +2,8 @@
 //! node.
 
 use super::*;
-use clap::CommandFactory as _;
 use model::Timestamp;
 use node::serve::RestoreReport;
-
-#[test]
-fn the_command_line_is_consistent() {
-    CliArguments::command().debug_assert();
-}
-
-#[test]
-fn help_lists_every_command_and_the_exit_codes() {
-    expect_test::expect_file!["snapshots/help.txt"]
-        .assert_eq(&CliArguments::command().render_help().to_string());
-}
 
 #[test]
 fn the_documented_settings_are_those_of_the_code() {
@@ -51,42 +39,12 @@ fn the_env_file_for_systemd_lists_every_variable() {
     );
 }
 
-#[test]
-fn help_of_repair_says_whom_it_asks_and_what_to_do() {
-    let mut command = CliArguments::command();
-    let help = command
-        .find_subcommand_mut("repair")
-        .unwrap()
-        .render_long_help()
-        .to_string();
-    assert!(
-        help.contains("the node at --admin-url") && help.contains("Repair slows clients down"),
-        "{help}"
-    );
-}
-
-#[test]
-fn help_of_serve_lists_every_setting() {
-    let mut command = CliArguments::command();
-    let help = command
-        .find_subcommand_mut("serve")
-        .unwrap()
-        .render_long_help()
-        .to_string();
-    for setting in node::settings::ALL {
-        assert!(
-            help.contains(&format!("--{} ", setting.flag()))
-                || help.contains(&format!("--{}[", setting.flag()))
-        );
-    }
-}
-
 fn failure_of(arguments: &[&str]) -> CommandFailure {
     printed_by(arguments).unwrap_err()
 }
 
 fn printed_by(arguments: &[&str]) -> Result<String, CommandFailure> {
-    let arguments = CliArguments::try_parse_from(["stemedb"].iter().chain(arguments)).unwrap();
+    let arguments = help::parse(["stemedb"].iter().chain(arguments)).unwrap();
     let mut out = Vec::new();
     let mut console = CommandConsole {
         out: &mut out,
@@ -112,7 +70,7 @@ fn printed_by(arguments: &[&str]) -> Result<String, CommandFailure> {
 fn a_first_node_is_made_only_with_the_key_by_which_others_join() {
     let without = printed_by(&["init", "--data-dir", "data"]).unwrap_err();
     assert!(
-        matches!(&without, CommandFailure::Usage(why) if why.contains("stemedb keygen --cluster")),
+        matches!(&without, CommandFailure::Usage(why) if why.contains("stemedb cluster keygen")),
         "{without}"
     );
     let made = printed_by(&[
@@ -182,6 +140,22 @@ fn the_key_of_a_cluster_changes_in_steps_that_say_what_comes_next() {
 }
 
 #[test]
+fn cluster_keygen_needs_no_flag_for_the_key_of_a_cluster() {
+    let folder = tempfile::tempdir().unwrap();
+    let paths = ["cluster.key", "backup.key"].map(|name| folder.path().join(name));
+    let [file, backup] = paths.each_ref().map(|path| path.to_str().unwrap());
+    for (flags, part) in [
+        (&["--out", file][..], "cluster_key_file"),
+        (&["--out", file, "--keep"], "cluster_key_file"),
+        (&["--rotate", file], "added"),
+        (&["--backup", "--out", backup], "backup.key_file"),
+    ] {
+        let said = printed_by(&[&["cluster", "keygen"], flags].concat()).unwrap();
+        assert!(said.contains(part), "{said}");
+    }
+}
+
+#[test]
 fn errors_name_the_cause_and_the_next_step() {
     let folder = tempfile::tempdir().unwrap();
     let keys = folder.path().to_str().unwrap();
@@ -189,7 +163,7 @@ fn errors_name_the_cause_and_the_next_step() {
         (
             &["assert", "s", "p", "v", "--key-dir", keys][..],
             1,
-            "make one with `stemedb keygen`",
+            "make one with `stemedb identity add`",
         ),
         (
             &["query", "s", "--url", "http://127.0.0.1:1"],

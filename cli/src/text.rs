@@ -10,13 +10,15 @@ use model::Timestamp;
 /// How many hex digits of an id a person sees.
 const SHORT_ID: usize = 8;
 
-/// A time given on the command line; see [`moment`].
+/// A time given on the command line: a stamp, or what [`moment`] takes.
 ///
 /// # Errors
 ///
 /// What would be expected.
 pub fn parse_moment(text: &str) -> Result<Timestamp, String> {
-    moment(text).map_err(|expected| format!("expected {expected}"))
+    moment(text).or_else(|expected| {
+        super::time_flags::stamp_time(text).ok_or_else(|| format!("expected {expected}"))
+    })
 }
 
 /// A time given by a person or in a file: RFC 3339, a day as people write it, or milliseconds since

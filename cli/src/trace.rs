@@ -1,5 +1,5 @@
-//! `stemedb trace`: the origin and the history of a claim; and `verify --bundle`, which checks such
-//! an answer without a node.
+//! `stemedb show trace`: the origin and the history of a claim; and `record verify --bundle`, which
+//! checks such an answer without a node.
 //!
 //! A trace is its own proof: every record in it is there as it was signed. It cannot prove that it
 //! is complete, or which agents are curators.
@@ -22,7 +22,7 @@ pub struct TraceCommand {
     /// The id of the record
     #[arg(value_name = "ID", value_parser = RecordName::parse)]
     pub id: RecordName,
-    /// Writes all of it to this file, as it was signed; `verify --bundle` checks it anywhere
+    /// Writes the signed records to this file, for `record verify --bundle`
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
 }
@@ -212,8 +212,8 @@ pub(super) fn verify(path: &Path) -> Result<(VerifyReport, Vec<String>), Command
     }
     if trace.get("record").is_none() {
         return Err(CommandFailure::Failed(format!(
-            "{} is no trace: `stemedb trace ID --out FILE` makes one, and `assert --receipt FILE` \
-             a receipt",
+            "{} is no trace: `stemedb show trace ID --out FILE` makes one, and `assert \
+             --receipt FILE` a receipt",
             path.display()
         )));
     }

@@ -1,4 +1,4 @@
-//! Commands that sign: `keygen`, `assert` and `vote`.
+//! Commands that sign: `identity add`, `assert` and `vote`.
 
 use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};
@@ -11,6 +11,8 @@ use super::schemes::SchemeChoice;
 use super::signing::{not_ahead, refused, signed_line, sole_author};
 use super::text::{harmless, parse_moment};
 use api::json::submit_path;
+use clap::Arg;
+use clap::builder::Resettable;
 use model::record::{
     Confidence, Lifecycle, Meta, Object, Predicate, SourceClass, Subject, Text, Validity, Vector,
     Vote as VoteBody, Weight,
@@ -27,23 +29,21 @@ use storage::disk::StdDisk;
 /// Makes a secret key.
 #[derive(Clone, Debug, clap::Args)]
 pub struct KeygenCommand {
-    /// Where to write it, mode 600 [default: default.key in the key folder, with which `assert` and
-    /// `vote` sign]
+    /// The file to write, mode 600 [default: default.key in the key folder, which signs unless
+    /// --key is given]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// The name of the agent on displays
+    /// The agent's display name
     #[arg(long, default_value = "me")]
     pub name: String,
-    /// Makes the key of a cluster in place of an agent's [default file: cluster.key in the working
-    /// folder]
+    /// Generates a cluster key [default file: cluster.key]
     #[arg(long, conflicts_with = "name")]
     pub cluster: bool,
-    /// Makes a key that encrypts backups in place of an agent's [default file: backup.key in the
-    /// working folder]
+    /// Generates a key that encrypts backups instead
     #[arg(long, conflicts_with_all = ["name", "cluster"])]
     pub backup: bool,
-    /// Takes the next of three steps to another key of a cluster, in this file: add it, use it,
-    /// drop the old one
+    /// Takes the next of three steps to rotate the cluster key in this file: add the new key, use
+    /// it, drop the old one
     #[arg(
         long,
         value_name = "FILE",
@@ -51,8 +51,8 @@ pub struct KeygenCommand {
         conflicts_with = "out"
     )]
     pub rotate: Option<PathBuf>,
-    /// Also changes the secret behind the checksums of sets, for a file that leaked. Each node then
-    /// rebuilds its index
+    /// Also changes the secret of the set checksums, if the file leaked. Each node then rebuilds
+    /// its index
     #[arg(long, requires = "rotate")]
     pub sets: bool,
     /// Keeps an existing cluster key and succeeds, for scripts that run again
@@ -61,6 +61,28 @@ pub struct KeygenCommand {
 }
 
 impl KeygenCommand {
+    /// A flag as `identity add` shows it.
+    pub(super) fn for_identity(flag: Arg) -> Arg {
+        let is_shown = matches!(flag.get_id().as_str(), "out" | "name");
+        flag.hide(!is_shown)
+    }
+
+    /// A flag as `cluster keygen` takes it, where `--cluster` is implied.
+    pub(super) fn for_cluster(flag: Arg) -> Arg {
+        match flag.get_id().as_str() {
+            "cluster" | "name" => flag.hide(true),
+            "out" => flag.help("The file to write, mode 600 [default: cluster.key or backup.key]"),
+            "rotate" | "keep" => flag.requires(Resettable::Reset).conflicts_with("backup"),
+            _ => flag,
+        }
+    }
+
+    /// The command for the key of the cluster, unless it is for that of backups.
+    pub(super) fn of_cluster(self) -> Self {
+        let cluster = !self.backup;
+        Self { cluster, ..self }
+    }
+
     /// Writes the key and prints the agent's id, or where the cluster's key is; the secret is never
     /// printed.
     ///
@@ -156,7 +178,7 @@ pub struct SigningOptions {
     /// The secret key to sign with [default: default.key in the key folder]
     #[arg(long, value_name = "FILE", env = "STEMEDB_KEY", hide_env_values = true)]
     pub key: Option<PathBuf>,
-    /// When it is claimed [default: now]
+    /// The time to sign [default: now]
     #[arg(long, value_name = "TIME", value_parser = parse_moment)]
     pub timestamp: Option<Timestamp>,
 }
@@ -204,10 +226,10 @@ impl SigningOptions {
 pub struct AssertCommand {
     /// The subject, like geo://country/BO
     pub subject: String,
-    /// Which property, like capital
+    /// The predicate, like capital
     pub predicate: String,
-    /// The value: true and false are Boolean, a number that prints as it is typed is a Number (so
-    /// 1.1, but not 1.10), all else is Text
+    /// The value: true and false are Boolean, a number in its shortest form is a Number (1.1, but
+    /// not 1.10), anything else is Text
     #[arg(allow_hyphen_values = true)]
     pub value: String,
     /// Takes the value as this type
@@ -217,14 +239,13 @@ pub struct AssertCommand {
     /// How sure you are, 0 to 1
     #[arg(long, default_value_t = 0.5)]
     pub confidence: f64,
-    /// The class of its source: regulatory, clinical, observational, expert, community or anecdotal
-    /// [default: community]
+    /// The tier of its source: regulatory, clinical, observational, expert, community or anecdotal
     #[arg(long, value_name = "CLASS", value_parser = source_class)]
     pub source_class: Option<SourceClass>,
     /// The class by the subject's scheme, if none is given.
     #[command(flatten)]
     pub schemes: SchemeChoice,
-    /// The source that it rests on
+    /// The source that it cites
     #[arg(long, value_name = "ID", value_parser = record_id)]
     pub source: Option<RecordId>,
     /// The epoch that it belongs to
@@ -236,10 +257,10 @@ pub struct AssertCommand {
     /// The claim that this one follows
     #[arg(long, value_name = "ID", value_parser = record_id)]
     pub parent: Option<RecordId>,
-    /// From when it holds
+    /// The start of its validity
     #[arg(long, value_name = "TIME", value_parser = parse_moment)]
     pub valid_from: Option<Timestamp>,
-    /// Until when it holds
+    /// The end of its validity
     #[arg(long, value_name = "TIME", value_parser = parse_moment)]
     pub valid_to: Option<Timestamp>,
     /// Any other metadata, as KEY=TEXT; may be repeated
@@ -345,7 +366,7 @@ pub struct VoteCommand {
     /// How far you agree, -1 to 1
     #[arg(allow_negative_numbers = true)]
     pub weight: f64,
-    /// The subject of the claim [default: asked of the node]
+    /// The subject of the claim [default: looked up on the node]
     #[arg(long)]
     pub subject: Option<String>,
     /// The signing key and the time.
@@ -403,7 +424,8 @@ pub(super) fn subject_of(
     let reply = client.get(&format!("/v1/records/{id}"), &[])?;
     if reply.status == 404 {
         return Err(CommandFailure::Refused(format!(
-            "no record with the id {id} is known (yet); `vote` takes the --subject of its claim"
+            "no record with the id {id} is known (yet); `record add vote` takes the --subject \
+             of its claim"
         )));
     }
     let record = reply.taken()?;

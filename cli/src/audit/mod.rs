@@ -1,5 +1,5 @@
-//! `stemedb audit`: shows the questions that clients asked at every node, the claims they were
-//! shown, and their other actions.
+//! `stemedb cluster audit`: shows the questions that clients asked at every node, the claims they
+//! were shown, and their other actions.
 
 mod check;
 
@@ -28,7 +28,7 @@ pub struct AuditCommand {
     /// Only with the access key of that name
     #[arg(long, value_name = "NAME")]
     pub key: Option<String>,
-    /// Shows all other actions: writes, exports, feeds, records by id, changes by operators, and
+    /// Shows other requests instead: writes, exports, feeds, reads by id, operators' changes, and
     /// requests refused because of their sender
     #[arg(long, conflicts_with_all = ["subject", "check"])]
     pub requests: bool,
@@ -36,12 +36,12 @@ pub struct AuditCommand {
     #[arg(long, value_name = "ID")]
     pub id: Option<String>,
     /// Only questions asked at that time or later
-    #[arg(long, value_name = "TIME")]
+    #[arg(long, value_name = "TIME", value_parser = crate::time_flags::for_time_parameter)]
     pub since: Option<String>,
     /// Only questions asked before that time
-    #[arg(long, value_name = "TIME")]
+    #[arg(long, value_name = "TIME", value_parser = crate::time_flags::for_time_parameter)]
     pub until: Option<String>,
-    /// The most questions to show
+    /// The maximum number of questions
     #[arg(long, default_value_t = 20, value_name = "NUMBER")]
     pub limit: usize,
     /// Asks each question again, as of the same time, and says whether the answer is the same

@@ -1,4 +1,4 @@
-//! `stemedb bench`: how much a cluster takes, and how long its answers take then.
+//! `stemedb cluster bench`: how much a cluster takes, and how long its answers take then.
 //!
 //! An open loop with everything signed beforehand, against any cluster. It judges nothing: figures
 //! of a machine that does other work besides say little, so run both sides of a comparison in turn.
@@ -30,16 +30,6 @@ use std::time::Duration;
 use subscribers::{BenchSubscribers, WrittenRecords};
 use url::Url;
 
-/// The command's long help.
-pub(super) const HELP: &str = "\
-Sends requests at a steady rate, and shows how long answers take; or finds the highest rate that \
-                               holds
-
-Requests are due at set times, whether or not those before them were answered, and latency counts \
-                               from then. The claims that are
-written are signed before the clock starts. They begin with bench:// and stay: a database of \
-                               claims forgets nothing.";
-
 /// How many claims are sent at once before anything is measured.
 const PART: u64 = 1_000;
 /// The most bytes of claims that are held for one run.
@@ -62,7 +52,7 @@ pub struct BenchCommand {
         default_value = "write=1,authority=1"
     )]
     mix: RequestMix,
-    /// Requests a second; where a ramp begins
+    /// Requests per second, or the starting rate of --ramp
     #[arg(
         long,
         value_name = "REQUESTS",
@@ -70,21 +60,21 @@ pub struct BenchCommand {
         value_parser = clap::value_parser!(u32).range(1..)
     )]
     rate: u32,
-    /// For how long
+    /// How long to run; a bare number is seconds
     #[arg(
         long,
-        value_name = "SECONDS",
+        value_name = "DURATION",
         default_value_t = 10,
-        value_parser = clap::value_parser!(u32).range(1..=86_400)
+        value_parser = crate::time_flags::seconds(1..=86_400)
     )]
     seconds: u32,
-    /// Finds the highest rate at which 99 of 100 answers take at most this long
-    #[arg(long, value_name = "MILLISECONDS", value_parser = clap::value_parser!(u32).range(1..))]
+    /// Finds the highest rate at which the 99th percentile of latency stays within this, like 50ms
+    #[arg(long, value_name = "DURATION", value_parser = latency_ms)]
     ramp: Option<u32>,
-    /// The nodes that requests are dealt out to [default: the one of --url]
+    /// The nodes to spread requests over [default: --url]
     #[arg(long, value_name = "URL,...", value_delimiter = ',')]
     nodes: Vec<String>,
-    /// How many requests can be under way at once
+    /// The maximum number of concurrent requests
     #[arg(
         long,
         value_name = "NUMBER",
@@ -95,7 +85,7 @@ pub struct BenchCommand {
     /// How many subscribers follow the feed meanwhile
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     subscribers: u16,
-    /// How many claims are written before anything is measured, if questions are asked
+    /// How many claims to write beforehand, if the mix has queries
     #[arg(
         long,
         value_name = "NUMBER",
@@ -111,7 +101,7 @@ pub struct BenchCommand {
         value_parser = clap::value_parser!(u32).range(1..=10_000)
     )]
     rivals: u32,
-    /// How long the value of a claim is
+    /// The size of a claim's value
     #[arg(
         long,
         value_name = "BYTES",
@@ -130,8 +120,8 @@ pub struct BenchCommand {
     /// Draws latency by percentile to an SVG
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
-    /// Makes the same claims as another run with this seed; the same database then has them already
-    /// [default: new ones]
+    /// Generates the same claims as another run with this seed, which the same database already has
+    /// [default: new claims]
     #[arg(long, value_name = "NUMBER")]
     seed: Option<u64>,
 }
@@ -144,6 +134,12 @@ struct BenchRuns<'a> {
     client: load::BenchClient<'a>,
     /// The number of the next claim.
     next: u64,
+}
+
+fn latency_ms(text: &str) -> Result<u32, String> {
+    let ms = u32::try_from(crate::time_flags::milliseconds(text)?).ok();
+    ms.filter(|ms| *ms > 0)
+        .ok_or_else(|| "expected a latency such as 50ms".to_owned())
 }
 
 impl BenchCommand {

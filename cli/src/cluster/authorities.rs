@@ -1,5 +1,5 @@
-//! `stemedb curator`, `stemedb tier` and `stemedb agent`: make and show the rulings on which agents
-//! count, how much, and since when.
+//! `stemedb agent curator`, `stemedb agent tier` and `stemedb agent`: make and show the rulings on
+//! which agents count, how much, and since when.
 //!
 //! An agent is named by its id, by a file with its key, or by the name of its key in the key
 //! folder.
@@ -27,7 +27,7 @@ const PATH: &str = "/v1/admin/authorities";
 pub enum CuratorCommand {
     /// Makes an agent a curator, of all subjects or of some, from now on
     Add(CuratorAppointment),
-    /// Ends an agent's role as curator; its earlier acts stay as of the time of each
+    /// Ends an agent's role as curator; its earlier actions keep their effect as of their time
     Remove(AgentArgument),
     /// Lists the curators
     List(HistoryArguments),
@@ -36,10 +36,14 @@ pub enum CuratorCommand {
 /// Commands for tiers.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum TierCommand {
-    /// Lets an agent's claims have a tier and no stronger one, from now on
+    /// Grants an agent a tier, the strongest that its claims may have from now on
+    #[command(name = "set", alias = "grant")]
     Grant(TierGrant),
-    /// Takes back a grant; the agent's claims have the tier of those without a grant, see `settings
-    /// set --tiers-open`
+    /// Revokes an agent's tier
+    ///
+    /// Its claims are then treated like those of any agent without one: see `cluster config set
+    /// --tiers-open`.
+    #[command(name = "remove", alias = "revoke")]
     Revoke(AgentArgument),
     /// Lists the agents with their granted tiers
     List(HistoryArguments),
@@ -48,12 +52,18 @@ pub enum TierCommand {
 /// Commands for agents.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum AgentCommand {
-    /// Admits an agent: its records count where `settings set --agents-open false` holds
+    /// Admits an agent
+    ///
+    /// Its records then count even after `cluster config set --agents-open false`.
+    #[command(name = "add", alias = "admit")]
     Admit(AgentArgument),
-    /// Takes back an agent's admission
+    /// Revokes an agent's admission
+    #[command(name = "remove", alias = "expel")]
     Expel(AgentArgument),
-    /// Blocks an agent whose key leaked: its records from now on, or since another time, do not
-    /// count. Answers as of earlier times stay as they were
+    /// Blocks an agent whose key leaked
+    ///
+    /// Its records from now on, or since --since, do not count. Answers as of an earlier time do
+    /// not change.
     Block(BlockedAgent),
     /// Lifts the block on an agent
     Unblock(AgentArgument),
@@ -69,7 +79,7 @@ pub struct BlockedAgent {
     pub agent: AgentArgument,
     /// Records that nodes accepted after this time do not count, like 2027-01-15T12:00:00Z
     /// [default: now]
-    #[arg(long, value_name = "TIME")]
+    #[arg(long, value_name = "TIME", value_parser = crate::time_flags::for_stamp_parameter)]
     pub since: Option<String>,
 }
 
@@ -87,8 +97,8 @@ pub struct CuratorAppointment {
     /// The agent.
     #[command(flatten)]
     pub agent: AgentArgument,
-    /// Only for this subject and all below it, like hr://team-a; may be given several times, and
-    /// replaces what the agent was a curator of [default: all subjects]
+    /// Only for this subject and all below it, like hr://team-a; repeatable, and replaces the
+    /// curator's earlier prefixes [default: all subjects]
     #[arg(long = "prefix", value_name = "PREFIX")]
     pub prefixes: Vec<String>,
 }
@@ -108,7 +118,7 @@ pub struct TierGrant {
 /// The rulings to show.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct HistoryArguments {
-    /// Shows every ruling there ever was, also those that were taken back
+    /// Includes past rulings, also revoked ones
     #[arg(long)]
     pub history: bool,
 }

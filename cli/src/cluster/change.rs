@@ -36,10 +36,10 @@ pub struct OneNode {
 /// A node that goes and one that comes.
 #[derive(Clone, Debug, clap::Args)]
 pub struct TwoNodes {
-    /// The member that is dead for good
+    /// The dead member
     #[arg(value_name = "OLD")]
     pub old: String,
-    /// The node that waits to take its place
+    /// The waiting node that replaces it
     #[arg(value_name = "NEW")]
     pub new: String,
     /// How.
@@ -53,7 +53,7 @@ pub struct Removal {
     /// The node's name, as `node list` shows it
     #[arg(value_name = "NODE")]
     pub node: String,
-    /// Removes it also if it is alive
+    /// Removes it even if it is alive
     #[arg(long)]
     pub force: bool,
     /// How.
@@ -64,10 +64,10 @@ pub struct Removal {
 /// The version that is to be active.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct ActivateVersion {
-    /// The version after the active one; nodes that do not speak it are never let in again
+    /// The version after the active one; nodes that do not support it can never rejoin
     #[arg(value_name = "VERSION")]
     pub version: u16,
-    /// Shows the versions that each node speaks, and changes nothing
+    /// Shows the versions that each node supports, and changes nothing
     #[arg(long)]
     pub plan: bool,
 }
@@ -78,7 +78,7 @@ pub struct ChangeOptions {
     /// Shows the data that would move, and changes nothing
     #[arg(long)]
     pub plan: bool,
-    /// Returns as soon as it is decided; the cluster goes on by itself
+    /// Returns once the change is decided; the cluster completes it
     #[arg(long, conflicts_with = "plan")]
     pub no_wait: bool,
 }

@@ -23,7 +23,7 @@ pub use authorities::{
 };
 pub use change::{ActivateVersion, ChangeOptions, OneNode, Removal, TwoNodes};
 pub use doctor::DoctorCommand;
-pub use repair::{REPAIR_HELP, RepairCommand};
+pub use repair::RepairCommand;
 pub use settings::{SetSettings, SettingsCommand};
 pub use watch::WatchOptions;
 
@@ -40,8 +40,7 @@ use std::collections::BTreeSet;
 /// It ends with 0 if the node that was asked is ready for traffic, whatever is wrong with others.
 #[derive(Clone, Debug, clap::Args)]
 pub struct StatusCommand {
-    /// Only asks whether the node at --url is ready for traffic, and asks no other node: for health
-    /// checks
+    /// Only checks whether the node at --url is ready for traffic: for health checks
     #[arg(long, conflicts_with = "watch")]
     pub ready: bool,
     /// Whether to look again.
@@ -194,24 +193,23 @@ impl NodeAnswers {
 /// Commands for the nodes of a cluster.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum NodeCommand {
-    /// Shows every node of the cluster: whether it lives, the data it holds, and its lag. Also
-    /// shows nodes that wait to join
+    /// Lists the nodes with their state, data and lag, and those waiting to join
     List(ListNodes),
     /// Makes a waiting node a member; it takes its share of the data
     Join(OneNode),
-    /// Has a member give all that it holds to the others, and then removes it
+    /// Moves a member's data to the others, then removes it
     Drain(OneNode),
-    /// Stops a drain; the member takes its share again
+    /// Cancels a drain; the member takes its share again
     Keep(OneNode),
-    /// Removes a dead member for ever; the other nodes restore its copies
+    /// Permanently removes a dead member; the other nodes restore its copies
     Remove(Removal),
-    /// Removes a dead member, and has a node that waits take its place
+    /// Replaces a dead member with a waiting node
     Replace(TwoNodes),
-    /// Starts no more transfers of data; those under way finish
+    /// Pauses data transfers; those in progress finish
     Pause,
-    /// Lets data move again
+    /// Resumes data transfers
     Resume,
-    /// Makes a version of formats and protocol the active one, for ever; every member must speak it
+    /// Permanently activates a format and protocol version that all members support
     Activate(ActivateVersion),
 }
 

@@ -1,5 +1,5 @@
-//! `stemedb repair`: shows how far a node is in sync with the others, and pauses, limits or forces
-//! its repair.
+//! `stemedb node repair`: shows how far a node is in sync with the others, and pauses, limits or
+//! forces its repair.
 
 use super::super::client::NodeClient;
 use super::super::console::{CommandConsole, TextTone};
@@ -27,45 +27,24 @@ const PATH: &str = "/v1/admin/repair";
 /// What stands for a figure that there is not.
 const NONE: &str = "–";
 
-/// The long help of the command.
-pub const REPAIR_HELP: &str = "\
-Shows how far the node at --admin-url is in sync with each other node that keeps copies of its \
-     records
-
-Nodes compare their shared records every second or two, and send each other the missing ones \
-     automatically. A change made here holds for the one node that is asked, until it stops.
-
-A node stays out of sync: look at State. `unknown` means that the two do not reach each other; see \
-     `stemedb node list`. `differs` for more than a few seconds means that repair is paused at \
-     one of them, or that records are refused: the log of the node that lacks them says why.
-
-Repair slows clients down: `--limit 4MiB`, or `--pause` until there is less to do. Comparisons go \
-     on, since reads rest on them. While it is paused, homes that move from or to this node wait, \
-     too, and a node that comes back is not read from before it has what it missed.
-
-After an outage, or before another node is stopped: `--now` ends well only once each other node \
-     that lives has all that this one had when it was typed, and the other way round, and no home \
-     is to move any more.";
-
 /// The options of `repair`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RepairCommand {
     /// Compares with every other node at once, and waits until nothing differs
     #[arg(long, conflicts_with_all = ["pause", "watch"])]
     pub now: bool,
-    /// Pauses repair by comparison until --resume; records that other nodes kept for this one still
-    /// arrive
+    /// Pauses repair until --resume; records that other nodes held for this one still arrive
     #[arg(long, conflicts_with = "resume")]
     pub pause: bool,
     /// Resumes repair
     #[arg(long)]
     pub resume: bool,
-    /// The most bytes a second that this node takes over, until it stops; it starts with
-    /// `repair.bytes_per_second`
+    /// The maximum bytes per second that this node fetches, until it stops [default: the setting
+    /// `repair.bytes_per_second`]
     #[arg(long, value_name = "SIZE", value_parser = |text: &str| REPAIR_RATE.number(text))]
     pub limit: Option<u64>,
-    /// Accepts that the records which `status` names as lost are gone, for the whole cluster;
-    /// answers no longer say that they may be incomplete
+    /// Accepts, for the whole cluster, the loss of the records that `status` reports as lost;
+    /// answers are no longer marked as incomplete
     #[arg(long, conflicts_with_all = ["now", "pause", "resume", "limit", "watch"])]
     pub accept_loss: bool,
     /// Whether to look again.
@@ -319,7 +298,7 @@ impl RepairAnswer {
             .partition(|peer| peer.is_up);
         if self.is_paused && up.iter().any(|peer| peer.state == "differing") {
             let differ = format!(
-                "it differs from {}, and repair is paused: `stemedb repair --resume --now`",
+                "it differs from {}, and repair is paused: `stemedb node repair --resume --now`",
                 names(up)
             );
             return RepairWait::Over(Err(differ));
@@ -332,8 +311,8 @@ impl RepairAnswer {
         if silent >= SILENT_MAX && !differing.is_empty() {
             let stuck = format!(
                 "it differs from {}, and no records have travelled for {}: repair may be paused \
-                 there, which `stemedb repair` tells at its --admin-url, or records are refused, \
-                 which the log of the node that lacks them tells",
+                 there, which `stemedb node repair` tells at its --admin-url, or records are \
+                 refused, which the log of the node that lacks them tells",
                 names(differing),
                 span(silent.as_secs_f64())
             );
@@ -364,8 +343,8 @@ impl RepairAnswer {
 
     fn print(&self, console: &mut CommandConsole<'_>) -> std::io::Result<()> {
         if self.is_paused {
-            let line = "! repair is paused on this node: `stemedb repair --resume` has records \
-                        travel again";
+            let line = "! repair is paused on this node: `stemedb node repair --resume` has \
+                        records travel again";
             console.line(console.paint(TextTone::Warning, line))?;
         }
         if self.peers.is_empty() {

@@ -1,4 +1,4 @@
-//! `stemedb settings`: shows and changes the settings of the whole cluster.
+//! `stemedb cluster config`: shows and changes the settings of the whole cluster.
 
 use super::super::client::NodeClient;
 use super::super::console::CommandConsole;
@@ -10,7 +10,8 @@ use serde_json::{Map, Value, json};
 pub enum SettingsCommand {
     /// Shows every setting of the cluster
     Show,
-    /// Changes settings of the cluster, which adapts by itself while reads and writes go on
+    /// Changes settings; the cluster adapts while reads and writes continue
+    #[command(override_usage = "stemedb cluster config set [OPTIONS]")]
     Set(SetSettings),
 }
 
@@ -18,19 +19,19 @@ pub enum SettingsCommand {
 #[derive(Clone, Debug, clap::Args)]
 #[group(required = true, multiple = true)]
 pub struct SetSettings {
-    /// On how many nodes each record is to be kept, from 2 to 7. Before another change wait until
-    /// `status` says that nothing is under-replicated
+    /// The number of copies of each record, 2 to 7. Before changing it again, wait until `status`
+    /// reports nothing under-replicated
     #[arg(long, value_name = "COPIES", value_parser = clap::value_parser!(u8).range(2..=7))]
     pub replication_factor: Option<u8>,
-    /// Whether the claims of agents without a granted tier have the tier that they say, or are
+    /// Whether claims of agents without a granted tier keep their stated tier; if not, they are
     /// anecdotal
     #[arg(long, value_name = "TRUE-OR-FALSE")]
     pub tiers_open: Option<bool>,
-    /// Whether everybody's records count, or only those of agents that `agent admit` admitted
+    /// Whether all agents' records count, or only those of agents admitted by `agent add`
     #[arg(long, value_name = "TRUE-OR-FALSE")]
     pub agents_open: Option<bool>,
-    /// The lens of queries that name none, from now on: one that picks a winner, such as `evidence`
-    /// or `authority`. Answers as of an earlier time stay as they are
+    /// The default lens from now on: one that picks a winner, such as `evidence` or `authority`.
+    /// Answers as of an earlier time do not change
     #[arg(long, value_name = "LENS")]
     pub default_lens: Option<String>,
 }

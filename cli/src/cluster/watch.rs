@@ -17,9 +17,9 @@ const CLEAR_ALL: &str = "\u{1b}[2J";
 /// Whether to look again.
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub struct WatchOptions {
-    /// Shows it again every so many seconds, 2 if not given, until Ctrl-C
-    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "2")]
-    #[arg(value_parser = clap::value_parser!(u32).range(1..=3600))]
+    /// Refreshes at this interval, 2s if none is given, until Ctrl-C
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "2")]
+    #[arg(value_parser = crate::time_flags::seconds(1..=3600))]
     pub watch: Option<u32>,
 }
 

@@ -39,7 +39,7 @@ impl CommandHints {
                 ),
                 command("contested", "where the sources disagree in substance"),
                 command(
-                    "skeptic geo://country/FR population",
+                    "query geo://country/FR population --lens skeptic",
                     "how contested the population of France is",
                 ),
                 command(

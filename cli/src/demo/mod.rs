@@ -38,23 +38,21 @@ const NODES: usize = 3;
 /// Shows a cluster at work, and what it does when one of its nodes is killed.
 #[derive(Clone, Debug, clap::Args)]
 pub struct DemoCommand {
-    /// Where the nodes keep their data, and leave it [default: a temporary folder, removed at the
-    /// end]
+    /// The folder for the nodes' data, kept afterwards [default: a temporary folder]
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
-    /// The ports of the first node begin here, those of each next node ten later [default: free
-    /// ones]
+    /// The first node's first port; each further node adds ten [default: free ports]
     #[arg(long, value_name = "PORT")]
     pub base_port: Option<u16>,
-    /// For how long claims are written after the kill
+    /// How long claims are written after the kill; a bare number is seconds
     #[arg(
         long,
-        value_name = "SECONDS",
+        value_name = "DURATION",
         default_value_t = 5,
-        value_parser = clap::value_parser!(u32).range(1..=600)
+        value_parser = crate::time_flags::seconds(1..=600)
     )]
     pub seconds: u32,
-    /// Ends after the report, instead of leaving the cluster running until Ctrl-C
+    /// Exits after the report instead of leaving the cluster running
     #[arg(long)]
     pub exit: bool,
 }

@@ -1,5 +1,5 @@
-//! `stemedb export`: writes every record of one node as a signed envelope, one a line. In a cluster
-//! that is the node's share.
+//! `stemedb record export`: writes every record of one node as a signed envelope, one a line. In a
+//! cluster that is the node's share.
 //!
 //! The export holds the signed bytes unchanged, so `stemedb import` takes it on any node.
 
@@ -19,10 +19,10 @@ use std::path::{Path, PathBuf};
 /// The records to export, and their destination.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ExportCommand {
-    /// Where to write it; a name that ends in .gz is compressed [default: the standard output]
+    /// The file to write, compressed if its name ends in .gz [default: standard output]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// Passes over records that are damaged on the node's disk, instead of breaking off
+    /// Skips records that are damaged on the node's disk instead of failing
     #[arg(long)]
     pub skip_damaged: bool,
     /// Which part of the records.
@@ -93,7 +93,7 @@ fn to_file(
 
 /// Said when the node did not come to the end.
 const BROKEN_OFF: &str = "the export broke off; the output is not whole. If records are \
-                          damaged on the node's disk (its log and `stemedb verify` say so), \
+                          damaged on the node's disk (its log and `stemedb record verify` say so), \
                           --skip-damaged exports the others";
 
 /// Copies, telling a node that breaks off from an output that cannot be written. Returns how many

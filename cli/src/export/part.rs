@@ -22,7 +22,7 @@ pub(super) struct ExportPart {
     /// Only claims with this predicate
     #[arg(long)]
     predicate: Option<String>,
-    /// Only claims that rest on this source; `stemedb list sources` shows the ids
+    /// Only claims that cite this source; `stemedb show names sources` shows the ids
     #[arg(long, value_name = "ID", value_parser = id)]
     source: Option<String>,
     /// Only claims of this agent

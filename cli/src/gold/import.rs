@@ -38,7 +38,7 @@ pub struct ImportGold {
     /// Keeps the key's earlier gold standards on the questions that the table names
     #[arg(long)]
     pub add: bool,
-    /// Checks everything and tells what would change. Stores nothing
+    /// Checks everything and shows what would change, but stores nothing
     #[arg(long)]
     pub dry_run: bool,
     /// The signing key, which is a curator's, and the time.

@@ -27,12 +27,15 @@ const PAGE: &str = "100";
 pub enum GoldCommand {
     /// Signs the true value for a question
     Add(AddGold),
-    /// Signs the true values in a table, by default from its columns subject, predicate and value
+    /// Signs the true values in a table
+    ///
+    /// By default it reads the columns subject, predicate and value.
     Import(Box<ImportGold>),
     /// Lists the values that curators know to be true
     List,
-    /// Compares claims with the known truth; with --sign a curator signs the outcomes, which
-    /// change how far their authors are trusted
+    /// Compares claims with the gold standards
+    ///
+    /// With --sign, a curator signs the outcomes, which change the trust in the claims' authors.
     Check(CheckGold),
 }
 
@@ -41,7 +44,7 @@ pub enum GoldCommand {
 pub struct AddGold {
     /// The subject, like geo://country/BO
     pub subject: String,
-    /// Which property, like capital
+    /// The predicate, like capital
     pub predicate: String,
     /// The true value, as in `assert`
     #[arg(allow_hyphen_values = true)]

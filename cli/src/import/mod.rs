@@ -4,6 +4,7 @@
 //! claims they date are sent, and the same claim is the same record. Lines that carry signatures
 //! already are sent as they stand.
 
+mod action;
 pub(crate) mod bulk;
 pub mod claim;
 mod counts;
@@ -33,6 +34,7 @@ use super::keys::KeyFolder;
 use super::schemes::SchemeChoice;
 use super::stop::StopRequest;
 use super::text::grouped;
+pub use action::ImportAction;
 use counts::{RefusalKinds, SharedQuestions, SourceCounts};
 use input::ImportInput;
 use journal::ImportJournal;
@@ -58,28 +60,24 @@ const BATCH_LINES_MAX: usize = 1024;
 /// The input and the options of an import.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ImportCommand {
-    /// A table (CSV, xlsx, ods, Parquet, JSON, Markdown), RDF, or NDJSON: claims to sign, or the
-    /// output of `export` and `feed --json`. A file, a folder, a zip archive or an http(s) address;
-    /// `-` reads the standard input
+    /// A table (CSV, xlsx, ods, Parquet, JSON, Markdown), RDF or NDJSON: claims to sign, or the
+    /// output of `record export` or `show feed --json`. It may be a file, a folder, a zip archive,
+    /// an http(s) URL, or `-` for standard input
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// A sources table in TOML: address, class, confidence, lifecycle and date by the name of the
-    /// source
+    /// A TOML file with each source's URL, tier, confidence, lifecycle and date
     #[arg(long, value_name = "FILE")]
     pub sources: Option<PathBuf>,
-    /// The time of claims whose line and source give no date, as in 2026-07-14T23:44:10Z
+    /// The time of claims that have no date
     #[arg(long, value_name = "TIME", value_parser = super::text::parse_moment)]
     pub timestamp: Option<Timestamp>,
     /// The class of claims whose line and source name none.
     #[command(flatten)]
     pub schemes: SchemeChoice,
-    /// Keeps the sources' earlier claims beside those of the file
-    ///
-    /// Without it the file replaces its sources' earlier claims on the questions that it names.
+    /// Keeps the sources' earlier claims on the file's questions, which are otherwise replaced
     #[arg(long)]
     pub add: bool,
-    /// Checks everything, here and at the node, and shows the claims that would be replaced. Stores
-    /// nothing and creates no key
+    /// Checks the input and shows what would be replaced; stores nothing and creates no key
     #[arg(long)]
     pub dry_run: bool,
     /// The meaning of a table's columns.
@@ -244,7 +242,9 @@ impl ImportCommand {
         };
         self.print_summary(summary, &progress, json, console)?;
         if let Some(name) = lock(&journal).name().filter(|_| !json) {
-            tell(format_args!("to take it back: stemedb imports undo {name}"));
+            tell(format_args!(
+                "to take it back: stemedb import --undo {name}"
+            ));
         }
         result?;
         if stop.is_asked() {

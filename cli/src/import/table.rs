@@ -29,13 +29,13 @@ pub struct TableOptions {
     /// The subject of a row, like 'drug://{Name}'
     #[arg(long, value_name = "TEXT", value_parser = template)]
     pub subject: Option<Template>,
-    /// In a table with a row for each claim: the property, like '{property}'
+    /// With one claim per row: the predicate, like '{predicate}'
     #[arg(long, value_name = "TEXT", value_parser = template, requires = "value")]
     pub predicate: Option<Template>,
-    /// In a table with a row for each claim: the column with the value
+    /// With one claim per row: the column of the value
     #[arg(long, value_name = "COLUMN", requires = "predicate")]
     pub value: Option<String>,
-    /// The source of the claims, like 'Handbook' or '{Source}' [default: the name of the file]
+    /// The source, like 'Handbook' or '{Source}' [default: the file name]
     #[arg(long, value_name = "TEXT", value_parser = template)]
     pub source: Option<Template>,
     /// When it was published, like '{Updated}' or 2026-12-22
@@ -44,38 +44,38 @@ pub struct TableOptions {
     /// How sure the source is, 0 to 1
     #[arg(long, value_name = "NUMBER")]
     pub confidence: Option<f64>,
-    /// Whether the day or the month comes first in 3/4/2026: dmy or mdy
+    /// How to read 3/4/2026: dmy or mdy
     #[arg(long, value_name = "ORDER", value_parser = date_order)]
     pub date_order: Option<DateOrder>,
-    /// The decimal mark, where 1,250 could be read in two ways: point or comma
+    /// The decimal mark, if 1,250 is ambiguous: point or comma
     #[arg(long = "decimal", value_name = "MARK", value_parser = is_comma)]
     pub decimal_comma: Option<bool>,
-    /// The line with the names of the columns [default: the first that names most of them]
+    /// The line with the column names [default: detected]
     #[arg(long, value_name = "LINE")]
     pub header: Option<u64>,
-    /// The separator between cells [default: a comma, a semicolon, a tab or a bar]
+    /// The cell separator [default: comma, semicolon, tab or bar]
     #[arg(long, value_name = "CHARACTER", value_parser = separator)]
     pub separator: Option<u8>,
-    /// The property name for a column, like 'Max dose (mg)=max_dose'; may be repeated
+    /// A column's predicate, like 'Max dose (mg)=max_dose'; repeatable
     #[arg(long, value_name = "COLUMN=NAME", value_parser = pair)]
     pub column: Vec<(String, String)>,
-    /// The separator between several values in a cell, like 'Class=/'; may be repeated
+    /// The separator of values in a cell, like 'Class=/'; repeatable
     #[arg(long, value_name = "COLUMN=TEXT", value_parser = pair)]
     pub list: Vec<(String, String)>,
-    /// A column to ignore; may be repeated
+    /// A column to ignore; repeatable
     #[arg(long, value_name = "COLUMN")]
     pub skip: Vec<String>,
-    /// Which sheet of a workbook [default: the first one with content], or which list of a JSON
-    /// document, `.` for the document itself [default: the longest]
+    /// The sheet [default: the first with content], or the JSON list, `.` for the root [default:
+    /// the longest]
     #[arg(long, value_name = "NAME", visible_alias = "records")]
     pub sheet: Option<String>,
-    /// All of this from a file, as --save-mapping writes it
+    /// Reads these options from a file written by --save-mapping
     #[arg(long, value_name = "FILE")]
     pub mapping: Option<PathBuf>,
-    /// Saves the meaning of the columns for the next import
+    /// Saves the column mapping for the next import
     #[arg(long, value_name = "FILE")]
     pub save_mapping: Option<PathBuf>,
-    /// Imports with the guessed meaning of the columns
+    /// Accepts the guessed column mapping
     #[arg(long)]
     pub yes: bool,
     /// Whether the table holds known truth. If it has a row for each value, it then needs no

@@ -27,7 +27,7 @@ pub enum ImportsCommand {
     List,
     /// Retracts the records that an import created; the claims that it replaced count again
     Undo {
-        /// The import, as `imports list` names it
+        /// The import, as `import --history` names it
         name: String,
     },
 }
@@ -54,7 +54,7 @@ impl ImportsCommand {
         let Some(import) = import else {
             let name = harmless(name);
             return Err(CommandFailure::Refused(format!(
-                "there is no import {name}: `stemedb imports list` shows those that there are"
+                "there is no import {name}: `stemedb import --history` shows those that there are"
             )));
         };
         must_be_known(&import, client)?;

@@ -1,5 +1,5 @@
-//! An `OpenID` Connect issuer as `stemedb login` sees it: where its endpoints are, and the tokens
-//! that it gives. Whether they are genuine the node finds out.
+//! An `OpenID` Connect issuer as `stemedb key login` sees it: where its endpoints are, and the
+//! tokens that it gives. Whether they are genuine the node finds out.
 
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;

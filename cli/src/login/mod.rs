@@ -1,5 +1,5 @@
-//! `stemedb login` and `stemedb logout`: a person gets an access key for some hours, since an
-//! issuer vouches for them.
+//! `stemedb key login` and `stemedb key logout`: a person gets an access key for some hours, since
+//! an issuer vouches for them.
 //!
 //! The key is kept beside the secret keys of agents, for the hosts that the person logged in to,
 //! and sent to no other.
@@ -28,14 +28,14 @@ const FOLDER: &str = "logins";
 /// Gets a key for you.
 #[derive(Clone, Debug, clap::Args)]
 pub struct LoginCommand {
-    /// Prints the address to open, and leaves the browser to you
+    /// Prints the URL instead of opening a browser
     #[arg(long)]
     pub no_browser: bool,
     /// Shows a code to enter in a browser on any other device: for a login over SSH
     #[arg(long, conflicts_with = "token")]
     pub device: bool,
-    /// Sends the token in this file, or in the standard input if it is `-`: for jobs whose platform
-    /// gives them one
+    /// Logs in with the token in this file (`-` for standard input), for jobs whose platform issues
+    /// one
     #[arg(long, value_name = "FILE", conflicts_with = "no_browser")]
     pub token: Option<PathBuf>,
 }
@@ -120,7 +120,16 @@ impl LoginCommand {
     }
 }
 
-impl LoginPlace<'_> {
+impl<'a> LoginPlace<'a> {
+    /// The place with these listeners and this folder of keys.
+    pub fn new(client: &'a NodeClient, admin: &'a NodeClient, keys: &'a Path) -> Self {
+        Self {
+            client,
+            admin,
+            keys,
+        }
+    }
+
     /// For the host of clients, and for that of operators unless it is only this machine, where
     /// nodes of other clusters may be.
     fn files(&self) -> BTreeSet<PathBuf> {

@@ -53,17 +53,16 @@ const INSTRUCTIONS: &str = "A memory that many agents share. Each says what it h
 /// Serves agents.
 #[derive(Clone, Debug, clap::Args)]
 pub struct McpCommand {
-    /// Listens here for streamable HTTP, at the path /mcp, in place of the standard input and
-    /// output
+    /// Serves streamable HTTP at this address, at /mcp, instead of standard input and output
     #[arg(long, value_name = "ADDRESS")]
     pub http: Option<SocketAddr>,
     /// The name of the agent. It signs with the key of that name, which is made on first use
     #[arg(long, default_value = "agent")]
     pub name: String,
-    /// Over HTTP, also takes requests to this host, like those that a proxy passes on
+    /// Over HTTP, also accepts requests for this host, such as those from a proxy
     #[arg(long, value_name = "NAME", requires = "http")]
     pub host: Vec<String>,
-    /// Over HTTP, also takes requests of web pages from this origin, like https://app.example.com
+    /// Over HTTP, also accepts requests from this web origin, like https://app.example.com
     #[arg(long, value_name = "ORIGIN", requires = "http", value_parser = origin)]
     pub origin: Vec<String>,
 }

@@ -33,9 +33,9 @@ pub enum QuarantineCommand {
     Add(ReviewedClaims),
     /// Lets claims count again
     Release(ReviewedClaims),
-    /// Takes claims back for good
+    /// Retracts claims permanently
     Reject(ReviewedClaims),
-    /// Reads incoming claims, and sets aside copies, empty texts and bold newcomers
+    /// Watches incoming claims, and sets aside copies, empty texts and overconfident newcomers
     Watch(WatchCommand),
 }
 
@@ -53,7 +53,7 @@ pub struct ReviewedClaims {
     /// The ids of the claims
     #[arg(value_name = "CLAIM", required = true, value_parser = record_id)]
     pub claims: Vec<RecordId>,
-    /// Why
+    /// The reason
     #[arg(long, default_value = "")]
     pub reason: String,
     /// The signing key, which is a curator's, and the time.

@@ -29,7 +29,7 @@ pub struct WatchCommand {
     /// Also looks at claims that arrived since this time [default: 30 days ago]
     #[arg(long, value_name = "TIME", value_parser = parse_moment)]
     pub since: Option<Timestamp>,
-    /// Ends after the existing claims, and does not wait for new ones
+    /// Exits after the existing claims instead of waiting for new ones
     #[arg(long)]
     pub once: bool,
     /// Shows the claims that it would set aside, and signs nothing

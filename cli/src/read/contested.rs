@@ -35,20 +35,20 @@ const KIND_RANK: u64 = 2_000_000_000;
 /// Lists the questions on which sources disagree.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ContestedCommand {
-    /// Only subjects that begin so
+    /// Only subjects with this prefix
     #[arg(long)]
     pub prefix: Option<String>,
     /// Only with this predicate
     #[arg(long)]
     pub predicate: Option<String>,
     /// Only conflicts of this kind: spelling, near_numbers or substance. The first two are listed
-    /// also where the values count as one
+    /// even where the values agree
     #[arg(long, value_parser = parse_kind)]
     pub kind: Option<ConflictKind>,
     /// Which values agree.
     #[command(flatten)]
     pub comparison: ComparisonTerms,
-    /// Only where a key of this machine claims something
+    /// Only questions on which an identity of this machine has a claim
     #[arg(long)]
     pub mine: bool,
     /// How many questions, the most contested first

@@ -24,7 +24,7 @@ pub struct ClaimTerms {
     /// Only on this subject
     #[arg(long, value_name = "SUBJECT", conflicts_with = "prefix")]
     pub subject: Option<String>,
-    /// Only on subjects that begin so
+    /// Only on subjects with this prefix
     #[arg(long)]
     pub prefix: Option<String>,
     /// Only with this predicate
@@ -33,16 +33,16 @@ pub struct ClaimTerms {
     /// Only claims of this agent
     #[arg(long, value_name = "AGENT_ID")]
     pub agent: Option<String>,
-    /// Only claims that rest on this source
+    /// Only claims that cite this source
     #[arg(long, value_name = "ID")]
     pub source: Option<String>,
-    /// Only values from this on: a number, or a day as in 2026-07-14
+    /// The smallest value: a number, or a day like 2026-07-14
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     pub min: Option<String>,
-    /// Only values up to this one
+    /// The largest value
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     pub max: Option<String>,
-    /// Only claims accepted since then
+    /// Only claims accepted since this time
     #[arg(long, value_name = "TIME", value_parser = parse_moment)]
     pub since: Option<Timestamp>,
 }
@@ -78,19 +78,19 @@ pub struct SearchCommand {
     /// Which claims.
     #[command(flatten)]
     pub claims: ClaimTerms,
-    /// How to resolve claims that contradict each other, as in `query`
+    /// How to resolve conflicts, as in `query`
     #[arg(long)]
     pub lens: Option<String>,
     /// Which values agree.
     #[command(flatten)]
     pub comparison: ComparisonTerms,
-    /// Answers as of this moment: a time, or the `as_of` of another answer
-    #[arg(long, value_name = "TIME")]
+    /// As known at this time, or at the `as_of` of another answer
+    #[arg(long, value_name = "TIME", value_parser = crate::time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
-    /// The most questions, up to 100 [default: 10]
+    /// The maximum number of questions, up to 100 [default: 10]
     #[arg(long, value_name = "NUMBER")]
     pub limit: Option<String>,
-    /// Goes on where the page before ended
+    /// Continues after the previous page
     #[arg(long)]
     pub cursor: Option<String>,
 }
@@ -250,7 +250,7 @@ fn claims(outcome: &OutcomeReply) -> Vec<&ClaimReply> {
 pub enum ListedNames {
     /// The subjects of claims
     Subjects,
-    /// The properties in use
+    /// The predicates in use
     Predicates,
     /// The agents that sign claims
     Agents,
@@ -261,21 +261,21 @@ pub enum ListedNames {
 /// Lists the names in use.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ListCommand {
-    /// Which names
-    #[arg(value_enum)]
+    /// What to list: subjects, predicates, agents or sources
+    #[arg(value_enum, hide_possible_values = true)]
     pub names: ListedNames,
     /// Only of claims with these words
     pub words: Vec<String>,
     /// Which claims.
     #[command(flatten)]
     pub claims: ClaimTerms,
-    /// The most names on a page [default: 100]
+    /// The maximum number of names on a page [default: 100]
     #[arg(long, value_name = "NUMBER")]
     pub limit: Option<String>,
-    /// Only names behind this one
+    /// Only names after this one
     #[arg(long, value_name = "NAME")]
     pub after: Option<String>,
-    /// All of them, those with most claims first
+    /// Lists all names, those with the most claims first
     #[arg(long, conflicts_with_all = ["limit", "after"])]
     pub all: bool,
 }

@@ -44,12 +44,10 @@ const METHOD_NOT_ALLOWED: u16 = 405;
 /// When two values count as the same.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ComparisonTerms {
-    /// Values agree only if they are identical: case, accents and punctuation matter, and the
-    /// predicate's tolerance does not apply
+    /// Only identical values agree: no spelling variants, no tolerance
     #[arg(long, conflicts_with = "tolerance")]
     pub exact: bool,
-    /// Numbers agree if they lie so near, like 0.5% or 2; `none` for not at all [default: as the
-    /// predicate is defined]
+    /// Numbers this close agree: 0.5%, 2, `none` [default: by predicate]
     #[arg(long, value_name = "DISTANCE")]
     pub tolerance: Option<String>,
 }
@@ -67,37 +65,37 @@ impl ComparisonTerms {
 pub struct ReadTerms {
     /// The subject, like geo://country/BO
     pub subject: Option<String>,
-    /// Which property, like capital
+    /// The predicate, like capital
     pub predicate: Option<String>,
-    /// Every subject that begins so, in place of one subject
+    /// All subjects with this prefix, instead of one subject
     #[arg(long, conflicts_with = "subject")]
     pub prefix: Option<String>,
-    /// The predicate, where no subject is given
+    /// The predicate, if no subject is given
     #[arg(
         long = "predicate",
         value_name = "PREDICATE",
         conflicts_with = "predicate"
     )]
     pub any_predicate: Option<String>,
-    /// Also claims on the subject's other names, as curators stated them
+    /// Includes claims on the subject's aliases, as stated by curators
     #[arg(long, requires = "subject")]
     pub aliases: bool,
     /// Only claims of this agent
     #[arg(long, value_name = "AGENT_ID")]
     pub agent: Option<String>,
-    /// Only claims of this class of sources
+    /// Only claims of this tier
     #[arg(long, value_name = "CLASS")]
     pub source_class: Option<String>,
-    /// Only claims at this point of their life
+    /// Only claims in this lifecycle stage
     #[arg(long)]
     pub lifecycle: Option<String>,
     /// Only claims of this epoch
     #[arg(long, value_name = "ID")]
     pub epoch: Option<String>,
-    /// Only claims that rest on this source
+    /// Only claims that cite this source
     #[arg(long, value_name = "ID")]
     pub source: Option<String>,
-    /// Only claims whose vector points the same way: numbers, parted by commas
+    /// Only claims with a similar vector: comma-separated numbers
     #[arg(
         long,
         value_name = "NUMBERS",
@@ -105,40 +103,40 @@ pub struct ReadTerms {
         conflicts_with = "visual_hash"
     )]
     pub vector: Option<String>,
-    /// The least cosine between the two, 0 to 1 [default: 0.9]
+    /// The minimum cosine similarity, 0 to 1 [default: 0.9]
     #[arg(long, value_name = "COSINE", requires = "vector")]
     pub similarity: Option<String>,
-    /// Only claims whose image has a hash like this one
+    /// Only claims whose image has a similar hash
     #[arg(long, value_name = "HASH")]
     pub visual_hash: Option<String>,
-    /// In how many bits the two may differ, 0 to 64 [default: 8]
+    /// The maximum number of differing bits, 0 to 64 [default: 8]
     #[arg(long, value_name = "NUMBER", requires = "visual_hash")]
     pub bits: Option<String>,
-    /// As it was known then: a time, or the `as_of` of another answer
-    #[arg(long, value_name = "TIME")]
+    /// As known at this time, or at the `as_of` of another answer
+    #[arg(long, value_name = "TIME", value_parser = crate::time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
-    /// Only claims that hold at that time, or `any` [default: the time asked about, so now]
-    #[arg(long, value_name = "TIME")]
+    /// Only claims valid at this time, or `any` [default: --as-of]
+    #[arg(long, value_name = "TIME", value_parser = crate::time_flags::for_time_parameter)]
     pub valid_at: Option<String>,
-    /// How fast old claims lose weight: `class`, or a duration like 90d
-    #[arg(long, value_name = "DURATION")]
+    /// How fast claims lose weight: `class` (by tier), or like 90d
+    #[arg(long, value_name = "DURATION", value_parser = crate::time_flags::for_half_life)]
     pub half_life: Option<String>,
     /// Which values agree.
     #[command(flatten)]
     pub comparison: ComparisonTerms,
-    /// How many owners must be heard: one or all
+    /// How many replicas must answer: one or all
     #[arg(long)]
     pub consistency: Option<String>,
-    /// The most claims in each list of an answer, the strongest first
+    /// The maximum number of claims in each list, the strongest first
     #[arg(long, value_name = "NUMBER")]
     pub claims: Option<String>,
-    /// Passes over so many claims in each list
+    /// Skips this many claims in each list
     #[arg(long, value_name = "NUMBER")]
     pub claims_from: Option<String>,
-    /// The most questions to answer
+    /// The maximum number of questions
     #[arg(long, value_name = "NUMBER")]
     pub limit: Option<String>,
-    /// Goes on where the page before ended
+    /// Continues after the previous page
     #[arg(long)]
     pub cursor: Option<String>,
 }
@@ -203,8 +201,7 @@ pub struct QueryCommand {
     /// The lens, as the node reads it.
     #[arg(long)]
     #[arg(help = format!(
-        "How to resolve claims that contradict each other: {} [default: that of the predicate, \
-         or of the cluster]",
+        "How to resolve conflicts: {} [default: the predicate's, else the cluster's]",
         Lens::CHOICES
     ))]
     pub lens: Option<String>,

@@ -19,17 +19,16 @@ use std::path::{Path, PathBuf};
 /// How much of an answer is printed, and how.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct PageOptions {
-    /// All pages, and all claims of each answer; with --json, each on a line
+    /// Fetches all pages and claims; with --json, one answer per line
     #[arg(long)]
     pub all: bool,
-    /// A row for each claim rather than for each value, with whole ids in a pipe or a wide terminal
+    /// One row per claim, with full ids in a pipe or a wide terminal
     #[arg(long)]
     pub by_claim: bool,
-    /// Prints CSV, a row a claim, for spreadsheets: a text that looks like a formula gets an
-    /// apostrophe
+    /// Prints CSV, one row per claim; formulas get an apostrophe
     #[arg(long, conflicts_with = "json")]
     pub csv: bool,
-    /// With --csv, prints texts as they were signed, for programs
+    /// With --csv, prints text exactly as it was signed
     #[arg(long, requires = "csv")]
     pub raw: bool,
     /// Prints the same rows as JSON Lines

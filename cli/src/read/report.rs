@@ -35,15 +35,15 @@ const LEGEND: &str = "The share of authors in a table is how the authors divide 
 pub struct ReportCommand {
     /// The subject, like geo://country/BO
     pub subject: String,
-    /// Only this property
+    /// Only this predicate
     pub predicate: Option<String>,
-    /// Where to write it: HTML if the name ends so, else Markdown [default: the standard output]
+    /// The file to write: HTML if its name says so, else Markdown [default: standard output]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// As it was known then
-    #[arg(long, value_name = "TIME")]
+    /// As known at this time
+    #[arg(long, value_name = "TIME", value_parser = crate::time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
-    /// Which lens says what holds, as in `query`
+    /// How to resolve conflicts, as in `query`
     #[arg(long)]
     pub lens: Option<String>,
     /// Which values agree.

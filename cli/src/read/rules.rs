@@ -16,16 +16,16 @@ use std::path::Path;
 pub struct ConstraintsCommand {
     /// The subject to act on, like code://api/login; rules on code://api and on code:// count, too
     pub subject: String,
-    /// Also rules on its other names, as curators stated them
+    /// Includes rules on the subject's aliases, as stated by curators
     #[arg(long)]
     pub aliases: bool,
-    /// As it was known then: a time, or the `as_of` of another answer
-    #[arg(long, value_name = "TIME")]
+    /// As known at this time, or at the `as_of` of another answer
+    #[arg(long, value_name = "TIME", value_parser = crate::time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
-    /// Only rules that hold at that time, or `any` [default: the time asked about, so now]
-    #[arg(long, value_name = "TIME")]
+    /// Only rules valid at this time, or `any` [default: --as-of]
+    #[arg(long, value_name = "TIME", value_parser = crate::time_flags::for_time_parameter)]
     pub valid_at: Option<String>,
-    /// How many owners must be heard: one or all
+    /// How many replicas must answer: one or all
     #[arg(long)]
     pub consistency: Option<String>,
 }

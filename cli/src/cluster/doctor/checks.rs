@@ -357,8 +357,9 @@ pub(super) fn of_cluster(
                 0 => format!("no record lacks a copy, longest lag {}", span(lag)),
                 missing => format!("{} records lack a copy", grouped(missing)),
             },
-            remedy: "`stemedb repair` shows what travels: docs/runbooks/high-replication-lag.md"
-                .into(),
+            remedy:
+                "`stemedb node repair` shows what travels: docs/runbooks/high-replication-lag.md"
+                    .into(),
         },
         DoctorCheck {
             name: "repair".into(),
@@ -369,7 +370,7 @@ pub(super) fn of_cluster(
             } else {
                 format!("paused on {paused} nodes")
             },
-            remedy: "`stemedb repair --resume` on them".into(),
+            remedy: "`stemedb node repair --resume` on them".into(),
         },
         DoctorCheck {
             name: "release".into(),
@@ -393,7 +394,7 @@ pub(super) fn of_cluster(
                 Some(true) | None => "any client may do all that a node offers",
             }
             .to_owned(),
-            remedy: "make keys with `stemedb key create`: docs/access.md".into(),
+            remedy: "make keys with `stemedb key add`: docs/access.md".into(),
         },
     ]
 }

@@ -1,5 +1,5 @@
-//! `stemedb doctor`: whether a cluster is fit for production, as a score, with a remedy for each
-//! problem.
+//! `stemedb cluster doctor`: whether a cluster is fit for production, as a score, with a remedy for
+//! each problem.
 //!
 //! It asks one node for the cluster, every node for its metrics, and Prometheus for the alerts that
 //! fire. It changes nothing.
@@ -26,13 +26,13 @@ const EXPIRY: &str = "min(probe_ssl_earliest_cert_expiry - time())";
 /// Looks over the cluster and each of its nodes.
 #[derive(Clone, Debug, clap::Args)]
 pub struct DoctorCommand {
-    /// Fails if the score is lower, of 100
+    /// Fails if the score, 0 to 100, is below this
     #[arg(long, value_name = "SCORE", value_parser = clap::value_parser!(u32).range(0..=100))]
     pub min: Option<u32>,
-    /// A Prometheus that watches the cluster: which alerts fire, and when certificates expire
+    /// A Prometheus server that monitors the cluster, for firing alerts and certificate expiry
     #[arg(long, value_name = "URL")]
     pub prometheus: Option<String>,
-    /// Also shows the checks that are good
+    /// Also shows the checks that passed
     #[arg(long)]
     pub all: bool,
 }

@@ -1,0 +1,140 @@
+//! The help: commands in groups, examples, and the flags that it leaves out.
+//!
+//! It changes how the command line is shown, never what it accepts.
+
+use super::arguments::CliArguments;
+use clap::{Arg, Command, CommandFactory as _, FromArgMatches as _};
+use std::ffi::OsString;
+
+/// The top-level commands that the help lists. All others are former names.
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("Ask", &["query", "search", "contested", "show", "mcp"]),
+    ("Write", &["assert", "retract", "import", "record"]),
+    (
+        "Curate",
+        &["decide", "learn", "predicate", "gold", "quarantine"],
+    ),
+    ("Access", &["key", "identity", "agent"]),
+    (
+        "Operate",
+        &[
+            "demo", "serve", "status", "node", "cluster", "backup", "restore",
+        ],
+    ),
+];
+
+/// One example a line. The help of a command shows the first ones that begin with its name.
+const EXAMPLES: &str = include_str!("examples.txt");
+const EXAMPLES_SHOWN_MAX: usize = 3;
+
+/// The settings whose flags the help shows.
+const SETTINGS_SHOWN: [&str; 2] = ["data_dir", "cluster_key_file"];
+/// Those that the help of `serve` shows as well.
+const SETTINGS_OF_SERVE: [&str; 3] = ["bind_addr", "admin_addr", "seeds"];
+const SETTINGS_NOTE: &str = "`stemedb node config` lists all settings, each with its flag.";
+
+const EXIT_CODES: &str = "Exit codes:
+  0  success
+  1  failure: no node was reached, or an error occurred
+  2  wrong usage or settings
+  3  refused: the input is invalid, and a retry will not help";
+
+/// Parses the arguments of the program, the first of them its own name.
+///
+/// # Errors
+///
+/// What to print instead of running a command: the help, the version, or a mistake.
+pub(super) fn parse(
+    arguments: impl IntoIterator<Item = impl Into<OsString> + Clone>,
+) -> Result<CliArguments, clap::Error> {
+    let mut command = command();
+    let mut matches = command.try_get_matches_from_mut(arguments)?;
+    CliArguments::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
+}
+
+/// The command line with its help.
+pub(super) fn command() -> Command {
+    let is_listed = |name: &str| GROUPS.iter().any(|(_, names)| names.contains(&name));
+    let root = CliArguments::command()
+        .mut_args(|flag| flag.help_heading("Global options"))
+        .mut_subcommands(|command| {
+            let is_former = !is_listed(command.get_name());
+            described(command.hide(is_former), "stemedb")
+        });
+    let template = format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{}{}\n{{options}}{{after-help}}",
+        groups(&root),
+        heading(&root, "Global options")
+    );
+    let examples = examples(&root, "stemedb");
+    root.help_template(template)
+        .after_help(format!("{examples}\n\n{EXIT_CODES}"))
+}
+
+/// The list of commands. clap itself can only list them under one heading.
+fn groups(root: &Command) -> String {
+    let literal = root.get_styles().get_literal();
+    let line = |command: &Command| {
+        let about = command.get_about().unwrap_or_default();
+        format!("  {literal}{:<12}{literal:#}{about}\n", command.get_name())
+    };
+    let group = |(title, names): (&str, &[&str])| {
+        let commands = names.iter().filter_map(|name| root.find_subcommand(name));
+        let lines: String = commands.map(line).collect();
+        format!("{}\n{lines}\n", heading(root, title))
+    };
+    GROUPS.map(group).concat()
+}
+
+/// Adds notes and examples to the help of a command and of those below it.
+fn described(command: Command, parent: &str) -> Command {
+    let path = format!("{parent} {}", command.get_name());
+    // With a long description clap would give each flag three lines, so it becomes a note.
+    let long = command.get_long_about().unwrap_or_default().to_string();
+    let details = long.split_once("\n\n").map_or("", |(_, details)| details);
+    let has_settings = command.get_arguments().any(is_setting);
+    let examples = examples(&command, &path);
+    let settings = if has_settings { SETTINGS_NOTE } else { "" };
+    let notes: Vec<_> = [details, settings, &examples]
+        .into_iter()
+        .filter(|note| !note.is_empty())
+        .collect();
+    let is_serve = command.get_name() == "serve";
+    command
+        .long_about(None)
+        .after_help(notes.join("\n\n"))
+        .mut_args(|flag| {
+            let key = flag.get_id().as_str();
+            let is_shown =
+                SETTINGS_SHOWN.contains(&key) || (is_serve && SETTINGS_OF_SERVE.contains(&key));
+            let is_hidden = flag.is_hide_set() || (is_setting(&flag) && !is_shown);
+            let has_variable = flag.get_env().is_some();
+            flag.hide(is_hidden).hide_env_values(has_variable)
+        })
+        .mut_subcommands(|command| described(command, &path))
+}
+
+fn is_setting(flag: &Arg) -> bool {
+    flag.get_help_heading() == Some("Settings")
+}
+
+/// The examples of the command at `path` under their heading, or nothing for a former name.
+fn examples(command: &Command, path: &str) -> String {
+    let is_own = |line: &&str| {
+        line.strip_prefix(path)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+    };
+    let lines = EXAMPLES.lines().filter(is_own).take(EXAMPLES_SHOWN_MAX);
+    match lines.collect::<Vec<_>>().as_slice() {
+        [] => String::new(),
+        lines => format!("{}\n  {}", heading(command, "Examples"), lines.join("\n  ")),
+    }
+}
+
+fn heading(command: &Command, title: &str) -> String {
+    let style = command.get_styles().get_header();
+    format!("{style}{title}:{style:#}")
+}
+
+#[cfg(test)]
+mod tests;
