@@ -1,14 +1,15 @@
 //! Every command with its summary, as a tree. `help` adds groups and examples, and `former` has the
 //! names of earlier releases.
 
-use super::access::KeyCommand;
+use super::assert::AssertCommand;
 use super::audit::AuditCommand;
-use super::backup::{BackupCommand, RestoreCommand};
+use super::backup::BackupCommand;
 use super::bench::BenchCommand;
 use super::cluster::{
     AgentCommand, CuratorCommand, DoctorCommand, NodeCommand, RepairCommand, SettingsCommand,
     StatusCommand, TierCommand,
 };
+use super::config::ConfigCommand;
 use super::decide::DecideCommand;
 use super::demo::DemoCommand;
 use super::erase::EraseCommand;
@@ -16,22 +17,26 @@ use super::export::ExportCommand;
 use super::feed::FeedCommand;
 use super::former::FormerCommand;
 use super::gold::GoldCommand;
+use super::identity::KeysCommand;
 use super::import::ImportAction;
+use super::init::InitCommand;
+use super::key::KeyCommand;
+use super::keygen::KeygenCommand;
 use super::learn::LearnCommand;
 use super::login::LoginCommand;
 use super::mcp::McpCommand;
-use super::operate::{InitCommand, VerifyCommand};
-use super::own_keys::KeysCommand;
 use super::predicate::PredicateCommand;
 use super::quarantine::QuarantineCommand;
 use super::read::{
     ConstraintsCommand, ContestedCommand, ListCommand, QueryCommand, ReportCommand, SearchCommand,
 };
-use super::settings::ConfigCommand;
+use super::restore::RestoreCommand;
+use super::retract::RetractCommand;
 use super::sizing::SizingCommand;
-use super::statements::{AliasCommand, EpochCommand, RetractCommand, SourceCommand};
+use super::statements::{AliasCommand, EpochCommand, SourceCommand};
 use super::trace::TraceCommand;
-use super::write::{AssertCommand, KeygenCommand, VoteCommand};
+use super::verify::VerifyCommand;
+use super::vote::VoteCommand;
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 use node::settings::GivenFlags;

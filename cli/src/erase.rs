@@ -1,10 +1,10 @@
 //! `stemedb record erase`: erases a record, or all that is said about a subject, and waits until no
 //! file holds anything of it.
 
-use super::backup::time;
 use super::client::NodeClient;
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
+use super::restore::time;
 use super::text::{counted, grouped, harmless};
 use super::write::record_id;
 use comfy_table::{Cell, CellAlignment};

@@ -6,19 +6,21 @@
 use super::audit::AuditCommand;
 use super::bench::BenchCommand;
 use super::cluster::{CuratorCommand, DoctorCommand, RepairCommand, SettingsCommand, TierCommand};
+use super::config::ConfigCommand;
 use super::erase::EraseCommand;
 use super::export::ExportCommand;
 use super::feed::FeedCommand;
+use super::identity::KeysCommand;
 use super::import::ImportsCommand;
+use super::init::InitCommand;
+use super::keygen::KeygenCommand;
 use super::login::LoginCommand;
-use super::operate::{InitCommand, VerifyCommand};
-use super::own_keys::KeysCommand;
 use super::read::{ConstraintsCommand, LayeredCommand, ListCommand, ReportCommand, SkepticCommand};
-use super::settings::ConfigCommand;
 use super::sizing::SizingCommand;
 use super::statements::{AliasCommand, EpochCommand, SourceCommand};
 use super::trace::TraceCommand;
-use super::write::{KeygenCommand, VoteCommand};
+use super::verify::VerifyCommand;
+use super::vote::VoteCommand;
 use clap_complete::Shell;
 
 /// A command under its former name.

@@ -16,9 +16,12 @@ mod login;
 mod mcp;
 pub mod text;
 
+mod assert;
 mod audit;
 mod backup;
 mod bench;
+mod completions;
+mod config;
 mod decide;
 mod erase;
 mod escaping;
@@ -28,26 +31,31 @@ mod feed_stream;
 mod former;
 mod gold;
 mod help;
+mod identity;
+mod init;
+mod key;
 mod key_file;
 mod key_terms;
+mod keygen;
 mod learn;
-mod operate;
 mod output_file;
 mod own_claims;
-mod own_keys;
 mod predicate;
 mod quarantine;
 pub mod read;
 mod receipt;
 pub mod record_name;
+mod restore;
+mod retract;
 pub mod schemes;
-mod settings;
 mod signing;
 mod sizing;
 mod statements;
 mod time_flags;
 mod tls;
 mod trace;
+mod verify;
+mod vote;
 mod whole_answer;
 mod write;
 
@@ -56,7 +64,6 @@ use arguments::{
     AddRecordCommand, AgentRoleCommand, CliArguments, CliCommand, ClusterCommand, IdentityCommand,
     KeyOrLoginCommand, NodeTaskCommand, RecordCommand, ShowCommand,
 };
-pub use backup::{NodeRestorer, RestoreCommand};
 use client::NodeClient;
 use console::CommandConsole;
 use failure::CommandFailure;
@@ -66,6 +73,7 @@ use login::LoginPlace;
 use node::serve::VerifyReport;
 use node::settings::Settings;
 pub use node::{failure, stop};
+pub use restore::{NodeRestorer, RestoreCommand};
 use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
@@ -166,7 +174,7 @@ fn act(
             it.run(&client()?, &admin()?, &keys, json, console)
         }
         Show(Completions { shell }) | Former(Old::Completions { shell }) => {
-            operate::completions(shell, console)
+            completions::completions(shell, console)
         }
         Mcp(it) => it.run(at.clone(), &keys, node),
 
@@ -218,7 +226,7 @@ fn act(
         Agent(Tier(it)) | Former(Old::Tier(it)) => it.run(&admin()?, &keys, json, console),
 
         Demo(it) => it.run(json, console),
-        Serve(flags) => (node.serve)(settings::load(&flags)?.settings),
+        Serve(flags) => (node.serve)(config::load(&flags)?.settings),
         Status(it) => it.run(&client()?, &admin()?, json, console),
         Node(Init(it)) | Former(Old::Init(it)) => it.run(node.init, node.undo_init, json, console),
         Node(NodeTaskCommand::Config(it)) | Former(Old::Config(it)) => it.run(json, console),

@@ -1,15 +1,12 @@
-//! Commands that sign statements about claims rather than subjects: `retract`, `source`, `epoch`,
-//! `alias`.
+//! `stemedb record add source`, `epoch` and `alias`: each signs one record and sends it.
 
 use super::client::NodeClient;
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
-use super::own_claims::OwnQuestion;
-use super::record_name::RecordName;
 use super::signing::{refused, sole_author};
-use super::write::{SigningOptions, record_id, send, source_class, subject_of};
+use super::write::{SigningOptions, record_id, send, source_class};
 use model::record::{
-    Authors, Brief, Content, Epoch as EpochBody, EpochSuccession, Retraction, Source as SourceBody,
+    Authors, Brief, Content, Epoch as EpochBody, EpochSuccession, Source as SourceBody,
     SourceClass, Subject, SubjectPair, Supersession,
 };
 use model::{Alias as AliasBody, InputRefusal, RecordBody, RecordId, RecordKind, Timestamp};
@@ -18,25 +15,6 @@ use std::path::{Path, PathBuf};
 
 /// The class of a source whose kind is not given.
 const CLASS_DEFAULT: &str = "community";
-
-/// Retracts claims, or withdraws a source.
-#[derive(Clone, Debug, clap::Args)]
-pub struct RetractCommand {
-    /// The id of a claim or a source; or a subject, followed by a predicate
-    #[arg(value_name = "ID|SUBJECT")]
-    pub target: String,
-    /// Retracts all your claims with this predicate on the subject
-    pub predicate: Option<String>,
-    /// Retracts only this value
-    #[arg(allow_hyphen_values = true)]
-    pub value: Option<String>,
-    /// The reason
-    #[arg(long, default_value = "")]
-    pub reason: String,
-    /// The signing key, of an author of the record or of a curator, and the time.
-    #[command(flatten)]
-    pub signing: SigningOptions,
-}
 
 /// Signs a source that claims can rest on.
 #[derive(Clone, Debug, clap::Args)]
@@ -91,60 +69,6 @@ pub struct AliasCommand {
     /// The signing key and the time; an alias counts if a curator signs it.
     #[command(flatten)]
     pub signing: SigningOptions,
-}
-
-impl RetractCommand {
-    /// Signs and sends.
-    ///
-    /// # Errors
-    ///
-    /// [`CommandFailure::Refused`] if the node does not know the target, or if you said nothing
-    /// there.
-    pub fn run(
-        &self,
-        client: &NodeClient,
-        keys: &Path,
-        json: bool,
-        console: &mut CommandConsole<'_>,
-    ) -> Result<(), CommandFailure> {
-        if let Some(predicate) = &self.predicate {
-            let key = self.signing.key(keys)?;
-            let question = OwnQuestion {
-                subject: &self.target,
-                predicate,
-                value: self.value.as_deref(),
-            };
-            let timestamp = self
-                .signing
-                .time(console.now)
-                .map_err(|refusal| refused(&refusal))?;
-            return question.take_back(client, (&key, timestamp, &self.reason), json, console);
-        }
-        let target = RecordName::parse(&self.target).map_err(|expected| {
-            CommandFailure::Usage(format!("ID: {expected}, or a subject and a predicate"))
-        })?;
-        let target = target.id(client)?;
-        let subject = subject_of(client, target)?;
-        let body = |authors, timestamp| {
-            let subject = subject.map(Subject::new).transpose()?;
-            Ok(Retraction {
-                authors,
-                timestamp,
-                target,
-                subject,
-                reason: Brief::new(composed(&self.reason))?,
-            }
-            .into())
-        };
-        state(
-            RecordKind::Retraction,
-            body,
-            &self.signing,
-            (client, keys),
-            json,
-            console,
-        )
-    }
 }
 
 impl SourceCommand {
@@ -274,7 +198,7 @@ impl AliasCommand {
 }
 
 /// Makes the body, signs it and sends it where its kind is taken.
-fn state(
+pub(super) fn state(
     kind: RecordKind,
     body: impl FnOnce(Authors, Timestamp) -> Result<RecordBody, InputRefusal>,
     signing: &SigningOptions,

@@ -102,7 +102,7 @@ impl ReportCommand {
             titles.complete(client, &mut page)?;
             if let Some(time) = page.pointer("/meta/as_of").and_then(|time| time.as_str()) {
                 as_of = match time.parse::<model::Stamp>() {
-                    Ok(stamp) => format!("{} (--as-of {time})", crate::backup::time(stamp.ms())),
+                    Ok(stamp) => format!("{} (--as-of {time})", crate::restore::time(stamp.ms())),
                     Err(_no_stamp) => time.to_owned(),
                 };
             }

@@ -4,13 +4,13 @@
 //! Several keys travel in one file: key files behind each other, each with the name that it has in
 //! the folder. No key is ever overwritten.
 
+use super::assert::AssertCommand;
 use super::client::NodeClient;
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
 use super::keys::{KeyFolder, NamedKey, StoredKey, as_read};
 use super::output_file::OutputFile;
 use super::text::{date, grouped, harmless};
-use super::write::AssertCommand;
 use node::text_input;
 use serde_json::{Value, json};
 use std::io::{self, Write as _};

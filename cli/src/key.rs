@@ -1,0 +1,523 @@
+//! `stemedb key`: manages the access keys of a cluster and their rights.
+
+use super::access::{MACHINE_HINT, VARIABLE};
+use super::client::NodeClient;
+use super::console::{CommandConsole, TextTone};
+use super::failure::CommandFailure;
+use super::key_file::{KeyPlace, ShowKey, close_to_others};
+use super::key_terms::{self, KeyTerms, warn};
+use super::output_file::OutputFile;
+use super::text::{counted, harmless, span};
+use super::time_flags::duration_ms;
+use api::access::{KEY_WARNING_MS, KeyLimits, KeyScope, LOGIN_NAME};
+use clap::builder::PossibleValuesParser;
+use comfy_table::ColumnConstraint;
+use indicatif::HumanBytes;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+const PATH: &str = "/v1/admin/keys";
+
+/// Commands for the access keys of clients.
+#[derive(Clone, Debug, clap::Subcommand)]
+pub enum KeyCommand {
+    /// Creates an access key and prints it once
+    ///
+    /// Once a key exists, the cluster refuses requests without one. Create the first key with
+    /// --root, on a node's machine.
+    #[command(name = "add", alias = "create")]
+    Create(Box<CreateKey>),
+    /// Lists the access keys and their rights
+    List,
+    /// Prints the key stored in a file, for container images without a shell
+    Show(ShowKey),
+    /// Changes the rights or limits of a key, keeping its secret
+    ///
+    /// Each flag replaces the key's value of that kind: --read replaces all its read prefixes.
+    #[command(name = "set", alias = "update")]
+    Update(Box<UpdateKey>),
+    /// Replaces a key with one that has the same rights and a new secret
+    Rotate(RotateKey),
+    /// Revokes a key; all nodes refuse it within a second
+    #[command(name = "remove", alias = "revoke")]
+    Revoke(NamedAccessKey),
+}
+
+/// A new key.
+#[derive(Clone, Debug, clap::Args)]
+pub struct CreateKey {
+    /// The name of the key
+    pub name: String,
+    /// Its rights and limits.
+    #[command(flatten)]
+    pub terms: KeyTerms,
+    /// Its lifetime, like 90d or 12h [default: unlimited]
+    #[arg(long, value_name = "DURATION", value_parser = duration_ms)]
+    pub expires: Option<u64>,
+    /// Writes the key to this empty file, for start-up scripts. Creates no key if the file is
+    /// missing or filled, or if the cluster is open and the key is not --root
+    #[arg(long, value_name = "FILE", conflicts_with = "out")]
+    pub fill: Option<PathBuf>,
+    /// Where to write the key.
+    #[command(flatten)]
+    pub output: KeyOutput,
+}
+
+/// Where a new key goes.
+#[derive(Clone, Debug, clap::Args)]
+pub struct KeyOutput {
+    /// Writes the key to a private file instead of printing it
+    #[arg(long, value_name = "FILE")]
+    pub out: Option<PathBuf>,
+}
+
+/// New rights or limits of a key.
+#[derive(Clone, Debug, clap::Args)]
+pub struct UpdateKey {
+    /// Which one.
+    #[command(flatten)]
+    pub key: NamedAccessKey,
+    /// What replaces its rights and limits of the same kind.
+    #[command(flatten)]
+    pub terms: KeyTerms,
+    /// Removes a right or a limit; repeatable
+    #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(key_terms::words()))]
+    pub without: Vec<String>,
+}
+
+/// When a key ends.
+#[derive(Clone, Copy, Debug)]
+pub enum KeyEnd {
+    /// After so many milliseconds.
+    After(u64),
+    /// Only when it is revoked.
+    Never,
+}
+
+/// A key that is to be made anew.
+#[derive(Clone, Debug, clap::Args)]
+pub struct RotateKey {
+    /// Which one.
+    #[command(flatten)]
+    pub key: NamedAccessKey,
+    /// How long the old secret stays valid
+    #[arg(long, value_name = "DURATION", value_parser = duration_ms, default_value = "1h")]
+    pub grace: u64,
+    /// The new key's lifetime, like 90d, or `never` [default: it expires with the old one]
+    #[arg(long, value_name = "DURATION", value_parser = key_end)]
+    pub expires: Option<KeyEnd>,
+    /// Where to write the key.
+    #[command(flatten)]
+    pub output: KeyOutput,
+}
+
+/// A key that there is.
+#[derive(Clone, Debug, clap::Args)]
+pub struct NamedAccessKey {
+    /// Its name, its id, or a prefix of the id
+    #[arg(value_name = "KEY")]
+    pub key: String,
+}
+
+fn key_end(text: &str) -> Result<KeyEnd, String> {
+    match text {
+        "never" => Ok(KeyEnd::Never),
+        span => duration_ms(span).map(KeyEnd::After),
+    }
+}
+
+/// A key as a node shows it.
+#[derive(Clone, Debug, Deserialize)]
+struct KeyAnswer {
+    id: String,
+    name: String,
+    scopes: Vec<String>,
+    #[serde(default)]
+    limits: KeyLimits,
+    #[serde(default)]
+    stored_bytes: u64,
+    state: String,
+    created_at: u64,
+    expires_at: Option<u64>,
+}
+
+impl KeyCommand {
+    /// Does it, on the admin listener of any node.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node refuses, the control plane has no leader, or the node does
+    /// not answer.
+    pub fn run(
+        &self,
+        admin: &NodeClient,
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let post = |path: &str, body: Value| post(admin, path, &body);
+        match self {
+            Self::Create(new) => {
+                let scopes = new.terms.scopes_over(&[], &[]);
+                key_terms::check(&scopes)?;
+                let mut body = json!({"name": new.name, "scopes": scopes});
+                if let Some(fields) = body.as_object_mut() {
+                    let end = |span| console.now.ms().saturating_add(span);
+                    let end = new.expires.map(end).map(Value::from);
+                    fields.extend(end.map(|end| ("expires_at".to_owned(), end)));
+                    let limits = new.terms.limits();
+                    let limits = (!limits.is_empty()).then(|| json!(limits));
+                    fields.extend(limits.map(|limits| ("limits".to_owned(), limits)));
+                }
+                let create = || post(PATH, body).inspect(|_| warn_of_open_nodes(admin));
+                if let Some(path) = &new.fill {
+                    return new.fill(path, create, admin, json, console);
+                }
+                let file = new.output.open()?;
+                new.output.write(file, create()?, json, console)
+            }
+            Self::Show(shown) => shown.run(console),
+            Self::List => {
+                let keys = admin.get(PATH, &[])?.taken()?;
+                if json {
+                    return Ok(console.json(&keys)?);
+                }
+                Ok(print(&listed(keys)?, console)?)
+            }
+            Self::Update(update) => update.run(admin, json, console),
+            Self::Rotate(rotate) => rotate.run(admin, json, console),
+            Self::Revoke(key) => {
+                let keys = active(admin)?;
+                let meant = key.among(&keys)?;
+                for KeyAnswer { id, .. } in &meant {
+                    let revoked = post(&format!("{PATH}/revoke"), json!({"id": id}))?;
+                    if json {
+                        console.json(&revoked)?;
+                    } else {
+                        console.line(format_args!("{id} is revoked"))?;
+                    }
+                }
+                warn_if_last_root(&keys, &meant);
+                Ok(())
+            }
+        }
+    }
+}
+
+impl UpdateKey {
+    fn run(
+        &self,
+        admin: &NodeClient,
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let keys = active(admin)?;
+        let meant = self.key.among(&keys)?;
+        let key = newest(&meant)?;
+        let scopes = self.terms.scopes_over(&key.scopes, &self.without);
+        let limits = self.terms.limits_over(key.limits, &self.without);
+        // Only what is named is sent, so another operator's change of the rest stays.
+        let mut body = serde_json::Map::new();
+        if !self.terms.scopes().is_empty() || scopes != key.scopes {
+            key_terms::check(&scopes)?;
+            body.insert("scopes".to_owned(), json!(scopes));
+        }
+        if !self.terms.limits().is_empty() || limits != key.limits {
+            body.insert("limits".to_owned(), json!(limits));
+        }
+        if body.is_empty() && self.without.is_empty() {
+            let what =
+                "nothing to change: name a right or a limit, or take one away with --without";
+            return Err(CommandFailure::Usage(what.to_owned()));
+        }
+        body.insert("id".to_owned(), json!(key.id));
+        let updated = post(admin, &format!("{PATH}/update"), &body.into())?;
+        if !scopes.iter().any(|scope| scope == "root") {
+            warn_if_last_root(&keys, &meant);
+        }
+        if json {
+            return Ok(console.json(&updated)?);
+        }
+        Ok(print(&listed(json!({"keys": [updated]}))?, console)?)
+    }
+}
+
+impl RotateKey {
+    fn run(
+        &self,
+        admin: &NodeClient,
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let meant = self.key.among(&active(admin)?)?;
+        // The others of that name end soon: they were rotated already.
+        let key = newest(&meant)?;
+        let now = console.now.ms();
+        let body = |end| json!({"id": key.id, "grace_ms": self.grace, "expires_at": end});
+        let body = match self.expires {
+            Some(KeyEnd::After(span)) => body(Some(now.saturating_add(span))),
+            Some(KeyEnd::Never) => body(None),
+            None => json!({"id": key.id, "grace_ms": self.grace}),
+        };
+        let file = self.output.open()?;
+        let issued = post(admin, &format!("{PATH}/rotate"), &body)?;
+        if let Some(left) = key.ends_soon(now).filter(|_| self.expires.is_none()) {
+            warn(&format!(
+                "the new key ends in {left}, as the old one would have: --expires sets another end"
+            ));
+        }
+        self.output.write(file, issued, json, console)
+    }
+}
+
+impl KeyAnswer {
+    /// The time that it has left, if that is short. Logins always have little.
+    fn ends_soon(&self, now_ms: u64) -> Option<String> {
+        let left = self.expires_at?.checked_sub(now_ms)?;
+        let is_soon = left <= KEY_WARNING_MS && self.state == "active" && !self.is_login();
+        is_soon.then(|| span(Duration::from_millis(left).as_secs_f64()))
+    }
+
+    fn is_login(&self) -> bool {
+        self.name.starts_with(LOGIN_NAME)
+    }
+
+    fn is_root(&self) -> bool {
+        !self.is_login() && self.scopes.iter().any(|scope| scope == "root")
+    }
+}
+
+/// Warns after the first key if nodes are unreachable: one that still runs cannot learn of the key.
+fn warn_of_open_nodes(admin: &NodeClient) {
+    let unreachable = || {
+        let get = |path| admin.get(path, &[]).ok()?.taken().ok();
+        listed(get(PATH)?).ok().filter(|keys| keys.len() == 1)?;
+        let status = get("/v1/admin/status")?;
+        let count = |name| status.get("cluster")?.get(name)?.as_u64();
+        count("nodes")?.checked_sub(count("nodes_up")?)
+    };
+    if let Some(nodes @ 1..) = unreachable() {
+        warn(&format!(
+            "the first key has not reached {}: a node that is cut off but still runs admits every \
+             client until it is back. Stop those that `stemedb status` does not show as up",
+            counted(nodes, "node")
+        ));
+    }
+}
+
+/// Warns if no root key is left among `keys` once those in `ended` are none any more.
+fn warn_if_last_root(keys: &[KeyAnswer], ended: &[KeyAnswer]) {
+    let is_left = |key: &KeyAnswer| key.is_root() && ended.iter().all(|gone| gone.id != key.id);
+    if ended.iter().any(KeyAnswer::is_root) && !keys.iter().any(is_left) {
+        warn(&format!(
+            "that was the last root key: `stemedb key add NAME --root` makes another. \
+             {MACHINE_HINT}"
+        ));
+    }
+}
+
+fn post(admin: &NodeClient, path: &str, body: &Value) -> Result<Value, CommandFailure> {
+    let body = body.to_string();
+    admin
+        .post(path, &[], "application/json", body.as_bytes())?
+        .taken()
+}
+
+/// The keys that have not ended, the newest first.
+fn active(admin: &NodeClient) -> Result<Vec<KeyAnswer>, CommandFailure> {
+    let mut keys = listed(admin.get(PATH, &[])?.taken()?)?;
+    keys.retain(|key| key.state == "active");
+    keys.sort_by_key(|key| std::cmp::Reverse(key.created_at));
+    Ok(keys)
+}
+
+fn newest(keys: &[KeyAnswer]) -> Result<&KeyAnswer, CommandFailure> {
+    let none = || CommandFailure::Usage("no key is named".to_owned());
+    keys.first().ok_or_else(none)
+}
+
+impl CreateKey {
+    /// Has `make` make the key if the file at `path` is there for one.
+    fn fill(
+        &self,
+        path: &Path,
+        make: impl FnOnce() -> Result<Value, CommandFailure>,
+        admin: &NodeClient,
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let place = KeyPlace::of(path)?;
+        // With a key in the file no node has to answer.
+        let is_open =
+            place != KeyPlace::Filled && listed(admin.get(PATH, &[])?.taken()?)?.is_empty();
+        if let Some(why) = place.needs_none(is_open, self.terms.root) {
+            if json {
+                return Ok(console.json(&json!({"file": path, "made": false}))?);
+            }
+            return Ok(console.line(format_args!("{} {why}", path.display()))?);
+        }
+        if self.terms.scopes() != [KeyScope::Metrics] {
+            close_to_others(path)?;
+        }
+        let opened = OutputFile::create(path, 0o600);
+        let file = opened.map_err(|error| {
+            CommandFailure::of(format!("cannot write {}", path.display()), &error)
+        })?;
+        let out = Some(path.to_owned());
+        KeyOutput { out }.write(Some(file), make()?, json, console)
+    }
+}
+
+impl KeyOutput {
+    /// Opens the file, before there is a key that could be lost.
+    fn open(&self) -> Result<Option<OutputFile>, CommandFailure> {
+        let Some(path) = &self.out else {
+            return Ok(None);
+        };
+        if path.is_file() {
+            let path = path.display();
+            return Err(CommandFailure::Refused(format!(
+                "{path} exists; a key is never overwritten: name another file"
+            )));
+        }
+        let opened = OutputFile::create(path, 0o600);
+        let failed = |error| CommandFailure::of(format!("cannot write {}", path.display()), &error);
+        opened.map(Some).map_err(failed)
+    }
+
+    /// Hands over a key that was just made.
+    fn write(
+        &self,
+        file: Option<OutputFile>,
+        issued: Value,
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let field = |name| issued.get(name).and_then(Value::as_str).unwrap_or_default();
+        let Some((path, mut file)) = self.out.as_ref().zip(file) else {
+            if json {
+                return Ok(console.json(&issued)?);
+            }
+            console.line(field("token"))?;
+            if console.for_person {
+                let hint = format!(
+                    "It cannot be shown again. Commands send what {VARIABLE} has, or a file that \
+                     --access-key names."
+                );
+                console.line(console.paint(TextTone::Dim, &hint))?;
+            }
+            return Ok(());
+        };
+        let written = writeln!(file, "{}", field("token")).and_then(|()| file.finish());
+        written.map_err(|error| {
+            // It counts already, and would be lost.
+            CommandFailure::Failed(format!(
+                "cannot write {}: {error}. The key was made: `stemedb key remove {}`",
+                path.display(),
+                field("id")
+            ))
+        })?;
+        if json {
+            return Ok(
+                console.json(&json!({"id": field("id"), "name": field("name"), "file": path}))?
+            );
+        }
+        Ok(console.line(format_args!("{}  {}", field("id"), path.display()))?)
+    }
+}
+
+impl NamedAccessKey {
+    /// The keys that are meant: all of that name, or else one whose id begins like this.
+    fn among(&self, keys: &[KeyAnswer]) -> Result<Vec<KeyAnswer>, CommandFailure> {
+        let named = keys.iter().filter(|key| key.name == self.key);
+        let named: Vec<_> = named.cloned().collect();
+        if !named.is_empty() {
+            return Ok(named);
+        }
+        let is_meant = |key: &&KeyAnswer| !self.key.is_empty() && key.id.starts_with(&self.key);
+        let meant: Vec<_> = keys.iter().filter(is_meant).collect();
+        match meant.as_slice() {
+            [key] => Ok(vec![(*key).clone()]),
+            [] => Err(CommandFailure::Usage(format!(
+                "no key that still counts is called {:?}: see `stemedb key list`",
+                self.key
+            ))),
+            several => {
+                let ids: Vec<_> = several.iter().map(|key| key.id.as_str()).collect();
+                Err(CommandFailure::Usage(format!(
+                    "{:?} may be any of {}: give the id",
+                    self.key,
+                    ids.join(", ")
+                )))
+            }
+        }
+    }
+}
+
+fn listed(mut answer: Value) -> Result<Vec<KeyAnswer>, CommandFailure> {
+    let keys = answer.get_mut("keys").map(Value::take).unwrap_or_default();
+    serde_json::from_value(keys).map_err(|error| {
+        CommandFailure::Failed(format!(
+            "the answer is not that of a node of this release: {error}"
+        ))
+    })
+}
+
+fn print(keys: &[KeyAnswer], console: &mut CommandConsole<'_>) -> std::io::Result<()> {
+    if keys.is_empty() {
+        let open = "no keys: any client may do all that a node offers";
+        return console.line(console.paint(TextTone::Warning, open));
+    }
+    let mut table = console.table(&["Key", "Name", "Allows", "At most", "State", "Made", "Ends"]);
+    for key in keys {
+        let ends = key.expires_at.map(day).unwrap_or_default();
+        let ends = match key.ends_soon(console.now.ms()) {
+            Some(left) => format!("{ends}, in {left}"),
+            None => ends,
+        };
+        table.add_row([
+            harmless(&key.id),
+            harmless(&key.name),
+            harmless(&key.scopes.join(", ")),
+            at_most(key),
+            harmless(&key.state),
+            day(key.created_at),
+            ends,
+        ]);
+    }
+    if let Some(ids) = table.column_mut(0) {
+        ids.set_constraint(ColumnConstraint::ContentWidth);
+    }
+    console.line(table.trim_fmt())
+}
+
+fn at_most(key: &KeyAnswer) -> String {
+    let limits = &key.limits;
+    let stored = limits.storage_bytes.map(|max| {
+        let stored = HumanBytes(key.stored_bytes);
+        let max = HumanBytes(max);
+        format!("{max} stored (now {stored})")
+    });
+    let limits = [
+        (limits.requests, "requests/s"),
+        (limits.bytes, "bytes/s"),
+        (limits.time_ms, "ms/s"),
+        (limits.parallel, "at once"),
+        (limits.agent_records, "records/s an agent"),
+        (limits.agent_bytes, "bytes/s an agent"),
+    ];
+    let limits = limits.into_iter();
+    let limits = limits.filter_map(|(limit, unit)| Some(format!("{} {unit}", limit?)));
+    limits.chain(stored).collect::<Vec<_>>().join(", ")
+}
+
+fn day(ms: u64) -> String {
+    let moment = i64::try_from(ms)
+        .ok()
+        .and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+    moment.map_or_else(String::new, |moment| {
+        moment.strftime("%Y-%m-%d").to_string()
+    })
+}
