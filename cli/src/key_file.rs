@@ -42,7 +42,7 @@ impl KeyPlace {
             Self::Filled => Some("has its key"),
             Self::Missing if is_open => Some(
                 "is not there: this cluster began without keys and stays open, until `stemedb key \
-                 create NAME --root`",
+                 add NAME --root`",
             ),
             Self::Missing => Some("is not there: no key was made for it"),
             Self::Empty if is_open && !is_root => Some("stays empty: the cluster is open"),

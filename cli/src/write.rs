@@ -57,7 +57,7 @@ impl SigningOptions {
             String::new()
         };
         Err(CommandFailure::Failed(format!(
-            "there is no key {}: make one with `stemedb keygen{how}`",
+            "there is no key {}: make one with `stemedb identity add{how}`",
             path.display()
         )))
     }

@@ -75,7 +75,7 @@ impl Curator<'_> {
         let agent = self.key.agent_id();
         Err(CommandFailure::Refused(format!(
             "it was recorded without effect, since {agent} is no curator of this subject: `stemedb \
-             curator add {agent} --prefix PREFIX` makes it one"
+             agent curator add {agent} --prefix PREFIX` makes it one"
         )))
     }
 
