@@ -396,7 +396,7 @@ mod tests {
         let text = format!("{}\nold {}\n", "ab".repeat(32), "cd".repeat(32));
         let refused = on_disk(&text).unwrap_err().to_string();
         assert!(
-            refused.contains("stemedb cluster keygen --rotate"),
+            refused.contains("stemedb keygen --cluster --rotate"),
             "{refused}"
         );
     }
