@@ -4,7 +4,7 @@
 //! `cargo run --example guard`, in the optimised profile of the tests. Machines differ and have
 //! other load, so no figure is a time. Each is the cost of our work divided by that of the
 //! reference, run right after it: the median of many rounds. It fails if one has become a quarter
-//! worse than [`GUARDED`] says, three times in a row. After a speed-up, write the new figure there.
+//! worse than `GUARDED` says, three times in a row. After a speed-up, write the new figure there.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 

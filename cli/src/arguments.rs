@@ -158,6 +158,8 @@ pub enum CliCommand {
     #[command(subcommand)]
     Predicate(PredicateCommand),
     /// Manages gold standards (values known to be true) and checks claims against them
+    ///
+    /// `gold check --sign` records the outcomes, which then count for the trust in each agent.
     #[command(subcommand)]
     Gold(GoldCommand),
     /// Sets suspect claims aside, so that they are shown but do not count
@@ -170,6 +172,8 @@ pub enum CliCommand {
     #[command(subcommand)]
     Identity(IdentityCommand),
     /// Sets whose claims count: admitted and blocked agents, curators and tiers
+    ///
+    /// After `stemedb cluster config set --agents-open false`, only admitted agents count.
     #[command(subcommand)]
     Agent(AgentRoleCommand),
     /// Starts three local nodes, kills one under load, and checks that nothing is lost
@@ -275,6 +279,8 @@ pub enum AgentRoleCommand {
     #[command(subcommand)]
     Curator(CuratorCommand),
     /// Sets the strongest tier that an agent's claims may have
+    ///
+    /// Grants count after `stemedb cluster config set --tiers-open false`.
     #[command(subcommand)]
     Tier(TierCommand),
 }

@@ -75,6 +75,8 @@ pub enum FormerCommand {
     #[command(subcommand)]
     Curator(CuratorCommand),
     /// Former name of `stemedb agent tier`
+    ///
+    /// Grants count after `stemedb cluster config set --tiers-open false`.
     #[command(subcommand)]
     Tier(TierCommand),
     /// Former name of `stemedb node init`

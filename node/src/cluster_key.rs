@@ -84,7 +84,7 @@ pub enum ClusterKeyError {
     /// The file holds no key. Put the right one there.
     #[error("cluster_key_file: {0} holds no cluster key: one line of 64 lower-case hex digits")]
     Malformed(PathBuf),
-    /// A second key was added by hand. Let `stemedb identity add` do it.
+    /// A second key was added by hand. Let `stemedb cluster keygen` do it.
     #[error(
         "cluster_key_file: {0} holds a second key but no line `sets`: change keys with `stemedb \
          keygen --cluster --rotate`"

@@ -31,7 +31,8 @@ const EXAMPLES_SHOWN_MAX: usize = 3;
 const SETTINGS_SHOWN: [&str; 2] = ["data_dir", "cluster_key_file"];
 /// Those that the help of `serve` shows as well.
 const SETTINGS_OF_SERVE: [&str; 3] = ["bind_addr", "admin_addr", "seeds"];
-const SETTINGS_NOTE: &str = "`stemedb node config` lists all settings, each with its flag.";
+const SETTINGS_NOTE: &str = "`stemedb node config` lists all settings, each with its flag.\n\
+                             `stemedb cluster keygen` (or `keygen --cluster`) makes a cluster key.";
 
 const EXIT_CODES: &str = "Exit codes:
   0  success
