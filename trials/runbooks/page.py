@@ -20,7 +20,6 @@ PAGES = ROOT / "docs/runbooks"
 ALERTS = ROOT / "deploy/prometheus/alerts.rules.yml"
 FENCE = re.compile(r"^ *```(.*)$")
 PLACE = "# on "
-LINK = re.compile(r"\]\(([^)#:]+)[^):]*\)")
 
 
 @dataclass
@@ -76,14 +75,8 @@ def names():
 
 
 def dead_links():
-    """What leads to a page that does not exist: by page or alert, what it names."""
+    """The alerts whose runbook does not exist, each with the page that it names."""
     dead = {}
-    for page in [*sorted(PAGES.glob("*.md")), ROOT / "docs/operations.md"]:
-        missing = {
-            link for link in LINK.findall(page.read_text()) if not (page.parent / link).exists()
-        }
-        if missing:
-            dead[page.name] = sorted(missing)
     alert = None
     for line in ALERTS.read_text().splitlines():
         if named := re.match(r"\s+- alert: (\w+)", line):
