@@ -229,7 +229,11 @@ fn backups_are_rewritten_without_an_erased_record_also_those_of_a_node_that_was_
     cluster.run(away);
     let said = cluster.done(asked, &["erase", &id, "--yes", "--backups"]);
     assert!(
-        said.contains("the backups of all nodes are rewritten"),
+        said.ends_with(
+            "the backups of all nodes are rewritten without what was erased\nnot rewritten: \
+             backups of a cluster that this one was restored from, and lost records that only \
+             backups still have\n"
+        ),
         "{said}"
     );
     assert_eq!(files_with_it(&backups), [""; 0]);
