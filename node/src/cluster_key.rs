@@ -87,7 +87,7 @@ pub enum ClusterKeyError {
     /// A second key was added by hand. Let `stemedb cluster keygen` do it.
     #[error(
         "cluster_key_file: {0} holds a second key but no line `sets`: change keys with `stemedb \
-         keygen --cluster --rotate`"
+         cluster keygen --rotate`"
     )]
     NoSets(PathBuf),
     /// The file cannot be read, or everybody may read it. Check its permissions.
@@ -396,7 +396,7 @@ mod tests {
         let text = format!("{}\nold {}\n", "ab".repeat(32), "cd".repeat(32));
         let refused = on_disk(&text).unwrap_err().to_string();
         assert!(
-            refused.contains("stemedb keygen --cluster --rotate"),
+            refused.contains("stemedb cluster keygen --rotate"),
             "{refused}"
         );
     }
