@@ -8,8 +8,8 @@ use super::access::{AccessKey, MACHINE_HINT};
 use super::console::tell;
 use super::failure::CommandFailure;
 use super::read::INCOMPLETE;
+use super::retry::{self, Attempt, RetryPolicy};
 use super::tls::{self, TlsConnector};
-use node::stop::StopRequest;
 use serde_json::Value;
 use std::io::Read;
 use std::path::Path;
@@ -22,9 +22,12 @@ use ureq::unversioned::transport::{Connector as _, TcpConnector};
 
 /// The longest answer that is held in memory, in bytes.
 const ANSWER_BYTES_MAX: u64 = 256 * 1024 * 1024;
-/// How often a request waits for its turn, and for how long at most each time.
-const TURNS_MAX: usize = 10;
-const TURN_WAIT_MAX: Duration = Duration::from_secs(30);
+/// How a request waits for its turn, when its key is over a limit.
+const TURNS: RetryPolicy = RetryPolicy {
+    attempts_max: 11,
+    wait_min: Duration::ZERO,
+    wait_max: Duration::from_secs(30),
+};
 const CONNECT_SECONDS_MAX: u64 = 5;
 const ANSWER_SECONDS_MAX: u64 = 60;
 
@@ -187,15 +190,16 @@ impl NodeClient {
         path: &str,
         parameters: &[(&str, String)],
     ) -> Result<NodeReply, CommandFailure> {
-        let mut reply = self.get(path, parameters)?;
-        for _ in 0..TURNS_MAX {
-            let Some(wait) = reply.retry_after.filter(|_| reply.status == 429) else {
-                break;
-            };
-            StopRequest::default().wait(wait.min(TURN_WAIT_MAX));
-            reply = self.get(path, parameters)?;
-        }
-        Ok(reply)
+        TURNS.run(retry::sleep, || match self.get(path, parameters) {
+            Ok(
+                reply @ NodeReply {
+                    status: 429,
+                    retry_after: wait @ Some(_),
+                    ..
+                },
+            ) => Attempt::failed(Ok(reply), wait),
+            reply => Attempt::Final(reply),
+        })
     }
 
     /// The same, and what authors call themselves, which a node of an earlier release does not

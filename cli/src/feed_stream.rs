@@ -4,6 +4,7 @@
 
 use super::client::NodeClient;
 use super::failure::CommandFailure;
+use super::retry::{self, Attempt, RetryPolicy};
 use serde_json::Value;
 use std::collections::{BTreeSet, VecDeque};
 use std::io::{BufRead, BufReader};
@@ -13,10 +14,12 @@ use std::time::Duration;
 const REMEMBERED_MAX: usize = 65_536;
 /// How long a node may say nothing: three times as long as it does.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
-const WAIT_MIN: Duration = Duration::from_millis(200);
-const WAIT_MAX: Duration = Duration::from_secs(5);
-/// How many times in a row it may get nowhere, unless it follows.
-const ATTEMPTS_MAX: u32 = 8;
+/// A feed that follows has no limit on its attempts.
+const RETRIES: RetryPolicy = RetryPolicy {
+    attempts_max: 8,
+    wait_min: Duration::from_millis(200),
+    wait_max: Duration::from_secs(5),
+};
 
 /// What comes of a feed.
 pub(super) enum FeedEvent<'a> {
@@ -82,34 +85,31 @@ impl<'a> FeedStream<'a> {
     ) -> Result<(), CommandFailure> {
         let mut nodes = vec![self.client.clone()];
         let mut at = 0;
-        let mut fruitless = 0;
-        loop {
+        let mut retries = RETRIES;
+        if self.follow {
+            retries.attempts_max = u32::MAX;
+        }
+        retries.run(retry::sleep, || {
             let before = self.lines;
-            let ending = match nodes.get(at) {
-                Some(node) => self.listen(node, &mut take)?,
-                None => FeedEnding::Whole,
+            let failure = match self.listen(nodes.get(at).unwrap_or(self.client), &mut take) {
+                Err(failure) => return Attempt::Final(Err(failure)),
+                Ok(FeedEnding::Whole) if !self.follow => return Attempt::Final(Ok(())),
+                Ok(FeedEnding::Whole) => {
+                    CommandFailure::Failed("the node ended the feed".to_owned())
+                }
+                Ok(FeedEnding::Broken(failure)) => failure,
             };
-            let failure = match ending {
-                FeedEnding::Whole if !self.follow => return Ok(()),
-                FeedEnding::Whole => CommandFailure::Failed("the node ended the feed".to_owned()),
-                FeedEnding::Broken(failure) => failure,
-            };
-            fruitless = if self.lines > before {
-                1
-            } else {
-                fruitless + 1
-            };
-            if fruitless >= ATTEMPTS_MAX && !self.follow {
-                return Err(failure);
-            }
             if nodes.len() == 1 {
                 let members = self.admin.members().into_iter();
                 nodes.extend(members.filter(|node| node.url() != self.client.url()));
             }
             at = (at + 1) % nodes.len();
-            let wait = (WAIT_MIN * 2_u32.saturating_pow(fruitless - 1)).min(WAIT_MAX);
-            std::thread::park_timeout(wait);
-        }
+            Attempt::Retry {
+                outcome: Err(failure),
+                made_progress: self.lines > before,
+                retry_after: None,
+            }
+        })
     }
 
     /// Hands over what one node says, until it says no more.

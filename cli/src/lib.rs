@@ -47,6 +47,7 @@ mod receipt;
 pub mod record_name;
 mod restore;
 mod retract;
+mod retry;
 pub mod schemes;
 mod signing;
 mod sizing;

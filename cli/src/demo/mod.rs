@@ -21,7 +21,7 @@ pub use check::{CheckedClaims, read_back};
 pub use ground::{DemoGround, DemoNodePlace};
 pub use history::{AcknowledgedClaim, DemoHistory, FailedAttempt};
 pub use nodes::{DemoNodes, EndedNode};
-pub use persistence::{ATTEMPT_MAX, FailoverClient, WAITS};
+pub use persistence::{ATTEMPT_MAX, FailoverClient};
 pub use process::NodeProcess;
 pub use report::{DemoReport, KilledNode};
 pub use writers::write_while;

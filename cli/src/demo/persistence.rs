@@ -3,16 +3,16 @@
 //!
 //! It sends nothing and waits for nothing itself; both are handed in.
 
+use crate::retry::{Attempt, RetryPolicy};
 use std::time::Duration;
 
 /// How long an attempt may take.
 pub const ATTEMPT_MAX: Duration = Duration::from_millis(250);
-/// How long to wait before each further attempt.
-pub const WAITS: [Duration; 3] = [
-    Duration::from_millis(100),
-    Duration::from_millis(200),
-    Duration::from_millis(400),
-];
+const RETRIES: RetryPolicy = RetryPolicy {
+    attempts_max: 4,
+    wait_min: Duration::from_millis(100),
+    wait_max: Duration::from_millis(400),
+};
 
 /// A client of several nodes that stays with the one that answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,18 +35,15 @@ impl FailoverClient {
     pub fn write<T>(
         &mut self,
         mut attempt: impl FnMut(usize) -> Option<T>,
-        mut wait: impl FnMut(Duration) -> bool,
+        wait: impl FnMut(Duration) -> bool,
     ) -> Option<T> {
-        let mut waits = WAITS.into_iter();
-        loop {
-            if let Some(done) = attempt(self.node) {
-                return Some(done);
+        RETRIES.run(wait, || match attempt(self.node) {
+            None => {
+                self.node = (self.node + 1) % self.nodes;
+                Attempt::failed(None, None)
             }
-            self.node = (self.node + 1) % self.nodes;
-            if !wait(waits.next()?) {
-                return None;
-            }
-        }
+            done => Attempt::Final(done),
+        })
     }
 }
 

@@ -1,8 +1,8 @@
 //! Sending a batch of an import until every line of it has an outcome.
 //!
 //! Lines that a node could not take yet are sent again, after a longer wait each time; that is
-//! always safe, since the same claim is the same record. Nothing is sent again for ever: after
-//! [`ATTEMPTS_MAX`] fruitless attempts the import fails.
+//! always safe, since the same claim is the same record. The import fails once [`RETRIES`] allows
+//! no further attempt.
 
 use super::journal::{ImportJournal, OwnRecord};
 use super::lock;
@@ -12,6 +12,7 @@ use super::stated_questions::StatedQuestions;
 use crate::client::{NodeClient, NodeReply, describe};
 use crate::failure::CommandFailure;
 use crate::keys::NamedKey;
+use crate::retry::{Attempt, RetryPolicy};
 use crate::signing::signed_line;
 use crate::stop::StopRequest;
 use model::{Assertion, InputRefusal, RecordBody};
@@ -19,10 +20,11 @@ use serde_json::Value;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// How many times in a row a batch may get nowhere.
-const ATTEMPTS_MAX: u32 = 8;
-const WAIT_MIN: Duration = Duration::from_millis(200);
-const WAIT_MAX: Duration = Duration::from_secs(15);
+const RETRIES: RetryPolicy = RetryPolicy {
+    attempts_max: 8,
+    wait_min: Duration::from_millis(200),
+    wait_max: Duration::from_secs(15),
+};
 /// The codes of what is no fault of the line: the rest of the request did not arrive.
 const BROKEN_OFF: &[&str] = &["broken_body", "request_timeout"];
 
@@ -126,40 +128,39 @@ impl BatchSender<'_> {
             .into_iter()
             .filter_map(|item| self.sign(item))
             .collect();
-        let mut fruitless = 0;
-        while !pending.is_empty() {
-            let before = pending.len();
-            let mut taken = TakenLines::default();
-            let (why, wait) = match self.post(&pending) {
-                Ok(reply) if reply.is_success() => {
-                    let why = self.sort_out(&reply, &mut pending, &mut taken);
-                    (why, reply.retry_after)
-                }
-                Ok(reply) if reply.is_worth_retrying() => (reply.refusal(), reply.retry_after),
-                Ok(reply) => return Err(reply.refusal()),
-                Err(failure) => (failure, None),
-            };
-            self.note(taken)?;
-            if pending.is_empty() {
-                break;
-            }
-            fruitless = if pending.len() < before {
-                1
-            } else {
-                fruitless + 1
-            };
-            if fruitless >= ATTEMPTS_MAX {
-                return Err(why);
-            }
-            let backoff = WAIT_MIN * 2u32.saturating_pow(fruitless - 1);
-            if !self
-                .stop
-                .wait(wait.unwrap_or(backoff).clamp(WAIT_MIN, WAIT_MAX))
-            {
-                break;
-            }
+        if pending.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        let mut is_stopped = false;
+        let wait = |time| {
+            is_stopped = !self.stop.wait(time);
+            !is_stopped
+        };
+        let sent = RETRIES.run(wait, || self.send(&mut pending));
+        if is_stopped { Ok(()) } else { sent }
+    }
+
+    /// Sends the lines once, and leaves those without an outcome in `pending`.
+    fn send(&self, pending: &mut Vec<SignedLine>) -> Attempt<Result<(), CommandFailure>> {
+        let reply = match self.post(pending) {
+            Ok(reply) if reply.is_success() => reply,
+            Ok(reply) if reply.is_worth_retrying() => {
+                return Attempt::failed(Err(reply.refusal()), reply.retry_after);
+            }
+            Ok(reply) => return Attempt::Final(Err(reply.refusal())),
+            Err(failure) => return Attempt::failed(Err(failure), None),
+        };
+        let before = pending.len();
+        let mut taken = TakenLines::default();
+        let why = self.sort_out(&reply, pending, &mut taken);
+        match self.note(taken) {
+            Ok(()) if !pending.is_empty() => Attempt::Retry {
+                outcome: Err(why),
+                made_progress: pending.len() < before,
+                retry_after: reply.retry_after,
+            },
+            noted => Attempt::Final(noted),
+        }
     }
 
     fn sign(&self, item: SendItem) -> Option<SignedLine> {
