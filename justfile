@@ -11,10 +11,9 @@ demo *args:
 ci:
     .ci/run
 
-# the checks that need no build of the tests
-check: && lint
-    cargo fmt --all --check
-    .ci/width.py && .ci/names.py && .ci/rooms.py && .ci/pages.py --links
+# a quick verdict on what differs from a commit: formatting, lints, unit tests
+check base="HEAD":
+    .ci/check {{base}}
 
 fmt:
     cargo fmt --all
