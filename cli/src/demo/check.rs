@@ -71,12 +71,11 @@ pub(super) fn most_shown(
         if most >= wanted || stop.is_asked() || (round > 0 && !stop.wait(REST)) {
             break;
         }
-        most = clients
-            .iter()
-            .filter_map(|client| count(client, prefix).ok())
-            .chain([most])
-            .max()
-            .unwrap_or(most);
+        for client in clients {
+            if most < wanted {
+                most = most.max(count(client, prefix).unwrap_or(0));
+            }
+        }
     }
     most
 }

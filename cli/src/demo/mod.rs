@@ -48,7 +48,7 @@ pub struct DemoCommand {
     #[arg(
         long,
         value_name = "DURATION",
-        default_value_t = 5,
+        default_value_t = 3,
         value_parser = crate::time_flags::seconds(1..=600)
     )]
     pub seconds: u32,

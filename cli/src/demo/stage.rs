@@ -17,7 +17,7 @@ use crate::import::{ImportCommand, TableOptions};
 use crate::read::{PageOptions, QueryCommand, ReadTerms};
 use crate::schemes::SchemeChoice;
 use crate::stop::StopRequest;
-use crate::text::{grouped, span};
+use crate::text::{counted, grouped, span};
 use node::clock::{NodeClock as _, SystemClock};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -29,7 +29,7 @@ const FOUNDING_MAX: Duration = Duration::from_secs(60);
 /// How long a node that returns may take until nothing lacks a copy.
 const CATCHING_UP_MAX: Duration = Duration::from_secs(300);
 /// How long is written before the kill.
-const BEFORE: Duration = Duration::from_secs(2);
+const BEFORE: Duration = Duration::from_secs(1);
 /// How every subject in the file begins.
 const SUBJECTS: &str = "geo://country/";
 
@@ -257,9 +257,9 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         let count = |number: usize| grouped(u64::try_from(number).unwrap_or(u64::MAX));
         let all = count(history.acknowledged.len());
         let after = count(history.acknowledged_after(kill));
-        let failed = count(history.failed_attempts.len());
+        let failed = counted(history.failed_attempts.len() as u64, "attempt");
         self.done(&format!(
-            "{all} claims acknowledged, {after} of them after the kill; {failed} attempts failed"
+            "{all} claims acknowledged, {after} of them after the kill; {failed} failed"
         ))?;
         Ok(WrittenClaims {
             victim,
@@ -308,9 +308,14 @@ impl<'a, 'c> DemoStage<'a, 'c> {
             .collect();
         let bar = self.console.bar(history.acknowledged.len(), "read back");
         let shown = |done: usize| bar.set_position(u64::try_from(done).unwrap_or(u64::MAX));
-        let checked = read_back(&history.acknowledged, &left, self.stop, shown);
+        let stop = self.stop;
+        let (checked, imported) = std::thread::scope(|scope| {
+            let counting = scope.spawn(|| most_shown(&left, SUBJECTS, imported.claims, stop));
+            let checked = read_back(&history.acknowledged, &left, stop, shown);
+            (checked, counting.join())
+        });
+        let imported = imported.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         bar.finish_and_clear();
-        let imported = most_shown(&left, SUBJECTS, imported.claims, self.stop);
         let lost = checked.lost.len() + checked.unanswered.len();
         if lost == 0 {
             let written = grouped(u64::try_from(checked.found).unwrap_or(u64::MAX));

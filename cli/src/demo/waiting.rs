@@ -8,8 +8,8 @@ use node::clock::NodeClock;
 use serde_json::Value;
 use std::time::Duration;
 
-/// How often is looked.
-const LOOK: Duration = Duration::from_millis(50);
+/// The pause between two polls. Each has every node ask the others for their status.
+const LOOK: Duration = Duration::from_millis(250);
 
 /// What is waited with.
 pub(super) struct DemoWait<'a> {

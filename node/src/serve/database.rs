@@ -112,6 +112,7 @@ impl Database for SharedDatabase {
     }
 
     fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>> {
+        self.0.state.note_request();
         Box::pin(self.0.services.queries.search(plan))
     }
 
@@ -123,6 +124,7 @@ impl Database for SharedDatabase {
     }
 
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>> {
+        self.0.state.note_request();
         Box::pin(async move {
             let home = plan.selection.subject.as_ref().map(Home::of);
             let mut page = self.0.services.queries.query(plan).await?;

@@ -207,6 +207,7 @@ impl RpcService for PeerService {
         _: CallingNode,
         request: AnswerRequest,
     ) -> Result<AnswerReply, CallRefusal> {
+        self.0.node.store.state.note_request();
         let answered = self.0.queries.answer_for_another(request).await;
         answered
             .map(AnswerReply)
@@ -214,6 +215,7 @@ impl RpcService for PeerService {
     }
 
     async fn find(&self, _: CallingNode, request: FindRequest) -> Result<FindReply, CallRefusal> {
+        self.0.node.store.state.note_request();
         let found = self.0.queries.find_here(request).await;
         found.map_err(|error| CallRefusal::Refused(error.to_string()))
     }
@@ -224,6 +226,7 @@ impl RpcService for PeerService {
         request: ScanRequest,
         mut pages: PageSink<ScanPage>,
     ) -> Result<(), CallRefusal> {
+        self.0.node.store.state.note_request();
         let cutoff_age_ms = self.0.replica.cutoff_age_ms(&request.homes);
         let stable_at = self.0.replica.stable_at(&request.homes);
         let scanned = self

@@ -53,6 +53,7 @@ pub(crate) struct LocalStore {
 impl LocalStore {
     /// Waits for room for so many records.
     pub(crate) async fn permit(&self, records: usize) -> Result<WritePermit, SubmitError> {
+        self.state.note_request();
         let weight = u32::try_from(records.min(self.queued_max)).unwrap_or(u32::MAX);
         Arc::clone(&self.queued)
             .acquire_many_owned(weight)

@@ -57,6 +57,7 @@ pub(crate) fn start_loops(
     );
     let maintenance = MaintenanceWorker {
         maintenance: appender.maintenance(),
+        reader: reader.clone(),
         state: Arc::clone(state),
         writer: writer_queue.downgrade(),
         disk: Arc::clone(disk),

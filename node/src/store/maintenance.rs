@@ -1,7 +1,7 @@
 //! The background work of a node: preparing segments, rebuilding and checking the index, scrubbing,
 //! measuring its folders. It is done in bounded steps, one after the other, so it delays a write by
 //! one step at most. There is a pause after each step, unless a caller waits for the work, or soon
-//! will.
+//! will. The check after a crash pauses only while the node serves requests.
 
 use crate::open_files;
 use crate::store::loss_watch::LossWatch;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::disk::Disk;
 use storage::log::{DamageKind, LogDamage, SpareJob};
-use storage::store::StoreMaintenance;
+use storage::store::{StoreMaintenance, StoreReader};
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::mpsc::{Receiver, WeakSender};
 
@@ -28,6 +28,8 @@ const HEALED_MAX: usize = 4_096;
 const COMPARED_EVERY: Duration = Duration::from_secs(24 * 3_600);
 /// How often the worker looks for something to do by itself.
 const PERIOD: Duration = Duration::from_millis(250);
+/// How long after its last request a node counts as idle.
+const IDLE_AFTER: Duration = Duration::from_millis(500);
 /// The worker measures once in this many periods: once a second.
 const PERIODS_A_ROUND: u64 = 4;
 /// How many bytes of the log are scrubbed at a time: this takes a millisecond, so it hardly delays
@@ -40,6 +42,7 @@ const SCRUB_BEHIND_MAX: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub(crate) struct MaintenanceWorker {
     pub(crate) maintenance: StoreMaintenance,
+    pub(crate) reader: StoreReader,
     pub(crate) state: Arc<NodeState>,
     /// Weak: the writer ends once all other senders are dropped.
     pub(crate) writer: WeakSender<WriterJob>,
@@ -70,6 +73,7 @@ impl MaintenanceWorker {
     pub(crate) async fn work(mut self, mut spares: Receiver<SpareJob>) {
         let mut period: u64 = 0;
         let mut rounded_at = self.state.clock.monotonic();
+        let mut requested_at = rounded_at;
         let mut pause = Duration::ZERO; // a rebuild begun while opening goes on at once
         loop {
             match next(&mut spares, pause).await {
@@ -77,16 +81,18 @@ impl MaintenanceWorker {
                 MaintenanceStep::Look => {
                     let began = self.state.clock.monotonic();
                     let busy = self.step();
+                    let now = self.state.clock.monotonic();
+                    if self.state.take_requests() {
+                        requested_at = now;
+                    }
+                    let is_idle = now.saturating_sub(requested_at) >= IDLE_AFTER;
                     pause = match busy {
                         true if self.is_urgent() => Duration::ZERO,
-                        true => {
-                            let took = self.state.clock.monotonic().saturating_sub(began);
-                            BackgroundWork::Maintenance.rest_after(took)
-                        }
+                        true if is_idle && self.reader.checking() => Duration::ZERO,
+                        true => BackgroundWork::Maintenance.rest_after(now.saturating_sub(began)),
                         false => PERIOD,
                     };
                     // Work that is not urgent may take hours: check clocks and disks meanwhile.
-                    let now = self.state.clock.monotonic();
                     if !busy || (!self.is_urgent() && now.saturating_sub(rounded_at) >= PERIOD) {
                         (period, rounded_at) = (period + 1, now);
                         self.round(period);

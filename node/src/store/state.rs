@@ -56,6 +56,8 @@ pub(crate) struct NodeState {
     /// The open files at the last check; `None` if the system does not report them.
     files: Mutex<Option<OpenFiles>>,
     leaving: AtomicBool,
+    /// Whether a write or a query has come since the maintenance last asked.
+    had_requests: AtomicBool,
     /// The position up to which the index reflects the log; signals when a record was stored.
     stored: watch::Sender<LogPosition>,
     fatal: watch::Sender<Option<String>>,
@@ -79,6 +81,7 @@ impl NodeState {
             clock_word,
             noticed: Mutex::default(),
             leaving: AtomicBool::new(false),
+            had_requests: AtomicBool::new(false),
             stored: watch::channel(LogPosition::START).0,
             fatal,
         }
@@ -197,6 +200,16 @@ impl NodeState {
     /// Notes that the node is about to stop.
     pub(crate) fn leave(&self) {
         self.leaving.store(true, Ordering::Relaxed);
+    }
+
+    /// Notes a write or a query, from a client or relayed by another node.
+    pub(crate) fn note_request(&self) {
+        self.had_requests.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether a request was noted since the last call.
+    pub(crate) fn take_requests(&self) -> bool {
+        self.had_requests.swap(false, Ordering::Relaxed)
     }
 
     /// Notes the position up to which the store can be read.

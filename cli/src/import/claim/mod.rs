@@ -403,16 +403,17 @@ const LONG_NAME: usize = 9;
 
 /// Whether `name` is `field` in another spelling, as in `validFrom`, or with one wrong letter.
 fn is_meant(name: &str, field: &str) -> bool {
-    let letters = |name: &str| -> String {
+    fn letters(name: &str) -> impl Iterator<Item = char> {
         let letters = name.chars().filter(|letter| letter.is_alphanumeric());
-        letters.flat_map(char::to_lowercase).collect()
-    };
+        letters.flat_map(char::to_lowercase)
+    }
     let is_near = || {
         field.len() >= LONG_NAME
             && field != "published" // a publisher is something else
+            && name.chars().count().abs_diff(field.len()) <= 1
             && strsim::osa_distance(name, field) == 1
     };
-    letters(name) == letters(field) || is_near()
+    letters(name).eq(letters(field)) || is_near()
 }
 
 /// The fields of a JSON object in the order of the text, values unread.
