@@ -322,7 +322,7 @@ fn a_dead_node_is_replaced_by_a_fresh_one_at_its_address_and_stays_out_when_it_r
     assert!(
         cluster
             .refused(0, &["node", "join", &old])
-            .contains("never comes back")
+            .contains("its id cannot be used again")
     );
     cluster.stop();
 }

@@ -129,7 +129,7 @@ fn a_key_is_changed_and_warned_of_and_a_server_for_agents_lends_only_a_named_one
             .contains("that was the last root key")
     );
     assert!(
-        status().contains("every root key has ended"),
+        status().contains("every root key has expired or been revoked"),
         "{}",
         status()
     );

@@ -214,7 +214,7 @@ fn a_mistake_in_a_table_is_reported_with_its_line_or_column() {
         "{rows}"
     );
     assert!(
-        rows.contains("line 4") && rows.contains("filled in"),
+        rows.contains("line 4") && rows.contains("a non-empty cell"),
         "{rows}"
     );
     assert_eq!(import.answer("a://y", "size"), 2);

@@ -24,7 +24,7 @@ pub(crate) fn table(file: impl Read) -> Result<Table, TableError> {
     let file = SerializedFileReader::new(bytes::Bytes::from(whole(file)?)).map_err(malformed)?;
     let chunks = file.metadata().row_groups().iter();
     if chunks.flat_map(|group| group.columns()).any(is_nowhere) {
-        let why = "it is damaged: a column has a negative place or length";
+        let why = "it is damaged: a column has a negative offset or length";
         return Err(TableError::Malformed(why.to_owned()));
     }
     let columns = file.metadata().file_metadata().schema().get_fields();

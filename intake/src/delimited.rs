@@ -24,8 +24,8 @@ pub(crate) fn table(
         .separator
         .or_else(|| separator(head))
         .ok_or_else(|| {
-            let what = "no table was found in it: cells are parted by commas, semicolons, tabs or \
-                        bars, unless --separator names something else";
+            let what = "no table was found in it: cells must be separated by commas, semicolons, \
+                tabs or bars, unless --separator names something else";
             TableError::Malformed(what.to_owned())
         })?;
     let text = text.chain(&b"\n"[..]).chain(END.as_bytes());

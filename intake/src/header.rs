@@ -55,7 +55,7 @@ fn row(names: &[Arc<str>], (place, cells): CellLine) -> Row {
     let mut beyond = cells.iter().skip(names.len());
     // Its other cells may have slipped.
     if let Some(surplus) = beyond.find(|cell| !is_empty(cell)) {
-        let expected = "nothing behind the last column (a cell with a separator needs quotes)";
+        let expected = "nothing after the last column (a cell with a separator needs quotes)";
         return Row::broken(place, expected, surplus.to_string());
     }
     Row::of_cells(place, names.iter().cloned().zip(cells).collect())
@@ -68,7 +68,7 @@ fn note(place: u64, cells: &[Value], number: u64) -> Option<Row> {
     let message = match number.cmp(&(NOTES_REPORTED + 1)) {
         Ordering::Less => format!("line {place} is a note, and is left out: {first}"),
         Ordering::Equal => {
-            format!("line {place} is a note, too; further ones are left out without a word")
+            format!("line {place} is a note, too; further notes are left out silently")
         }
         Ordering::Greater => return None,
     };

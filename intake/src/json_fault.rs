@@ -13,11 +13,11 @@ pub fn json_fault(text: &[u8], error: &serde_json::Error) -> String {
     let cause = if !error.is_syntax() || before.ends_with(b"\\") {
         None
     } else if begins(&["NaN", "Infinity"]) {
-        Some("JSON has no NaN or Infinity: leave out what has no value")
+        Some("JSON has no NaN or Infinity: leave out fields without a value")
     } else if begins(&["True", "False", "None"]) {
         Some("JSON has true, false and null, in lower case")
     } else if begins(&["'", "\u{201c}", "\u{201e}"]) {
-        Some("JSON has texts in straight double quotation marks")
+        Some("JSON strings need straight double quotation marks")
     } else if begins(&["#", "//", "/*"]) {
         Some("JSON has no comments")
     } else {
@@ -35,11 +35,11 @@ fn text_that_resembles_json_is_refused_with_the_cause() {
     for (text, expected) in [
         (
             "{\"a\":NaN}",
-            "JSON has no NaN or Infinity: leave out what has no value; at line 1 column 6",
+            "JSON has no NaN or Infinity: leave out fields without a value; at line 1 column 6",
         ),
         (
             "[1,\n -Infinity]",
-            "JSON has no NaN or Infinity: leave out what has no value; at line 2 column 3",
+            "JSON has no NaN or Infinity: leave out fields without a value; at line 2 column 3",
         ),
         (
             "{\"a\":True}",
@@ -47,7 +47,7 @@ fn text_that_resembles_json_is_refused_with_the_cause() {
         ),
         (
             "{'a':1}",
-            "JSON has texts in straight double quotation marks; at line 1 column 2",
+            "JSON strings need straight double quotation marks; at line 1 column 2",
         ),
         ("# doses", "JSON has no comments; at line 1 column 1"),
         ("{\"a\":", "it ends too early, at line 1 column 5"),

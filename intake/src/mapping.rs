@@ -128,7 +128,7 @@ impl Mapping {
         let filled = |template: &Template| {
             template.fill(row).ok_or_else(|| RowRefusal {
                 field: template.as_str().to_owned(),
-                expected: "a cell that is filled in",
+                expected: "a non-empty cell",
                 found: None,
             })
         };

@@ -183,7 +183,7 @@ fn a_mapping_corrects_the_guess_and_is_kept_as_text() {
         Ok(&mapping)
     );
     let ambiguous = "{Seen}: \"3/4/2026\", which may be 2026-04-03 or 2026-03-04";
-    let unnamed = "drug://{Drug}: a cell that is filled in";
+    let unnamed = "drug://{Drug}: a non-empty cell";
     assert_eq!(claim_lines(&mapping, table()), [ambiguous, unnamed]);
     mapping.date_order = Some(crate::DateOrder::Dmy);
     assert_eq!(
@@ -656,7 +656,7 @@ fn notes_between_the_rows_are_left_out_and_reported() {
     assert_eq!(notes[0], "line 153 is a note, and is left out: Source: WHO");
     assert_eq!(
         notes[4],
-        "line 157 is a note, too; further ones are left out without a word"
+        "line 157 is a note, too; further notes are left out silently"
     );
     let claims = rows.iter().flat_map(|row| mapping.claims(row).unwrap());
     assert_eq!(claims.count(), 150);

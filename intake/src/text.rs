@@ -104,7 +104,7 @@ impl<R: Read> TextReader<R> {
             self.encoding = TextEncoding::Other(Box::new(decoder));
             return Ok(text);
         }
-        let what = "it is not all UTF-8, though it begins so: save it as UTF-8";
+        let what = "it starts as UTF-8 but has invalid bytes later: save it as UTF-8";
         Err(io::Error::new(io::ErrorKind::InvalidData, what))
     }
 

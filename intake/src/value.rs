@@ -79,14 +79,14 @@ pub(crate) struct AmbiguousCell {
 impl AmbiguousCell {
     pub(crate) fn day(text: &str, [one, other]: [impl Display; 2]) -> Self {
         Self {
-            expected: "a day with one reading (`--date-order dmy` or `mdy` says which)",
+            expected: "an unambiguous date (`--date-order dmy` or `mdy` says which)",
             found: format!("{text:?}, which may be {one} or {other}"),
         }
     }
 
     fn number(text: &str, readings: [Number; 2]) -> Self {
         Self {
-            expected: "a number with one reading (`--decimal point` or `comma` says which)",
+            expected: "an unambiguous number (`--decimal point` or `comma` says which)",
             ..Self::day(text, readings)
         }
     }

@@ -35,8 +35,7 @@ pub(crate) fn is_quick(head: &[u8]) -> bool {
 
 /// Reads QuickStatements, a claim a line.
 pub(crate) fn quick(text: impl Read + 'static) -> Result<Table, TableError> {
-    const EXPECTED: &str =
-        "a QuickStatements line that says something of an item that exists: Q750, P36, Q1491";
+    const EXPECTED: &str = "a QuickStatements line about an existing item: Q750, P36, Q1491";
     let lines = numbered(text);
     let lines = lines.filter(|line| !matches!(line, Ok((_, line)) if line.trim().is_empty()));
     let rows = lines.map(|line| {

@@ -43,8 +43,8 @@ pub enum ClockError {
     /// Wall and monotonic clock no longer run together. Set the clock right, or restart with
     /// `--accept-clock-jump`.
     #[error(
-        "the wall clock left the monotonic clock by {offset_ms} ms, more than {offset_ms_max} ms; \
-         set it right or start with --accept-clock-jump"
+        "the wall clock diverged from the monotonic clock by {offset_ms} ms, more than \
+         {offset_ms_max} ms; correct it or start with --accept-clock-jump"
     )]
     Jumped {
         /// How far apart they are, in milliseconds; negative if the wall clock went back.
@@ -55,8 +55,8 @@ pub enum ClockError {
     /// The wall clock lies before stamps that were given. Set the clock right, or restart with
     /// `--accept-clock-jump`.
     #[error(
-        "the wall clock lies {behind_ms} ms below the ceiling of stamps given, more than \
-         {offset_ms_max} ms; set it right or start with --accept-clock-jump"
+        "the wall clock is {behind_ms} ms behind the ceiling of issued stamps, more than \
+         {offset_ms_max} ms; correct it or start with --accept-clock-jump"
     )]
     BelowCeiling {
         /// How far below, in milliseconds.

@@ -127,7 +127,7 @@ pub(crate) async fn run(
                     ended = answered(connection, dismissed) => if let Err(error) = ended {
                         tracing::debug!(error, "a connection failed");
                     },
-                    () = leave => tracing::debug!("closed a connection: its caller is no member"),
+                    () = leave => tracing::debug!("closed a connection from a non-member"),
                 }
             }
             drop((here, permit));

@@ -36,7 +36,7 @@ pub enum KeptError {
         source: io::Error,
     },
     /// The file is not what this release writes. Put the right one back; never delete it.
-    #[error("{0} is damaged, or of a later release: put the file of this node back")]
+    #[error("{0} is damaged, or from a later release: restore this node's file")]
     Malformed(PathBuf),
 }
 

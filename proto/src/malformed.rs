@@ -36,7 +36,7 @@ impl fmt::Display for MalformedMessage {
             FieldFault::Missing => f.write_str("is missing or of an unknown kind"),
             FieldFault::Length(found) => write!(f, "has the wrong length {found}"),
             FieldFault::TooLong(max, found) => write!(f, "is longer than {max}: {found}"),
-            FieldFault::OutOfRange => f.write_str("has a value that it does not take"),
+            FieldFault::OutOfRange => f.write_str("has an invalid value"),
             FieldFault::Unordered => f.write_str("is not in strictly ascending order"),
         }
     }

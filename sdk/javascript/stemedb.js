@@ -101,13 +101,13 @@ export function canonical(value) {
     }}`;
   }
   if (typeof value === "number" && !Number.isFinite(value)) {
-    throw new TypeError(`${value} is no JSON`);
+    throw new TypeError(`${value} is not JSON`);
   }
   if (typeof value === "string" && /\p{Surrogate}/u.test(value)) {
-    throw new TypeError("half a character is no text");
+    throw new TypeError("a string has an unpaired surrogate");
   }
   const text = JSON.stringify(value);
-  if (text === undefined) throw new TypeError(`${typeof value} is no JSON`);
+  if (text === undefined) throw new TypeError(`${typeof value} is not JSON`);
   return text;
 }
 

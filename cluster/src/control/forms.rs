@@ -60,6 +60,6 @@ pub(super) mod tier {
             .iter()
             .copied()
             .find(|tier| tier.number() == number);
-        tier.ok_or_else(|| D::Error::custom("no tier has this number"))
+        tier.ok_or_else(|| D::Error::custom("unknown tier number"))
     }
 }

@@ -104,32 +104,32 @@ pub enum CommandRefusal {
     /// Its key is another node's, its zone's name is too long, or its range of versions is empty.
     /// Correct its settings.
     #[error(
-        "node {0} has another node's key, a zone longer than {ZONE_BYTES_MAX} bytes, or versions \
-         from high to low"
+        "node {0} has another node's key, a zone longer than {ZONE_BYTES_MAX} bytes, or a reversed \
+         range of versions"
     )]
     Member(NodeId),
     /// The node is not a member.
     #[error("node {0} is not a member")]
     Stranger(NodeId),
     /// More copies than a table can hold.
-    #[error("{0} copies, but a home has at most {COPIES_MAX}")]
+    #[error("{0} copies, but a partition has at most {COPIES_MAX}")]
     Copies(u8),
     /// The table was made from an older one. Plan again from the present one.
     #[error("the table has epoch {given}, the next is {next}", given = .0.0, next = .1.0)]
     Epoch(TableEpoch, TableEpoch),
     /// An id is never used again. Start the node with an empty data folder: it gets a new one.
-    #[error("node {0} was removed from this cluster, and an id never comes back")]
+    #[error("node {0} was removed from this cluster, and its id cannot be used again")]
     Removed(NodeId),
     /// At least one member must be able to own homes. Admit another node first.
-    #[error("node {0} is the last member that may own homes")]
+    #[error("node {0} is the last member that may own partitions")]
     Last(NodeId),
     /// No other node has all records of some home. Bring the node back, or restore its records from
     /// a backup.
-    #[error("node {0} has the only complete copy of one of its homes")]
+    #[error("node {0} has the only complete copy of one of its partitions")]
     OnlyCopy(NodeId),
     /// Members were drained or removed since the goal was planned, or it has homes in transit. Plan
     /// again.
-    #[error("the goal gives homes to nodes that may not own any")]
+    #[error("the goal assigns partitions to nodes that may not own any")]
     Goal,
     /// Run a release on the node that speaks the active version, or found the cluster with builds
     /// that have a version in common.
@@ -149,13 +149,13 @@ pub enum CommandRefusal {
     )]
     Rulings,
     /// The last possible time was marked, or the rulings of a founding are out of order.
-    #[error("no time is left from which a ruling could count")]
+    #[error("the ruling cannot be given a later time than those before it")]
     Time,
     /// Activate that version first.
     #[error("version {0} must be active first")]
     Early(FormatVersion),
     /// Look at the entry, and decide again.
-    #[error("somebody else has changed the same thing just now")]
+    #[error("it conflicts with a concurrent change")]
     Overtaken,
     /// Remove entries that are no longer needed.
     #[error("the control plane has no room for it")]

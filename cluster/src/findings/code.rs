@@ -105,7 +105,7 @@ codes! {
     /// A sync failed, or the state of the log is unknown, so the node stops.
     LogFailed: "log_failed", Log, RefusesTraffic,
         "the other nodes answer for it",
-        "its log says why; a disk that failed is replaced: docs/runbooks/replace-node.md";
+        "see the node's log for the cause; replace a failed disk: docs/runbooks/replace-node.md";
     /// A part of the log is lost, and no other node has it.
     LogIncomplete: "log_incomplete", Log, RefusesTraffic,
         "nothing on this node",
@@ -119,16 +119,16 @@ codes! {
     /// Records are damaged here, and no other owner has sent an intact copy yet.
     RecordsDamaged: "records_damaged", Log, NeedsAttention,
         "the other owners answer for these records, and send them",
-        "if it lasts, no other node has them whole: docs/runbooks/restore-from-backup.md";
+        "if this persists, no node has an intact copy: docs/runbooks/restore-from-backup.md";
     /// The last attempt to make a backup failed.
     BackupFailed: "backup_failed", Disk, NeedsAttention,
         "reads and writes; no backup has the new records",
-        "correct `backup.address`, its rights, its space or its credentials: \
+        "check `backup.address`, and the permissions, free space and credentials there: \
          docs/runbooks/disaster-recovery.md";
     /// Objects of the newest backup were deleted or changed, and are not copied again yet.
     BackupIncomplete: "backup_incomplete", Disk, NeedsAttention,
         "reads and writes; the node copies them again",
-        "end what deletes them, such as the expiry rule of a bucket: \
+        "stop whatever deletes the objects, such as a bucket's expiry rule: \
          docs/runbooks/disaster-recovery.md";
     /// The index is being rebuilt from the log.
     IndexRebuilding: "index_rebuilding", Index, RefusesTraffic,
@@ -137,7 +137,7 @@ codes! {
     /// The index has not been compared with the log yet since an unclean stop.
     IndexUnchecked: "index_unchecked", Index, Note,
         "everything; this comparison finds the records that the index lacks",
-        "wait until it is over";
+        "wait until the comparison finishes";
     /// The clock is wrong.
     ClockWrong: "clock_wrong", Clock, RefusesTraffic,
         "the other nodes take reads and writes",
@@ -163,17 +163,17 @@ codes! {
          docs/runbooks/one-to-three.md";
     /// The node sees a quorum, and still applies no decisions of the control plane.
     ControlStalled: "control_stalled", Cluster, NeedsAttention,
-        "reads and writes; no key is made or revoked, and no node joins or leaves",
+        "reads and writes; keys cannot be created or revoked, and nodes cannot join or leave",
         "look at the round trips between nodes (50 ms at most) and at their disks: \
          docs/runbooks/lost-quorum.md";
     /// The node was removed from its cluster.
     Removed: "removed", Cluster, RefusesTraffic,
-        "the other nodes have its share",
-        "stop it once it has handed over what it holds: docs/runbooks/remove-node.md";
+        "the other nodes serve its partitions",
+        "stop the node once it has handed over its records: docs/runbooks/remove-node.md";
     /// The disk is an older copy of itself, or has lost the node's votes: another node has to
     /// replace this one.
     ReplacementDue: "replacement_due", Cluster, RefusesTraffic,
-        "the other nodes take reads and writes, and have from this one what it holds",
+        "the other nodes take reads and writes, and receive this node's records",
         "`stemedb node replace`: docs/runbooks/replace-node.md";
     /// Gossip hears the other nodes, but no call reaches them.
     CutOff: "cut_off", Cluster, RefusesTraffic,
@@ -193,7 +193,7 @@ codes! {
     /// The node was away, and fetches the records that every node needs before it answers.
     CatchingUp: "catching_up", Cluster, RefusesTraffic,
         "the other nodes answer for it",
-        "wait some seconds";
+        "wait a few seconds";
     /// The node was away, knows no access key, and has not heard yet whether one was made.
     KeysUnknown: "keys_unknown", Cluster, RefusesTraffic,
         "commands on its own machine; the other nodes answer for it",
@@ -201,32 +201,32 @@ codes! {
     /// A disk of the node is full.
     DiskFull: "disk_full", Disk, NeedsAttention,
         "reads, and writes to the other nodes",
-        "make room, or give it a larger disk: docs/runbooks/disk-full.md";
+        "free some space, or give the node a larger disk: docs/runbooks/disk-full.md";
     /// The node is stopping.
     Stopping: "stopping", Process, RefusesTraffic,
-        "the node answers for a moment more, the others for longer",
-        "nothing, if somebody stopped it";
+        "the node answers briefly, then the other nodes take over",
+        "nothing, if the stop was intended";
     /// A task that should run as long as the node has ended.
     TaskEnded: "task_ended", Process, RefusesTraffic,
         "the other nodes answer for it",
-        "its log says why; restart it: `systemctl restart stemedb`";
+        "see the node's log for the cause, and restart the node: `systemctl restart stemedb`";
     /// The process is close to its limit of open files.
     FilesExhausted: "files_exhausted", Process, RefusesTraffic,
-        "connections that are open; the log has files in reserve",
+        "open connections; file descriptors are reserved for the log",
         "raise LimitNOFILE (deploy/systemd/stemedb.service) or `ulimit -n`, and restart it";
     /// For some seconds no request of a client has got a place.
     RequestsStuck: "requests_stuck", Process, RefusesTraffic,
         "requests that are under way; the other nodes take new ones",
-        "end the clients that send or read slowly (`ss -tn` shows them), \
-         or raise http.inflight_requests_max";
+        "stop the clients that send or read slowly (`ss -tn` shows them), or raise \
+         http.inflight_requests_max";
     /// The files of the certificate for clients have changed, and cannot be used.
     CertificateUnusable: "certificate_unusable", Process, NeedsAttention,
-        "everything, with the certificate that it has; the node would not start again",
+        "everything, with the loaded certificate; a restart would fail",
         "correct the file that is named: docs/runbooks/rotate-keys.md";
     /// The process ended several times without being stopped.
     Crashes: "crashes", Process, NeedsAttention,
         "the other nodes answer while it is away",
-        "`journalctl -u stemedb` and `dmesg` on its machine say who ends it: \
+        "`journalctl -u stemedb` and `dmesg` on its machine show what kills it: \
          docs/runbooks/server-wont-start.md";
     /// An operator paused repair.
     RepairPaused: "repair_paused", Cluster, Note,
@@ -237,15 +237,15 @@ codes! {
 
     /// Too few nodes answer to store all copies of a write.
     WritesFail: "writes_fail", Cluster, RefusesTraffic,
-        "reads, as far as an owner answers",
+        "reads of partitions with a reachable owner",
         "start the nodes that are down: docs/runbooks/lost-quorum.md";
     /// No owner of some homes answers.
     ReadsFail: "reads_fail", Cluster, RefusesTraffic,
-        "reads of the other homes",
+        "reads of the other partitions",
         "start the nodes that are down: docs/runbooks/lost-quorum.md";
     /// The control plane has no leader.
     NoLeader: "no_leader", Cluster, NeedsAttention,
-        "reads and writes, as far as nodes answer; no node can join or leave",
+        "reads and writes, where enough nodes answer; no node can join or leave",
         "start the nodes that are down: docs/runbooks/lost-quorum.md";
     /// A member is down.
     NodeDown: "node_down", Cluster, NeedsAttention,
@@ -272,25 +272,25 @@ codes! {
         "ask that node itself, or finish the upgrade: docs/runbooks/upgrade.md";
     /// A member lacks records that others have had for a long time.
     CopiesLate: "copies_late", Cluster, NeedsAttention,
-        "reads and writes; some records have one copy less",
-        "`stemedb node repair` shows what travels: docs/runbooks/high-replication-lag.md";
+        "reads and writes; some records are missing a copy",
+        "`stemedb node repair` shows the progress: docs/runbooks/high-replication-lag.md";
     /// Records are not on all their owners yet.
     CopiesMissing: "copies_missing", Cluster, Note,
         "reads and writes",
-        "wait, and stop no node until they have their copies";
+        "wait, and stop no node until all copies exist";
     /// The root key that ends last ends within two weeks.
     LastRootKeyExpires: "last_root_key_expires", Cluster, NeedsAttention,
-        "everything; afterwards keys are made only on the machine of a node",
+        "everything; after it expires, keys can be created only on a node's machine",
         "`stemedb key rotate NAME --expires 90d`: docs/runbooks/rotate-keys.md";
     /// Access keys end within two weeks.
     KeyExpires: "key_expires", Cluster, NeedsAttention,
-        "everything; afterwards its holder gets 401",
+        "everything; after it expires, its holder gets 401",
         "`stemedb key rotate NAME --expires 90d`, or `key remove NAME`: \
          docs/runbooks/rotate-keys.md";
     /// Access keys end that were made for two weeks or less.
     TemporaryKeyExpires: "temporary_key_expires", Cluster, Note,
-        "everything; afterwards its holder gets 401",
-        "nothing, if it is meant to end; else `stemedb key rotate NAME --expires 90d`";
+        "everything; after it expires, its holder gets 401",
+        "nothing, if the key is meant to expire; otherwise `stemedb key rotate NAME --expires 90d`";
     /// The cluster has keys, and every root key has ended.
     NoRootKey: "no_root_key", Cluster, Note,
         "all other keys, and logins",

@@ -102,8 +102,8 @@ pub fn of_node(node: NodeId, facts: &NodeFacts) -> Vec<Finding> {
         .collect();
     if facts.damaged_records > 0 {
         let what = match facts.damaged_records {
-            1 => "1 record is damaged on this node and not healed yet".to_owned(),
-            count => format!("{count} records are damaged on this node and not healed yet"),
+            1 => "1 record is damaged on this node and not repaired yet".to_owned(),
+            count => format!("{count} records are damaged on this node and not repaired yet"),
         };
         findings.push(finding(Code::RecordsDamaged, what));
     }
@@ -115,16 +115,15 @@ pub fn of_node(node: NodeId, facts: &NodeFacts) -> Vec<Finding> {
     {
         let times = crashes.count();
         let minutes = last.0 / 60_000;
-        let what = format!(
-            "it ended {times} times within an hour without being stopped, last {minutes} min ago"
-        );
+        let what =
+            format!("it crashed {times} times within an hour, most recently {minutes} min ago");
         findings.push(finding(Code::Crashes, what));
     }
     if let Some(OpenFiles { open, max, .. }) = facts
         .files
         .filter(|files| files.open + files.reserve > files.max)
     {
-        let what = format!("{open} of {max} files are open, and the rest is kept for the log");
+        let what = format!("{open} of {max} files are open, and the rest are reserved for the log");
         findings.push(finding(Code::FilesExhausted, what));
     }
     worst_first(findings)
@@ -218,7 +217,7 @@ pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
         .count();
     if short > 0 {
         let what = format!(
-            "{short} of {} homes are not on {copies} nodes yet",
+            "{short} of {} partitions are not on {copies} nodes yet",
             homes().count()
         );
         findings.push(Finding::new(Code::CopiesMissing, None, what));
@@ -245,12 +244,12 @@ fn of_member(node: NodeId, member: &MemberFacts) -> Vec<Finding> {
         ) => findings.clone(),
         (Some(_), _) => vec![finding(
             Code::NodeUntold,
-            format!("node {node} does not say whether it is well"),
+            format!("node {node} does not report its health"),
         )],
         (None, GossipContact::Alive) => {
             vec![finding(
                 Code::NodeUnreached,
-                format!("node {node} is heard, and does not answer the calls of this one"),
+                format!("node {node} sends gossip, but does not answer this node's calls"),
             )]
         }
         (None, GossipContact::Silent) => {
@@ -266,7 +265,7 @@ fn of_member(node: NodeId, member: &MemberFacts) -> Vec<Finding> {
         }
         (None, GossipContact::NotYet) => vec![finding(
             Code::NodeUnheard,
-            format!("node {node} was not heard of yet"),
+            format!("node {node} has not been heard from yet"),
         )],
     };
     for finding in findings
@@ -279,7 +278,7 @@ fn of_member(node: NodeId, member: &MemberFacts) -> Vec<Finding> {
         finding.remedy = named.into();
     }
     if member.is_slow && !findings.iter().any(|finding| finding.is(Code::NodeSlow)) {
-        let what = format!("node {node} answers late, again and again");
+        let what = format!("node {node} repeatedly answers late");
         findings.push(finding(Code::NodeSlow, what));
     }
     if member.lag > LATE {

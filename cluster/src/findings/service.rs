@@ -68,14 +68,14 @@ impl HomeAvailability {
             let all = facts.members.len();
             let needed = synced(facts);
             let what = format!(
-                "writes fail: {able} of {all} nodes can take them, and {needed} must; reads go on \
-                 for {reads} of {homes} homes"
+                "writes fail: {able} of {all} nodes can take them, and {needed} must; reads work \
+                 for {reads} of {homes} partitions"
             );
             findings.push(Finding::new(Code::WritesFail, None, what));
         } else if reads < homes {
             let what = format!(
-                "reads go on for {reads} of {homes} homes, writes for all: no owner of the others \
-                 answers"
+                "reads work for {reads} of {homes} partitions, writes for all: no owner of the \
+                 others answers"
             );
             findings.push(Finding::new(Code::ReadsFail, None, what));
         }

@@ -92,7 +92,7 @@ fn with_two_of_three_down_no_write_succeeds_and_two_thirds_are_read() {
     );
     assert_eq!(codes(&findings), ["writes_fail", "node_down", "node_down"]);
     let what =
-        "writes fail: 1 of 3 nodes can take them, and 2 must; reads go on for 171 of 257 homes";
+        "writes fail: 1 of 3 nodes can take them, and 2 must; reads work for 171 of 257 partitions";
     assert_eq!(findings[0].what, what);
 }
 
@@ -137,7 +137,10 @@ fn homes_on_too_few_nodes_are_a_finding_even_without_missing_records() {
         copies: 2,
     });
     assert_eq!(codes(&findings), ["copies_missing"]);
-    assert_eq!(findings[0].what, "56 of 257 homes are not on 2 nodes yet");
+    assert_eq!(
+        findings[0].what,
+        "56 of 257 partitions are not on 2 nodes yet"
+    );
 }
 
 #[test]
@@ -226,7 +229,7 @@ fn repeated_crashes_are_a_finding_for_one_hour() {
     };
     assert_eq!(
         finding.what,
-        "it ended 3 times within an hour without being stopped, last 2 min ago"
+        "it crashed 3 times within an hour, most recently 2 min ago"
     );
 }
 

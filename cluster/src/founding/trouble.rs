@@ -109,7 +109,8 @@ impl fmt::Display for FoundingTrouble {
                 write!(f, "`stemedb node join {me}`")
             }
             Self::NoCluster => f.write_str(
-                "no cluster is in sight, and this node only joins one: check seeds, key and ports",
+                "no cluster was found, and this node is set to join an existing one: check seeds, \
+                 key and ports",
             ),
             Self::Missing { list, missing } => {
                 f.write_str("promised a list whose members were never seen again: ")?;

@@ -38,7 +38,7 @@ impl fmt::Display for DropReason {
             Self::OtherVersion => "of another version",
             Self::OtherKey => "sealed with another cluster key",
             Self::OtherCluster => "of another cluster with the same key",
-            Self::Malformed => "that make no sense",
+            Self::Malformed => "that are malformed",
             Self::Ourselves => "that this node sent itself",
             Self::Removed => "of a node that was removed",
             Self::Full => "that name more nodes than are kept",

@@ -85,7 +85,7 @@ impl Settings {
             return Err(SettingsError::ProbeTooLong);
         }
         let periods = [
-            ("the time of suspicion", self.suspicion),
+            ("the suspicion timeout", self.suspicion),
             ("the gossip period", self.gossip_period),
             ("the announce period", self.announce_period),
             ("the shortest stall", self.stall_min),

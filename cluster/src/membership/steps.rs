@@ -261,7 +261,7 @@ impl Membership {
     /// others are gone. It spreads no suspicion, and looks for the others under a later generation.
     /// They accept that one, whatever they thought of this node.
     fn begin_anew(&mut self) {
-        tracing::info!("no other node heard, membership starts again");
+        tracing::info!("no other node was heard from, restarting membership");
         let own = *self.own();
         let generation = NodeGeneration(own.generation.0.saturating_add(1));
         self.lost.extend(

@@ -436,6 +436,6 @@ fn invalid_settings_are_refused() {
     );
     assert_eq!(
         made.err(),
-        Some(SettingsError::Zero("the time of suspicion"))
+        Some(SettingsError::Zero("the suspicion timeout"))
     );
 }

@@ -50,14 +50,14 @@ pub enum TableError {
     #[error("placement table has epoch 0")]
     Epoch,
     /// There are 257 homes, no more and no fewer.
-    #[error("placement table has {0} homes, not {count}", count = Home::COUNT)]
+    #[error("placement table has {0} partitions, not {count}", count = Home::COUNT)]
     Homes(usize),
     /// A home without an owner, or with the same one twice.
-    #[error("home {0} has no owner, or one twice")]
+    #[error("partition {0} has no owner, or a duplicate owner")]
     Owners(Home),
     /// A home in transit in which a node joins that is not an owner, an owner leaves, or no node
     /// may be read.
-    #[error("home {0} is in transit in an impossible way")]
+    #[error("partition {0} has an invalid transit state")]
     Move(Home),
     /// The list of nodes is unsorted, or names one that owns nothing: this is not the one valid
     /// encoding of the table.

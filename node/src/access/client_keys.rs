@@ -148,7 +148,7 @@ impl ClientAccess {
             }
             EntryChange::Made => Ok(issued),
             EntryChange::Overtaken => Err(ChangeError::Refused(
-                "there is a key of that id already".to_owned(),
+                "a key with that id already exists".to_owned(),
             )),
         }
     }

@@ -55,8 +55,13 @@ pub(crate) fn of_keys(keys: &[ClientKey], now_ms: u64) -> Vec<Finding> {
         named.truncate(NAMED_MAX);
         Finding::new(code, None, format!("{who}: {}", named.join(", ")))
     };
-    let no_root = (last_root.is_none() && !keys.is_empty())
-        .then(|| Finding::new(Code::NoRootKey, None, "every root key has ended"));
+    let no_root = (last_root.is_none() && !keys.is_empty()).then(|| {
+        Finding::new(
+            Code::NoRootKey,
+            None,
+            "every root key has expired or been revoked",
+        )
+    });
     ending.into_iter().map(finding).chain(no_root).collect()
 }
 
@@ -124,7 +129,7 @@ mod tests {
         assert_eq!(found(&[&root, &other], 0), warning);
         assert_eq!(
             found(&[&root, &other], 3),
-            "no_root_key: every root key has ended"
+            "no_root_key: every root key has expired or been revoked"
         );
         assert_eq!(found(&[], 3), "");
     }

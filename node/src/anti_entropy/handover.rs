@@ -143,7 +143,7 @@ impl AntiEntropy {
                     home = home.number(),
                     records = held.count,
                     epoch = epoch.0,
-                    "a home that moved away was handed over and dropped"
+                    "a partition that moved away was handed over and dropped"
                 );
                 true
             }
@@ -152,7 +152,7 @@ impl AntiEntropy {
                 tracing::warn!(
                     home = home.number(),
                     %error,
-                    "a home could not be dropped; it is tried again"
+                    "a partition could not be dropped; trying again"
                 );
                 false
             }

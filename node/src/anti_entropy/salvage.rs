@@ -61,7 +61,7 @@ pub(crate) async fn run(this: Arc<AntiEntropy>) {
                             home = home.number(),
                             %to,
                             %error,
-                            "a home could not be handed over"
+                            "a partition could not be handed over"
                         );
                         Input::Failed
                     }
@@ -189,7 +189,7 @@ impl AntiEntropy {
                     %from,
                     home = request.home.number(),
                     records = records.len(),
-                    "records that not every owner has came from a node that was removed"
+                    "a removed node handed over records that some owners lacked"
                 );
                 let stored = self
                     .replica

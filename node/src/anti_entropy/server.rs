@@ -164,13 +164,14 @@ impl AntiEntropy {
         // write elsewhere.
         self.replica.keep_up(theirs.closed).await;
         let roots = self.replica.close_and_sum(cutoff, homes).await;
-        let roots = roots
-            .ok_or_else(|| CallRefusal::Refused("its homes cannot be summed now".to_owned()))?;
+        let roots = roots.ok_or_else(|| {
+            CallRefusal::Refused("the checksums of its partitions are not available now".to_owned())
+        })?;
         // A caller with another table counts other owners: equal sums would mean nothing to it.
         self.replica.must_match_epoch(caller.epoch)?;
         if !rest.iter().all(|home| roots.sums.contains_key(home)) {
             return Err(CallRefusal::Refused(
-                "not all of its homes can be summed now".to_owned(),
+                "the checksums of some of its partitions are not available now".to_owned(),
             ));
         }
         let mine = roots.whole(&rest);

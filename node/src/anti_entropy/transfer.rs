@@ -652,5 +652,5 @@ fn page(
 
 /// The error for an answer that does not fit the question.
 pub(crate) fn no_answer() -> CallError {
-    CallError::Malformed("an answer to another question".to_owned())
+    CallError::Malformed("the response does not match the request".to_owned())
 }

@@ -172,8 +172,8 @@ fn chosen(
 
 /// Lists the clusters, each with the option that restores it.
 fn question(groups: &BTreeMap<Option<&str>, Vec<&FoundBackup>>) -> String {
-    let mut text = "which cluster is to be restored? The backups of two are never united; add one \
-                    of these:"
+    let mut text = "which cluster is to be restored? Backups of different clusters are never \
+        merged; add one of these:"
         .to_owned();
     for (cluster, backups) in groups {
         let nodes: Vec<_> = backups.iter().map(|backup| backup.node.as_str()).collect();

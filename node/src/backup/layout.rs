@@ -192,7 +192,10 @@ impl BackupSnapshot {
                 self.files.push(file);
             }
             ListItem::Piece(piece) => {
-                let file = self.files.last_mut().ok_or("a piece is of no segment")?;
+                let file = self
+                    .files
+                    .last_mut()
+                    .ok_or("a piece belongs to no segment")?;
                 file.pieces.push(piece);
             }
         }
@@ -272,7 +275,7 @@ fn must_be_segment(file: &SnapshotFile) -> Result<(), String> {
     if file.is_segment() {
         Ok(())
     } else {
-        Err(format!("{:?} is no segment", file.name))
+        Err(format!("{:?} is not a segment", file.name))
     }
 }
 

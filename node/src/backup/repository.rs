@@ -99,7 +99,7 @@ pub(crate) enum RepositoryError {
     #[error("{0} was removed from the cluster, and made backups until just now")]
     Busy(String),
     /// A later release wrote it. Use that release.
-    #[error("{name} is of format {format}, and this release reads {LAYOUT}")]
+    #[error("{name} has format {format}, and this release reads {LAYOUT}")]
     Later { name: String, format: u64 },
 }
 
@@ -440,7 +440,9 @@ impl BackupRepository {
         };
         content
             .filter(|content| piece.is(content, key))
-            .ok_or_else(|| damaged(&path)("its bytes are not those that were written".to_owned()))
+            .ok_or_else(|| {
+                damaged(&path)("its bytes differ from those that were written".to_owned())
+            })
     }
 }
 

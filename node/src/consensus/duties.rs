@@ -162,8 +162,8 @@ impl ConsensusMember {
                 self.node.id
             )
         } else {
-            "keep what it holds with `stemedb backup`, and make a new node of that with `stemedb \
-             restore`"
+            "keep what it holds with `stemedb backup`, and create a new node from that with \
+             `stemedb restore`"
                 .to_owned()
         };
         let why = format!(

@@ -92,7 +92,7 @@ impl ConsensusMember {
         self.decide_ruling(ruling, asked).await?;
         tracing::info!(
             version = version.number(),
-            "lenses go by the newest version that all members have"
+            "lenses use the newest version that all members support"
         );
         Ok(())
     }

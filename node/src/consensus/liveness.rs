@@ -49,8 +49,8 @@ impl ConsensusMember {
             };
             let stalled = commits.observe(sample, now).map(|waited| {
                 format!(
-                    "node {} has seen no decision of the control plane for {} s, though most \
-                     nodes are alive: a key that is revoked meanwhile may go on working",
+                    "node {} has seen no decision of the control plane for {} s, though most nodes \
+                     are alive: a key that is revoked meanwhile may keep working",
                     self.node.id,
                     waited.0 / 1_000
                 )

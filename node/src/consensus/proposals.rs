@@ -54,7 +54,7 @@ impl ConsensusMember {
                     ProposeReply::Done(outcome) => {
                         CommandOutcome::decode(&outcome).map_err(|error| error.to_string())?
                     }
-                    ProposeReply::NotLeader(_) => return Err("the leader changes".to_owned()),
+                    ProposeReply::NotLeader(_) => return Err("the leader is changing".to_owned()),
                 }
             }
             Err(error) => return Err(error.to_string()),

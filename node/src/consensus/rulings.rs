@@ -70,13 +70,13 @@ impl ConsensusMember {
         if let OperatorRuling::Block(_, Some(since)) = ruling
             && since > asked
         {
-            let why = "an agent is blocked since a time that has passed: leave it out for now";
+            let why = "a block cannot start in the future: leave out the time to block from now on";
             return Err(ChangeError::Refused(why.to_owned()));
         }
         let decided = asked_for(&ruling, asked);
         if decided.is_reserved() {
-            let why = "this id is no agent's: the cluster keeps a lens setting or the prefix of a \
-                       curator under it";
+            let why = "this is not an agent's id: the cluster keeps a lens setting or the prefix \
+                of a curator under it";
             return Err(ChangeError::Refused(why.to_owned()));
         }
         if let OperatorRuling::AppointFor(agent, prefixes) = &ruling {

@@ -148,10 +148,10 @@ pub enum ProposeError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandleError {
     /// The bytes are no message of Raft, or one of a release that this one does not know.
-    #[error("not a message of Raft")]
+    #[error("not a Raft message")]
     Malformed(#[from] WireError),
     /// The message is for the node and not for its Raft. This is a bug of the caller.
-    #[error("a message that Raft does not know")]
+    #[error("an unknown Raft message")]
     NotRaft,
     /// The control plane of this node has stopped.
     #[error("the control plane of this node has stopped")]

@@ -144,7 +144,7 @@ impl Erasures {
         // Each costs syncs, and writes wait meanwhile.
         for some in orders.chunks(ORDERS_AT_ONCE) {
             if let Err(error) = self.node.store.carry_out_erasures(some.to_vec()).await {
-                tracing::warn!(?error, "an erasure is not carried out yet");
+                tracing::warn!(?error, "an erasure has not been carried out yet");
                 done = None;
             }
         }
@@ -325,7 +325,7 @@ impl Erasures {
             .set_entry(LAST_GONE.to_owned(), before, Some(now))
             .await
         {
-            tracing::debug!(?error, "the time of the last erasure is not noted");
+            tracing::debug!(?error, "cannot record the time of the last erasure");
         }
     }
 }
@@ -443,7 +443,7 @@ pub(super) fn not_decided(error: ChangeError) -> EraseError {
         ChangeError::Read(ReadError::NotReady { what }) => not_ready(what),
         ChangeError::Read(error) => not_ready(error.to_string()),
         ChangeError::Refused(why) => not_ready(format!("erasure: {why}")),
-        ChangeError::UnknownNode(node) => not_ready(format!("erasure: {node} is not heard")),
+        ChangeError::UnknownNode(node) => not_ready(format!("erasure: {node} is unreachable")),
     }
 }
 

@@ -47,7 +47,7 @@ impl FeedListener for PageSink<FollowPage> {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FeedEnd {
     /// The follower has gone.
-    #[error("the follower has gone")]
+    #[error("the follower has disconnected")]
     Gone,
     /// Some records in between may be missing, or the store does not answer.
     #[error("the log cannot be followed without a gap: {0}")]

@@ -169,10 +169,9 @@ fn advice(reason: DropReason) -> Option<&'static str> {
         DropReason::OtherKey => {
             Some("compare the file that cluster_key_file names with that of the others")
         }
-        DropReason::OtherCluster => Some(
-            "seeds or data_dir: the nodes that seeds names are in another cluster than the one \
-             that this data_dir is of",
-        ),
+        DropReason::OtherCluster => {
+            Some("seeds or data_dir: the seeds and this data_dir belong to different clusters")
+        }
         DropReason::OtherVersion => Some("the others run another release"),
         DropReason::Removed
         | DropReason::NoPacket

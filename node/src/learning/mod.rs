@@ -78,8 +78,8 @@ impl LearningService {
         let now = self.now().await?;
         if self.node.standing(now).lenses.version == LensVersion::V4 {
             return Err(refused(
-                "the cluster answers by the lenses of an earlier release, which cannot use what \
-                 is learned: upgrade all nodes first",
+                "the cluster uses the lenses of an earlier release, which cannot use a learned \
+                 model: upgrade all nodes first",
             ));
         }
         match order.mode {
@@ -144,14 +144,14 @@ impl LearningService {
         let run = &found.listed.run;
         if run.method.as_str() != METHOD {
             return Err(refused(format!(
-                "the run in force has the method {:?}, and this node knows {METHOD:?}: learn anew",
+                "the run in force has the method {:?}, and this node knows {METHOD:?}: learn again",
                 run.method.as_str()
             )));
         }
         if run.memory_bytes_max > self.memory_bytes_max {
             return Err(refused(format!(
                 "the run in force was given {} bytes: check it on a node whose \
-                 learn.memory_bytes_max is no less",
+                 learn.memory_bytes_max is at least that",
                 run.memory_bytes_max
             )));
         }

@@ -108,7 +108,7 @@ impl<'a> IdToken<'a> {
         let own = key.common.key_algorithm;
         let fits = own.is_none_or(|own| own.to_string().parse().ok() == Some(algorithm));
         if !signature::is_public(algorithm) || !fits || self.header.crit.is_some() {
-            return Err("it is signed in a way that is not taken");
+            return Err("its signature algorithm is not supported");
         }
         let key = DecodingKey::from_jwk(key).or(Err("the issuer's key cannot be used"))?;
         signature::verifies(algorithm, &key, self.message.as_bytes(), &self.signature)
@@ -127,7 +127,7 @@ impl<'a> IdToken<'a> {
         // Logout tokens and other security events have `events` (RFC 8417).
         (has_type && has_claims && !self.claims.contains_key("events"))
             .then_some(())
-            .ok_or("it is no ID token")
+            .ok_or("it is not an ID token")
     }
 
     fn check_audience(&self, audience: &str) -> Result<(), &'static str> {
@@ -137,11 +137,11 @@ impl<'a> IdToken<'a> {
             .iter()
             .filter_map(|claim| self.claims.get(*claim));
         if !self.names(audience) || !parties.all(is_ours) {
-            return Err("it was made for another program");
+            return Err("it was issued for another client");
         }
         let is_shared = self.audiences().iter().any(|named| named != audience);
         if is_shared && self.text("azp") != Some(audience) {
-            return Err("it was made for other programs too, and `azp` does not name this one");
+            return Err("it was issued for other clients too, and `azp` does not name this one");
         }
         Ok(())
     }
@@ -149,12 +149,12 @@ impl<'a> IdToken<'a> {
     fn check_times(&self, now_s: u64) -> Result<(), &'static str> {
         let end = self.claims.get("exp").and_then(Value::as_u64);
         let start = self.claims.get("nbf").map_or(Some(0), Value::as_u64);
-        let (start, end) = start.zip(end).ok_or("it does not say when it ends")?;
+        let (start, end) = start.zip(end).ok_or("it has no expiry time")?;
         if end.saturating_add(LEEWAY_S) <= now_s {
             return Err("it has expired");
         }
         if start > now_s + LEEWAY_S {
-            return Err("it does not hold yet");
+            return Err("it is not valid yet");
         }
         Ok(())
     }

@@ -143,7 +143,7 @@ impl IssuerClient {
 
     async fn get<T: DeserializeOwned>(&self, url: &str, token: Option<&str>) -> Result<T, String> {
         if self.issuer.starts_with("https://") && !url.starts_with("https://") {
-            return Err(format!("{url} is not reached by HTTPS"));
+            return Err(format!("{url} does not use HTTPS"));
         }
         let failed = |error: reqwest::Error| format!("{url}: {}", crate::failure::chain(&error));
         let http = self.http.as_ref().map_err(Clone::clone)?;
@@ -158,7 +158,7 @@ impl IssuerClient {
         while let Some(piece) = answer.chunk().await.map_err(failed)? {
             body.extend_from_slice(&piece);
             if body.len() > ANSWER_BYTES_MAX {
-                return Err(format!("{url} answers at great length"));
+                return Err(format!("{url} sent a response that is too large"));
             }
         }
         serde_json::from_slice(&body).map_err(|error| format!("{url}: {error}"))

@@ -82,11 +82,11 @@ impl ClientLogins {
         now_ms: u64,
     ) -> Result<NewKey, LoginError> {
         let token =
-            IdToken::parse(&tokens.id_token).ok_or(LoginError::Refused("it is no token"))?;
+            IdToken::parse(&tokens.id_token).ok_or(LoginError::Refused("it is not a token"))?;
         // People and jobs may share an issuer: then the audience tells them apart.
         let named = self.trusted.iter().filter(|one| token.is_of(&one.address));
         let issuer = named.min_by_key(|one| !token.names(&one.audience));
-        let issuer = issuer.ok_or(LoginError::Refused("it is of another issuer"))?;
+        let issuer = issuer.ok_or(LoginError::Refused("it is from another issuer"))?;
         issuer
             .admit(&token, tokens.access_token.as_deref(), now_ms)
             .await
@@ -120,21 +120,21 @@ impl TrustedIssuer {
         let mut person = token.verify(&key, &self.audience, now_ms)?;
         let subject = person.0.get("sub").and_then(Value::as_str);
         let subject = subject
-            .ok_or(LoginError::Refused("it names nobody"))?
+            .ok_or(LoginError::Refused("it names no user"))?
             .to_owned();
         let mut unanswered = None;
         if let Some(access_token) = access_token.filter(|_| self.grants.need_more_than(&person)) {
             match self.user_info(token, access_token, &subject).await {
                 Ok(more) => more.into_iter().for_each(|more| person.complete(more)),
                 Err(why) => {
-                    tracing::warn!(why, "no UserInfo: this login goes by its ID token alone");
+                    tracing::warn!(why, "no UserInfo: this login uses only its ID token");
                     unanswered = Some(why);
                 }
             }
         }
         let name = person
             .name()
-            .ok_or(LoginError::Refused("it names nobody"))?;
+            .ok_or(LoginError::Refused("it names no user"))?;
         let name = name.chars().filter(|one| !one.is_control());
         let mut name: String = self.names.chars().chain(name).collect();
         name.truncate(name.floor_char_boundary(NAME_BYTES_MAX));
@@ -163,12 +163,12 @@ impl TrustedIssuer {
         subject: &str,
     ) -> Result<Option<PersonClaims>, String> {
         if !token.came_with(access_token) {
-            return Err("the access token is of another login".to_owned());
+            return Err("the access token belongs to another login".to_owned());
         }
         let more = self.client.user_info(access_token).await?;
         let is_same = |more: &PersonClaims| more.0.get("sub").is_some_and(|sub| sub == subject);
         if !more.as_ref().is_none_or(is_same) {
-            return Err("the access token is of another person".to_owned());
+            return Err("the access token belongs to another user".to_owned());
         }
         Ok(more)
     }

@@ -103,29 +103,32 @@ async fn an_invalid_token_is_refused_with_the_reason() {
     };
     for (changes, why) in [
         (json!({"exp": NOW_S - 61}), "it has expired"),
-        (json!({"exp": "never"}), "it does not say when it ends"),
-        (json!({"exp": null}), "it does not say when it ends"),
-        (json!({"nbf": NOW_S + 61}), "it does not hold yet"),
-        (json!({"nbf": "soon"}), "it does not say when it ends"),
-        (json!({"aud": "another"}), "it was made for another program"),
-        (json!({"aud": null}), "it was made for another program"),
-        (json!({"azp": "wiki"}), "it was made for another program"),
+        (json!({"exp": "never"}), "it has no expiry time"),
+        (json!({"exp": null}), "it has no expiry time"),
+        (json!({"nbf": NOW_S + 61}), "it is not valid yet"),
+        (json!({"nbf": "soon"}), "it has no expiry time"),
+        (
+            json!({"aud": "another"}),
+            "it was issued for another client",
+        ),
+        (json!({"aud": null}), "it was issued for another client"),
+        (json!({"azp": "wiki"}), "it was issued for another client"),
         (
             json!({"client_id": "wiki"}),
-            "it was made for another program",
+            "it was issued for another client",
         ),
         (
             json!({"aud": ["db", "wiki"]}),
-            "it was made for other programs too, and `azp` does not name this one",
+            "it was issued for other clients too, and `azp` does not name this one",
         ),
-        (json!({"typ": "Bearer"}), "it is no ID token"),
-        (json!({"token_use": "access"}), "it is no ID token"),
-        (json!({"events": {}}), "it is no ID token"),
+        (json!({"typ": "Bearer"}), "it is not an ID token"),
+        (json!({"token_use": "access"}), "it is not an ID token"),
+        (json!({"events": {}}), "it is not an ID token"),
         (
             json!({"iss": "https://evil.example.com"}),
-            "it is of another issuer",
+            "it is from another issuer",
         ),
-        (json!({"sub": null}), "it names nobody"),
+        (json!({"sub": null}), "it names no user"),
     ] {
         assert_eq!(refused(&header, changes.clone(), 1).await, why, "{changes}");
     }
@@ -134,22 +137,22 @@ async fn an_invalid_token_is_refused_with_the_reason() {
         "the issuer did not sign it"
     );
     for (header, why) in [
-        (json!({"alg": "none", "kid": "one"}), "it is no token"),
+        (json!({"alg": "none", "kid": "one"}), "it is not a token"),
         (
             json!({"alg": "EdDSA", "typ": "at+jwt"}),
-            "it is no ID token",
+            "it is not an ID token",
         ),
         (
             json!({"alg": "EdDSA", "typ": "logout+jwt"}),
-            "it is no ID token",
+            "it is not an ID token",
         ),
         (
             json!({"alg": "EdDSA", "crit": ["b64"]}),
-            "it is signed in a way that is not taken",
+            "its signature algorithm is not supported",
         ),
         (
             json!({"alg": "HS256", "kid": "one"}),
-            "it is signed in a way that is not taken",
+            "its signature algorithm is not supported",
         ),
         (
             json!({"alg": "RS256", "kid": "one"}),
@@ -164,7 +167,7 @@ async fn an_invalid_token_is_refused_with_the_reason() {
     }
     assert_eq!(
         admit("a.b.c").await,
-        Err(LoginError::Refused("it is no token"))
+        Err(LoginError::Refused("it is not a token"))
     );
 }
 

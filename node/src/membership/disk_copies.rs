@@ -22,8 +22,9 @@ const SILENT_MIN: Millis = Millis(10_000);
 /// a new node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "data_dir: it is a copy of that of node {node}, which runs at {address} and has this node's \
-     id. This one keeps out: start it with an empty data_dir, and it joins as a new node"
+    "data_dir: it is a copy of the folder of node {node}, which runs at {address} and has this \
+     node's id. This node stays out of the cluster: start it with an empty data_dir, and it joins \
+     as a new node"
 )]
 pub(crate) struct RunsOnDiskCopy {
     node: NodeId,

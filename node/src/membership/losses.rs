@@ -49,7 +49,7 @@ impl LocalNode {
         let is_open = Some(own.loss.until) > accepted(&self.control_state(), self.id);
         is_open.then(|| {
             format!(
-                "node {} lost at least {} records in {} homes with a part of its log, and no \
+                "node {} lost at least {} records in {} partitions with a part of its log, and no \
                  other node sends them back",
                 self.id,
                 own.loss.records,

@@ -85,7 +85,7 @@ impl LocalNode {
         let neighbours = lock(&self.greetings);
         let in_another = |(node, greeting): (&NodeId, &NodeGreeting)| match standing(greeting) {
             FoundingState::Founded(cluster) if cluster != wanted => Some(format!(
-                "cluster.id: node {node} is in cluster {cluster}, and this one is to be in \
+                "cluster.id: node {node} is in cluster {cluster}, but this node is configured for \
                  {wanted}"
             )),
             FoundingState::Founded(_)

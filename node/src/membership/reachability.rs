@@ -142,7 +142,7 @@ impl LocalNode {
                 .any(|node| view.alive.contains_key(node));
         is_cut_off.then(|| {
             format!(
-                "gossip hears {}, and no call gets through: let TCP pass to their rpc_addr",
+                "gossip arrives from {}, but no call gets through: allow TCP to their rpc_addr",
                 silent.join(" and ")
             )
         })
@@ -160,17 +160,17 @@ impl LocalNode {
                 BlockedPath::Nothing | BlockedPath::Everything => return None,
                 BlockedPath::Gossip => {
                     format!(
-                        "{name} answers calls, and its gossip does not arrive: let UDP pass \
-                         between the gossip_addr of both"
+                        "{name} answers calls, but its gossip does not arrive: allow UDP between \
+                         the gossip_addr of both"
                     )
                 }
                 BlockedPath::CallsThere => format!(
-                    "{name} gossips, and does not answer calls: let TCP pass to its rpc_addr"
+                    "{name} sends gossip, but does not answer calls: allow TCP to its rpc_addr"
                 ),
                 BlockedPath::CallsHere => {
                     format!(
-                        "{name} answers calls, and none of its own arrives at {}: let TCP pass to \
-                         it",
+                        "{name} answers calls, but its own calls do not reach {}: allow TCP to \
+                         that address",
                         self.info.rpc()
                     )
                 }
@@ -297,8 +297,8 @@ fn misfit(this: &LocalNode, seen: &gossip::GossipView) -> Option<String> {
         return Some(misfit);
     }
     Some(format!(
-        "{misfit}. This node founded a cluster by itself, as one does that is started before it \
-         is configured: if it holds nothing, stop it, run `stemedb node init --undo`, and start it \
-         again"
+        "{misfit}. This node founded a cluster by itself, as happens when a node is started before \
+         it is configured: if it holds nothing, stop it, run `stemedb node init --undo`, and start \
+         it again"
     ))
 }

@@ -45,7 +45,7 @@ impl LocalNode {
         let done = match salvaged? {
             SalvageState::Unknown => "its records are not handed over yet".to_owned(),
             SalvageState::Left(homes) => {
-                format!("it hands over what it holds, {homes} homes are left")
+                format!("it is handing over its records, {homes} partitions are left")
             }
             SalvageState::All => "all that it holds is safe with the others".to_owned(),
         };

@@ -51,8 +51,8 @@ impl LocalNode {
     pub(crate) fn slowness(&self) -> Option<String> {
         let (times, length) = lock(&self.stalls).slowness(self.now())?;
         Some(format!(
-            "node {} is slow or paused: its process stood still {times} times lately, for {} ms \
-             in all",
+            "node {} is slow or paused: its process stalled {times} times recently, for {} ms in \
+             total",
             self.id, length.0
         ))
     }

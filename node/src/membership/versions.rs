@@ -130,7 +130,7 @@ impl LocalNode {
         let foreign = lock(&self.setup_trouble).foreign;
         let ((min, max), _) = foreign.filter(|(_, at)| self.now() - *at <= REFUSED_MS_MAX)?;
         Some(format!(
-            "this node's release speaks version {} of formats and protocol, and other nodes take \
+            "this node's release speaks version {} of formats and protocol, and other nodes accept \
              versions {min} to {max}: run a release that speaks version {min}",
             self.speaks
         ))

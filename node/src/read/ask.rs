@@ -205,7 +205,7 @@ impl QueryCoordinator {
             .map_err(AskError::Call)?;
         let nothing = || {
             AskError::Call(CallError::Malformed(
-                "nothing was said of the id".to_owned(),
+                "the response does not mention the id".to_owned(),
             ))
         };
         reply

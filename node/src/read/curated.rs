@@ -164,7 +164,8 @@ pub(crate) fn whole(
         return Ok(said.records);
     };
     let what = format!(
-        "a word that counts is damaged here, at {position}, and is being fetched; ask another node"
+        "a curator's record is damaged on this node, at {position}, and is being fetched; ask \
+         another node"
     );
     Err(api::database::ReadError::NotReady { what })
 }

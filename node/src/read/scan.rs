@@ -181,9 +181,9 @@ impl ScanError {
                  have them, or with consistency=one"
             )),
             Self::TooManyVectors => not_ready(
-                "the claims of a node have more vectors than it can search; more nodes share them \
-                 out"
-                .to_owned(),
+                "the claims of a node have more vectors than it can search; add nodes to spread \
+                 them"
+                    .to_owned(),
             ),
             Self::LoadingVectors => not_ready("the vectors are being read into memory".to_owned()),
             Self::DamagedHint => not_ready(

@@ -317,8 +317,8 @@ impl LocalReplica {
             now,
         );
         (!knows).then(|| {
-            "was away, and is fetching the sources, retractions and aliases of that time; ask \
-             another node, or in some seconds"
+            "was away, and is fetching the sources, retractions and aliases that it missed; ask \
+             another node, or retry in a few seconds"
                 .to_owned()
         })
     }

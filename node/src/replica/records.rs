@@ -184,7 +184,7 @@ impl LocalReplica {
                 }
                 Ok(_) => {
                     *slot = Some(StoreVerdict::Refused(
-                        "the record has another id or home than it says".to_owned(),
+                        "the record does not match its stated id or partition".to_owned(),
                     ))
                 }
                 Err(refusal) => *slot = Some(StoreVerdict::Refused(refusal.to_string())),
@@ -200,7 +200,7 @@ impl LocalReplica {
                 .find(|home| !self.node.keeps(*home))
             {
                 return Err(CallRefusal::Refused(format!(
-                    "this node does not own home {home} by the table of epoch {}",
+                    "this node does not own partition {home} in the table of epoch {}",
                     epoch.0
                 )));
             }

@@ -319,7 +319,7 @@ impl<S: RpcService> CallAdmission<S> {
         let credentials = &self.0.credentials;
         if !credentials.belongs(caller.node, caller.key) {
             return Err(CallRefusal::Refused(format!(
-                "node {} is no member of this cluster any more",
+                "node {} is no longer a member of this cluster",
                 caller.node
             )));
         }

@@ -43,10 +43,10 @@ pub struct NodeCertificate {
 #[derive(Debug, thiserror::Error)]
 pub enum NoCertificate {
     /// No certificate can be made of the node's key.
-    #[error("no certificate can be made of the key")]
+    #[error("cannot create a certificate from the key")]
     Make(#[from] rcgen::Error),
     /// TLS does not accept the certificate.
-    #[error("TLS does not take the certificate")]
+    #[error("TLS rejects the certificate")]
     Use(#[from] rustls::Error),
 }
 
@@ -331,7 +331,7 @@ impl ServerCertVerifier for CalleeVerifier {
 }
 
 fn too_old() -> rustls::Error {
-    rustls::Error::General("only TLS 1.3 is spoken".to_owned())
+    rustls::Error::General("only TLS 1.3 is supported".to_owned())
 }
 
 #[cfg(test)]

@@ -60,7 +60,7 @@ impl SyncStream {
             .open::<CompareReply>(first, CallDemand::Member)?;
         if !conversation.client.credentials.has_the_same_sums(&header) {
             return Err(CallError::Refused(
-                "its sums are made under another secret, which is changing".to_owned(),
+                "its checksums use another set key, which is being rotated".to_owned(),
             ));
         }
         Ok(conversation)

@@ -31,7 +31,7 @@ pub(crate) enum InvalidRecord {
     #[error("archives of format {0} are not known here")]
     Format(u32),
     /// It is not what it says it is.
-    #[error("record {0} is not what it says it is")]
+    #[error("record {0} is malformed or inconsistent")]
     Wrong(RecordId),
 }
 

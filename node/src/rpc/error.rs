@@ -22,7 +22,7 @@ pub enum CallError {
     },
     /// The receiver's placement table is older than this node's, and it could not fetch the newer
     /// one. Retry elsewhere.
-    #[error("the receiver's table is still of epoch {}", theirs.0)]
+    #[error("the receiver's table is still at epoch {}", theirs.0)]
     BehindEpoch {
         /// The epoch of the receiver's table.
         theirs: TableEpoch,
@@ -51,7 +51,7 @@ pub enum CallError {
     },
     /// The receiver accepts other versions of formats and protocol. Upgrade one of the two nodes.
     #[error(
-        "the receiver takes versions {min} to {max} of the protocol: run a release that speaks \
+        "the receiver accepts versions {min} to {max} of the protocol: run a release that speaks \
          one of them"
     )]
     WrongProtocol {

@@ -13,11 +13,11 @@ pub(super) fn status(refusal: CallRefusal, header: &MessageHeader) -> Status {
     let (code, text) = match &refusal {
         CallRefusal::StaleEpoch(epoch) => (
             Code::FailedPrecondition,
-            format!("stale epoch: the table is of epoch {epoch}"),
+            format!("stale epoch: the table is at epoch {epoch}"),
         ),
         CallRefusal::BehindEpoch(epoch) => (
             Code::FailedPrecondition,
-            format!("the table here is still of epoch {epoch}"),
+            format!("the table here is still at epoch {epoch}"),
         ),
         CallRefusal::WrongCluster(_) => (
             Code::PermissionDenied,
@@ -35,7 +35,7 @@ pub(super) fn status(refusal: CallRefusal, header: &MessageHeader) -> Status {
         CallRefusal::WrongProtocol(min, max) => (
             Code::Unimplemented,
             format!(
-                "this node takes versions {min} to {max} of the protocol: run a release that \
+                "this node accepts versions {min} to {max} of the protocol: run a release that \
                  speaks one of them"
             ),
         ),

@@ -34,7 +34,7 @@ pub struct ReaderGone;
 
 impl From<ReaderGone> for CallRefusal {
     fn from(ReaderGone: ReaderGone) -> Self {
-        Self::Refused("the reader has gone".to_owned())
+        Self::Refused("the reader has disconnected".to_owned())
     }
 }
 

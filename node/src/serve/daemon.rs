@@ -245,12 +245,12 @@ fn end_at_the_deadline(settings: &Settings) -> Result<(), CommandFailure> {
         .name("deadline".to_owned())
         .spawn(move || {
             std::thread::park_timeout(deadline);
-            tracing::warn!("the shutdown deadline has passed; the next start does the rest");
+            tracing::warn!("the shutdown deadline has passed; the next start finishes the work");
             std::process::exit(0);
         });
     watchdog
         .map(drop)
-        .map_err(|error| CommandFailure::of("the system gives no thread", &error))
+        .map_err(|error| CommandFailure::of("cannot start a thread", &error))
 }
 
 fn start_logging(settings: &Settings) -> Result<(), CommandFailure> {

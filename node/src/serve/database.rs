@@ -137,7 +137,7 @@ impl Database for SharedDatabase {
                 Some(damaged) if page.answers.is_empty() && page.next.is_none() => {
                     Err(ReadError::NotReady {
                         what: format!(
-                            "a claim on {} {} is damaged on disk at {}; send it again to mend it",
+                            "a claim on {} {} is damaged on disk at {}; send it again to repair it",
                             damaged.question.subject, damaged.question.predicate, damaged.position
                         ),
                     })
@@ -210,7 +210,7 @@ impl Database for SharedDatabase {
             });
             let exported = exported.map_err(|error| to_client_error(&error))?;
             for damage in &exported.damages {
-                tracing::error!(%damage, "a damaged stretch of the log is missing from an export");
+                tracing::error!(%damage, "a damaged region of the log is missing from an export");
             }
             for position in &exported.misnamed {
                 tracing::error!(
@@ -396,7 +396,7 @@ impl Database for SharedDatabase {
             drawn
                 .and_then(|()| self.0.entropy.fill(&mut secret))
                 .map_err(|error| {
-                    let what = format!("the system gives no random numbers: {error}");
+                    let what = format!("cannot get random numbers from the system: {error}");
                     ChangeError::Read(ReadError::NotReady { what })
                 })?;
             let secret = (KeyId(id), secret);
@@ -575,7 +575,7 @@ impl Database for SharedDatabase {
             let what = stuck.map(|stuck| {
                 let seconds = stuck.as_secs();
                 format!(
-                    "all places for requests have been taken for {seconds} s, and others are \
+                    "all request slots have been in use for {seconds} s, and new requests are \
                      refused"
                 )
             });
@@ -672,7 +672,7 @@ impl NodeDatabase {
         let is_lacking = self.state.damaged.lost().is_some();
         let well = |part| match part {
             findings::NodePart::Log if is_lacking => {
-                "ok; a part is missing, and the other nodes bring what was in it"
+                "ok; a part is missing, and its records are being fetched from other nodes"
             }
             findings::NodePart::Index if is_checking => {
                 "ok; being compared with the log since the last stop was not clean"
@@ -705,7 +705,7 @@ impl NodeDatabase {
         let mut parts = self.readiness();
         let full = self.state.disk_full();
         let detail = if full {
-            "full: writes are refused, reads go on"
+            "full: writes are refused, reads continue"
         } else {
             "ok"
         };

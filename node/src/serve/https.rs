@@ -56,7 +56,7 @@ pub enum CertificateError {
         expected: &'static str,
     },
     /// The key is not that of the certificate, or of a kind that is not known.
-    #[error("http.tls_key_file: the key does not fit the certificate")]
+    #[error("http.tls_key_file: the key does not match the certificate")]
     Mismatch(#[from] rustls::Error),
 }
 

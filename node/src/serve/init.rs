@@ -32,8 +32,9 @@ pub(super) enum NoNode {
 /// [`CommandFailure::Refused`] if a folder is not empty; [`CommandFailure::Failed`] if nothing can
 /// be written.
 pub fn init(settings: Settings) -> Result<String, CommandFailure> {
-    let failed =
-        |error: &dyn Error| CommandFailure::Failed(format!("cannot make a node: {}", chain(error)));
+    let failed = |error: &dyn Error| {
+        CommandFailure::Failed(format!("cannot create a node: {}", chain(error)))
+    };
     for folder in [&settings.data_dir, &settings.wal_folder()] {
         if holds_files(folder) {
             let folder = folder.display();

@@ -39,7 +39,7 @@ pub enum KeepKeys {
     )]
     Sets(PathBuf),
     /// The node is a cluster by itself.
-    #[error("cluster_key_file is not set: a node alone has no cluster key")]
+    #[error("cluster_key_file is not set: a standalone node has no cluster key")]
     Alone,
 }
 
@@ -76,8 +76,7 @@ impl KeyReload {
             _ if key.fingerprint() == self.sets => also,
             Some(also) if also.fingerprint() == self.sets => {
                 tracing::warn!(
-                    "the secret for sets has changed: restart this node, which then rebuilds its \
-                     index"
+                    "the set key has changed: restart this node, which then rebuilds its index"
                 );
                 Some(key)
             }

@@ -107,7 +107,7 @@ pub enum StartError {
     Store(#[from] StoreError),
     /// The system provides no threads, no randomness, no address or no event queue. Check its
     /// limits.
-    #[error("the system gives no {what}")]
+    #[error("cannot get {what} from the system")]
     System {
         /// What was asked for.
         what: &'static str,
@@ -125,7 +125,7 @@ pub enum StartError {
     #[error("the node has no certificate for its clients")]
     Https(#[from] CertificateError),
     /// The host to advertise cannot be resolved: see the source.
-    #[error("the node does not know where others reach it")]
+    #[error("the node cannot determine its advertised address")]
     Advertise(#[from] UnknownHost),
     /// The node cannot make its certificate: see the source.
     #[error("the node has no certificate")]
@@ -160,8 +160,8 @@ pub enum StartError {
     /// the node.
     #[error(
         "wal_dir: {0} is empty, and this node had a log there. Mount its disk and start again. If \
-         the disk is lost, replace the node by a new one (`stemedb node replace`); a node alone \
-         comes back from a backup (`stemedb restore`)"
+         the disk is lost, replace the node by a new one (`stemedb node replace`); restore a \
+         standalone node from a backup (`stemedb restore`)"
     )]
     NoLog(PathBuf),
     /// Two metrics share a name: a fault in this program.

@@ -19,7 +19,7 @@ pub(super) fn fit(settings: Settings) -> Settings {
             http_connections_max,
             wanted,
             files,
-            "fewer connections than set: each of them is an open file"
+            "allowing fewer connections than configured, because of the limit on open files"
         );
     }
     Settings {

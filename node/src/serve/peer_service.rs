@@ -57,7 +57,7 @@ impl RpcService for PeerService {
         let own = shown.node() == caller.node && request.greeting.node == caller.node.0;
         if !own || caller.key.is_some_and(|key| key != shown) {
             return Err(CallRefusal::Refused(
-                "a node greets under its own id and key".to_owned(),
+                "the greeting does not match the caller's id and key".to_owned(),
             ));
         }
         self.0.node.note_greeting(caller.node, &request.greeting);

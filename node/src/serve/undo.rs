@@ -96,8 +96,7 @@ pub fn undo_init(settings: Settings) -> Result<String, CommandFailure> {
     let read = reader.verify(&mut |_| {}).map_err(|error| failed(&error))?;
     if read.records > 0 || !read.damages.is_empty() {
         return Err(refuse(
-            "there are records in the log, or damaged places; `stemedb record verify` names them"
-                .to_owned(),
+            "the log has records or damaged regions; `stemedb record verify` names them".to_owned(),
         ));
     }
     drop((appender, reader));

@@ -84,7 +84,7 @@ async fn give_up(rest: Arc<Mutex<AnswerRest>>, pause_max: Duration) {
         sleep(pause_max).await;
         let mut rest = lock(&rest);
         if rest.is_client_due && rest.asked == seen {
-            tracing::debug!("an answer ended: its client takes nothing of it");
+            tracing::debug!("a response was aborted: the client stopped reading");
             (rest.body, rest.frame) = (None, Bytes::new());
             return;
         }

@@ -33,8 +33,8 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
         }
         Some(file) => {
             if plain(file).starts_with(plain(&settings.data_dir)) {
-                let reason = "must lie outside data_dir: a node that lost its data must not have \
-                              lost its cluster with it";
+                let reason = "must be outside data_dir, so that losing the data does not lose the \
+                    cluster key";
                 wrong("cluster_key_file", reason.to_owned());
             }
             for (key, address) in [
@@ -47,7 +47,7 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
                     && settings.advertise_host.is_none()
                 {
                     let reason = format!(
-                        "listens on {address}, which is no address that others can call: set \
+                        "listens on {address}, which other nodes cannot connect to: set \
                          advertise_host"
                     );
                     wrong(key, reason);
@@ -58,7 +58,7 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
     if let Some(file) = &settings.backup_key_file
         && plain(file).starts_with(plain(&settings.data_dir))
     {
-        let reason = "must lie outside data_dir: backups are needed when that is lost";
+        let reason = "must be outside data_dir, so that losing the data does not lose the backups";
         wrong("backup.key_file", reason.to_owned());
     }
     let certificate = ("http.tls_cert_file", &settings.http_tls_cert_file);

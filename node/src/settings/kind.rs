@@ -116,7 +116,7 @@ impl SettingKind {
             Self::Hosts => "host names without ports, like db.example.com,db-1".to_owned(),
             Self::Networks => "addresses and networks, like 10.0.0.7 or 192.168.0.0/16".to_owned(),
             Self::Issuer => {
-                "an address that begins with https://; http:// on this machine alone".to_owned()
+                "an address that begins with https://; http:// only on this machine".to_owned()
             }
             Self::Redirects => LoopbackRedirect::EXPECTED.to_owned(),
             Self::Grants => "what people may do, like groups=dba: root; email=ann@example.com: \

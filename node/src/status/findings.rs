@@ -43,8 +43,8 @@ impl StatusReporter {
                 .map(|why| (Code::CatchingUp, why))
         };
         let keys = || {
-            let what = "was away, and has heard too few of the others to know whether a first \
-                        access key was made";
+            let what = "was away, and has heard from too few other nodes to know whether a first \
+                access key was created";
             (self.access.may_miss_keys()).then(|| (Code::KeysUnknown, what.to_owned()))
         };
         let trouble = self.trouble().or_else(keys).or_else(missed);

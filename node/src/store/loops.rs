@@ -142,7 +142,7 @@ pub(crate) fn start_text_index(
             Err(error) => tracing::error!(
                 %error,
                 folder = %folder.display(),
-                "cannot remove the old text index, so no erasure ends; remove it and restart"
+                "cannot remove the old text index, so erasures cannot finish; remove it and restart"
             ),
         }
         return Ok(None);

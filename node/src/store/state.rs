@@ -125,7 +125,7 @@ impl NodeState {
                 tracing::error!(code = code.as_str(), "{what}")
             }
             Some(what) if is_new => tracing::info!(code = code.as_str(), "{what}"),
-            None if is_new => tracing::info!(code = code.as_str(), "this problem is over"),
+            None if is_new => tracing::info!(code = code.as_str(), "this problem is resolved"),
             Some(_) | None => {}
         }
         match what {
@@ -144,14 +144,14 @@ impl NodeState {
             };
             (
                 Code::TaskEnded,
-                format!("the task `{name}`, which is to run as long as the node does, has {how}"),
+                format!("the task `{name}`, which must run as long as the node does, has {how}"),
             )
         });
         let failed = self.fatal().map(|why| (Code::LogFailed, why));
         let leaving = self.is_leaving().then(|| {
             (
                 Code::Stopping,
-                "stopping; it goes on for a moment".to_owned(),
+                "stopping; still serving for a moment".to_owned(),
             )
         });
         let runs_for = Millis::from(self.clock.monotonic().saturating_sub(self.started));

@@ -81,7 +81,8 @@ impl TallyFile {
         };
         let file = kept.as_ref().map_or_else(create, |_| disk.open(&path));
         let file = file.inspect_err(|error| {
-            tracing::error!(%error, "no tally is kept, so a loss of records may go unnoticed")
+            tracing::error!(%error, "cannot write the record count, so a loss of records may go \
+                unnoticed")
         });
         let written = Mutex::new(WrittenTally {
             bytes: kept.unwrap_or_default(),

@@ -135,7 +135,7 @@ impl TextIndex {
         let what = match &*self.state() {
             TextIndexState::Whole(finder) => return Ok(finder.clone()),
             TextIndexState::Filling(records) => {
-                format!("the text index is being made: it has {records} records")
+                format!("the text index is being built: it has {records} records")
             }
             TextIndexState::Off => "this node has no text index (`search.enabled`)".to_owned(),
         };
@@ -239,7 +239,7 @@ impl TextIndexWorker {
             return Ok(Some(BackgroundWork::TextIndex.rest_after(took)));
         }
         self.follow(&mut next)?;
-        tracing::info!(records = next.records, "the text index is whole");
+        tracing::info!(records = next.records, "the text index is complete");
         (indexes.whole, indexes.is_tidy) = (Some(next), false);
         Ok(Some(Duration::ZERO))
     }
@@ -275,12 +275,12 @@ pub(crate) fn remove_indexes(folder: &Path, kept: Option<&Path>) -> io::Result<(
 fn report(failure: &IndexFailure) -> Duration {
     match failure {
         IndexFailure::Tail(TailError::Lost | TailError::Read(ReadError::Rebuilding(_))) => {
-            tracing::info!(why = %failure, "the text index is made anew");
+            tracing::info!(why = %failure, "the text index is being rebuilt");
             COMMIT_EVERY
         }
         IndexFailure::Tail(TailError::Read(_)) | IndexFailure::Search(_) => {
             let error = failure as &dyn std::error::Error;
-            tracing::error!(error, "the text index failed; it is made anew soon");
+            tracing::error!(error, "the text index failed; it will be rebuilt soon");
             PAUSE_AFTER_FAILURE
         }
     }

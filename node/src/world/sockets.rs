@@ -67,7 +67,7 @@ impl StreamListener for TcpListener {
             let (stream, from) = Self::accept(self).await?;
             if !open_files::has_room(&stream) {
                 return Err(io::Error::other(
-                    "too many files are open, and the rest is kept for the log",
+                    "too many files are open, and the rest are reserved for the log",
                 ));
             }
             stream.set_nodelay(true)?;

@@ -416,7 +416,8 @@ impl WriteCoordinator {
             KnownRecord::Erased => return Err(SubmitError::Erased),
             KnownRecord::Unsure(_) => {
                 return Err(SubmitError::NotReady {
-                    what: "the cluster: some nodes do not say whether they have it".to_owned(),
+                    what: "the cluster: some nodes did not answer whether they have the record"
+                        .to_owned(),
                 });
             }
         };

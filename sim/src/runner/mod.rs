@@ -217,7 +217,7 @@ fn alone(seed: impl FnOnce() -> RunOutcome + Send) -> RunOutcome {
         match thread.map(thread::ScopedJoinHandle::join) {
             Ok(Ok(outcome)) => outcome,
             Ok(Err(_)) => broken("the thread of the seed died"),
-            Err(error) => broken(&format!("the system gives no thread: {error}")),
+            Err(error) => broken(&format!("cannot start a thread: {error}")),
         }
     })
 }

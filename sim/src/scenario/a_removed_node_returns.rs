@@ -172,7 +172,7 @@ fn never_comes_back(run: &mut SimRun, stay: &[usize], name: &str) -> Result<(), 
             |lost| lost.to_string(),
             |answer| format!("{} {}", answer.status, answer.text()),
         );
-        if !said.contains("never comes back") {
+        if !said.contains("its id cannot be used again") {
             return Err(violated(format!(
                 "node {node}, asked to let the id join again, said: {said}"
             )));

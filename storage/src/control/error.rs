@@ -48,7 +48,7 @@ pub enum ControlLogError {
         bytes_max: usize,
     },
     /// An entry does not follow the one before. An error of the caller.
-    #[error("entry {found} does not follow: {expected} would")]
+    #[error("entry {found} is out of order: expected {expected}")]
     Gap {
         /// The index that would follow.
         expected: u64,

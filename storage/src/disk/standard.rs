@@ -55,7 +55,7 @@ impl Disk for StdDisk {
         let about = file.metadata()?;
         if about.permissions().mode() & 0o007 != 0 {
             let path = path.display();
-            let way_out = format!("anybody may read it: run `chmod o= {path}`; {MOUNTED}");
+            let way_out = format!("it is world-readable: run `chmod o= {path}`; {MOUNTED}");
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, way_out));
         }
         read_up_to(file, bytes_max)

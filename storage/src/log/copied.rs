@@ -20,7 +20,7 @@ pub enum CopyError {
     #[error("the header of this segment is damaged")]
     Header,
     /// A later release wrote it. Run that one.
-    #[error("this segment is of format {0}: run a later release")]
+    #[error("this segment has format {0}: run a later release")]
     Version(u16),
 }
 

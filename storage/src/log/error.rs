@@ -9,7 +9,7 @@ use std::io;
 pub enum LogError {
     /// There is no room. Nothing of it was acknowledged; the log goes on by itself when there is
     /// room again.
-    #[error("the disk is full: free some space, the log goes on by itself")]
+    #[error("the disk is full: free some space, the log resumes automatically")]
     DiskFull(#[source] io::Error),
     /// A write or a sync failed, now or before, so the contents of the disk are unknown. Stop the
     /// node and look at the disk.
@@ -38,7 +38,7 @@ pub enum LogError {
     /// The log was raised to a version of the formats that this node does not speak. Run a release
     /// that speaks it.
     #[error(
-        "the log is of version {version}, which this release does not speak: run a release that \
+        "the log has version {version}, which this release does not speak: run a release that \
          speaks version {version}"
     )]
     Later {
@@ -62,8 +62,8 @@ pub enum LogError {
     /// No manifest and no segment says of which store the log is. Fetch everything from other
     /// nodes, or from a backup.
     #[error(
-        "nothing in the log can be read that says which node it is of: replace the node by a new \
-         one (`stemedb node replace`), or restore it from a backup (`stemedb restore`)"
+        "no readable part of the log identifies its node: replace the node by a new one (`stemedb \
+         node replace`), or restore it from a backup (`stemedb restore`)"
     )]
     Unnamed,
     /// The settings contradict the format.

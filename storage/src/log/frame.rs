@@ -236,7 +236,7 @@ pub enum Frame<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// It is of a version of the formats that this node does not speak.
-    #[error("it is of version {0} of the formats: run a release that speaks version {0}")]
+    #[error("it has format version {0}: run a release that speaks version {0}")]
     Version(u8),
     /// Its type is none of those that its version has.
     #[error("frame type {0} is unknown to this release; upgrade the node")]

@@ -82,7 +82,7 @@ impl fmt::Display for LogDamage {
                     self.segment
                 );
             }
-            DamageKind::Manifest => "the manifest was missing or unreadable and was made anew",
+            DamageKind::Manifest => "the manifest was missing or unreadable and was rebuilt",
             DamageKind::SegmentHeader => "the segment's header is damaged",
             DamageKind::Frames => "damaged, never served",
             DamageKind::BatchesMissing => "batches are missing here",

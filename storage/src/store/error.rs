@@ -54,7 +54,7 @@ pub enum StoreError {
     #[error("cannot read the log to build the index")]
     Read(#[from] ReadError),
     /// An engine cannot make a new index in an empty folder. Check the folder's disk.
-    #[error("cannot make a new index in {folder}")]
+    #[error("cannot create a new index in {folder}")]
     NewIndex {
         /// The folder.
         folder: String,
@@ -79,7 +79,7 @@ pub enum StoreError {
 pub enum AppendError {
     /// The log did not take them; see there whether to wait or to stop. None of them was
     /// acknowledged.
-    #[error("the claim log did not take the records")]
+    #[error("the claim log did not accept the records")]
     Log(#[from] LogError),
     /// The index is being rebuilt; writes wait for it. Try again later.
     #[error("the index is being rebuilt ({0}); try again later")]
@@ -89,7 +89,7 @@ pub enum AppendError {
     #[error("the index failed; it is being rebuilt, try again later")]
     Index(#[source] ReadError),
     /// The clock gives no stamp. Put it right.
-    #[error("the clock gives no stamp")]
+    #[error("the clock cannot issue a stamp")]
     Clock(#[from] ClockError),
     /// A record cannot be archived: there is no memory for it. Try again.
     #[error("a record cannot be archived")]
@@ -100,7 +100,7 @@ pub enum AppendError {
 #[derive(Debug, thiserror::Error)]
 pub enum EraseError {
     /// No record of this id is known here. Ask the other nodes.
-    #[error("no record of this id is known")]
+    #[error("no record with this id is known")]
     NotFound,
     /// It was erased, and both copies of its erasure are damaged, so that it cannot be told who
     /// erased it and when.
@@ -130,10 +130,10 @@ pub enum ReadError {
     #[error("the record at {0} is not well-formed")]
     Archive(LogPosition),
     /// There are more than the caller can take. Narrow the question.
-    #[error("more than {0} records answer this")]
+    #[error("more than {0} records match")]
     TooMany(usize),
     /// The answer has more bytes than the caller can take. Narrow the question.
-    #[error("more than {0} bytes of records answer this")]
+    #[error("more than {0} bytes of records match")]
     TooLarge(u64),
 }
 

@@ -245,7 +245,7 @@ impl SharedStore {
             let error = &error as &dyn std::error::Error;
             tracing::warn!(
                 error,
-                "the note on the index cannot be read; the index is rebuilt from the log"
+                "the index's state file cannot be read; the index is rebuilt from the log"
             );
             None
         });
@@ -366,7 +366,7 @@ fn remember_loss(log: &mut LogWriter, recovery: &mut LogRecovery) -> Result<(), 
             let error = &error as &dyn std::error::Error;
             tracing::error!(
                 error,
-                "the end of the log is gone, and there is no room to note it"
+                "the end of the log is gone, and there is no space to record that"
             );
         }
         Err(error) => return Err(error),

@@ -47,7 +47,7 @@ pub enum PlanError {
     #[error("{0} nodes, but one table holds at most {NODES_MAX}")]
     Nodes(usize),
     /// More than [`COPIES_MAX`] copies.
-    #[error("{0} copies, but a home has at most {COPIES_MAX}")]
+    #[error("{0} copies, but a partition has at most {COPIES_MAX}")]
     Copies(u8),
 }
 

@@ -178,7 +178,7 @@ fn a_refused_plan_names_the_reason() {
         no node to store anything on
         node 0000000000000001 is listed twice
         1025 nodes, but one table holds at most 1024
-        16 copies, but a home has at most 15
+        16 copies, but a partition has at most 15
     "#]]
     .assert_eq(&errors.map(|error| format!("{error}\n")).concat());
 }

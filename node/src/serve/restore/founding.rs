@@ -132,7 +132,7 @@ struct NoPeers;
 
 impl RaftPeers for NoPeers {
     fn raft(&self, to: NodeId, _: RaftKind, _: Vec<u8>, _: Duration) -> RaftAnswer<'_> {
-        Box::pin(async move { Err(CallError::Unreachable(format!("{to} is no member"))) })
+        Box::pin(async move { Err(CallError::Unreachable(format!("{to} is not a member"))) })
     }
 }
 

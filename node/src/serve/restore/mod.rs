@@ -102,7 +102,7 @@ pub fn restore(
     let wal_dir = settings.wal_folder();
     if folder.join(FETCHED).exists() {
         let why = format!(
-            "an earlier restore into {} broke off: empty this folder, and begin again",
+            "an earlier restore into {} was interrupted: empty this folder, and start again",
             folder.display()
         );
         return Err(CommandFailure::Refused(why));
@@ -219,8 +219,8 @@ fn must_be_kin(copies: &[LogCopy], readers: &[StoreReader]) -> Result<(), Comman
         )
     };
     Err(CommandFailure::Refused(format!(
-        "which nodes are to be restored? These backups name no cluster, and by their records they \
-         are of {}. Add one of these, or name all nodes if they are one cluster:{}",
+        "which nodes are to be restored? These backups name no cluster, and judging by their \
+         records they come from {}. Add one of these, or name all nodes if they are one cluster:{}",
         families.len(),
         families.iter().map(option).collect::<String>()
     )))

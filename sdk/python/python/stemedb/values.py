@@ -45,11 +45,11 @@ def to_values(value: Value | Iterable[Value]) -> list[Value]:
         return [value]
     if not isinstance(value, Iterable) or isinstance(value, Mapping | bytes | bytearray):
         raise TypeError(
-            f"a claim has a text, a number, a truth, a time or a list, no {type(value)}"
+            f"a value is a string, a number, a boolean, a time or a list, not {type(value)}"
         )
     values = [one for each in value for one in to_values(each)]
     if not values:
-        raise ValueError("an empty list says nothing: `forget` takes back what was said")
+        raise ValueError("an empty list is not a value: use `forget` to retract claims")
     return values
 
 

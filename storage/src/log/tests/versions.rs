@@ -55,8 +55,8 @@ fn a_raised_log_stays_raised_and_an_older_release_refuses_it_untouched() {
         let refused = open_up_to(&disk, 1).err().unwrap();
         assert_eq!(
             refused.to_string(),
-            "the log is of version 2, which this release does not speak: run a release that \
-             speaks version 2"
+            "the log has version 2, which this release does not speak: run a release that speaks \
+             version 2"
         );
         assert_eq!(
             files(&disk),
@@ -101,7 +101,7 @@ fn without_a_manifest_the_frame_tells_of_the_version() {
     };
     assert_eq!(
         source.to_string(),
-        "it is of version 3 of the formats: run a release that speaks version 3"
+        "it has format version 3: run a release that speaks version 3"
     );
     assert_eq!(files(&disk), before);
     let (log, _) = open_up_to(&disk, 3).unwrap();

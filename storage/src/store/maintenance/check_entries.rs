@@ -79,7 +79,7 @@ impl IndexCheck<'_> {
         if !is_total || stored_hours(self.index, home)? != hours || !in_memory(home).are_of(&hours)
         {
             return Err(IndexError::Disagrees(format!(
-                "the sums of home {home} are not those of its elements"
+                "the checksums of partition {home} do not match its elements"
             ))
             .into());
         }

@@ -45,16 +45,14 @@ impl fmt::Display for RebuildReason {
         match self {
             Self::NoIndex => f.write_str("there was none"),
             Self::OtherEngine { was } => write!(f, "it was written by {was}"),
-            Self::OtherStore => f.write_str("it is of another store"),
+            Self::OtherStore => f.write_str("it belongs to another store"),
             Self::OtherFormat => f.write_str("another release wrote it"),
-            Self::OtherSetKey => f.write_str("its sums were made under another key"),
-            Self::Changed => f.write_str("its files are not those of the last clean stop"),
+            Self::OtherSetKey => f.write_str("its checksums use another set key"),
+            Self::Changed => f.write_str("its files have changed since the last clean stop"),
             Self::AheadOfLog => f.write_str("it reflects more than the log holds"),
             Self::Failed(error) => write!(f, "{error}"),
-            Self::Disagrees => f.write_str("it does not say what the log says"),
-            Self::EndedTheProcess => {
-                f.write_str("the process ended while it was opened the last time")
-            }
+            Self::Disagrees => f.write_str("it disagrees with the log"),
+            Self::EndedTheProcess => f.write_str("the process died while last opening it"),
         }
     }
 }
@@ -127,14 +125,11 @@ impl SharedStore {
         {
             Err(error) if is_full(&error) => {
                 let error = &error as &dyn std::error::Error;
-                tracing::warn!(
-                    error,
-                    "there is no room to note how the index folder is left"
-                );
+                tracing::warn!(error, "no space to record the state of the index folder");
                 Ok(())
             }
             noted => noted.map_err(|source| StoreError::Folder {
-                doing: "note how the index folder is left",
+                doing: "record the state of the index folder",
                 source,
             }),
         }

@@ -39,7 +39,7 @@ impl SharedStore {
         let summary = self.with_index(|index| {
             index.flush()?;
             let lost = |reason| {
-                IndexError::Disagrees(format!("it does not know any more how far it is: {reason}"))
+                IndexError::Disagrees(format!("it lost its position in the log: {reason}"))
             };
             let summary = self.summary_of(index)?.map_err(lost)?;
             self.load_sums(index, Stamp::ZERO)?;

@@ -41,7 +41,7 @@ pub enum StoreChange {
 pub enum TailError {
     /// Something was passed over: a damaged frame, a home that was dropped, an index made anew.
     /// Begin again from the sets.
-    #[error("something in between cannot be told")]
+    #[error("some records were skipped")]
     Lost,
     /// The store did not answer.
     #[error("the store does not answer")]

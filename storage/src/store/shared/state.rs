@@ -392,7 +392,7 @@ impl SharedStore {
         }
         tracing::error!(
             error = error as &dyn std::error::Error,
-            "the index is given up and rebuilt from the log"
+            "the index is discarded and rebuilt from the log"
         );
         if let IndexSlot::Open(index) = std::mem::replace(&mut *slot, IndexSlot::Broken) {
             abandon(index);

@@ -200,7 +200,7 @@ pub(crate) fn stored_hours(
         SumEntry::decode(&value).ok_or_else(|| unreadable("t", &home))?;
     if hours.range(hour..).next().is_some() {
         return Err(IndexError::Disagrees(format!(
-            "home {home} has an hour that is over after its newest one"
+            "partition {home} has a closed hour after its newest one"
         )));
     }
     if newest != SetSum::ZERO {

@@ -28,7 +28,7 @@ pub enum StampError {
     #[error("the next stamp lies above the durable ceiling; reserve a higher one and ask again")]
     NeedsCeiling,
     /// The clock gives no stamp. Put it right.
-    #[error("the clock gives no stamp")]
+    #[error("the clock cannot issue a stamp")]
     Clock(#[from] ClockError),
 }
 
