@@ -47,7 +47,7 @@ async function showCluster() {
   );
   fillTable(
     "nodes",
-    ["Node", "State", "Address", "Zone", "Homes", "Lag (s)", "Hints", "Version"],
+    ["Node", "State", "Address", "Zone", "Partitions", "Lag (s)", "Hints", "Version"],
     [...nodes].map((node) => [
       node.node_id + (node.is_self ? " (this one)" : ""),
       node.state + (node.is_leader ? ", leader" : "") + (node.is_draining ? ", draining" : ""),

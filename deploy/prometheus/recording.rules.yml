@@ -21,7 +21,7 @@ groups:
       - record: peer:replication_lag_seconds:max
         expr: max by (peer) (replication_lag_seconds)
 
-      # Each home is counted by one node, so this adds up.
+      # Each partition is counted by one node, so this adds up.
       - record: cluster:stemedb_under_replicated_records:sum
         expr: sum(stemedb_under_replicated_records)
 
