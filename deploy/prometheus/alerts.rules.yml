@@ -33,8 +33,8 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: The control plane decides nothing, though most nodes are up
-          impact: A key that is revoked may go on working. Nodes and settings cannot be changed.
+          summary: The control plane is stalled, though most nodes are up
+          impact: A key that is revoked may keep working. Nodes and settings cannot be changed.
           runbook: '{{ $externalLabels.runbooks }}/lost-quorum.md'
 
       # A restart takes seconds, the reboot of a machine two minutes.
@@ -92,7 +92,7 @@ groups:
           severity: ticket
         annotations:
           summary: >-
-            {{ with $labels.node }}Node {{ . }}{{ else }}The cluster{{ end }} is not well:
+            {{ with $labels.node }}Node {{ . }}{{ else }}The cluster{{ end }} is unhealthy:
             {{ $labels.code }}
           impact: '`stemedb status` says what is wrong, what works meanwhile, and what helps.'
           runbook: '{{ $externalLabels.runbooks }}/server-wont-start.md'
@@ -104,7 +104,7 @@ groups:
           severity: page
         annotations:
           summary: A disk of {{ $labels.instance }} is full
-          impact: The node refuses writes. Reads go on.
+          impact: The node refuses writes. Reads continue.
           runbook: '{{ $externalLabels.runbooks }}/disk-full.md'
 
       # -- copies: they wait while a node is down or takes none, and get their full time again once
@@ -120,7 +120,7 @@ groups:
         annotations:
           summary: >-
             Node {{ $labels.peer }} lacks records that are {{ $value | humanizeDuration }} old
-          impact: These records have one copy less than wanted.
+          impact: These records have one copy too few.
           runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
 
       # A node that is slow catches up, and is behind again seconds later: the worst of two minutes
@@ -167,7 +167,7 @@ groups:
           severity: ticket
         annotations:
           summary: >-
-            Two nodes last had the same records {{ $value | humanizeDuration }} ago, and none travel
+            Two nodes last had the same records {{ $value | humanizeDuration }} ago, and sync stalls
           impact: >-
             Neither gets the records that it lacks, so some records may have one copy less.
           runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
@@ -232,7 +232,7 @@ groups:
           severity: page
         annotations:
           summary: A disk of {{ $labels.instance }} is full in {{ $value | humanizeDuration }}
-          impact: Then the node refuses writes.
+          impact: The node will then refuse writes.
           runbook: '{{ $externalLabels.runbooks }}/disk-full.md'
 
       - alert: StemeDBDiskUsed
@@ -270,7 +270,7 @@ groups:
           severity: page
         annotations:
           summary: >-
-            {{ $value }} records on {{ $labels.instance }} are damaged, and no peer sends them whole
+            {{ $value }} records on {{ $labels.instance }} are damaged, and no peer repairs them
           impact: They may be lost on all nodes. A backup has them.
           runbook: '{{ $externalLabels.runbooks }}/restore-from-backup.md'
 
@@ -285,7 +285,7 @@ groups:
           severity: ticket
         annotations:
           summary: The scrubber found damage in the log of {{ $labels.instance }}
-          impact: None for clients, others have the records. A disk that damages data does it again.
+          impact: None for clients: other nodes have the records. The disk may corrupt more data.
           runbook: '{{ $externalLabels.runbooks }}/replace-node.md'
 
       # -- what is noticed too late otherwise
@@ -323,5 +323,5 @@ groups:
           severity: ticket
         annotations:
           summary: A node has had no backup for 15 minutes, or none ever
-          impact: Writes acknowledged since the last one are lost if all nodes are.
+          impact: Losing all nodes would lose the writes acknowledged since the last backup.
           runbook: '{{ $externalLabels.runbooks }}/disaster-recovery.md'

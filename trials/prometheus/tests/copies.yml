@@ -41,7 +41,7 @@ tests:
           - exp_labels: { peer: aa, severity: page }
             exp_annotations:
               summary: Node aa lacks records that are 30s old
-              impact: These records have one copy less than wanted.
+              impact: These records have one copy too few.
               runbook: docs/runbooks/high-replication-lag.md
       - alertname: StemeDBReplicationLag
         eval_time: 24m
@@ -197,7 +197,7 @@ tests:
           - exp_labels: { peer: aa, severity: page }
             exp_annotations:
               summary: Node aa lacks records that are 10m 30s old
-              impact: These records have one copy less than wanted.
+              impact: These records have one copy too few.
               runbook: docs/runbooks/high-replication-lag.md
       - alertname: StemeDBUnderReplicated
         eval_time: 15m
@@ -224,7 +224,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket }
             exp_annotations:
-              summary: Two nodes last had the same records 25m 3s ago, and none travel
+              summary: Two nodes last had the same records 25m 3s ago, and sync stalls
               impact: >-
                 Neither gets the records that it lacks, so some records may have one copy less.
               runbook: docs/runbooks/high-replication-lag.md

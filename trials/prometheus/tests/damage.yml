@@ -27,7 +27,7 @@ tests:
             exp_annotations:
               summary: The scrubber found damage in the log of node-1
               impact: >-
-                None for clients, others have the records. A disk that damages data does it again.
+                None for clients: other nodes have the records. The disk may corrupt more data.
               runbook: docs/runbooks/replace-node.md
       - alertname: StemeDBDamageNotHealed
         eval_time: 3h
@@ -52,7 +52,7 @@ tests:
             exp_annotations:
               summary: The scrubber found damage in the log of node-1
               impact: >-
-                None for clients, others have the records. A disk that damages data does it again.
+                None for clients: other nodes have the records. The disk may corrupt more data.
               runbook: docs/runbooks/replace-node.md
       - alertname: StemeDBDamageFound
         eval_time: 30h
@@ -75,7 +75,7 @@ tests:
         exp_alerts:
           - exp_labels: { instance: node-1, severity: page }
             exp_annotations:
-              summary: 3 records on node-1 are damaged, and no peer sends them whole
+              summary: 3 records on node-1 are damaged, and no peer repairs them
               impact: They may be lost on all nodes. A backup has them.
               runbook: docs/runbooks/restore-from-backup.md
       - alertname: StemeDBDamageFound

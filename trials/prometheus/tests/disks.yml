@@ -73,7 +73,7 @@ tests:
           - exp_labels: { instance: node-1, severity: page }
             exp_annotations:
               summary: A disk of node-1 is full in 3h 0m 0s
-              impact: Then the node refuses writes.
+              impact: The node will then refuse writes.
               runbook: docs/runbooks/disk-full.md
       - alertname: StemeDBDiskUsed
         eval_time: 240m
@@ -87,7 +87,7 @@ tests:
           - exp_labels: { instance: node-1, severity: page }
             exp_annotations:
               summary: A disk of node-1 is full
-              impact: The node refuses writes. Reads go on.
+              impact: The node refuses writes. Reads continue.
               runbook: docs/runbooks/disk-full.md
       - alertname: StemeDBDiskFillsUp
         eval_time: 310m

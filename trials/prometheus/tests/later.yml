@@ -70,7 +70,7 @@ tests:
           - exp_labels: { severity: ticket }
             exp_annotations:
               summary: A node has had no backup for 15 minutes, or none ever
-              impact: Writes acknowledged since the last one are lost if all nodes are.
+              impact: Losing all nodes would lose the writes acknowledged since the last backup.
               runbook: docs/runbooks/disaster-recovery.md
 
   - name: a backup every few seconds
@@ -103,7 +103,7 @@ tests:
           - exp_labels: { severity: ticket }
             exp_annotations:
               summary: A node has had no backup for 15 minutes, or none ever
-              impact: Writes acknowledged since the last one are lost if all nodes are.
+              impact: Losing all nodes would lose the writes acknowledged since the last backup.
               runbook: docs/runbooks/disaster-recovery.md
 
   - name: there never was a backup
@@ -122,5 +122,5 @@ tests:
           - exp_labels: { severity: ticket }
             exp_annotations:
               summary: A node has had no backup for 15 minutes, or none ever
-              impact: Writes acknowledged since the last one are lost if all nodes are.
+              impact: Losing all nodes would lose the writes acknowledged since the last backup.
               runbook: docs/runbooks/disaster-recovery.md

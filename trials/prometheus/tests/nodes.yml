@@ -202,7 +202,7 @@ tests:
         exp_alerts:
           - exp_labels: { code: crashes, node: aa, severity: ticket }
             exp_annotations:
-              summary: 'Node aa is not well: crashes'
+              summary: 'Node aa is unhealthy: crashes'
               impact: '`stemedb status` says what is wrong, what works meanwhile, and what helps.'
               runbook: docs/runbooks/server-wont-start.md
 
@@ -255,9 +255,9 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page }
             exp_annotations:
-              summary: The control plane decides nothing, though most nodes are up
+              summary: The control plane is stalled, though most nodes are up
               impact: >-
-                A key that is revoked may go on working. Nodes and settings cannot be changed.
+                A key that is revoked may keep working. Nodes and settings cannot be changed.
               runbook: docs/runbooks/lost-quorum.md
       - alertname: StemeDBFinding
         eval_time: 15m
