@@ -69,7 +69,7 @@ export async function endLogin() {
   history.replaceState(null, "", here());
   const flow = JSON.parse(sessionStorage.getItem(FLOW) ?? "null");
   sessionStorage.removeItem(FLOW);
-  if (back.get("state") !== flow?.state) throw new Error("This login was not begun in this tab.");
+  if (back.get("state") !== flow?.state) throw new Error("This login was not started in this tab.");
   const code = back.get("code");
   if (!code) {
     throw new Error(`The issuer says: ${back.get("error_description") ?? back.get("error")}`);

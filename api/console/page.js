@@ -33,7 +33,7 @@ async function showCluster() {
   part("summary").textContent = cluster
     ? `${cluster.nodes_up} of ${cluster.nodes} nodes are up. Copies of each record: ` +
       `${cluster.copies}. Access: ${cluster.is_open ? "open" : "by key"}.`
-    : "This node cannot tell of its cluster now.";
+    : "The cluster status is unavailable on this node.";
   fillTable(
     "findings",
     ["Severity", "Node", "What is wrong", "Meanwhile", "What helps"],

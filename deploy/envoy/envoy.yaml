@@ -1,13 +1,13 @@
 # Envoy in front of the nodes of StemeDB: TLS and HTTP/2 outside, HTTP/2 inside. Tried with Envoy
 # 1.40.
 #
-# Change what stands in these places: the nodes (at the end), the certificate. `just balancers`
+# Edit these settings: the nodes (at the end), the certificate. `just balancers`
 # restarts a cluster behind this very file and counts what clients notice.
 #
 # Wherever a time or a size follows a setting of the nodes, the setting is named
 # (docs/settings.toml): change both.
 
-# Envoy's own administration: for this machine alone.
+# Envoy's own administration: local access only.
 admin:
   address: {socket_address: {address: 127.0.0.1, port_value: 9901}}
 
@@ -56,7 +56,7 @@ static_resources:
                   initial_stream_window_size: 65536
                   initial_connection_window_size: 1048576
                 http_filters:
-                  # A request is sent on when it is whole, so a slow client holds no node. One
+                  # A request is forwarded once complete, so a slow client holds no node. One
                   # envelope: http.body_bytes_max.
                   - name: envoy.filters.http.buffer
                     typed_config:
@@ -170,9 +170,9 @@ static_resources:
           "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
           explicit_http_config:
             http2_protocol_options:
-              # A machine that is gone says nothing, so it is asked.
+              # Keep-alive probes detect a machine that has disappeared.
               connection_keepalive: {interval: 2s, timeout: 2s}
-      # Where the nodes speak HTTPS, take this out of its comment. The certificates of all nodes
+      # Where the nodes speak HTTPS, uncomment this. The certificates of all nodes
       # have to name `stemedb`, too.
       # transport_socket:
       #   name: envoy.transport_sockets.tls
@@ -216,7 +216,7 @@ static_resources:
             max_requests: 3072
             max_retries: 3072
       # The nodes, at the port for clients (bind_addr). Never 18181: that port erases claims, and is
-      # for operators alone.
+      # for operators only.
       load_assignment:
         cluster_name: stemedb
         endpoints:

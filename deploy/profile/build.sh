@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds `stemedb` as it ships: static, and laid out for what nodes do most, by the profile that
 # make.py puts beside this. Prints where it is. Without a profile it says so, and nodes take more
-# processor time.
+# CPU time.
 #
 #   deploy/profile/build.sh [--counting]
 #

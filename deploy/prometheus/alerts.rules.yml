@@ -260,7 +260,7 @@ groups:
           impact: Answers may lack acknowledged claims, and say so. A backup may have them.
           runbook: '{{ $externalLabels.runbooks }}/restore-from-backup.md'
 
-      # Others have no whole copy, or the node would have healed them by now.
+      # Others have no intact copy, or the node would have repaired them by now.
       - alert: StemeDBDamageNotHealed
         expr: |
           stemedb_damaged_records > 0

@@ -60,7 +60,7 @@ groups:
       - record: instance:stemedb_disk_used:ratio
         expr: max by (instance) (1 - stemedb_disk_free_bytes / stemedb_disk_size_bytes)
 
-      # When the first of them is full if the last hour goes on; no series while none fills up.
+      # When the first of them is full at the last hour's rate; no series while none fills up.
       - record: instance:stemedb_disk_left_seconds:deriv1h
         expr: |
           min by (instance) (stemedb_disk_free_bytes / -(deriv(stemedb_disk_free_bytes[1h]) < 0))
