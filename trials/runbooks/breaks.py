@@ -254,7 +254,7 @@ def restore_from_backup(trial):
         "it is found",
         lambda: None if any(site.status(node)["damaged"] for node in range(3)) else "no damage",
     )
-    alone_section = "A node alone lost a part of its log"
+    alone_section = "A single node lost part of its log"
     of_several = {block.section for block in trial.blocks} - {alone_section}
     trial.follow({"each node": range(3), "a node with room": 0}, *of_several)
     if failure := ask_once(Balancer(site), *question(trial.envelopes[0])):
