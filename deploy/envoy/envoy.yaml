@@ -1,13 +1,13 @@
-# Envoy in front of the nodes of StemeDB: TLS and HTTP/2 outside, HTTP/2 inside. Tried with Envoy
-# 1.40.
+# Envoy as a load balancer for StemeDB: TLS and HTTP/2 to clients, HTTP/2 to the nodes. Tested with
+# Envoy 1.40.
 #
-# Edit these settings: the nodes (at the end), the certificate. `just balancers`
-# restarts a cluster behind this very file and counts what clients notice.
+# Edit the node addresses (at the end) and the certificate paths. `just balancers` restarts a
+# cluster behind this file and counts the failures that clients see.
 #
-# Wherever a time or a size follows a setting of the nodes, the setting is named
-# (docs/settings.toml): change both.
+# Where a timeout or size depends on a node setting, a comment names that setting (see
+# docs/settings.toml). Change both together.
 
-# Envoy's own administration: local access only.
+# Envoy's admin interface, for local access only.
 admin:
   address: {socket_address: {address: 127.0.0.1, port_value: 9901}}
 
@@ -23,7 +23,7 @@ static_resources:
   listeners:
     - name: clients
       address: {socket_address: {address: 0.0.0.0, port_value: 443}}
-      # one envelope, so that a second node can be sent all of it
+      # Large enough for one signed record, so that a request can be retried on another node.
       per_connection_buffer_limit_bytes: 262144
       filter_chains:
         - transport_socket:
@@ -44,20 +44,20 @@ static_resources:
                   filters.network.http_connection_manager.v3.HttpConnectionManager"
                 stat_prefix: clients
                 use_remote_address: true
-                normalize_path: true # or /v1/x/../admin would pass the rule below
+                normalize_path: true # else /v1/x/../admin would bypass the rule below
                 merge_slashes: true
                 server_header_transformation: PASS_THROUGH
                 request_headers_timeout: 10s
                 stream_idle_timeout: 40s # a client may pause for http.body_pause_ms_max (30s)
                 common_http_protocol_options: {idle_timeout: 300s}
-                max_request_headers_kb: 96 # a query may hold a vector
+                max_request_headers_kb: 96 # a query string may contain a vector
                 http2_protocol_options:
                   max_concurrent_streams: 128
                   initial_stream_window_size: 65536
                   initial_connection_window_size: 1048576
                 http_filters:
-                  # A request is forwarded once complete, so a slow client holds no node. One
-                  # envelope: http.body_bytes_max.
+                  # Buffers each request before forwarding it, so a slow client does not tie up a
+                  # node. The limit is that of one signed record (http.body_bytes_max).
                   - name: envoy.filters.http.buffer
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.buffer.v3.Buffer
@@ -66,8 +66,9 @@ static_resources:
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
                       suppress_envoy_headers: true
-                # Envoy's own errors have the form of every other problem. Clients of a
-                # node know one status for "later", 503 with Retry-After, so that is what they get.
+                # Errors that Envoy generates use the same problem+json format as the nodes' errors.
+                # Clients expect 503 with Retry-After for "try again later", so every 5xx is mapped
+                # to that.
                 local_reply_config:
                   mappers:
                     - filter:
@@ -86,8 +87,8 @@ static_resources:
                       detail: no node answered this request; sending it again is safe
                 route_config:
                   name: stemedb
-                  # The pages under /docs load what they need from here, and are not to be framed;
-                  # answers in JSON are never pages.
+                  # The pages under /docs load resources only from this origin and must not be
+                  # framed. Browsers must never render a JSON response as a page.
                   response_headers_to_add:
                     - header: {key: strict-transport-security, value: max-age=31536000}
                     - header:
@@ -100,15 +101,16 @@ static_resources:
                   virtual_hosts:
                     - name: stemedb
                       domains: ["*"]
-                      # A failed request is retried on another node. Writes too: a record sent twice
-                      # is one record. A node that is at its limit answers 503 as well; three tries
-                      # in all keep that from multiplying.
+                      # A failed request is retried on another node. That is safe for writes,
+                      # because a record that is sent twice is stored once. An overloaded node also
+                      # answers 503, so the limit of three tries keeps retries from multiplying the
+                      # load.
                       retry_policy:
                         retry_on: connect-failure,refused-stream,reset,gateway-error
                         num_retries: 2
-                        # A node answers a write within write.deadline_ms (5s), with 503 if need be,
-                        # and a read waits for other nodes no longer than read.deadline_ms (2s). A
-                        # node that is silent for longer hangs.
+                        # A node answers a write within write.deadline_ms (5s), with 503 if
+                        # necessary, and a read waits at most read.deadline_ms (2s) for other nodes.
+                        # A node that takes longer is hung.
                         per_try_timeout: 6s
                         retry_host_predicate: &another_node
                           - name: envoy.retry_host_predicates.previous_hosts
@@ -117,16 +119,16 @@ static_resources:
                                 retry.host.previous_hosts.v3.PreviousHostsPredicate"
                         host_selection_retry_max_attempts: 5
                       routes:
-                        # Metrics are those of one node and are fetched there. Administration is on
-                        # another port of the nodes; this stands here for the day on which somebody
-                        # writes that port below.
+                        # Metrics are per node, so scrape each node directly. The admin API is on a
+                        # different port; it is blocked here in case somebody lists that port in the
+                        # endpoints by mistake.
                         - match: {prefix: /v1/admin}
                           direct_response: {status: 404}
                         - match: {prefix: /metrics}
                           direct_response: {status: 404}
-                        # All records in, or out, a line each: as long as they like, passed on as
-                        # they come. Once lines have been sent on there is no second try: the client
-                        # sees the end, and sends again what was not acknowledged.
+                        # Bulk import and export, one record per line, streamed with no limit on
+                        # size or duration. Once lines have been forwarded, Envoy does not retry:
+                        # the client sees the stream end and resends what was not acknowledged.
                         - match: {path: /v1/records}
                           route:
                             cluster: stemedb
@@ -141,14 +143,14 @@ static_resources:
                               "@type": "type.googleapis.com/envoy.extensions.filters.http.buffer.\
                                 v3.BufferPerRoute"
                               disabled: true
-                        # Events as they happen; nothing may happen for long.
+                        # A live event stream, which may be idle for a long time.
                         - match: {path: /v1/feed}
                           route:
                             cluster: stemedb
                             timeout: 0s
                             idle_timeout: 3600s
                             retry_policy: *stream
-                        # The text of a source has up to 1.2 MiB, in JSON up to twice that.
+                        # A source's text can be up to 1.2 MiB, and up to twice that as JSON.
                         - match: {path: /v1/sources}
                           route: {cluster: stemedb, timeout: 12s}
                           request_body_buffer_limit: 2621440
@@ -172,8 +174,8 @@ static_resources:
             http2_protocol_options:
               # Keep-alive probes detect a machine that has disappeared.
               connection_keepalive: {interval: 2s, timeout: 2s}
-      # Where the nodes speak HTTPS, uncomment this. The certificates of all nodes
-      # have to name `stemedb`, too.
+      # If the nodes serve HTTPS, uncomment this block. Every node's certificate must also include
+      # the name `stemedb`.
       # transport_socket:
       #   name: envoy.transport_sockets.tls
       #   typed_config:
@@ -184,7 +186,7 @@ static_resources:
       #       validation_context:
       #         trusted_ca: {filename: /etc/envoy/tls/nodes.crt}
       #         match_typed_subject_alt_names: [{san_type: DNS, matcher: {exact: stemedb}}]
-      # A node that stops, starts or lacks something says so at /v1/ready.
+      # /v1/ready fails while a node is starting, stopping or otherwise unable to serve.
       health_checks:
         - http_health_check: {path: /v1/ready, codec_client_type: HTTP2}
           interval: 1s
@@ -192,8 +194,8 @@ static_resources:
           timeout: 1s
           unhealthy_threshold: 2
           healthy_threshold: 1
-      # A node that fails between two health checks is ejected at once, but never more than one of
-      # three.
+      # Ejects a failing node without waiting for the next health check, but never more than one
+      # node in three.
       outlier_detection:
         consecutive_gateway_failure: 3
         enforcing_consecutive_gateway_failure: 100
@@ -203,20 +205,21 @@ static_resources:
         base_ejection_time: 2s
         max_ejection_time: 10s
         max_ejection_percent: 34
-      # With one node left it gets everything. Only if none is ready are all asked: their answers
-      # say what is wrong.
+      # If only one node is healthy, it gets all requests. Envoy sends requests to unhealthy nodes
+      # only if none is ready, so that their responses tell clients what is wrong.
       common_lb_config:
         healthy_panic_threshold: {value: 1}
-      # As many as three nodes take (http.inflight_requests_max). When a node dies all that it had
-      # is tried again at once; by default Envoy lets three tries through and fails the others.
+      # Sized for the capacity of three nodes (http.inflight_requests_max each). When a node dies,
+      # all its requests are retried at once; by default Envoy would allow three concurrent retries
+      # and fail the rest.
       circuit_breakers:
         thresholds:
           - max_connections: 1024
             max_pending_requests: 3072
             max_requests: 3072
             max_retries: 3072
-      # The nodes, at the port for clients (bind_addr). Never 18181: that port erases claims, and is
-      # for operators only.
+      # The nodes' client port (bind_addr). Never use 18181: that is the admin port, which can erase
+      # claims and is for operators only.
       load_assignment:
         cluster_name: stemedb
         endpoints:

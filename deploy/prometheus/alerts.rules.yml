@@ -1,9 +1,9 @@
-# What should wake someone (`page`) or be looked at in the morning (`ticket`), and nothing else.
+# Alerts have two severities: `page` should wake someone, and `ticket` can wait until morning.
 #
-# One cause, one alert: an alert that follows from a worse one waits until that one is over, by
-# `unless ... ALERTS{...}`. Without `alertstate` that holds from the moment the worse one is
-# suspected. So the order of the rules matters, and all are in one group, which Prometheus evaluates
-# in order.
+# Each cause raises one alert. `unless ... ALERTS{...}` suppresses an alert while a more serious one
+# that explains it is active. Without an `alertstate` matcher, suppression starts as soon as the
+# more serious alert is pending. The order of the rules therefore matters, so they are all in one
+# group, which Prometheus evaluates in order.
 
 groups:
   - name: stemedb-alerts
@@ -24,7 +24,8 @@ groups:
             too.
           runbook: '{{ $externalLabels.runbooks }}/lost-quorum.md'
 
-      # A node raises it after 15 s without a decision. A leader is no proof that any is made.
+      # A node reports this finding after 15 s without a commit. Having a leader does not prove that
+      # the control plane makes progress.
       - alert: StemeDBControlStalled
         expr: |
           count(stemedb_findings{code="control_stalled"})
@@ -37,7 +38,7 @@ groups:
           impact: A key that is revoked may keep working. Nodes and settings cannot be changed.
           runbook: '{{ $externalLabels.runbooks }}/lost-quorum.md'
 
-      # A restart takes seconds, the reboot of a machine two minutes.
+      # The delay allows for a restart, which takes seconds, or a reboot, which takes two minutes.
       - alert: StemeDBNodeDown
         expr: |
           (up{job="stemedb"} == 0 or stemedb_ready == 0)
@@ -52,8 +53,8 @@ groups:
             writes.
           runbook: '{{ $externalLabels.runbooks }}/server-wont-start.md'
 
-      # At 10 s (`clock_offset_max_ms`) a node refuses writes and is not ready. The node furthest
-      # off is the wrong one.
+      # At an offset of 10 s (`clock_offset_max_ms`) a node refuses writes and is not ready. The
+      # alert blames the node with the largest offset.
       - alert: StemeDBClockSkew
         expr: |
           max(abs(stemedb_clock_offset_seconds)) > 1
@@ -70,9 +71,9 @@ groups:
           impact: It stamps records with a wrong time, and from 10 s on it refuses writes.
           runbook: '{{ $externalLabels.runbooks }}/server-wont-start.md'
 
-      # All that a node finds wrong and that no other alert is about; docs/findings.md has the
-      # codes. A node that comes and goes shows them at times only: two minutes count, which are
-      # longer than a restart.
+      # Covers every finding that has no alert of its own; docs/findings.md lists the codes. A
+      # flapping node reports its findings only intermittently, so the rule looks back two minutes,
+      # which is longer than a restart.
       - alert: StemeDBFinding
         expr: |
           max by (code, node) (
@@ -107,8 +108,8 @@ groups:
           impact: The node refuses writes. Reads continue.
           runbook: '{{ $externalLabels.runbooks }}/disk-full.md'
 
-      # -- copies: they wait while a node is down or takes none, and get their full time again once
-      # it does
+      # -- replication: these alerts are suppressed while a node is down or refuses writes, and
+      # their `for` timers start over when it recovers
 
       - alert: StemeDBReplicationLagHigh
         expr: |
@@ -123,8 +124,8 @@ groups:
           impact: These records have one copy too few.
           runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
 
-      # A node that is slow catches up, and is behind again seconds later: the worst of two minutes
-      # counts.
+      # A slow node catches up and falls behind again seconds later, so the rule uses the maximum
+      # over two minutes.
       - alert: StemeDBReplicationLag
         expr: |
           max_over_time(peer:replication_lag_seconds:max[2m]) > 5
@@ -138,8 +139,8 @@ groups:
           impact: Every new record has one copy less for that long.
           runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
 
-      # Where a disk is slow, the newest records wait for their copies, always. That is no
-      # reason to wake anyone.
+      # With a slow disk, the newest records are always waiting to be replicated. That should not
+      # page anyone, so the threshold is ten seconds' worth of writes.
       - alert: StemeDBUnderReplicated
         expr: |
           cluster:stemedb_under_replicated_records:sum > 10 * cluster:stemedb_assertions:rate5m
@@ -153,8 +154,9 @@ groups:
           impact: The loss of one more disk may lose them.
           runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
 
-      # Two nodes that compare find within seconds that they have the same, or records travel. If
-      # neither is so, neither node knows what is missing, and the alerts above are blind.
+      # Within seconds, a comparison normally either finds two nodes equal or starts to transfer
+      # records. If it does neither, the nodes do not know what is missing, and the alerts above
+      # cannot fire.
       - alert: StemeDBRepairStalled
         expr: |
           max(stemedb_repair_same_age_seconds unless stemedb_repair_left_seconds) > 600
@@ -203,7 +205,7 @@ groups:
 
       # -- disks
 
-      # After 100 ms (`write.owner_deadline_ms`) another node stands in for this one.
+      # After 100 ms (`write.owner_deadline_ms`) a write goes to a stand-in instead of this node.
       - alert: StemeDBFsyncSlow
         expr: instance:stemedb_wal_fsync_latency_seconds:p99_5m > 0.1
         for: 10m
@@ -218,8 +220,8 @@ groups:
             slow before.
           runbook: '{{ $externalLabels.runbooks }}/replace-node.md'
 
-      # An import into an empty disk looks the same for an hour; it is no danger before half is
-      # used.
+      # An import into an empty disk shows the same growth for an hour, so the rule waits until the
+      # disk is half full.
       - alert: StemeDBDiskFillsUp
         expr: |
           (
@@ -249,7 +251,7 @@ groups:
           impact: None yet. Compaction needs room, and a node that is full refuses writes.
           runbook: '{{ $externalLabels.runbooks }}/disk-full.md'
 
-      # It lasts until the records are back, or an operator accepts the loss.
+      # Fires until the records are restored or an operator accepts the loss.
       - alert: StemeDBRecordsLost
         expr: count(stemedb_findings{code="records_lost"})
         for: 2m
@@ -260,7 +262,7 @@ groups:
           impact: Answers may lack acknowledged claims, and say so. A backup may have them.
           runbook: '{{ $externalLabels.runbooks }}/restore-from-backup.md'
 
-      # Others have no intact copy, or the node would have repaired them by now.
+      # If any other node had an intact copy, the records would have been repaired by now.
       - alert: StemeDBDamageNotHealed
         expr: |
           stemedb_damaged_records > 0
@@ -274,8 +276,9 @@ groups:
           impact: They may be lost on all nodes. A backup has them.
           runbook: '{{ $externalLabels.runbooks }}/restore-from-backup.md'
 
-      # Damage may be healed and forgotten within seconds, or stay known until its segment is
-      # compacted. So both are compared with a day ago, and a day after it was found this ends.
+      # Damage may be repaired and forgotten within seconds, or stay on record until its segment is
+      # compacted. The rule therefore compares both metrics with their values a day ago, and the
+      # alert resolves one day after the damage was found.
       - alert: StemeDBDamageFound
         expr: |
           (increase(stemedb_healed_records_total[1d]) > 0 or delta(stemedb_scrub_damaged[1d]) > 0)
@@ -285,10 +288,11 @@ groups:
           severity: ticket
         annotations:
           summary: The scrubber found damage in the log of {{ $labels.instance }}
-          impact: None for clients: other nodes have the records. The disk may corrupt more data.
+          impact: >-
+            None for clients: other nodes have the records. The disk may corrupt more data.
           runbook: '{{ $externalLabels.runbooks }}/replace-node.md'
 
-      # -- what is noticed too late otherwise
+      # -- problems that would otherwise be noticed too late
 
       - alert: StemeDBCertificateExpires
         expr: probe_ssl_earliest_cert_expiry - time() < 14 * 86400
@@ -301,7 +305,8 @@ groups:
           impact: From then on clients refuse to connect.
           runbook: '{{ $externalLabels.runbooks }}/rotate-keys.md'
 
-      # Only nodes that speak HTTPS have this metric. They read a renewed certificate by themselves.
+      # Only nodes that serve HTTPS export this metric. They reload a renewed certificate
+      # automatically.
       - alert: StemeDBNodeCertificateExpires
         expr: stemedb_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 1h
@@ -313,7 +318,8 @@ groups:
           impact: From then on clients, commands and Prometheus refuse to connect to this node.
           runbook: '{{ $externalLabels.runbooks }}/rotate-keys.md'
 
-      # There is one every few seconds. A node that has made none since it started has no age.
+      # A node makes a backup every few seconds. It exports no age until its first backup since
+      # startup, which is the case that the second condition covers.
       - alert: StemeDBBackupOld
         expr: |
           max(stemedb_backup_age_seconds) > 900
