@@ -20,9 +20,9 @@ mod writers;
 pub use check::{CheckedClaims, read_back};
 pub use ground::{DemoGround, DemoNodePlace};
 pub use history::{AcknowledgedClaim, DemoHistory, FailedAttempt};
-pub use nodes::{DemoNodes, EndedNode};
+pub use nodes::{DemoNodes, EndedNode, NodeSlot};
 pub use persistence::{ATTEMPT_MAX, FailoverClient};
-pub use process::NodeProcess;
+pub use process::{NodeLaunch, NodeProcess};
 pub use report::{DemoReport, KilledNode};
 pub use writers::write_while;
 

@@ -1,11 +1,11 @@
-//! The nodes of a demo, each a process: started together, killed and started again one by one,
-//! stopped together.
+//! The processes of a cluster on this machine: started together, killed and restarted one by one,
+//! stopped together. The demo, the tests and the benchmarks all launch their clusters with it.
 
 use super::ground::{DemoGround, DemoNodePlace};
-use super::process::{NodeProcess, tail};
+use super::process::{NodeLaunch, NodeProcess, tail};
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitStatus;
 
 /// How often a node that ends by itself is started again.
@@ -14,12 +14,20 @@ const REVIVALS_MAX: u32 = 20;
 /// The processes on a ground.
 #[derive(Debug)]
 pub struct DemoNodes {
-    program: PathBuf,
     ground: DemoGround,
-    /// By number, from 0; nothing where a node was killed.
-    running: Vec<Option<NodeProcess>>,
-    /// How often each was started again because it had ended by itself.
-    revivals: Vec<u32>,
+    /// By number, from 0.
+    pub slots: Vec<NodeSlot>,
+}
+
+/// A node, whether it runs or not.
+#[derive(Debug)]
+pub struct NodeSlot {
+    /// How it is started the next time.
+    pub launch: NodeLaunch,
+    /// Nothing before it is started, and after it was killed.
+    pub process: Option<NodeProcess>,
+    /// How often it was restarted because it had ended by itself.
+    revivals: u32,
 }
 
 /// A node that had ended by itself.
@@ -34,21 +42,29 @@ pub struct EndedNode {
 }
 
 impl DemoNodes {
+    /// A node of `program` at every place, none of which runs yet.
+    pub fn prepare(program: &Path, ground: DemoGround) -> Self {
+        let slot = |place: &DemoNodePlace| NodeSlot {
+            launch: NodeLaunch {
+                program: program.to_owned(),
+                place: place.clone(),
+                variables: ground.variables(place),
+            },
+            process: None,
+            revivals: 0,
+        };
+        let slots = ground.places().iter().map(slot).collect();
+        Self { ground, slots }
+    }
+
     /// Starts a process of `program` at every place.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeProcess::start`]; the nodes that were already started are ended.
+    /// Those of [`NodeLaunch::start`]; the nodes that were already started are ended.
     pub fn start(program: &Path, ground: DemoGround) -> Result<Self, CommandFailure> {
-        let running = ground.places().iter().map(|_| None).collect();
-        let revivals = ground.places().iter().map(|_| 0).collect();
-        let mut nodes = Self {
-            program: program.to_owned(),
-            ground,
-            running,
-            revivals,
-        };
-        (0..nodes.running.len()).try_for_each(|node| nodes.start_one(node))?;
+        let mut nodes = Self::prepare(program, ground);
+        (0..nodes.slots.len()).try_for_each(|node| nodes.start_one(node))?;
         Ok(nodes)
     }
 
@@ -56,16 +72,10 @@ impl DemoNodes {
     ///
     /// # Errors
     ///
-    /// Those of [`NodeProcess::start`].
+    /// Those of [`NodeLaunch::start`].
     pub fn start_one(&mut self, node: usize) -> Result<(), CommandFailure> {
-        if let (Some(slot), Some(place)) =
-            (self.running.get_mut(node), self.ground.places().get(node))
-        {
-            *slot = Some(NodeProcess::start(
-                &self.program,
-                place,
-                &self.ground.variables(place),
-            )?);
+        if let Some(slot) = self.slots.get_mut(node) {
+            slot.process = Some(slot.launch.start()?);
         }
         Ok(())
     }
@@ -82,7 +92,7 @@ impl DemoNodes {
 
     /// The number that the system gave to a node's process, if it runs.
     pub fn pid(&self, node: usize) -> Option<u32> {
-        self.running.get(node)?.as_ref().map(NodeProcess::pid)
+        Some(self.slots.get(node)?.process.as_ref()?.pid())
     }
 
     /// Kills a node, from 0, with SIGKILL.
@@ -91,9 +101,8 @@ impl DemoNodes {
     ///
     /// Those of [`NodeProcess::kill`].
     pub fn kill(&mut self, node: usize) -> Result<(), CommandFailure> {
-        self.running
-            .get_mut(node)
-            .and_then(Option::take)
+        let slot = self.slots.get_mut(node);
+        slot.and_then(|slot| slot.process.take())
             .map_or(Ok(()), NodeProcess::kill)
     }
 
@@ -103,8 +112,9 @@ impl DemoNodes {
     ///
     /// [`CommandFailure::Failed`] with the end of the log of one that has ended by itself.
     pub fn check_running(&mut self) -> Result<(), CommandFailure> {
-        for (process, place) in self.running.iter_mut().zip(self.ground.places()) {
-            if let Some(status) = process.as_mut().and_then(NodeProcess::ended) {
+        for slot in &mut self.slots {
+            if let Some(status) = slot.ended() {
+                let place = &slot.launch.place;
                 let number = place.number;
                 let said = tail(&place.log);
                 return Err(CommandFailure::Failed(format!(
@@ -117,48 +127,27 @@ impl DemoNodes {
 
     /// Whether one of those that should run has ended by itself.
     pub fn has_one_ended(&mut self) -> bool {
-        self.running
-            .iter_mut()
-            .flatten()
-            .any(|process| process.ended().is_some())
+        self.slots.iter_mut().any(|slot| slot.ended().is_some())
     }
 
     /// Starts those again that have ended by themselves, unless they do so again and again.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeProcess::start`].
+    /// Those of [`NodeLaunch::start`].
     pub fn revive(&mut self) -> Result<Vec<EndedNode>, CommandFailure> {
-        let ended = self
-            .running
-            .iter_mut()
-            .enumerate()
-            .filter_map(|(node, slot)| {
-                let status = slot.as_mut()?.ended()?;
-                *slot = None;
-                Some((node, status))
-            });
-        let ended: Vec<_> = ended.collect();
-        ended
-            .into_iter()
-            .map(|(node, status)| self.revive_one(node, status))
-            .collect()
-    }
-
-    fn revive_one(&mut self, node: usize, status: ExitStatus) -> Result<EndedNode, CommandFailure> {
-        if let Some(revivals) = self
-            .revivals
-            .get_mut(node)
-            .filter(|revivals| **revivals < REVIVALS_MAX)
-        {
-            *revivals += 1;
-            self.start_one(node)?;
+        let mut ended = Vec::new();
+        for (node, slot) in self.slots.iter_mut().enumerate() {
+            let Some(status) = slot.ended() else { continue };
+            slot.process = None;
+            if slot.revivals < REVIVALS_MAX {
+                slot.revivals += 1;
+                slot.process = Some(slot.launch.start()?);
+            }
+            let pid = slot.process.as_ref().map(NodeProcess::pid);
+            ended.push(EndedNode { node, status, pid });
         }
-        Ok(EndedNode {
-            node,
-            status,
-            pid: self.pid(node),
-        })
+        Ok(ended)
     }
 
     /// Clients of the nodes' client listeners and of their admin listeners.
@@ -167,37 +156,40 @@ impl DemoNodes {
     ///
     /// None in practice: the URLs are our own.
     pub fn clients(&self) -> Result<(Vec<NodeClient>, Vec<NodeClient>), CommandFailure> {
-        let urls = self
-            .places()
-            .iter()
-            .map(|place| NodeClient::new(&place.url()));
-        let admins = self
-            .places()
-            .iter()
-            .map(|place| NodeClient::new(&place.admin_url()));
-        Ok((
-            urls.collect::<Result<_, _>>()?,
-            admins.collect::<Result<_, _>>()?,
-        ))
+        let clients = |url: fn(&DemoNodePlace) -> String| {
+            let urls = self.places().iter().map(url);
+            urls.map(|url| NodeClient::new(&url))
+                .collect::<Result<Vec<_>, _>>()
+        };
+        let admins = clients(DemoNodePlace::admin_url)?;
+        Ok((clients(DemoNodePlace::url)?, admins))
     }
 
-    /// Stops all that run, in order and at the same time, and gives the ground back.
+    /// Stops all that run, in order and at the same time.
     ///
     /// # Errors
     ///
     /// The first of those of [`NodeProcess::stop`]; all are ended in any case.
+    pub fn stop_all(&mut self) -> Result<(), CommandFailure> {
+        let running = self.slots.iter_mut().filter_map(|slot| slot.process.take());
+        let mut running: Vec<_> = running.collect();
+        running.iter_mut().for_each(NodeProcess::ask_to_stop);
+        let stopped: Vec<_> = running.into_iter().map(NodeProcess::stop).collect();
+        stopped.into_iter().collect()
+    }
+
+    /// Stops all, and gives the ground back.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`DemoNodes::stop_all`].
     pub fn stop(mut self) -> Result<DemoGround, CommandFailure> {
-        self.running
-            .iter_mut()
-            .flatten()
-            .for_each(NodeProcess::ask_to_stop);
-        let stopped: Vec<_> = self
-            .running
-            .into_iter()
-            .flatten()
-            .map(NodeProcess::stop)
-            .collect();
-        stopped.into_iter().collect::<Result<(), _>>()?;
-        Ok(self.ground)
+        self.stop_all().map(|()| self.ground)
+    }
+}
+
+impl NodeSlot {
+    fn ended(&mut self) -> Option<ExitStatus> {
+        self.process.as_mut()?.ended()
     }
 }

@@ -6,10 +6,10 @@ use super::ground::DemoNodePlace;
 use crate::failure::CommandFailure;
 use crate::stop::StopRequest;
 use rustix::process::{Pid, Signal, kill_process};
-use std::fs::OpenOptions;
+use std::fs::File;
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
@@ -20,6 +20,17 @@ const LOOK: Duration = Duration::from_millis(20);
 /// The end of a log that is shown when a node fails, in lines.
 const TAIL_LINES: usize = 5;
 
+/// The program and the settings with which a node is started.
+#[derive(Clone, Debug)]
+pub struct NodeLaunch {
+    /// A `stemedb` of any release.
+    pub program: PathBuf,
+    /// The node's number and log.
+    pub place: DemoNodePlace,
+    /// The settings, as environment variables.
+    pub variables: Vec<(&'static str, String)>,
+}
+
 /// A node that was started.
 #[derive(Debug)]
 pub struct NodeProcess {
@@ -27,43 +38,41 @@ pub struct NodeProcess {
     number: usize,
 }
 
-impl NodeProcess {
-    /// Starts `program serve` at `place` with these settings and no others: `STEMEDB_*` variables
-    /// of this process are not handed on. Its output is appended to its log.
+impl NodeLaunch {
+    /// Starts `program serve` with these settings and no others: `STEMEDB_*` variables of this
+    /// process are not handed on. Its output is appended to its log.
     ///
     /// # Errors
     ///
     /// [`CommandFailure::Failed`] if the system does not start it.
-    pub fn start(
-        program: &Path,
-        place: &DemoNodePlace,
-        variables: &[(&'static str, String)],
-    ) -> Result<Self, CommandFailure> {
+    pub fn start(&self) -> Result<NodeProcess, CommandFailure> {
+        let place = &self.place;
         let failed = |error: io::Error| {
             CommandFailure::of(format!("node {} cannot be started", place.number), &error)
         };
-        let log = OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(&place.log)
-            .map_err(failed)?;
-        let mut command = Command::new(program);
-        for (name, _) in
-            std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("STEMEDB_"))
-        {
-            command.env_remove(name);
+        let log = File::options().create(true).append(true).open(&place.log);
+        let log = log.map_err(failed)?;
+        let mut command = Command::new(&self.program);
+        for (name, _) in std::env::vars_os() {
+            if name.to_string_lossy().starts_with("STEMEDB_") {
+                command.env_remove(name);
+            }
         }
-        command
-            .arg("serve")
-            .envs(variables.iter().map(|(name, value)| (name, value)));
-        command
-            .stdin(Stdio::null())
-            .stdout(log.try_clone().map_err(failed)?)
-            .stderr(log);
-        Ok(Self {
-            child: command.spawn().map_err(failed)?,
-            number: place.number,
-        })
+        command.arg("serve").envs(self.variables.clone());
+        command.stdout(log.try_clone().map_err(failed)?).stderr(log);
+        NodeProcess::spawn(command, place.number).map_err(failed)
+    }
+}
+
+impl NodeProcess {
+    /// Runs `command` as the node with this number.
+    ///
+    /// # Errors
+    ///
+    /// Errors of the system.
+    pub fn spawn(mut command: Command, number: usize) -> io::Result<Self> {
+        let child = command.stdin(Stdio::null()).spawn()?;
+        Ok(Self { child, number })
     }
 
     /// The number that the system gave it.
@@ -76,6 +85,15 @@ impl NodeProcess {
         self.child.try_wait().ok().flatten()
     }
 
+    /// Waits until it ends.
+    ///
+    /// # Errors
+    ///
+    /// Errors of the system.
+    pub fn wait(&mut self) -> io::Result<ExitStatus> {
+        self.child.wait()
+    }
+
     /// SIGKILL: it ends where it stands.
     ///
     /// # Errors
@@ -84,10 +102,8 @@ impl NodeProcess {
     pub fn kill(mut self) -> Result<(), CommandFailure> {
         let failed =
             |error| CommandFailure::of(format!("node {} cannot be killed", self.number), &error);
-        self.child
-            .kill()
-            .and_then(|()| self.child.wait())
-            .map_err(failed)?;
+        self.child.kill().map_err(failed)?;
+        self.child.wait().map_err(failed)?;
         Ok(())
     }
 
@@ -150,8 +166,6 @@ impl Drop for NodeProcess {
 pub(super) fn tail(log: &Path) -> String {
     let text = std::fs::read_to_string(log).unwrap_or_default();
     let lines: Vec<_> = text.lines().collect();
-    lines
-        .get(lines.len().saturating_sub(TAIL_LINES)..)
-        .unwrap_or_default()
-        .join("\n")
+    let first = lines.len().saturating_sub(TAIL_LINES);
+    lines.split_at(first).1.join("\n")
 }

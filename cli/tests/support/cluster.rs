@@ -8,7 +8,7 @@
 use super::fabric::{self, CLIENTS, GOSSIP, NetworkFabric, OPERATORS, RPC};
 use super::program;
 use cli::client::NodeClient;
-use cli::demo::{DemoGround, DemoNodePlace, NodeProcess};
+use cli::demo::{DemoGround, DemoNodes, NodeProcess};
 use node::clock::{NodeClock as _, SystemClock};
 use node::stop::StopRequest;
 use rustix::process::{Pid, Signal, kill_process};
@@ -37,13 +37,10 @@ const TRIES: u32 = 5;
 /// Processes that are, or are to be, one cluster.
 #[derive(Debug)]
 pub struct ProcessCluster {
-    folder: tempfile::TempDir,
-    places: Vec<DemoNodePlace>,
-    variables: Vec<Vec<(&'static str, String)>>,
-    running: Vec<Option<NodeProcess>>,
+    nodes: DemoNodes,
     /// Where the nodes are on hosts of their own.
     fabric: Option<NetworkFabric>,
-    programs: Vec<PathBuf>,
+    folder: tempfile::TempDir,
     /// Of the client listeners, by node.
     pub clients: Vec<NodeClient>,
     /// Of the admin listeners, by node.
@@ -60,10 +57,8 @@ impl ProcessCluster {
     pub fn start_with(nodes: usize, settings: &[(&'static str, &str)]) -> Self {
         for _ in 0..TRIES {
             let mut cluster = Self::prepare(nodes);
-            for (node, (variable, value)) in
-                (0..nodes).flat_map(|node| settings.iter().map(move |set| (node, *set)))
-            {
-                cluster.set(node, variable, value);
+            for (variable, value) in settings {
+                (0..nodes).for_each(|node| cluster.set(node, variable, *value));
             }
             if cluster.found() {
                 return cluster;
@@ -79,37 +74,22 @@ impl ProcessCluster {
     /// Those of [`NetworkFabric::new`].
     pub fn start_on_hosts(nodes: usize) -> std::io::Result<Self> {
         let fabric = NetworkFabric::new(nodes)?;
-        let folder = tempfile::tempdir()?;
-        // Of these places only the folders count: on its host every node has the same ports.
-        let ground =
-            DemoGround::prepare(Some(&folder.path().join("nodes")), Some(CLIENTS), nodes).unwrap();
-        let places = ground.places().to_vec();
+        // On its own host every node has the same ports.
+        let mut cluster = Self::prepare_from(CLIENTS, nodes);
         let at = |node, port| SocketAddr::new(fabric::address(node), port).to_string();
         let seeds: Vec<_> = (0..nodes).map(|node| at(node, GOSSIP)).collect();
-        let variables = |(node, place)| {
-            let mut variables = ground.variables(place);
-            let own = [
-                ("STEMEDB_BIND_ADDR", at(node, CLIENTS)),
-                ("STEMEDB_ADMIN_ADDR", at(node, OPERATORS)),
-                ("STEMEDB_RPC_ADDR", at(node, RPC)),
-                ("STEMEDB_GOSSIP_ADDR", at(node, GOSSIP)),
-                ("STEMEDB_SEEDS", seeds.join(",")),
-            ];
-            variables.retain(|(name, _)| own.iter().all(|(own, _)| own != name));
-            variables.into_iter().chain(own).collect()
-        };
         let door =
             |node, port| NodeClient::new(&format!("http://{}", fabric.door(node, port))).unwrap();
-        let mut cluster = Self {
-            variables: places.iter().enumerate().map(variables).collect(),
-            running: places.iter().map(|_| None).collect(),
-            programs: vec![program(); nodes],
-            clients: (0..nodes).map(|node| door(node, CLIENTS)).collect(),
-            admins: (0..nodes).map(|node| door(node, OPERATORS)).collect(),
-            fabric: Some(fabric),
-            places,
-            folder,
-        };
+        for node in 0..nodes {
+            cluster.set(node, "STEMEDB_BIND_ADDR", at(node, CLIENTS));
+            cluster.set(node, "STEMEDB_ADMIN_ADDR", at(node, OPERATORS));
+            cluster.set(node, "STEMEDB_RPC_ADDR", at(node, RPC));
+            cluster.set(node, "STEMEDB_GOSSIP_ADDR", at(node, GOSSIP));
+            cluster.set(node, "STEMEDB_SEEDS", seeds.join(","));
+            cluster.clients[node] = door(node, CLIENTS);
+            cluster.admins[node] = door(node, OPERATORS);
+        }
+        cluster.fabric = Some(fabric);
         assert!(cluster.found(), "no other process is on these hosts");
         Ok(cluster)
     }
@@ -122,7 +102,7 @@ impl ProcessCluster {
     /// Starts all nodes and waits until they are one cluster; whether no other program has one of
     /// their ports.
     fn found(&mut self) -> bool {
-        let nodes = 0..self.places.len();
+        let nodes = 0..self.nodes.slots.len();
         nodes.clone().for_each(|node| self.run(node));
         let mut taken = false;
         until("the nodes are one cluster", || {
@@ -136,75 +116,72 @@ impl ProcessCluster {
 
     /// Places for so many nodes, none of which runs yet.
     pub fn prepare(nodes: usize) -> Self {
+        Self::prepare_from(free_ports(nodes), nodes)
+    }
+
+    fn prepare_from(base_port: u16, nodes: usize) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let base = free_ports(nodes);
-        let ground =
-            DemoGround::prepare(Some(&folder.path().join("nodes")), Some(base), nodes).unwrap();
-        let places = ground.places().to_vec();
-        let client = |url: String| NodeClient::new(&url).unwrap();
+        let path = folder.path().join("nodes");
+        let ground = DemoGround::prepare(Some(&path), Some(base_port), nodes).unwrap();
+        let nodes = DemoNodes::prepare(&program(), ground);
+        let (clients, admins) = nodes.clients().unwrap();
         Self {
-            variables: places.iter().map(|place| ground.variables(place)).collect(),
-            running: places.iter().map(|_| None).collect(),
-            programs: vec![program(); places.len()],
-            clients: places.iter().map(|place| client(place.url())).collect(),
-            admins: places
-                .iter()
-                .map(|place| client(place.admin_url()))
-                .collect(),
+            nodes,
             fabric: None,
-            places,
             folder,
+            clients,
+            admins,
         }
     }
 
     /// Changes a setting of a node, from its next start on.
     pub fn set(&mut self, node: usize, variable: &'static str, value: impl Into<String>) {
-        self.variables[node].retain(|(name, _)| *name != variable);
-        self.variables[node].push((variable, value.into()));
+        self.unset(node, variable);
+        let variables = &mut self.nodes.slots[node].launch.variables;
+        variables.push((variable, value.into()));
     }
 
     /// Leaves a setting of a node at its default, from its next start on.
     pub fn unset(&mut self, node: usize, variable: &str) {
-        self.variables[node].retain(|(name, _)| *name != variable);
+        let variables = &mut self.nodes.slots[node].launch.variables;
+        variables.retain(|(name, _)| *name != variable);
     }
 
     /// A setting of a node.
     pub fn setting(&self, node: usize, variable: &str) -> &str {
-        &self.variables[node]
-            .iter()
-            .find(|(name, _)| *name == variable)
-            .unwrap()
-            .1
+        let mut variables = self.nodes.slots[node].launch.variables.iter();
+        &variables.find(|(name, _)| *name == variable).unwrap().1
     }
 
     /// Starts the process of a node that does not run.
     pub fn run(&mut self, node: usize) {
-        let place = self.places[node].clone();
-        let variables = self.variables[node].clone();
-        let program = self.programs[node].clone();
-        let start = move || NodeProcess::start(&program, &place, &variables).unwrap();
-        let process = match &self.fabric {
-            Some(fabric) => fabric.on(node, start),
-            None => start(),
+        let Some(fabric) = &self.fabric else {
+            return self.nodes.start_one(node).unwrap();
         };
-        self.running[node] = Some(process);
+        let slot = &mut self.nodes.slots[node];
+        let launch = slot.launch.clone();
+        slot.process = Some(fabric.on(node, move || launch.start().unwrap()));
     }
 
     /// Puts another program on a node, from its next start on.
     pub fn install(&mut self, node: usize, program: impl Into<PathBuf>) {
-        self.programs[node] = program.into();
+        self.nodes.slots[node].launch.program = program.into();
     }
 
     /// SIGTERM to one, which must end in order.
     pub fn terminate(&mut self, node: usize) {
-        let mut process = self.running[node].take().unwrap();
+        let mut process = self.take_process(node);
         process.ask_to_stop();
         process.stop().unwrap();
     }
 
     /// SIGKILL, and no goodbye.
     pub fn kill(&mut self, node: usize) {
-        self.running[node].take().unwrap().kill().unwrap();
+        self.take_process(node).kill().unwrap();
+    }
+
+    fn take_process(&mut self, node: usize) -> NodeProcess {
+        self.nodes.slots[node].process.take().unwrap()
     }
 
     /// SIGHUP.
@@ -218,25 +195,19 @@ impl ProcessCluster {
     }
 
     fn signal(&self, node: usize, signal: Signal) {
-        let pid = self.running[node].as_ref().unwrap().pid();
+        let pid = self.nodes.pid(node).unwrap();
         kill_process(Pid::from_raw(i32::try_from(pid).unwrap()).unwrap(), signal).unwrap();
     }
 
     /// SIGTERM to all, which must end in order.
     pub fn stop(mut self) {
-        self.running
-            .iter_mut()
-            .flatten()
-            .for_each(NodeProcess::ask_to_stop);
-        for process in std::mem::take(&mut self.running).into_iter().flatten() {
-            process.stop().unwrap();
-        }
+        self.nodes.stop_all().unwrap();
     }
 
     /// Waits until a process ends by itself, which it must not do in order; returns what it has
     /// said.
     pub fn refusal(&mut self, node: usize) -> String {
-        let mut process = self.running[node].take().unwrap();
+        let mut process = self.take_process(node);
         let mut success = false;
         until("the node ends by itself", || {
             let ended = process.ended();
@@ -249,7 +220,7 @@ impl ProcessCluster {
 
     /// Where a node keeps its data.
     pub fn data_dir(&self, node: usize) -> PathBuf {
-        self.places[node].data_dir.clone()
+        self.nodes.places()[node].data_dir.clone()
     }
 
     /// The folder of all of it.
@@ -297,17 +268,9 @@ impl ProcessCluster {
         let data_dir = self.data_dir(node);
         let key = self.setting(node, "STEMEDB_CLUSTER_KEY_FILE").to_owned();
         let data_dir = data_dir.to_str().unwrap();
-        self.done(
-            node,
-            &["init", "--data-dir", data_dir, "--cluster-key-file", &key],
-        );
-        assert!(
-            self.refused(
-                node,
-                &["init", "--data-dir", data_dir, "--cluster-key-file", &key]
-            )
-            .contains("not empty")
-        );
+        let init = ["init", "--data-dir", data_dir, "--cluster-key-file", &key];
+        self.done(node, &init);
+        assert!(self.refused(node, &init).contains("not empty"));
     }
 
     /// What a command says that is refused.
@@ -324,7 +287,7 @@ impl ProcessCluster {
 
     /// What a node has printed and logged.
     pub fn said(&self, node: usize) -> String {
-        std::fs::read_to_string(&self.places[node].log).unwrap_or_default()
+        std::fs::read_to_string(&self.nodes.places()[node].log).unwrap_or_default()
     }
 
     /// What the cluster is, at a glance, as a node has it.
@@ -369,11 +332,16 @@ impl ProcessCluster {
 
     /// Whether every node is ready and sees all others.
     pub fn whole(&self) -> Result<(), String> {
-        for node in 0..self.places.len() {
+        self.whole_of(self.clients.len())
+    }
+
+    /// Whether the first so many nodes are ready and see each other.
+    pub fn whole_of(&self, nodes: usize) -> Result<(), String> {
+        for node in 0..nodes {
             self.ready(node)
                 .map_err(|why| format!("node {}: {why}", node + 1))?;
             let glance = self.glance(node)?;
-            if glance["nodes_up"] != self.places.len() {
+            if glance["nodes_up"] != nodes {
                 return Err(format!("node {} sees {glance}", node + 1));
             }
         }
@@ -383,6 +351,11 @@ impl ProcessCluster {
     /// Whether nothing lacks a copy and no node keeps a hint, for certain.
     pub fn rested(&self) -> Result<(), String> {
         self.whole()?;
+        self.replicated()
+    }
+
+    /// [`ProcessCluster::rested`] as the first node sees it, whether or not all nodes run.
+    pub fn replicated(&self) -> Result<(), String> {
         let glance = self.glance(0)?;
         let shortfall = &glance["under_replicated"];
         let rests = glance["hints_pending"] == 0
@@ -409,12 +382,10 @@ impl ProcessCluster {
 impl Drop for ProcessCluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            for node in 0..self.places.len() {
+            for node in 0..self.nodes.slots.len() {
                 let said = self.said(node);
                 let lines: Vec<_> = said.lines().collect();
-                let end = lines
-                    .get(lines.len().saturating_sub(15)..)
-                    .unwrap_or_default();
+                let end = &lines[lines.len().saturating_sub(15)..];
                 eprintln!("--- node {} said at last:\n{}", node + 1, end.join("\n"));
             }
         }
