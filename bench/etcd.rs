@@ -1,7 +1,7 @@
 //! Three members of etcd from Debian's package, and a client that puts claims under their ids.
 
-use super::drive::Client;
 use super::load::claims::SignedClaim;
+use super::load::closed_loop::Client;
 use super::load::{now, sleep_until};
 use model::acceptance::{SignatureItem, verify_batch};
 use std::path::Path;

@@ -3,7 +3,7 @@
 //! The servers stop when their handle is dropped. Everything is synced to disk; each session sets
 //! how long its commits wait.
 
-use super::drive::Client;
+use super::load::closed_loop::Client;
 use super::load::{now, sleep_until};
 use model::acceptance::{SignatureItem, verify_batch};
 use model::record::Object;

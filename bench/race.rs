@@ -17,32 +17,28 @@
     reason = "modules that several targets include are public in all of them"
 )]
 
-mod drive;
 mod etcd;
 mod limits;
 #[path = "../cli/benches/load/mod.rs"]
 mod load;
 mod postgres;
-mod stemedb;
 #[path = "../cli/tests/support/mod.rs"]
 mod support;
 
 use clap::{Parser, ValueEnum};
-use drive::{Client, Seen, drive};
 use etcd::Etcd;
 use limits::Idle;
 use load::claims::{self, LoadQuestion, SignedClaim};
-use load::import::{ImportRequests, wait_until_ready};
+use load::closed_loop::{Client, HttpClient, Seen, drive, requests};
+use load::import;
 use load::report::{BenchReport, FigureTarget};
-use load::{BenchForm, cores, disk, limit, now, process, sleep_until, wire};
+use load::{ADVISORIES, BenchForm, cores, disk, limit, mib, now, process, sleep_until, wire};
 use postgres::{Commit, INSERT, Postgres, Row};
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Duration;
-use stemedb::Http;
-use support::NodeServer;
 use support::cluster::ProcessCluster;
 
 const STEMEDB: &str = "StemeDB";
@@ -59,10 +55,6 @@ const ASKED: usize = 10_000;
 const REST: Duration = Duration::from_secs(1);
 /// Claims that are made and sent at a time where many are held.
 const MADE: u64 = 50_000;
-const ADVISORIES: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/../examples/advisories/advisories.ndjson.gz"
-);
 
 /// The same claims to StemeDB, to PostgreSQL and to etcd, in turn
 #[derive(Debug, Parser)]
@@ -190,7 +182,7 @@ impl Race<'_> {
             {
                 let one = part[0];
                 let other = part[1];
-                let mut stemedb = Http::connect(&urls, WRITERS).await;
+                let mut stemedb = HttpClient::connect(&urls, WRITERS).await;
                 measure(&mut results, STEMEDB, &mut stemedb, &requests(one)).await;
                 measure(
                     &mut results,
@@ -231,7 +223,7 @@ impl Race<'_> {
     /// One node, one PostgreSQL, and the limits of the machine.
     async fn alone(&mut self) {
         let claims = claims::made_of(0..self.needed(1), VALUE_BYTES);
-        let node = start(&self.folder.join("node"));
+        let node = load::start_node(&self.folder.join("node"), "fjall");
         let postgres = Postgres::start(&self.folder.join("one"), free_ports(), false);
         let idle = Idle::start();
         let mut sessions = postgres.connect(WRITERS, Commit::Local, INSERT).await;
@@ -241,10 +233,10 @@ impl Race<'_> {
         let mut verified = Vec::new();
         let mut bytes = Vec::new();
         for part in claims.chunks(claims.len() / self.rounds).take(self.rounds) {
-            let mut stemedb = Http::connect(std::slice::from_ref(&node.url), WRITERS).await;
+            let mut stemedb = HttpClient::connect(std::slice::from_ref(&node.url), WRITERS).await;
             measure(&mut results, STEMEDB, &mut stemedb, &requests(part)).await;
             measure(&mut results, "PostgreSQL", &mut sessions, &rows(part)).await;
-            let mut nothing = Http::connect(std::slice::from_ref(&idle.url), WRITERS).await;
+            let mut nothing = HttpClient::connect(std::slice::from_ref(&idle.url), WRITERS).await;
             measure(
                 &mut results,
                 "axum that does nothing",
@@ -283,8 +275,8 @@ impl Race<'_> {
     /// The two lenses that cost most, over many rivals.
     async fn questions(&mut self) {
         let (claims, questions) = claims::contested(CONTESTED, RIVALS);
-        let node = start(&self.folder.join("asked"));
-        ImportRequests::of(&claims, &node.url).send(&node.url);
+        let node = load::start_node(&self.folder.join("asked"), "fjall");
+        import::send(&claims, &node.url);
         let postgres = Postgres::start(&self.folder.join("questions"), free_ports(), false);
         drive(
             &mut postgres.connect(WRITERS, Commit::Local, INSERT).await,
@@ -298,17 +290,8 @@ impl Race<'_> {
             ("skeptic", include_str!("skeptic.sql")),
         ] {
             let requests = |detail: &str| -> Vec<_> {
-                let ask = |LoadQuestion { subject, predicate }: &LoadQuestion| {
-                    let terms = format!(
-                        "subject={}&predicate={}",
-                        wire::percent(subject),
-                        wire::percent(predicate)
-                    );
-                    wire::get(
-                        &node.url,
-                        &format!("/v1/query?lens={lens}&detail={detail}&{terms}"),
-                    )
-                };
+                let call = format!("/v1/query?lens={lens}&detail={detail}");
+                let ask = |question: &LoadQuestion| wire::get(&node.url, &question.path(&call));
                 asked.iter().map(ask).collect()
             };
             let brief = requests("brief");
@@ -316,7 +299,8 @@ impl Race<'_> {
             let mut sessions = postgres.connect(READERS, Commit::Local, sql).await;
             let mut results = Results::new();
             for _ in 0..self.rounds {
-                let mut stemedb = Http::connect(std::slice::from_ref(&node.url), READERS).await;
+                let mut stemedb =
+                    HttpClient::connect(std::slice::from_ref(&node.url), READERS).await;
                 measure(&mut results, STEMEDB, &mut stemedb, &brief).await;
                 measure(&mut results, "PostgreSQL", &mut sessions, &asked).await;
                 measure(&mut results, "StemeDB, in full", &mut stemedb, &full).await;
@@ -334,16 +318,15 @@ impl Race<'_> {
 
     /// What is resident after an import.
     async fn memory(&mut self, records: u64) {
-        let node = start(&self.folder.join("large"));
+        let node = load::start_node(&self.folder.join("large"), "fjall");
         let postgres = Postgres::start(&self.folder.join("large-pg"), free_ports(), false);
         let mut sessions = postgres.connect(WRITERS, Commit::Local, INSERT).await;
         for begin in (0..records).step_by(usize::try_from(MADE).unwrap()) {
             let claims = claims::made_of(begin..(begin + MADE).min(records), VALUE_BYTES);
-            ImportRequests::of(&claims, &node.url).send(&node.url);
+            import::send(&claims, &node.url);
             drive(&mut sessions, &rows(&claims)).await;
         }
         let section = "memory after an import";
-        let mib = |bytes: u64| bytes as f64 / f64::from(1 << 20);
         let own = mib(process::memory(Some(node.pid())).now);
         let theirs = mib(postgres.memory());
         self.report.add(
@@ -428,13 +411,6 @@ async fn measure<W, C: Client<W>>(
         .push(drive(clients, work).await);
 }
 
-fn requests(claims: &[SignedClaim]) -> Vec<Vec<u8>> {
-    claims
-        .iter()
-        .map(|claim| wire::post("http://node", "/v1/assert", &claim.line))
-        .collect()
-}
-
 fn rows(claims: &[SignedClaim]) -> Vec<Row> {
     claims.iter().map(Row::of).collect()
 }
@@ -451,13 +427,6 @@ fn found() -> ProcessCluster {
     )
 }
 
-/// A node with the same.
-fn start(folder: &Path) -> NodeServer {
-    let node = NodeServer::start(folder, &["--index-engine", "fjall"]);
-    wait_until_ready(&node.url);
-    node
-}
-
 /// Two free ports.
 fn free_ports() -> [u16; 2] {
     let bound = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
@@ -465,5 +434,5 @@ fn free_ports() -> [u16; 2] {
 }
 
 fn ms(seen: &Seen, share: f64) -> f64 {
-    seen.latency_us.value_at_quantile(share) as f64 / 1e3
+    load::ms(&seen.latency_us, share)
 }

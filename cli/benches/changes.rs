@@ -25,14 +25,13 @@ mod support;
 
 use clap::{Parser, ValueEnum};
 use load::claims::{self, SignedClaim};
-use load::import::ImportRequests;
+use load::import;
+use load::open_loop::{READ, SentRequest, SteadyRequests, WRITE, latencies};
 use load::report::{BenchReport, FigureTarget};
-use load::steady::{RequestKind, SentRequest, SteadyRequests, latencies};
-use load::{BenchForm, now, sleep_until};
+use load::{ADVISORIES, BenchForm, ms, now, sleep_until};
 use serde_json::Value;
 use std::ops::Range;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 use support::cluster::{ProcessCluster, until};
 
@@ -54,10 +53,6 @@ const REJOIN_SECONDS_MAX: f64 = 10.0;
 /// How often backups are made once there is one, and how many.
 const BACKUP_EVERY: Duration = Duration::from_secs(5);
 const BACKUPS: usize = 4;
-const ADVISORIES: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/../examples/advisories/advisories.ndjson.gz"
-);
 /// How long a change at 100K records may take, in seconds, and how much slower the 99th of a
 /// hundred requests may be.
 const CHANGE_SECONDS_MAX: f64 = 30.0;
@@ -141,65 +136,22 @@ fn main() {
         let held = claims::made(0..records);
         let questions = claims::distinct((0..records).map(claims::made_question));
         let requests = SteadyRequests::of(&questions, &written);
-        if is_meant(Part::Replace) {
-            let made: Vec<_> = (0..rounds)
-                .map(|_| replace(arguments, &held, &requests))
-                .collect();
-            show(
-                &mut report,
-                timeline,
-                "a lost disk is replaced",
-                &made,
-                Some(CHANGE_SECONDS_MAX),
-            );
-        }
-        if is_meant(Part::Add) {
-            let made: Vec<_> = (0..rounds)
-                .map(|_| add(arguments, &held, &requests))
-                .collect();
-            show(
-                &mut report,
-                timeline,
-                "a fourth node joins three",
-                &made,
-                Some(CHANGE_SECONDS_MAX),
-            );
-        }
-        if is_meant(Part::Drain) {
-            let made: Vec<_> = (0..rounds)
-                .map(|_| leave(arguments, &held, &requests, "drain"))
-                .collect();
-            show(
-                &mut report,
-                timeline,
-                "one of four nodes is drained",
-                &made,
-                Some(CHANGE_SECONDS_MAX),
-            );
-        }
-        if is_meant(Part::Remove) {
-            let made: Vec<_> = (0..rounds)
-                .map(|_| leave(arguments, &held, &requests, "remove"))
-                .collect();
-            show(
-                &mut report,
-                timeline,
-                "a dead one of four nodes is removed",
-                &made,
-                Some(CHANGE_SECONDS_MAX),
-            );
-        }
-        if is_meant(Part::Rejoin) {
-            let made: Vec<_> = (0..rounds)
-                .map(|_| rejoin(arguments, &held, &requests))
-                .collect();
-            show(
-                &mut report,
-                timeline,
-                "a node that was away comes back",
-                &made,
-                Some(REJOIN_SECONDS_MAX),
-            );
+        for part in Part::value_variants().iter().copied() {
+            let (section, change): (_, fn(_, _, _) -> _) = match part {
+                _ if !is_meant(part) => continue,
+                Part::Replace => ("a lost disk is replaced", replace),
+                Part::Add => ("a fourth node joins three", add),
+                Part::Drain => ("one of four nodes is drained", drain),
+                Part::Remove => ("a dead one of four nodes is removed", remove),
+                Part::Rejoin => ("a node that was away comes back", rejoin),
+                Part::Grow | Part::Backup | Part::Seal => continue,
+            };
+            let seconds_max = match part == Part::Rejoin {
+                true => REJOIN_SECONDS_MAX,
+                false => CHANGE_SECONDS_MAX,
+            };
+            let made = Vec::from_iter((0..rounds).map(|_| change(arguments, &held, &requests)));
+            show(&mut report, timeline, section, &made, Some(seconds_max));
         }
         if is_meant(Part::Backup) {
             let further = claims::made(WRITTEN + writes..WRITTEN + 2 * writes);
@@ -289,7 +241,7 @@ fn grow(arguments: &ChangesArguments, held: &[SignedClaim], requests: &SteadyReq
     cluster.init(0);
     cluster.run(0);
     until("it is ready", || cluster.ready(0));
-    ImportRequests::of(held, &cluster.urls()[0]).send(&cluster.urls()[0]);
+    import::send(held, &cluster.urls()[0]);
     let joining = [1, 2].map(|node| run_to_join(&mut cluster, node));
     let made = change(arguments, &mut cluster, requests, &[0], |cluster| {
         joining
@@ -303,7 +255,7 @@ fn grow(arguments: &ChangesArguments, held: &[SignedClaim], requests: &SteadyReq
 fn replace(arguments: &ChangesArguments, held: &[SignedClaim], requests: &SteadyRequests) -> Made {
     let mut cluster = prepare(arguments, 3);
     (0..3).for_each(|node| cluster.run(node));
-    until("three are one cluster", || whole(&cluster, 3));
+    until("three are one cluster", || cluster.whole_of(3));
     fill(&cluster, held);
     let old = name_of(&cluster, 2);
     cluster.kill(2);
@@ -322,7 +274,7 @@ fn add(arguments: &ChangesArguments, held: &[SignedClaim], requests: &SteadyRequ
         cluster.set(node, "STEMEDB_BOOTSTRAP_EXPECT", "3");
         cluster.run(node);
     }
-    until("three are one cluster", || whole(&cluster, 3));
+    until("three are one cluster", || cluster.whole_of(3));
     fill(&cluster, held);
     let new = run_to_join(&mut cluster, 3);
     let made = change(arguments, &mut cluster, requests, &[0, 1, 2], |cluster| {
@@ -330,6 +282,14 @@ fn add(arguments: &ChangesArguments, held: &[SignedClaim], requests: &SteadyRequ
     });
     cluster.stop();
     made
+}
+
+fn drain(arguments: &ChangesArguments, held: &[SignedClaim], requests: &SteadyRequests) -> Made {
+    leave(arguments, held, requests, "drain")
+}
+
+fn remove(arguments: &ChangesArguments, held: &[SignedClaim], requests: &SteadyRequests) -> Made {
+    leave(arguments, held, requests, "remove")
 }
 
 /// The fourth of four nodes is drained, or dead and removed.
@@ -341,7 +301,7 @@ fn leave(
 ) -> Made {
     let mut cluster = prepare(arguments, 4);
     (0..4).for_each(|node| cluster.run(node));
-    until("four are one cluster", || whole(&cluster, 4));
+    until("four are one cluster", || cluster.whole_of(4));
     fill(&cluster, held);
     let name = name_of(&cluster, 3);
     if how == "remove" {
@@ -357,12 +317,12 @@ fn leave(
 fn rejoin(arguments: &ChangesArguments, held: &[SignedClaim], requests: &SteadyRequests) -> Made {
     let mut cluster = prepare(arguments, 3);
     (0..3).for_each(|node| cluster.run(node));
-    until("three are one cluster", || whole(&cluster, 3));
+    until("three are one cluster", || cluster.whole_of(3));
     let (before, meanwhile) = held.split_at(held.len() / 10 * 9);
     fill(&cluster, before);
     cluster.kill(2);
     let url = cluster.urls()[0].clone();
-    ImportRequests::of(meanwhile, &url).send(&url);
+    import::send(meanwhile, &url);
     let made = change(arguments, &mut cluster, requests, &[0, 1], |cluster| {
         cluster.run(2);
         until("it is ready", || cluster.ready(2));
@@ -388,7 +348,7 @@ fn back_up(
         cluster.set(node, "STEMEDB_BACKUP_EVERY_MS", "86400s"); // they are ordered
         cluster.run(node);
     }
-    until("three are one cluster", || whole(&cluster, 3));
+    until("three are one cluster", || cluster.whole_of(3));
     fill(&cluster, held);
     let order = |cluster: &mut ProcessCluster| {
         std::thread::scope(|scope| {
@@ -428,37 +388,14 @@ fn prepare(arguments: &ChangesArguments, nodes: usize) -> ProcessCluster {
     cluster
 }
 
-/// Whether so many nodes are ready and see each other.
-fn whole(cluster: &ProcessCluster, nodes: usize) -> Result<(), String> {
-    for node in 0..nodes {
-        cluster.ready(node)?;
-        let glance = cluster.glance(node)?;
-        if glance["nodes_up"] != nodes {
-            return Err(glance.to_string());
-        }
-    }
-    Ok(())
-}
-
 /// Imports by way of the first node, and waits until nothing lacks a copy and there is nothing to
 /// compact: records kept for other nodes meanwhile are garbage by then.
 fn fill(cluster: &ProcessCluster, held: &[SignedClaim]) {
     let url = &cluster.urls()[0];
     held.chunks(PART).for_each(|part| {
-        ImportRequests::of(part, url).send(url);
+        import::send(part, url);
     });
-    until("the import has come to rest", || {
-        let glance = cluster.glance(0)?;
-        let shortfall = &glance["under_replicated"];
-        let rests = glance["hints_pending"] == 0
-            && shortfall["records"] == 0
-            && shortfall["is_exact"] == true;
-        if rests {
-            Ok(())
-        } else {
-            Err(glance.to_string())
-        }
-    });
+    until("the import has come to rest", || cluster.replicated());
     for admin in &cluster.admins {
         // A node that is down gives no answer.
         drop(admin.post("/v1/admin/compact", &[], "application/json", b""));
@@ -485,7 +422,7 @@ fn run_to_join(cluster: &mut ProcessCluster, node: usize) -> String {
     cluster.run(node);
     let name = name_of(cluster, node);
     until("it is seen to wait", || {
-        let list = command(cluster, &["node", "list"]);
+        let list = cluster.done(0, &["node", "list"]);
         if list.contains(&format!("stemedb node join {name}")) {
             Ok(())
         } else {
@@ -496,23 +433,7 @@ fn run_to_join(cluster: &mut ProcessCluster, node: usize) -> String {
 }
 
 fn done(cluster: &ProcessCluster, arguments: &[&str]) {
-    command(cluster, arguments);
-}
-
-/// What a command prints that an operator gives to the first node, and which succeeds.
-fn command(cluster: &ProcessCluster, arguments: &[&str]) -> String {
-    let mut command = Command::new(support::program());
-    let output = command
-        .args(arguments)
-        .env("STEMEDB_ADMIN_URL", cluster.admins[0].url())
-        .output()
-        .unwrap();
-    assert!(
-        output.status.success(),
-        "{arguments:?}: {}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    String::from_utf8(output.stdout).unwrap()
+    cluster.done(0, arguments);
 }
 
 /// Half a second at a time, from a second before the change to two after it.
@@ -521,7 +442,7 @@ fn print_times(made: &Made) {
     let to = made.during.end + 4 * SLICE;
     while from < to {
         let all = latencies(&made.sent, &(from..from + SLICE), None);
-        let [p50, p99] = [0.5, 0.99].map(|share| all.value_at_quantile(share) as f64 / 1e3);
+        let [p50, p99] = [0.5, 0.99].map(|share| ms(&all, share));
         let since = from
             .saturating_duration_since(made.during.start)
             .as_secs_f64();
@@ -572,11 +493,11 @@ fn show(
     );
     for (what, kind) in [
         ("reads and writes", None),
-        ("reads", Some(RequestKind::Read)),
-        ("writes", Some(RequestKind::Write)),
+        ("reads", Some(READ)),
+        ("writes", Some(WRITE)),
     ] {
         let ms = |made: &Made, within: &Range<Instant>, share| {
-            latencies(&made.sent, within, kind).value_at_quantile(share) as f64 / 1e3
+            ms(&latencies(&made.sent, within, kind), share)
         };
         for (name, share) in [("p50", 0.5), ("p99", 0.99)] {
             add(&format!("{what}, {name} before"), "ms", None, &|made| {

@@ -27,7 +27,7 @@ mod support;
 use clap::Parser;
 use cli::client::NodeClient;
 use load::claims::{self, SignedClaim};
-use load::import::ImportRequests;
+use load::import;
 use load::report::{BenchReport, FigureTarget};
 use load::{BenchForm, now, rate, sleep_until};
 use std::io::{BufRead, BufReader};
@@ -179,9 +179,9 @@ fn fail_over(report: &mut BenchReport, claims: &[SignedClaim], subscribers: usiz
         }
         let urls = cluster.urls();
         let (early, late) = claims.split_at(claims.len() / 2);
-        ImportRequests::of(early, &urls[1]).send(&urls[1]);
+        import::send(early, &urls[1]);
         cluster.kill(0);
-        ImportRequests::of(late, &urls[2]).send(&urls[2]);
+        import::send(late, &urls[2]);
         let written = begun.elapsed();
         while received.done.load(Ordering::Relaxed) < subscribers {
             sleep_until(now() + Duration::from_millis(10));

@@ -18,15 +18,13 @@ mod load;
 mod support;
 
 use clap::Parser;
-use hdrhistogram::Histogram;
 use load::claims::{self, LoadQuestion, SignedClaim};
-use load::import::{ImportRequests, wait_until_ready};
+use load::import::{self, ImportRequests};
 use load::limit::{self, BatchVerifier};
 use load::report::{BenchReport, FigureTarget};
-use load::{BenchForm, cores, disk, process, queries, rate, scrape, writers};
+use load::{BenchForm, closed_loop, cores, disk, ms, open_loop, process, rate, scrape, start_node};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use support::NodeServer;
 
 /// Single-record writes a round, into the node that the import filled.
 const WRITTEN: u64 = 40_000;
@@ -203,7 +201,7 @@ fn writing(report: &mut BenchReport, rounds: usize, imported: u64) {
 /// better.
 fn dry_round(input: &Input) -> f64 {
     let folder = tempfile::tempdir().unwrap();
-    let node = start(folder.path(), "fjall");
+    let node = start_node(&folder.path().join("data"), "fjall");
     let taken = rate(
         input.imported.len(),
         ImportRequests::dry(&input.imported, &node.url).send(&node.url),
@@ -214,7 +212,7 @@ fn dry_round(input: &Input) -> f64 {
 
 fn write_round(engine: &str, input: &Input, own: &mut Rounds) {
     let folder = tempfile::tempdir().unwrap();
-    let node = start(folder.path(), engine);
+    let node = start_node(&folder.path().join("data"), engine);
     let pid = Some(node.pid());
     let import = ImportRequests::of(&input.imported, &node.url);
     let spent = || (process::core_time(pid), process::core_time(None));
@@ -243,7 +241,7 @@ fn write_round(engine: &str, input: &Input, own: &mut Rounds) {
     let [commits, syncs] = counts();
     let before = spent();
     let (probe, writes) = disk::syncs_beside(folder.path(), || {
-        writers::write(&input.written, CLIENTS, &node.url)
+        closed_loop::write(&input.written, CLIENTS, &node.url)
     });
     let after = spent();
     let [commits_after, syncs_after] = counts();
@@ -404,10 +402,10 @@ fn read(
         "1,000 queries a second, fjall"
     };
     let folder = tempfile::tempdir().unwrap();
-    let node = start(folder.path(), engine);
-    ImportRequests::of(claims, &node.url).send(&node.url);
+    let node = start_node(&folder.path().join("data"), engine);
+    import::send(claims, &node.url);
     for (name, path) in CALLS {
-        let latency = queries::ask(questions, path, QUERIES_PER_SECOND, QUERY_TIME, &node.url);
+        let latency = open_loop::ask(questions, path, QUERIES_PER_SECOND, QUERY_TIME, &node.url);
         report.add(
             section,
             format!("{name}, median"),
@@ -429,14 +427,4 @@ fn read(
         );
     }
     assert!(node.terminate().success());
-}
-
-fn start(folder: &Path, engine: &str) -> NodeServer {
-    let node = NodeServer::start(&folder.join("data"), &["--index-engine", engine]);
-    wait_until_ready(&node.url);
-    node
-}
-
-fn ms(latency_us: &Histogram<u64>, share: f64) -> f64 {
-    latency_us.value_at_quantile(share) as f64 / 1e3
 }

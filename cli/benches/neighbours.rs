@@ -20,17 +20,16 @@ use clap::Parser;
 use cli::access::AccessKey;
 use cli::client::NodeClient;
 use load::claims::{self, LoadQuestion, SignedClaim};
-use load::import::{ImportRequests, wait_until_ready};
+use load::import;
+use load::open_loop::SteadyRequests;
 use load::process;
 use load::report::{BenchReport, FigureTarget, median};
-use load::steady::SteadyRequests;
 use load::{BenchForm, now, sleep_until};
 use noise::{NOISES, NoisyClient};
 use rustix::process::setpriority_process;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use support::NodeServer;
 
 /// How many claims there are before.
 const STORED: u64 = 20_000;
@@ -111,9 +110,8 @@ fn judge_key(report: &mut BenchReport) {
     let folder = tempfile::tempdir().unwrap();
     let nodes = ["open", "closed"].map(|name| {
         let data_dir = folder.path().join(name);
-        let node = NodeServer::start(&data_dir, &["--index-engine", "fjall"]);
-        wait_until_ready(&node.url);
-        ImportRequests::of(&claims::made(0..STORED), &node.url).send(&node.url);
+        let node = load::start_node(&data_dir, "fjall");
+        import::send(&claims::made(0..STORED), &node.url);
         (node, data_dir)
     });
     let [(open, _), (closed, data_dir)] = &nodes;
@@ -158,8 +156,7 @@ fn main() {
     } = NeighbourArguments::parse();
     let folder = tempfile::tempdir().unwrap();
     let data_dir = folder.path().join("data");
-    let node = NodeServer::start(&data_dir, &["--index-engine", "fjall"]);
-    wait_until_ready(&node.url);
+    let node = load::start_node(&data_dir, "fjall");
     let chosen = NOISES.iter().filter(|noise| {
         let is_meant = |only: &String| noise.name.contains(only.as_str());
         only.as_ref().is_none_or(is_meant)
@@ -169,7 +166,7 @@ fn main() {
     let made = STORED + spans * u64::from(rate) * u64::from(seconds + 1);
     let mut claims = claims::made(0..made);
     let new = claims.split_off(usize::try_from(STORED).unwrap());
-    ImportRequests::of(&claims, &node.url).send(&node.url);
+    import::send(&claims, &node.url);
     noise::prepare(&node.url);
 
     let admin = NodeClient::new(&node.admin_url).unwrap();
@@ -222,10 +219,10 @@ fn main() {
         let longer = median(&loud) / median(&quiet);
         let target = FigureTarget::AtMost(LONGER_MAX);
         report.judge(noise.name, "longer by", &[longer], "times", target);
-        let memory = process::memory(Some(node.pid())).now as f64 / f64::from(1 << 20);
+        let memory = load::mib(process::memory(Some(node.pid())).now);
         report.add(noise.name, "memory of the node after it", &[memory], "MiB");
     }
-    let most = process::memory(Some(node.pid())).most as f64 / f64::from(1 << 20);
+    let most = load::mib(process::memory(Some(node.pid())).most);
     report.add("all", "the most memory that the node took", &[most], "MiB");
     report.print(form.json);
 }

@@ -17,10 +17,10 @@ mod load;
 mod support;
 
 use clap::Parser;
-use load::import::{ImportRequests, wait_until_ready};
+use load::import::{self, ImportRequests};
 use load::report::{BenchReport, FigureTarget};
 use load::wire::{self, KeptConnection};
-use load::{BenchForm, claims, disk, now, process, rate, sleep_until};
+use load::{BenchForm, claims, closed_loop, disk, mib, now, process, rate, sleep_until};
 use std::path::Path;
 use std::time::Duration;
 use storage::index::IndexEngine;
@@ -200,7 +200,7 @@ impl Look {
     fn killed(&self, data: &Path) -> Duration {
         let (node, _) = start(data, self.engine);
         let late = LATE + self.size;
-        ImportRequests::of(&claims::made(late..late + LATE_RECORDS), &node.url).send(&node.url);
+        import::send(&claims::made(late..late + LATE_RECORDS), &node.url);
         node.kill();
         start(data, self.engine).1
     }
@@ -208,20 +208,10 @@ impl Look {
     /// The cost of a write and of a question for one client that waits for each answer.
     fn alone(&self, node: &NodeServer) -> (Duration, Duration) {
         let from = ALONE_FROM + self.size;
-        let writes = claims::made(from..from + ALONE);
-        let writes: Vec<_> = writes
-            .iter()
-            .map(|claim| wire::post(&node.url, "/v1/assert", &claim.line))
-            .collect();
+        let writes = closed_loop::requests(&claims::made(from..from + ALONE));
         let questions = (0..ALONE).map(|number| {
-            let claims::LoadQuestion { subject, predicate } =
-                claims::made_question(number * self.size / ALONE);
-            let terms = format!(
-                "subject={}&predicate={}",
-                wire::percent(&subject),
-                wire::percent(&predicate)
-            );
-            wire::get(&node.url, &format!("/v1/query?lens=authority&{terms}"))
+            let question = claims::made_question(number * self.size / ALONE);
+            wire::get(&node.url, &question.path("/v1/query?lens=authority"))
         });
         (
             cost(node, &writes),
@@ -263,15 +253,9 @@ fn cost(node: &NodeServer, requests: &[Vec<u8>]) -> Duration {
 /// Starts a node, and how long it took until it was ready.
 fn start(data: &Path, engine: IndexEngine) -> (NodeServer, Duration) {
     let begun = now();
-    let node = NodeServer::start(data, &["--index-engine", engine.as_str()]);
-    wait_until_ready(&node.url);
-    (node, begun.elapsed())
+    (load::start_node(data, engine.as_str()), begun.elapsed())
 }
 
 fn us(time: Duration) -> f64 {
     time.as_secs_f64() * 1e6
-}
-
-fn mib(bytes: u64) -> f64 {
-    bytes as f64 / f64::from(1 << 20)
 }

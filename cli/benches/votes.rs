@@ -16,12 +16,10 @@ mod support;
 
 use clap::Parser;
 use load::claims::{self, LoadQuestion, SignedClaim};
-use load::import::{ImportRequests, wait_until_ready};
+use load::import;
 use load::report::{BenchReport, FigureTarget, median};
 use load::wire::{self, KeptConnection};
 use load::{BenchForm, now};
-use model::RecordId;
-use support::NodeServer;
 
 /// How often each question is asked in each way.
 const ROUNDS: u64 = 50;
@@ -41,17 +39,16 @@ struct VotesArguments {
 fn main() {
     let VotesArguments { votes, form } = VotesArguments::parse();
     let folder = tempfile::tempdir().unwrap();
-    let node = NodeServer::start(&folder.path().join("data"), &["--index-engine", "fjall"]);
-    wait_until_ready(&node.url);
+    let node = load::start_node(&folder.path().join("data"), "fjall");
     let claims = claims::made(BLOCK..BLOCK + 2 * 8);
-    ImportRequests::of(&claims, &node.url).send(&node.url);
+    import::send(&claims, &node.url);
     let [heavy, light] = [0, 8].map(|at| {
         (
             claims::made_question(BLOCK + at),
             claims.get(usize::try_from(at).unwrap()).unwrap(),
         )
     });
-    ImportRequests::of(&claims::votes(&heavy.0, id(heavy.1), 0..votes), &node.url).send(&node.url);
+    import::send(&claims::votes(&heavy.0, heavy.1.id(), 0..votes), &node.url);
     let mut report = BenchReport::default();
     report.note(format!(
         "one claim with {votes} votes, another with none; vote_aware_consensus, one after the other"
@@ -68,11 +65,8 @@ fn main() {
         let one = |_| {
             if with_vote {
                 next += 1;
-                ImportRequests::of(
-                    &claims::votes(question, id(claim), next..next + 1),
-                    &node.url,
-                )
-                .send(&node.url);
+                let vote = claims::votes(question, claim.id(), next..next + 1);
+                import::send(&vote, &node.url);
             }
             ask(&node.url, question)
         };
@@ -98,18 +92,9 @@ fn main() {
 /// Made claims begin here that are no crowd.
 const BLOCK: u64 = 32;
 
-fn id(claim: &SignedClaim) -> RecordId {
-    RecordId(*claim.message.last_chunk().unwrap())
-}
-
 /// How long an answer takes, in milliseconds.
-fn ask(url: &str, LoadQuestion { subject, predicate }: &LoadQuestion) -> f64 {
-    let terms = format!(
-        "subject={}&predicate={}",
-        wire::percent(subject),
-        wire::percent(predicate)
-    );
-    let request = wire::get(url, &format!("/v1/query?lens=vote_aware_consensus&{terms}"));
+fn ask(url: &str, question: &LoadQuestion) -> f64 {
+    let request = wire::get(url, &question.path("/v1/query?lens=vote_aware_consensus"));
     let mut connection = KeptConnection::to(url);
     let begun = now();
     assert_eq!(connection.ask(&request).0, 200);

@@ -5,6 +5,7 @@
 
 pub mod access;
 pub mod arguments;
+pub mod bench;
 pub mod client;
 pub mod cluster;
 pub mod console;
@@ -19,7 +20,6 @@ pub mod text;
 mod assert;
 mod audit;
 mod backup;
-mod bench;
 mod completions;
 mod config;
 mod decide;

@@ -5,10 +5,9 @@
 //! whether their network says that others have access to it.
 
 use super::load::claims::{self, SignedClaim};
-use super::load::import::{ImportRequests, wait_until_ready};
+use super::load::import::{self, wait_until_ready};
 use super::load::report::{BenchReport, median};
-use super::load::writers::{self, WriterMeasures};
-use super::load::{process, rate};
+use super::load::{closed_loop, ms, process, rate};
 use cli::demo::DemoGround;
 use node::serve::Daemon;
 use node::settings::{SeedAddresses, Settings};
@@ -117,25 +116,18 @@ impl NetworkRounds {
         let before = process::core_time(None);
         self.import.push(rate(
             input.imported.len(),
-            ImportRequests::of(&input.imported, &url).send(&url),
+            import::send(&input.imported, &url),
         ));
         self.import_us.push(core_us(before, input.imported.len()));
         let before = process::core_time(None);
-        let WriterMeasures {
-            per_second,
-            latency_us,
-        } = writers::write(&input.written, CLIENTS, &url);
-        self.writes.push(per_second);
+        let many = closed_loop::write(&input.written, CLIENTS, &url);
+        self.writes.push(many.per_second);
         self.write_us.push(core_us(before, input.written.len()));
-        self.p50_ms
-            .push(latency_us.value_at_quantile(0.5) as f64 / 1e3);
-        self.p99_ms
-            .push(latency_us.value_at_quantile(0.99) as f64 / 1e3);
-        let WriterMeasures { latency_us, .. } = writers::write(&input.by_one, 1, &url);
-        self.one_p50_ms
-            .push(latency_us.value_at_quantile(0.5) as f64 / 1e3);
-        self.one_p99_ms
-            .push(latency_us.value_at_quantile(0.99) as f64 / 1e3);
+        self.p50_ms.push(ms(&many.latency_us, 0.5));
+        self.p99_ms.push(ms(&many.latency_us, 0.99));
+        let one = closed_loop::write(&input.by_one, 1, &url);
+        self.one_p50_ms.push(ms(&one.latency_us, 0.5));
+        self.one_p99_ms.push(ms(&one.latency_us, 0.99));
         nodes
             .into_iter()
             .for_each(|node| assert_eq!(node.stop(), None));

@@ -1,18 +1,17 @@
 //! Signed claims, printed before anything is measured: made ones in the shape of the advisories, or
 //! those of a file.
 
-use super::cores;
 use api::json::envelope_json;
+use cli::bench::{hex_noise, text_claim};
 use ed25519_dalek::SigningKey;
 use model::canonical::{canonical_bytes, signing_message};
 use model::record::{
-    Assertion, Authors, Brief, Confidence, Content, Lifecycle, Meta, Object, Predicate, Retraction,
-    Source, SourceClass, Subject, Text, Validity, Vector, Weight,
+    Assertion, Authors, Brief, Confidence, Content, Meta, Retraction, Source, SourceClass, Subject,
+    Vector, Weight,
 };
 use model::{AgentId, RecordBody, RecordId, Signature, Timestamp, Vote, acceptance};
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::io::{BufRead, BufReader, Read};
 use std::ops::Range;
 use std::path::Path;
@@ -62,6 +61,32 @@ pub struct LoadQuestion {
     pub predicate: String,
 }
 
+impl SignedClaim {
+    /// The id of its record.
+    pub fn id(&self) -> RecordId {
+        RecordId(*self.message.last_chunk().unwrap())
+    }
+}
+
+impl LoadQuestion {
+    /// The question about `predicate` of `subject`.
+    pub fn new(subject: impl Into<String>, predicate: &str) -> Self {
+        Self {
+            subject: subject.into(),
+            predicate: predicate.to_owned(),
+        }
+    }
+
+    /// The path and query that ask it at `call`, such as `/v1/query?lens=authority`.
+    pub fn path(&self, call: &str) -> String {
+        let mut terms = url::form_urlencoded::Serializer::new(String::new());
+        terms.append_pair("subject", &self.subject);
+        terms.append_pair("predicate", &self.predicate);
+        let join = if call.contains('?') { '&' } else { '?' };
+        format!("{call}{join}{}", terms.finish().replace('+', "%20"))
+    }
+}
+
 /// The canonical bytes of all of them.
 pub fn canonical_length(claims: &[SignedClaim]) -> usize {
     claims.iter().map(|claim| claim.canonical_bytes).sum()
@@ -78,19 +103,16 @@ pub fn made_of(numbers: Range<u64>, value_bytes: usize) -> Vec<SignedClaim> {
     let keys: Vec<_> = (0..AGENTS)
         .map(|agent| key(&format!("agent {agent}")))
         .collect();
-    let numbers: Vec<_> = numbers.collect();
-    in_parallel(&numbers, |number| {
-        let agent = if crowded(*number) {
+    in_parallel(numbers, |number| {
+        let agent = if crowded(number) {
             number % AGENTS
         } else {
             number / 4 % AGENTS
         };
-        let question = made_question(*number);
+        let question = made_question(number);
         let key = keys.get(usize::try_from(agent).unwrap()).unwrap();
-        sign(
-            key,
-            assertion(&question, value(*number, value_bytes), MADE_MS + number),
-        )
+        let value = value(number, value_bytes);
+        sign(key, assertion(key, &question, &value, number))
     })
 }
 
@@ -100,19 +122,13 @@ pub fn contested(questions: u64, rivals: u64) -> (Vec<SignedClaim>, Vec<LoadQues
     let keys: Vec<_> = (0..rivals)
         .map(|agent| key(&format!("agent {agent}")))
         .collect();
-    let question = |number: u64| LoadQuestion {
-        subject: format!("contested://{number}"),
-        predicate: "is".to_owned(),
-    };
-    let numbers: Vec<_> = (0..questions * rivals).collect();
-    let claims = in_parallel(&numbers, |number| {
+    let question = |number: u64| LoadQuestion::new(format!("contested://{number}"), "is");
+    let claims = in_parallel(0..questions * rivals, |number| {
         let asked = number / rivals;
         let rival = number % rivals;
-        let mut claim = assertion(
-            &question(asked),
-            value(asked * 10 + rival % 10, VALUE_BYTES),
-            MADE_MS + number,
-        );
+        let key = keys.get(usize::try_from(rival).unwrap()).unwrap();
+        let value = value(asked * 10 + rival % 10, VALUE_BYTES);
+        let mut claim = assertion(key, &question(asked), &value, number);
         claim.confidence = Confidence::new((1 + number * 7 % 100) as f64 / 100.0).unwrap();
         claim.source_class = *SourceClass::ALL
             .iter()
@@ -120,7 +136,7 @@ pub fn contested(questions: u64, rivals: u64) -> (Vec<SignedClaim>, Vec<LoadQues
             .cycle()
             .nth(usize::try_from(rival % 3).unwrap())
             .unwrap();
-        sign(keys.get(usize::try_from(rival).unwrap()).unwrap(), claim)
+        sign(key, claim)
     });
     (claims, (0..questions).map(question).collect())
 }
@@ -128,18 +144,18 @@ pub fn contested(questions: u64, rivals: u64) -> (Vec<SignedClaim>, Vec<LoadQues
 /// One more claim on such a question, by an agent of its own.
 pub fn contested_by(question: &LoadQuestion, agent: u64) -> SignedClaim {
     let value = value(agent % 10, VALUE_BYTES);
-    sign(
-        &key(&format!("agent {agent}")),
-        assertion(question, value, MADE_MS + agent),
-    )
+    let key = key(&format!("agent {agent}"));
+    sign(&key, assertion(&key, question, &value, agent))
 }
 
 /// Claims of so many bytes that one agent makes on a question, one after the other.
 pub fn said_again(question: &LoadQuestion, numbers: Range<u64>, bytes: usize) -> Vec<SignedClaim> {
-    let numbers: Vec<_> = numbers.collect();
-    in_parallel(&numbers, |number| {
-        let claim = assertion(question, value(*number, bytes), MADE_MS + number);
-        sign(&key("talker"), claim)
+    in_parallel(numbers, |number| {
+        let key = key("talker");
+        sign(
+            &key,
+            assertion(&key, question, &value(number, bytes), number),
+        )
     })
 }
 
@@ -150,13 +166,11 @@ pub fn retractions(
     numbers: Range<u64>,
 ) -> Vec<SignedClaim> {
     let key = key("stranger");
-    let numbers = Vec::from_iter(numbers);
-    let target = RecordId(*of.message.last_chunk().unwrap());
-    in_parallel(&numbers, |number| {
+    in_parallel(numbers, |number| {
         let retraction = Retraction {
             authors: Authors::new(vec![AgentId(key.verifying_key().to_bytes())]).unwrap(),
             timestamp: Timestamp::from_ms(MADE_MS + number).unwrap(),
-            target,
+            target: of.id(),
             subject: Some(Subject::new(question.subject.as_str()).unwrap()),
             reason: Brief::new("").unwrap(),
         };
@@ -166,15 +180,12 @@ pub fn retractions(
 
 /// Claims with vectors of so many numbers.
 pub fn with_vectors(numbers: Range<u64>, elements: usize) -> Vec<SignedClaim> {
-    let numbers: Vec<_> = numbers.collect();
-    in_parallel(&numbers, |number| {
-        let question = LoadQuestion {
-            subject: format!("vector://{number}"),
-            predicate: "is".to_owned(),
-        };
-        let mut claim = assertion(&question, "alike".to_owned(), MADE_MS + number);
-        claim.vector = Vector::new(&direction(*number, elements)).unwrap();
-        sign(&key("vectors"), claim)
+    in_parallel(numbers, |number| {
+        let question = LoadQuestion::new(format!("vector://{number}"), "is");
+        let key = key("vectors");
+        let mut claim = assertion(&key, &question, "alike", number);
+        claim.vector = Vector::new(&direction(number, elements)).unwrap();
+        sign(&key, claim)
     })
 }
 
@@ -206,8 +217,7 @@ pub fn source(number: u64, bytes: usize) -> SignedClaim {
 /// A vote on the claim `target`, made on `question`, by each of these agents, which are the authors
 /// of no claim.
 pub fn votes(question: &LoadQuestion, target: RecordId, agents: Range<u64>) -> Vec<SignedClaim> {
-    let agents: Vec<_> = agents.collect();
-    in_parallel(&agents, |agent| {
+    in_parallel(agents, |agent| {
         let key = key(&format!("voter {agent}"));
         let vote = Vote {
             authors: Authors::new(vec![AgentId(key.verifying_key().to_bytes())]).unwrap(),
@@ -224,20 +234,14 @@ pub fn votes(question: &LoadQuestion, target: RecordId, agents: Range<u64>) -> V
 /// rivals.
 pub fn made_question(number: u64) -> LoadQuestion {
     if crowded(number) {
-        return LoadQuestion {
-            subject: format!("cve://CVE-{}-CROWD", number / BLOCK),
-            predicate: "affects".to_owned(),
-        };
+        return LoadQuestion::new(format!("cve://CVE-{}-CROWD", number / BLOCK), "affects");
     }
     let predicate = PREDICATES
         .iter()
         .cycle()
         .nth(usize::try_from(number % 8).unwrap())
         .unwrap();
-    LoadQuestion {
-        subject: format!("cve://CVE-2026-{:07}", number / 8),
-        predicate: (*predicate).to_owned(),
-    }
+    LoadQuestion::new(format!("cve://CVE-2026-{:07}", number / 8), predicate)
 }
 
 fn crowded(number: u64) -> bool {
@@ -246,17 +250,7 @@ fn crowded(number: u64) -> bool {
 
 /// So many bytes of text that does not compress.
 fn value(number: u64, bytes: usize) -> String {
-    let mut noise = vec![0; bytes / 2];
-    blake3::Hasher::new()
-        .update(&number.to_le_bytes())
-        .finalize_xof()
-        .fill(&mut noise);
-    noise
-        .iter()
-        .fold(String::with_capacity(bytes), |mut text, byte| {
-            write!(text, "{byte:02x}").unwrap();
-            text
-        })
+    hex_noise(blake3::Hasher::new().update(&number.to_le_bytes()), bytes)
 }
 
 /// A line of a file of claims, as `stemedb import` reads it.
@@ -293,27 +287,18 @@ pub fn of_file(path: &Path) -> (Vec<SignedClaim>, Vec<LoadQuestion>) {
         .iter()
         .map(|line| (line.source.as_str(), key(&line.source)))
         .collect();
-    let numbered: Vec<_> = (0..).zip(&lines).collect();
-    let claims = in_parallel(&numbered, |(number, line)| {
-        let question = LoadQuestion {
-            subject: line.subject.clone(),
-            predicate: line.predicate.clone(),
-        };
-        let mut assertion = assertion(&question, line.object.value.clone(), MADE_MS + number);
+    let question = |line: &ImportLine| LoadQuestion::new(&line.subject, &line.predicate);
+    let claims = in_parallel(0..lines.len() as u64, |number| {
+        let line = lines.get(usize::try_from(number).unwrap()).unwrap();
+        let key = keys.get(line.source.as_str()).unwrap();
+        let mut assertion = assertion(key, &question(line), &line.object.value, number);
         if !line.evidence.is_empty() {
             assertion.meta =
                 Meta::new(vec![("evidence".to_owned(), line.evidence.clone())]).unwrap();
         }
-        sign(keys.get(line.source.as_str()).unwrap(), assertion)
+        sign(key, assertion)
     });
-    (
-        claims,
-        distinct(lines.into_iter().map(
-            |ImportLine {
-                 subject, predicate, ..
-             }| LoadQuestion { subject, predicate },
-        )),
-    )
+    (claims, distinct(lines.iter().map(question)))
 }
 
 /// Each question once, in order.
@@ -324,29 +309,13 @@ pub fn distinct(questions: impl Iterator<Item = LoadQuestion>) -> Vec<LoadQuesti
         .collect()
 }
 
-fn assertion(question: &LoadQuestion, value: String, timestamp_ms: u64) -> Assertion {
-    Assertion {
-        authors: Authors::new(vec![AgentId([0; 32])]).unwrap(),
-        timestamp: Timestamp::from_ms(timestamp_ms).unwrap(),
-        subject: Subject::new(question.subject.as_str()).unwrap(),
-        predicate: Predicate::new(question.predicate.as_str()).unwrap(),
-        object: Object::Text(Text::new(value).unwrap()),
-        confidence: Confidence::new(0.9).unwrap(),
-        source_class: SourceClass::Expert,
-        lifecycle: Lifecycle::Proposed,
-        source_hash: None,
-        parent_hash: None,
-        epoch: None,
-        visual_hash: None,
-        vector: Vector::default(),
-        validity: Validity::default(),
-        meta: Meta::default(),
-    }
+/// A claim whose time is `number` milliseconds after [`MADE_MS`].
+fn assertion(key: &SigningKey, question: &LoadQuestion, value: &str, number: u64) -> Assertion {
+    let made = Timestamp::from_ms(MADE_MS + number).unwrap();
+    text_claim(key, &question.subject, &question.predicate, value, made).unwrap()
 }
 
-fn sign(key: &SigningKey, mut assertion: Assertion) -> SignedClaim {
-    let agent = AgentId(key.verifying_key().to_bytes());
-    assertion.authors = Authors::new(vec![agent]).unwrap();
+fn sign(key: &SigningKey, assertion: Assertion) -> SignedClaim {
     signed(key, RecordBody::Assertion(Box::new(assertion)))
 }
 
@@ -365,17 +334,6 @@ fn key(name: &str) -> SigningKey {
     SigningKey::from_bytes(blake3::hash(name.as_bytes()).as_bytes())
 }
 
-/// `make` of each, in order, on all cores.
-fn in_parallel<T: Sync, R: Send>(all: &[T], make: impl Fn(&T) -> R + Sync) -> Vec<R> {
-    std::thread::scope(|scope| {
-        let make = &make;
-        let parts = all.chunks(all.len().div_ceil(cores()).max(1));
-        let parts: Vec<_> = parts
-            .map(|part| scope.spawn(move || part.iter().map(make).collect::<Vec<_>>()))
-            .collect();
-        parts
-            .into_iter()
-            .flat_map(|part| part.join().unwrap())
-            .collect()
-    })
+fn in_parallel(numbers: Range<u64>, make: impl Fn(u64) -> SignedClaim + Sync) -> Vec<SignedClaim> {
+    cli::bench::in_parallel(numbers, make).unwrap()
 }

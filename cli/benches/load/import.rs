@@ -16,6 +16,11 @@ const CHUNK_LINES: usize = 128;
 /// What a line says that was taken.
 const TAKEN: [&str; 3] = ["\"created\"", "\"exists\"", "\"would_create\""];
 
+/// Imports `claims` into the node at `url`, and returns how long the sending took.
+pub fn send(claims: &[SignedClaim], url: &str) -> Duration {
+    ImportRequests::of(claims, url).send(url)
+}
+
 /// The requests of one import, one a connection, as bytes.
 #[derive(Debug)]
 pub struct ImportRequests {

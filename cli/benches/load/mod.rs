@@ -7,18 +7,43 @@
 #![allow(dead_code, reason = "each benchmark uses its part")]
 
 pub mod claims;
+pub mod closed_loop;
 pub mod disk;
 pub mod import;
 pub mod limit;
+pub mod open_loop;
 pub mod process;
-pub mod queries;
 pub mod report;
 pub mod scrape;
-pub mod steady;
 pub mod wire;
-pub mod writers;
 
+use crate::support::NodeServer;
+use hdrhistogram::Histogram;
+use std::path::Path;
 use std::time::{Duration, Instant};
+
+/// The file of the example's claims.
+pub const ADVISORIES: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../examples/advisories/advisories.ndjson.gz"
+);
+
+/// Starts a node with this index engine, and waits until it is ready.
+pub fn start_node(data_dir: &Path, engine: &str) -> NodeServer {
+    let node = NodeServer::start(data_dir, &["--index-engine", engine]);
+    import::wait_until_ready(&node.url);
+    node
+}
+
+/// A quantile of latencies, in milliseconds.
+pub fn ms(latency_us: &Histogram<u64>, quantile: f64) -> f64 {
+    latency_us.value_at_quantile(quantile) as f64 / 1e3
+}
+
+/// Bytes as MiB.
+pub fn mib(bytes: u64) -> f64 {
+    bytes as f64 / f64::from(1 << 20)
+}
 
 /// The moment of now.
 #[expect(clippy::disallowed_methods, reason = "a benchmark measures time")]

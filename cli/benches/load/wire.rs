@@ -36,19 +36,6 @@ pub fn with_key(request: Vec<u8>, token: &str) -> Vec<u8> {
     [line, key.as_bytes(), rest].concat()
 }
 
-/// `text` as it stands in a query string.
-pub fn percent(text: &str) -> String {
-    text.bytes().fold(String::new(), |mut out, byte| {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-                out.push(char::from(byte))
-            }
-            _ => out.push_str(&format!("%{byte:02X}")),
-        }
-        out
-    })
-}
-
 /// The status and the length of the answer that `bytes` begin with, once it is complete and if
 /// nothing follows it.
 pub fn complete(bytes: &[u8]) -> Option<(u16, usize)> {
@@ -82,14 +69,9 @@ pub struct KeptConnection {
 impl KeptConnection {
     /// Connects to the host of `url`.
     pub fn to(url: &str) -> Self {
-        Self::try_to(url).unwrap()
-    }
-
-    /// [`KeptConnection::to`], or the error if connecting fails.
-    pub fn try_to(url: &str) -> io::Result<Self> {
-        let stream = TcpStream::connect(host(url))?;
-        stream.set_nodelay(true)?;
-        Ok(Self::of(stream))
+        let stream = TcpStream::connect(host(url)).unwrap();
+        stream.set_nodelay(true).unwrap();
+        Self::of(stream)
     }
 
     /// One that was made otherwise.

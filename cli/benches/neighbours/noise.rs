@@ -1,8 +1,8 @@
 //! The kinds of load by which one client slows others down, on purpose or not.
 
 use super::load::claims::{self, LoadQuestion, SignedClaim};
-use super::load::import::ImportRequests;
-use super::load::wire::{KeptConnection, get, host, percent, post, with_key};
+use super::load::import;
+use super::load::wire::{KeptConnection, get, host, post, with_key};
 use super::load::{now, sleep_until};
 use rustix::net::{AddressFamily, SocketType, bind, connect, socket};
 use serde_json::json;
@@ -95,22 +95,15 @@ pub const NOISES: [Noise; 10] = [
 ];
 
 fn crowd() -> LoadQuestion {
-    question("contested://0")
+    LoadQuestion::new("contested://0", "is")
 }
 
 fn long() -> LoadQuestion {
-    question("long://0")
+    LoadQuestion::new("long://0", "is")
 }
 
 fn retracted() -> LoadQuestion {
-    question("retracted://0")
-}
-
-fn question(subject: &str) -> LoadQuestion {
-    LoadQuestion {
-        subject: subject.to_owned(),
-        predicate: "is".to_owned(),
-    }
+    LoadQuestion::new("retracted://0", "is")
 }
 
 /// These retractions of the one claim on [`retracted`].
@@ -125,7 +118,7 @@ fn retractions(numbers: Range<u64>) -> Vec<SignedClaim> {
 /// Stores what the noises are about.
 pub fn prepare(url: &str) {
     let send = |records: &[SignedClaim]| {
-        ImportRequests::of(records, url).send(url);
+        import::send(records, url);
     };
     send(&claims::contested(1, CROWD).0);
     send(&claims::with_vectors(0..6_000, 768));
@@ -218,11 +211,7 @@ impl NoisyClient {
     }
 
     fn asks(&self, question: &LoadQuestion, more: &str) -> Vec<u8> {
-        let subject = percent(&question.subject);
-        let predicate = percent(&question.predicate);
-        self.get(&format!(
-            "/v1/query?subject={subject}&predicate={predicate}{more}"
-        ))
+        self.get(&(question.path("/v1/query") + more))
     }
 
     /// Sends a request on so many connections, and never reads what comes.

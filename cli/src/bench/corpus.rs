@@ -59,83 +59,33 @@ impl ClaimShape {
     pub(super) fn sign(&self, numbers: Range<u64>) -> Result<Vec<SignedClaim>, CommandFailure> {
         let agent = |agent: u64| SigningKey::from_bytes(self.drawn("agent", agent).as_bytes());
         let keys: Vec<_> = (0..AGENTS).map(agent).collect();
-        let cores =
-            u64::try_from(std::thread::available_parallelism().map_or(1, usize::from)).unwrap_or(1);
-        let part = usize::try_from((numbers.end - numbers.start).div_ceil(cores).max(1))
-            .unwrap_or(usize::MAX);
-        let parts = std::thread::scope(|scope| {
-            let keys = &keys;
-            let shape = self;
-            let parts = numbers.clone().step_by(part).map(|begin| {
-                let end = begin
-                    .saturating_add(u64::try_from(part).unwrap_or(u64::MAX))
-                    .min(numbers.end);
-                scope.spawn(move || {
-                    let keys = keys
-                        .iter()
-                        .cycle()
-                        .skip(usize::try_from(begin % AGENTS).unwrap_or(0));
-                    (begin..end)
-                        .zip(keys)
-                        .map(|(number, key)| shape.signed(number, key))
-                        .collect()
-                })
-            });
-            let parts: Vec<_> = parts.collect();
-            parts
-                .into_iter()
-                .map(std::thread::ScopedJoinHandle::join)
-                .collect::<Result<Vec<Result<Vec<_>, _>>, _>>()
-        });
-        let parts =
-            parts.map_err(|_panic| CommandFailure::Failed("signing broke off".to_owned()))?;
-        let parts = parts
-            .into_iter()
-            .collect::<Result<Vec<_>, InputRefusal>>()
-            .map_err(|refusal| refused(&refusal))?;
-        Ok(parts.into_iter().flatten().collect())
+        let signed = in_parallel(numbers, |number| {
+            let key = keys.get(usize::try_from(number % AGENTS).unwrap_or(0));
+            self.signed(
+                number,
+                key.unwrap_or_else(|| unreachable!("each agent has a key")),
+            )
+        })?;
+        let signed: Result<_, _> = signed.into_iter().collect();
+        signed.map_err(|refusal| refused(&refusal))
     }
 
     fn signed(&self, number: u64, key: &SigningKey) -> Result<SignedClaim, InputRefusal> {
-        let assertion = Assertion {
-            authors: Authors::new(vec![AgentId(key.verifying_key().to_bytes())])?,
-            timestamp: Timestamp::from_ms(MADE_MS)
-                .unwrap_or_else(|| unreachable!("2^53 ms are far")),
-            subject: Subject::new(self.subject(number))?,
-            predicate: Predicate::new(PREDICATE)?,
-            object: Object::Text(Text::new(self.value(number))?),
-            confidence: Confidence::new(0.9)?,
-            source_class: SourceClass::Expert,
-            lifecycle: Lifecycle::Proposed,
-            source_hash: None,
-            parent_hash: None,
-            epoch: None,
-            visual_hash: None,
-            vector: Vector::default(),
-            validity: Validity::default(),
-            meta: Meta::default(),
-        };
-        let record = acceptance::sign(
-            RecordBody::Assertion(Box::new(assertion)),
-            std::slice::from_ref(key),
-        )?;
+        let made = Timestamp::from_ms(MADE_MS).unwrap_or_else(|| unreachable!("2^53 ms are far"));
+        let subject = self.subject(number);
+        let claim = text_claim(key, &subject, PREDICATE, &self.value(number), made)?;
+        let body = RecordBody::Assertion(Box::new(claim));
+        let record = acceptance::sign(body, std::slice::from_ref(key))?;
         Ok(SignedClaim {
             id: record.id(),
             line: envelope_json(record.envelope()).into(),
         })
     }
 
-    /// Hex digits that do not compress below half of their length.
     fn value(&self, number: u64) -> String {
+        let source = blake3::Hasher::new_keyed(self.drawn("value", number).as_bytes());
         let length = usize::try_from(self.value_bytes).unwrap_or(usize::MAX);
-        let mut noise = vec![0; length.div_ceil(2)];
-        blake3::Hasher::new_keyed(self.drawn("value", number).as_bytes())
-            .finalize_xof()
-            .fill(&mut noise);
-        let mut digits = Vec::with_capacity(length + 1);
-        model::hex::push(&noise, &mut digits);
-        digits.truncate(length);
-        String::from_utf8(digits).unwrap_or_default()
+        hex_noise(&source, length)
     }
 
     fn drawn(&self, what: &str, number: u64) -> blake3::Hash {
@@ -146,6 +96,68 @@ impl ClaimShape {
             .update(what.as_bytes());
         hasher.finalize()
     }
+}
+
+/// An unsigned claim by the holder of `key`, with a text as its value.
+///
+/// # Errors
+///
+/// [`InputRefusal`] if the subject, the predicate or the value is not valid.
+pub fn text_claim(
+    key: &SigningKey,
+    subject: &str,
+    predicate: &str,
+    value: &str,
+    timestamp: Timestamp,
+) -> Result<Assertion, InputRefusal> {
+    Ok(Assertion {
+        authors: Authors::new(vec![AgentId(key.verifying_key().to_bytes())])?,
+        timestamp,
+        subject: Subject::new(subject)?,
+        predicate: Predicate::new(predicate)?,
+        object: Object::Text(Text::new(value)?),
+        confidence: Confidence::new(0.9)?,
+        source_class: SourceClass::Expert,
+        lifecycle: Lifecycle::Proposed,
+        source_hash: None,
+        parent_hash: None,
+        epoch: None,
+        visual_hash: None,
+        vector: Vector::default(),
+        validity: Validity::default(),
+        meta: Meta::default(),
+    })
+}
+
+/// Hex digits that do not compress below half of their length.
+pub fn hex_noise(source: &blake3::Hasher, length: usize) -> String {
+    let mut noise = vec![0; length.div_ceil(2)];
+    source.finalize_xof().fill(&mut noise);
+    let mut digits = Vec::with_capacity(length + 1);
+    model::hex::push(&noise, &mut digits);
+    digits.truncate(length);
+    String::from_utf8(digits).unwrap_or_default()
+}
+
+/// Calls `make` with each number, on all cores, and returns the results in order.
+///
+/// # Errors
+///
+/// [`CommandFailure::Failed`] if `make` panics.
+pub fn in_parallel<T: Send>(
+    numbers: Range<u64>,
+    make: impl Fn(u64) -> T + Sync,
+) -> Result<Vec<T>, CommandFailure> {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let numbers = Vec::from_iter(numbers);
+    let make_all = |part: &[u64]| part.iter().copied().map(&make).collect::<Vec<_>>();
+    let parts: Result<Vec<_>, _> = std::thread::scope(|scope| {
+        let parts = numbers.chunks(numbers.len().div_ceil(cores).max(1));
+        let parts = Vec::from_iter(parts.map(|part| scope.spawn(move || make_all(part))));
+        parts.into_iter().map(|part| part.join()).collect()
+    });
+    let parts = parts.map_err(|_panic| CommandFailure::Failed("signing broke off".to_owned()))?;
+    Ok(parts.into_iter().flatten().collect())
 }
 
 #[test]

@@ -4,7 +4,6 @@
 //! everyone who would have waited (Tene, "How NOT to Measure Latency", 2013). One thread drives all
 //! connections, another schedules the requests; nothing is sent twice.
 
-use super::counts::RequestCounts;
 use super::subscribers::{BenchSubscribers, listen};
 use crate::client::describe;
 use crate::failure::CommandFailure;
@@ -14,21 +13,18 @@ use futures_util::future::{Either, join_all, select};
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
-use hyper::{Method, Request, Uri};
+use hyper::{Method, Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use node::clock::NodeClock;
 use rustix::time::{ClockId, clock_gettime};
 use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-/// How long an answer may take before it counts as failed.
-const ANSWER_MAX: Duration = Duration::from_secs(10);
 /// How often the caller is told of progress.
 const LOOK: Duration = Duration::from_millis(250);
 /// The most of an answer that is told of a failure, in characters.
@@ -36,16 +32,18 @@ const REASON_MAX: usize = 120;
 
 /// A request, ready to be sent.
 #[derive(Clone, Debug)]
-pub(super) struct PreparedRequest {
+pub struct PreparedRequest {
     /// The position of its kind in the mix.
-    pub(super) kind: usize,
-    pub(super) path: Uri,
-    pub(super) sent: RequestBodyKind,
+    pub kind: usize,
+    /// Its path and query.
+    pub path: Uri,
+    /// Its body.
+    pub sent: RequestBodyKind,
 }
 
 /// What is sent with a request.
 #[derive(Clone, Debug)]
-pub(super) enum RequestBodyKind {
+pub enum RequestBodyKind {
     /// Nothing: it is a question.
     Question,
     /// A claim.
@@ -56,86 +54,84 @@ pub(super) enum RequestBodyKind {
 
 /// Where and with what requests are sent.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct BenchClient<'a> {
-    pub(super) clock: &'a dyn NodeClock,
-    pub(super) stop: &'a StopRequest,
+pub struct BenchClient<'a> {
+    /// Times the requests.
+    pub clock: &'a dyn NodeClock,
+    /// Ends a run early.
+    pub stop: &'a StopRequest,
     /// `host:port` of each node; connections are dealt out to them.
-    pub(super) nodes: &'a [String],
+    pub nodes: &'a [String],
     /// What requests send as `Authorization`.
-    pub(super) authorization: Option<&'a str>,
-    pub(super) connections: usize,
+    pub authorization: Option<&'a str>,
+    /// How many requests can be in flight.
+    pub connections: usize,
+    /// Requests and connections are dealt out to so many queues, at most one for each connection.
+    /// With 1, any idle connection takes the next request, so a slow node gets fewer.
+    pub queues: usize,
+    /// How long an answer may take before it counts as failed.
+    pub answer_max: Duration,
 }
 
 /// What one run needs while it lasts.
-#[derive(Debug)]
-struct LoadRun<'a> {
+struct LoadRun<'a, N> {
     client: BenchClient<'a>,
     requests: &'a [PreparedRequest],
     /// Requests a second.
     rate: u32,
-    /// A permit for each request that is due.
-    due: Semaphore,
-    /// The number of the next request.
-    next: AtomicUsize,
-    counts: Mutex<RequestCounts>,
+    /// For each queue: a permit for each request that is due, and the number of its next request.
+    queues: Vec<(Semaphore, AtomicUsize)>,
+    note: N,
 }
 
 /// What a run came to.
 #[derive(Debug)]
-pub(super) struct LoadResult {
-    pub(super) counts: RequestCounts,
+pub struct LoadResult {
     /// From the first request that was due to the last answer.
-    pub(super) took: Duration,
+    pub took: Duration,
     /// The part of a core that the client took, 0 to 1: at 1 it measures itself.
-    pub(super) core_share: f64,
+    pub core_share: f64,
 }
 
 impl BenchClient<'_> {
-    /// Sends `requests` of so many `kinds`, `rate` a second, while `subscribers` follow the feed. A
-    /// callback gets the elapsed time now and then, and says whether to go on.
+    /// Sends `requests`, `rate` a second, while `subscribers` follow the feed. `note` gets the
+    /// kind, latency and outcome of each. `watch` gets the elapsed time now and then, and returns
+    /// whether to go on.
     ///
     /// # Errors
     ///
     /// [`CommandFailure`] if no runtime can be had, or a subscriber is not let in.
-    pub(super) fn run(
+    pub fn run(
         &self,
         requests: &[PreparedRequest],
-        (rate, kinds): (u32, usize),
+        rate: u32,
         subscribers: &BenchSubscribers,
-        mut watch: impl FnMut(Duration, &mut RequestCounts) -> bool,
+        note: impl Fn(usize, Duration, Result<StatusCode, String>) + Sync,
+        watch: impl FnMut(Duration) -> bool,
     ) -> Result<LoadResult, CommandFailure> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
-        let due = Semaphore::new(0);
-        let next = AtomicUsize::new(0);
-        let counts = Mutex::new(RequestCounts::of(kinds));
+        let queue = |first| (Semaphore::new(0), AtomicUsize::new(first));
         let run = &LoadRun {
             client: *self,
             requests,
             rate: rate.max(1),
-            due,
-            next,
-            counts,
+            queues: (0..self.queues).map(queue).collect(),
+            note,
         };
         let (begin, begun) = sync_channel(1);
         let (took, core_share) = std::thread::scope(|scope| {
             let client = scope.spawn(move || runtime.block_on(run.drive(subscribers, begin)));
-            run.pace(&begun, &mut watch);
+            run.pace(&begun, watch);
             client.join().unwrap_or_else(|_panic| {
                 Err(CommandFailure::Failed("the client broke off".to_owned()))
             })
         })?;
-        let counts = lock(&run.counts).clone();
-        Ok(LoadResult {
-            counts,
-            took,
-            core_share,
-        })
+        Ok(LoadResult { took, core_share })
     }
 }
 
-impl LoadRun<'_> {
+impl<N: Fn(usize, Duration, Result<StatusCode, String>)> LoadRun<'_, N> {
     /// When a request is due, after the begin.
     fn due_after(&self, number: usize) -> Duration {
         let nanos = u128::try_from(number)
@@ -146,11 +142,9 @@ impl LoadRun<'_> {
     }
 
     /// Gives a permit for each request when it is due, until all are, or it is not to go on.
-    fn pace(
-        &self,
-        begun: &Receiver<Duration>,
-        watch: &mut impl FnMut(Duration, &mut RequestCounts) -> bool,
-    ) {
+    fn pace(&self, begun: &Receiver<Duration>, mut watch: impl FnMut(Duration) -> bool) {
+        let queues = || self.queues.iter().map(|(due, _)| due);
+        let mut turns = queues().cycle();
         let Ok(begin) = begun.recv() else { return };
         let mut given = 0;
         let mut looked = Duration::ZERO;
@@ -160,23 +154,21 @@ impl LoadRun<'_> {
             while given < self.requests.len() && self.due_after(given) <= elapsed {
                 given += 1;
             }
-            self.due.add_permits(given - before);
+            turns
+                .by_ref()
+                .take(given - before)
+                .for_each(|due| due.add_permits(1));
             let is_wanted = elapsed - looked < LOOK || {
                 looked = elapsed;
-                watch(elapsed, &mut lock(&self.counts))
+                watch(elapsed)
             };
-            if !is_wanted
-                || !self
-                    .client
-                    .stop
-                    .wait(self.due_after(given).saturating_sub(elapsed).min(LOOK))
-            {
-                self.next.store(self.requests.len(), Ordering::Relaxed);
-                break;
+            let pause = self.due_after(given).saturating_sub(elapsed).min(LOOK);
+            if !is_wanted || !self.client.stop.wait(pause) {
+                return queues().for_each(Semaphore::close);
             }
         }
         // A connection that gets one of these permits finds no request, and ends.
-        self.due.add_permits(self.client.connections);
+        queues().for_each(|due| due.add_permits(self.client.connections));
     }
 
     /// Everything that is done with the network, on this thread.
@@ -204,11 +196,8 @@ impl LoadRun<'_> {
                 .map(|feed| subscribers.hear(feed, clock, begun, due_after)),
         );
         let sent = async {
-            join_all(
-                (0..self.client.connections)
-                    .map(|number| self.connection(self.node(number), begun)),
-            )
-            .await;
+            let connections = (0..self.client.connections).zip(self.queues.iter().cycle());
+            join_all(connections.map(|(at, queue)| self.send(self.node(at), queue, begun))).await;
             let took = clock.monotonic().saturating_sub(begun);
             let share = (core_time().saturating_sub(core)).as_secs_f64()
                 / took.as_secs_f64().max(f64::EPSILON);
@@ -222,40 +211,32 @@ impl LoadRun<'_> {
     }
 
     fn node(&self, number: usize) -> &str {
-        self.client
-            .nodes
-            .iter()
-            .cycle()
-            .nth(number % self.client.nodes.len().max(1))
-            .map_or("", String::as_str)
+        let nodes = self.client.nodes;
+        let node = nodes.get(number % nodes.len().max(1));
+        node.map_or("", String::as_str)
     }
 
-    /// Takes one due request after the other until there are no more.
-    async fn connection(&self, node: &str, begun: Duration) {
+    /// Sends the due requests of a queue on one connection, until there are no more.
+    async fn send(&self, node: &str, (due, next): &(Semaphore, AtomicUsize), begun: Duration) {
+        let client = &self.client;
         let mut open = None;
-        while let Ok(permit) = self.due.acquire().await {
+        while let Ok(permit) = due.acquire().await {
             permit.forget();
-            let number = self.next.fetch_add(1, Ordering::Relaxed);
+            let number = next.fetch_add(self.queues.len(), Ordering::Relaxed);
             let Some(request) = self.requests.get(number) else {
                 return;
             };
-            let asked = timeout(
-                ANSWER_MAX,
-                ask(&mut open, (node, self.client.authorization), request),
-            )
-            .await;
-            let answer = asked.unwrap_or_else(|_elapsed| {
-                Err(format!("no answer within {} s", ANSWER_MAX.as_secs()))
-            });
+            let asked = ask(&mut open, (node, client.authorization), request);
+            let asked = timeout(client.answer_max, asked).await;
+            let seconds_max = client.answer_max.as_secs();
+            let answer =
+                asked.unwrap_or_else(|_elapsed| Err(format!("no answer within {seconds_max} s")));
             if answer.is_err() {
                 open = None;
             }
-            let latency = self
-                .client
-                .clock
-                .monotonic()
-                .saturating_sub(begun + self.due_after(number));
-            lock(&self.counts).note(request.kind, latency, answer);
+            let due = begun + self.due_after(number);
+            let latency = client.clock.monotonic().saturating_sub(due);
+            (self.note)(request.kind, latency, answer);
         }
     }
 }
@@ -265,15 +246,12 @@ async fn ask(
     open: &mut Option<SendRequest<Full<Bytes>>>,
     (node, authorization): (&str, Option<&str>),
     request: &PreparedRequest,
-) -> Result<(), String> {
+) -> Result<StatusCode, String> {
     let mut connection = match open.take().filter(|open| !open.is_closed()) {
         Some(connection) => connection,
         None => connect(node).await?,
     };
-    connection
-        .ready()
-        .await
-        .map_err(|error| error.to_string())?;
+    connection.ready().await.map_err(text)?;
     let (method, media_type, body) = match &request.sent {
         RequestBodyKind::Question => (Method::GET, None, Bytes::new()),
         RequestBodyKind::Claim(claim) => (Method::POST, Some("application/json"), claim.clone()),
@@ -291,20 +269,10 @@ async fn ask(
     let head = authorization
         .into_iter()
         .fold(head, |head, key| head.header(AUTHORIZATION, key));
-    let whole = head
-        .body(Full::new(body))
-        .map_err(|error| error.to_string())?;
-    let answer = connection
-        .send_request(whole)
-        .await
-        .map_err(|error| error.to_string())?;
+    let whole = head.body(Full::new(body)).map_err(text)?;
+    let answer = connection.send_request(whole).await.map_err(text)?;
     let status = answer.status();
-    let body = answer
-        .into_body()
-        .collect()
-        .await
-        .map_err(|error| error.to_string())?
-        .to_bytes();
+    let body = answer.into_body().collect().await.map_err(text)?.to_bytes();
     *open = Some(connection);
     let wrong = match &request.sent {
         _ if !status.is_success() => Some(&*body),
@@ -313,7 +281,9 @@ async fn ask(
             .split(|byte| *byte == b'\n')
             .find(|line| !line.is_empty() && !is_stored(line)),
     };
-    wrong.map_or(Ok(()), |line| Err(format!("{status}: {}", reason(line))))
+    wrong.map_or(Ok(status), |line| {
+        Err(format!("{status}: {}", reason(line)))
+    })
 }
 
 /// Whether a line of an answer says that the record is there.
@@ -343,12 +313,8 @@ pub(super) async fn connect(node: &str) -> Result<SendRequest<Full<Bytes>>, Stri
     let stream = TcpStream::connect(node)
         .await
         .map_err(|error| format!("{node}: {error}"))?;
-    stream
-        .set_nodelay(true)
-        .map_err(|error| error.to_string())?;
-    let (sender, connection) = handshake(TokioIo::new(stream))
-        .await
-        .map_err(|error| error.to_string())?;
+    stream.set_nodelay(true).map_err(text)?;
+    let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(text)?;
     tokio::spawn(connection);
     Ok(sender)
 }
@@ -362,6 +328,6 @@ fn core_time() -> Duration {
     )
 }
 
-fn lock(counts: &Mutex<RequestCounts>) -> MutexGuard<'_, RequestCounts> {
-    counts.lock().unwrap_or_else(PoisonError::into_inner)
+fn text(error: impl ToString) -> String {
+    error.to_string()
 }

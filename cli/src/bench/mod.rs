@@ -2,6 +2,8 @@
 //!
 //! An open loop with everything signed beforehand, against any cluster. It judges nothing: figures
 //! of a machine that does other work besides say little, so run both sides of a comparison in turn.
+//!
+//! The benchmarks in `cli/benches` use its open loop, [`BenchClient`], and its claim generator.
 
 mod corpus;
 mod counts;
@@ -12,6 +14,10 @@ mod ramp;
 mod report;
 mod subscribers;
 
+pub use corpus::{hex_noise, in_parallel, text_claim};
+pub use load::{BenchClient, LoadResult, PreparedRequest, RequestBodyKind};
+pub use subscribers::BenchSubscribers;
+
 use super::client::NodeClient;
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
@@ -19,17 +25,20 @@ use super::stop::StopRequest;
 use super::text::grouped;
 use axum::body::Bytes;
 use corpus::{ClaimShape, PREDICATE, SignedClaim};
+use counts::RequestCounts;
 use hyper::Uri;
-use load::{PreparedRequest, RequestBodyKind};
 use mix::{RequestKind, RequestMix};
 use node::clock::SystemClock;
 use ramp::RateRamp;
 use report::{BenchReport, RateReport};
 use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
-use subscribers::{BenchSubscribers, WrittenRecords};
+use subscribers::WrittenRecords;
 use url::Url;
 
+/// How long an answer may take before it counts as failed.
+const ANSWER_MAX: Duration = Duration::from_secs(10);
 /// How many claims are sent at once before anything is measured.
 const PART: u64 = 1_000;
 /// The most bytes of claims that are held for one run.
@@ -131,7 +140,7 @@ struct BenchRuns<'a> {
     bench: &'a BenchCommand,
     shape: ClaimShape,
     turns: Vec<usize>,
-    client: load::BenchClient<'a>,
+    client: BenchClient<'a>,
     /// The number of the next claim.
     next: u64,
 }
@@ -181,12 +190,14 @@ impl BenchCommand {
         let stop = StopRequest::default();
         let connections = usize::from(self.connections);
         let authorization = client.authorization();
-        let sender = load::BenchClient {
+        let sender = BenchClient {
             clock: &clock,
             stop: &stop,
             nodes: &nodes,
             authorization: authorization.as_deref(),
             connections,
+            queues: 1,
+            answer_max: ANSWER_MAX,
         };
         let mut runs = BenchRuns {
             bench: self,
@@ -294,27 +305,32 @@ impl BenchRuns<'_> {
         );
         let (requests, written) = self.prepare(u64::from(rate) * u64::from(self.bench.seconds))?;
         let subscribers = BenchSubscribers::of(self.bench.subscribers.into(), written);
-        let kinds = self.bench.mix.kinds().len();
-        let ran = self
-            .client
-            .run(&requests, (rate, kinds), &subscribers, |elapsed, counts| {
-                let p99_us = counts.recent.value_at_quantile(0.99);
-                counts.recent.reset();
-                bar.set_position(elapsed.as_secs());
-                let failed = counts.failed();
-                bar.set_message(format!(
-                    "{} requests/s, p99 {}.{} ms, {} failed",
-                    grouped(rate.into()),
-                    p99_us / 1_000,
-                    p99_us % 1_000 / 100,
-                    grouped(failed)
-                ));
-                p99_us_max.is_none_or(|most| {
-                    elapsed < Duration::from_secs(1) || counts.p99_us() <= most * HOPELESS
-                })
-            });
+        let mix = &self.bench.mix;
+        let counts = Mutex::new(RequestCounts::of(mix.kinds().len()));
+        let counts = || counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let note =
+            |kind, latency, answer: Result<_, _>| counts().note(kind, latency, answer.map(drop));
+        let watch = |elapsed: Duration| {
+            let mut counts = counts();
+            let p99_us = counts.recent.value_at_quantile(0.99);
+            counts.recent.reset();
+            bar.set_position(elapsed.as_secs());
+            let failed = counts.failed();
+            bar.set_message(format!(
+                "{} requests/s, p99 {}.{} ms, {} failed",
+                grouped(rate.into()),
+                p99_us / 1_000,
+                p99_us % 1_000 / 100,
+                grouped(failed)
+            ));
+            p99_us_max.is_none_or(|most| {
+                elapsed < Duration::from_secs(1) || counts.p99_us() <= most * HOPELESS
+            })
+        };
+        let ran = self.client.run(&requests, rate, &subscribers, note, watch);
         bar.finish_and_clear();
-        Ok(RateReport::of(rate, &self.bench.mix, ran?, &subscribers))
+        let counts = counts().clone();
+        Ok(RateReport::of(rate, mix, &ran?, counts, &subscribers))
     }
 
     /// The requests of one run, and which of them write which records.

@@ -1,5 +1,6 @@
 //! The results of runs: a table for people, JSON for programs.
 
+use super::counts::RequestCounts;
 use super::load::LoadResult;
 use super::mix::RequestMix;
 use super::subscribers::BenchSubscribers;
@@ -108,14 +109,15 @@ impl RateReport {
     pub(super) fn of(
         rate: u32,
         mix: &RequestMix,
-        ran: LoadResult,
+        ran: &LoadResult,
+        counts: RequestCounts,
         subscribers: &BenchSubscribers,
     ) -> Self {
         let seconds = ran.took.as_secs_f64();
-        let answered = ran.counts.answered();
+        let answered = counts.answered();
         let requests = mix
             .kinds()
-            .zip(ran.counts.kinds)
+            .zip(counts.kinds)
             .map(|(kind, counted)| RequestFigures {
                 kind: kind.to_string(),
                 answered: counted.latency_us.len(),
@@ -136,7 +138,7 @@ impl RateReport {
                 heard: latencies.len(),
                 latency_ms: LatencyFigures::of(&latencies),
             }),
-            failures: ran.counts.reasons,
+            failures: counts.reasons,
         }
     }
 

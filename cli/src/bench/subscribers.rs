@@ -28,7 +28,7 @@ pub(super) type WrittenRecords = Vec<(RecordId, usize)>;
 
 /// How many follow, what they are to hear, and what they heard.
 #[derive(Debug, Default)]
-pub(super) struct BenchSubscribers {
+pub struct BenchSubscribers {
     pub(super) count: usize,
     /// What is written, ascending.
     written: WrittenRecords,

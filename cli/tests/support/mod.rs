@@ -19,15 +19,14 @@
 pub mod cluster;
 pub mod fabric;
 
+use cli::bench::text_claim;
+use cli::demo::NodeProcess;
 use ed25519_dalek::SigningKey;
-use model::record::{
-    Assertion, Authors, Confidence, Lifecycle, Meta, Object, Predicate, SourceClass, Subject,
-    SubjectPair, Text, Validity, Vector, Weight,
-};
+use model::record::{Assertion, Authors, Confidence, Lifecycle, Subject, SubjectPair, Weight};
 use model::{AgentId, Alias, Record, RecordBody, RecordId, Timestamp, Vote, acceptance};
-use std::io::{BufRead, BufReader, Read};
+use std::io::{BufRead, BufReader, PipeReader, Read};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
 /// The longest a request may take before a test calls it lost.
@@ -65,8 +64,9 @@ pub fn copy_folder(from: &Path, to: &Path) {
 /// A node as a process.
 #[derive(Debug)]
 pub struct NodeServer {
-    child: Child,
-    stdout: BufReader<ChildStdout>,
+    process: NodeProcess,
+    /// Kept open, so that the node can go on printing.
+    stdout: BufReader<PipeReader>,
     /// Where clients connect: `http://127.0.0.1:port`.
     pub url: String,
     /// Where operators connect.
@@ -101,23 +101,18 @@ impl NodeServer {
         flags: &[&str],
         variables: &[(&str, &str)],
     ) -> Result<Self, ExitStatus> {
-        let mut child = Command::new(program)
-            .args([
-                "serve",
-                "--bind-addr",
-                "127.0.0.1:0",
-                "--admin-addr",
-                "127.0.0.1:0",
-                "--data-dir",
-            ])
+        let (stdout, writer) = std::io::pipe().unwrap();
+        let mut command = Command::new(program);
+        command
+            .args(["serve", "--bind-addr", "127.0.0.1:0"])
+            .args(["--admin-addr", "127.0.0.1:0", "--data-dir"])
             .arg(data_dir)
             .args(flags)
             .env("RUST_LOG", "warn")
             .envs(variables.iter().copied())
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let mut stdout = BufReader::new(child.stdout.take().unwrap());
+            .stdout(writer);
+        let mut process = NodeProcess::spawn(command, 1).unwrap();
+        let mut stdout = BufReader::new(stdout);
         let mut address = |name: &str| {
             let mut line = String::new();
             while stdout.read_line(&mut line).unwrap() > 0 {
@@ -130,48 +125,39 @@ impl NodeServer {
         };
         match (address("clients"), address("admin")) {
             (Some(url), Some(admin_url)) => Ok(Self {
-                child,
+                process,
                 stdout,
                 url,
                 admin_url,
             }),
-            _ => Err(child.wait().unwrap()),
+            _ => Err(process.wait().unwrap()),
         }
     }
 
     /// SIGKILL, and no goodbye.
-    pub fn kill(mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
+    pub fn kill(self) {
+        self.process.kill().unwrap();
     }
 
     /// SIGTERM; returns how the process ended.
-    pub fn terminate(mut self) -> ExitStatus {
+    pub fn terminate(self) -> ExitStatus {
         self.signal("TERM");
-        self.child.wait().unwrap()
+        self.wait()
     }
 
     /// Sends a signal by name.
     pub fn signal(&self, name: &str) {
-        signal(self.child.id(), name);
+        signal(self.process.pid(), name);
     }
 
     /// The number of the process.
     pub fn pid(&self) -> u32 {
-        self.child.id()
+        self.process.pid()
     }
 
     /// Waits for the process to end by itself.
     pub fn wait(mut self) -> ExitStatus {
-        self.child.wait().unwrap()
-    }
-}
-
-impl Drop for NodeServer {
-    fn drop(&mut self) {
-        // Both fail only if the process has ended already, which is what is wanted.
-        self.child.kill().ok();
-        self.child.wait().ok();
+        self.process.wait().unwrap()
     }
 }
 
@@ -235,28 +221,13 @@ pub fn claim(
     value: &str,
     timestamp: u64,
 ) -> Record {
+    let timestamp = Timestamp::from_ms(timestamp).unwrap();
     let assertion = Assertion {
-        authors: Authors::new(vec![AgentId(signer.verifying_key().to_bytes())]).unwrap(),
-        timestamp: Timestamp::from_ms(timestamp).unwrap(),
-        subject: Subject::new(subject).unwrap(),
-        predicate: Predicate::new(predicate).unwrap(),
-        object: Object::Text(Text::new(value).unwrap()),
         confidence: Confidence::new(0.8).unwrap(),
-        source_class: SourceClass::Expert,
         lifecycle: Lifecycle::Approved,
-        source_hash: None,
-        parent_hash: None,
-        epoch: None,
-        visual_hash: None,
-        vector: Vector::default(),
-        validity: Validity::default(),
-        meta: Meta::default(),
+        ..text_claim(signer, subject, predicate, value, timestamp).unwrap()
     };
-    acceptance::sign(
-        RecordBody::Assertion(Box::new(assertion)),
-        std::slice::from_ref(signer),
-    )
-    .unwrap()
+    sign(signer, RecordBody::Assertion(Box::new(assertion)))
 }
 
 /// A signed vote for `target`, said to be about `subject`.
@@ -268,11 +239,7 @@ pub fn vote(signer: &SigningKey, subject: &str, target: RecordId) -> Record {
         target,
         weight: Weight::new(1.0).unwrap(),
     };
-    acceptance::sign(
-        RecordBody::Vote(Box::new(vote)),
-        std::slice::from_ref(signer),
-    )
-    .unwrap()
+    sign(signer, RecordBody::Vote(Box::new(vote)))
 }
 
 /// A signed alias: `from` is another name of `to`.
@@ -282,11 +249,11 @@ pub fn alias(signer: &SigningKey, from: &str, to: &str) -> Record {
         timestamp: Timestamp::from_ms(1).unwrap(),
         pair: SubjectPair::new(Subject::new(from).unwrap(), Subject::new(to).unwrap()).unwrap(),
     };
-    acceptance::sign(
-        RecordBody::Alias(Box::new(alias)),
-        std::slice::from_ref(signer),
-    )
-    .unwrap()
+    sign(signer, RecordBody::Alias(Box::new(alias)))
+}
+
+fn sign(signer: &SigningKey, body: RecordBody) -> Record {
+    acceptance::sign(body, std::slice::from_ref(signer)).unwrap()
 }
 
 /// A number that an environment variable holds.

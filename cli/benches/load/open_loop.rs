@@ -1,0 +1,170 @@
+//! Requests at a steady rate, sent by the open loop of `stemedb cluster bench`.
+//!
+//! Each request has its connection, and so its node, from the start: a node that stalls delays its
+//! full share of the requests.
+
+use super::claims::{LoadQuestion, SignedClaim};
+use super::now;
+use super::wire::host;
+use cli::bench::{BenchClient, BenchSubscribers, PreparedRequest, RequestBodyKind};
+use hdrhistogram::Histogram;
+use hyper::StatusCode;
+use node::clock::SystemClock;
+use node::stop::StopRequest;
+use std::ops::Range;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+/// The kind of a query about one question.
+pub const READ: usize = 0;
+/// The kind of a `POST /v1/assert` of a new claim.
+pub const WRITE: usize = 1;
+
+/// What became of one request.
+#[derive(Debug)]
+pub struct SentRequest {
+    /// [`READ`] or [`WRITE`].
+    pub kind: usize,
+    /// When it was to be sent.
+    pub due: Instant,
+    /// From then to its answer, in microseconds.
+    pub latency_us: u64,
+    /// Why it failed, if it did.
+    pub failure: Option<String>,
+}
+
+/// Requests that are each sent once, and never again.
+#[derive(Debug)]
+pub struct SteadyRequests {
+    requests: Vec<PreparedRequest>,
+    connections: usize,
+    authorization: Option<String>,
+}
+
+impl SteadyRequests {
+    /// Writes of `claims` and `authority` queries about `questions`, in turn.
+    pub fn of(questions: &[LoadQuestion], claims: &[SignedClaim]) -> Self {
+        let write = |claim: &SignedClaim| PreparedRequest {
+            kind: WRITE,
+            path: "/v1/assert".parse().unwrap(),
+            sent: RequestBodyKind::Claim(claim.line.clone().into()),
+        };
+        let reads = reads(questions, "/v1/query?lens=authority");
+        let pairs = claims.iter().map(write).zip(reads);
+        Self {
+            requests: pairs.flat_map(<[_; 2]>::from).collect(),
+            connections: 40,
+            authorization: None,
+        }
+    }
+
+    /// The same, each with an access key.
+    pub fn with_key(mut self, token: &str) -> Self {
+        self.authorization = Some(format!("Bearer {token}"));
+        self
+    }
+
+    /// Sends `rate` a second to the nodes at `urls` until `work` is done. Returns the requests in
+    /// the order in which they were due, and the result of the work. Panics if they run out.
+    pub fn send_during<T>(
+        &self,
+        urls: &[String],
+        rate: u32,
+        work: impl FnOnce() -> T,
+    ) -> (Vec<SentRequest>, T) {
+        let stop = StopRequest::default();
+        std::thread::scope(|scope| {
+            let client = scope.spawn(|| self.send(urls, rate, &stop));
+            let done = work();
+            stop.ask();
+            let sent = client.join().unwrap();
+            assert!(sent.len() < self.requests.len(), "the requests ran out");
+            (sent, done)
+        })
+    }
+
+    fn send(&self, urls: &[String], rate: u32, stop: &StopRequest) -> Vec<SentRequest> {
+        let client = BenchClient {
+            clock: &SystemClock::start(),
+            stop,
+            nodes: &Vec::from_iter(urls.iter().map(|url| host(url).to_owned())),
+            authorization: self.authorization.as_deref(),
+            connections: self.connections,
+            queues: self.connections,
+            answer_max: Duration::MAX,
+        };
+        let sent = Mutex::new(Vec::with_capacity(self.requests.len()));
+        let note = |kind, latency: Duration, answer: Result<StatusCode, String>| {
+            // A write that the node itself retried, by a newer table, may find that it is there.
+            let failure = match answer {
+                Ok(StatusCode::OK) => None,
+                Ok(StatusCode::CREATED) if kind == WRITE => None,
+                Ok(status) => Some(status.to_string()),
+                Err(reason) => Some(reason),
+            };
+            sent.lock().unwrap().push(SentRequest {
+                kind,
+                due: now() - latency,
+                latency_us: u64::try_from(latency.as_micros()).unwrap(),
+                failure,
+            });
+        };
+        let nobody = BenchSubscribers::default();
+        let ran = client.run(&self.requests, rate, &nobody, note, |_| true);
+        ran.unwrap();
+        let mut sent = sent.into_inner().unwrap();
+        sent.sort_by_key(|sent| sent.due);
+        sent
+    }
+}
+
+/// Sends `rate` queries a second about `questions` to `call`, such as `/v1/query?lens=authority`.
+/// Returns the latencies in microseconds. Panics at an answer other than 200.
+pub fn ask(
+    questions: &[LoadQuestion],
+    call: &str,
+    rate: u32,
+    time: Duration,
+    url: &str,
+) -> Histogram<u64> {
+    let count = usize::try_from(u64::from(rate) * time.as_secs()).unwrap();
+    let queries = SteadyRequests {
+        requests: reads(questions, call).take(count).collect(),
+        connections: 32,
+        authorization: None,
+    };
+    let begun = now();
+    let sent = queries.send(&[url.to_owned()], rate, &StopRequest::default());
+    assert_eq!(sent.iter().find_map(|sent| sent.failure.as_ref()), None);
+    latencies(&sent, &(begun..now()), None)
+}
+
+/// The latencies, in microseconds, of what was due within a stretch of time and succeeded.
+pub fn latencies(
+    sent: &[SentRequest],
+    within: &Range<Instant>,
+    kind: Option<usize>,
+) -> Histogram<u64> {
+    let mut all = Histogram::new(3).unwrap();
+    for sent in sent {
+        let is_meant = within.contains(&sent.due) && kind.is_none_or(|kind| kind == sent.kind);
+        if is_meant && sent.failure.is_none() {
+            all.record(sent.latency_us).unwrap();
+        }
+    }
+    all
+}
+
+/// Queries about all questions over and over, in steps that are coprime to their number, so that
+/// neighbours are far apart.
+fn reads(questions: &[LoadQuestion], call: &str) -> impl Iterator<Item = PreparedRequest> {
+    let count = questions.len();
+    let mut steps = [7919, 6101, 4001, 1].into_iter();
+    let step = steps.find(|step| !count.is_multiple_of(*step)).unwrap_or(1);
+    let scrambled = (0..).filter_map(move |number| questions.get(number * step % count));
+    scrambled.map(move |question| PreparedRequest {
+        kind: READ,
+        path: question.path(call).parse().unwrap(),
+        sent: RequestBodyKind::Question,
+    })
+}
