@@ -1,10 +1,11 @@
 //! `stemedb backup`: copies a node's new data to its backups.
 
 use super::client::NodeClient;
+use super::cluster::read;
 use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
 use super::text::grouped;
-use serde_json::Value;
+use api::database::BackupSummary;
 
 /// Copies what is new in a node's log to where its backups are kept, now and not at the next turn.
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -28,15 +29,12 @@ impl BackupCommand {
         if json {
             return Ok(console.json(&done)?);
         }
-        let count = |name: &str| grouped(done.get(name).and_then(Value::as_u64).unwrap_or(0));
-        let address = done
-            .get("address")
-            .and_then(Value::as_str)
-            .unwrap_or_default();
+        let backup: BackupSummary = read(done)?;
         let line = format!(
-            "{} records in {address}, {} bytes copied",
-            count("records"),
-            count("bytes_copied")
+            "{} records in {}, {} bytes copied",
+            grouped(backup.records),
+            backup.address,
+            grouped(backup.bytes_copied)
         );
         let line = console.paint(TextTone::Good, &line);
         Ok(console.line(line)?)

@@ -2,11 +2,14 @@
 //! file holds anything of it.
 
 use super::client::NodeClient;
+use super::cluster::read;
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
 use super::restore::time;
 use super::text::{counted, grouped, harmless};
 use super::write::record_id;
+use api::database::{RecordErasure, SubjectErasure, SubjectErasureStatus};
+use api::json::{ErasureRequest, SubjectErasureRequest};
 use comfy_table::{Cell, CellAlignment};
 use model::RecordId;
 use serde_json::{Value, json};
@@ -61,16 +64,23 @@ impl EraseCommand {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let is_preview = self.subject.is_some() && (self.dry_run || !self.yes);
-        let (path, name, mut order) = match (&self.subject, self.id) {
+        let (path, name, order) = match (&self.subject, self.id) {
             (Some(subject), _) => (
                 "/v1/admin/erase/subject",
                 harmless(subject),
-                json!({"subject": subject, "dry_run": is_preview}),
+                json!(SubjectErasureRequest {
+                    subject: subject.clone(),
+                    dry_run: is_preview,
+                    backups: self.backups,
+                }),
             ),
             (None, Some(id)) if self.yes => (
                 "/v1/admin/erase",
                 id.to_string(),
-                json!({"id": id.to_string()}),
+                json!(ErasureRequest {
+                    id: id.to_string(),
+                    backups: self.backups,
+                }),
             ),
             (None, _) => {
                 let why =
@@ -78,19 +88,18 @@ impl EraseCommand {
                 return Err(CommandFailure::Usage(why.to_owned()));
             }
         };
-        // A node of an earlier release knows `id` alone.
-        if let Some(order) = order.as_object_mut().filter(|_| self.backups) {
-            order.insert("backups".to_owned(), true.into());
-        }
         let order = order.to_string();
-        let ask = || client.post_and_wait(path, order.as_bytes())?.taken();
+        let ask = || {
+            let json = client.post_and_wait(path, order.as_bytes())?.taken()?;
+            ErasureAnswer::read(json, self.subject.is_some())
+        };
         let answer = match is_preview || self.no_wait {
             true => ask()?,
-            false => until_done(ask, console)?,
+            false => ErasureAnswer::read(until_done(ask, console)?, self.subject.is_some())?,
         };
         match (json, is_preview) {
-            (true, _) => console.json(&answer)?,
-            (false, true) => show_preview(&name, &answer, console)?,
+            (true, _) => console.json(&answer.json)?,
+            (false, true) => show_preview(&name, &answer.report, console)?,
             (false, false) => self.show(&name, &answer, console)?,
         }
         Ok(())
@@ -99,18 +108,18 @@ impl EraseCommand {
     fn show(
         &self,
         name: &str,
-        answer: &Value,
+        answer: &ErasureAnswer,
         console: &mut CommandConsole<'_>,
     ) -> std::io::Result<()> {
-        let status = status(answer).replace('_', " ");
-        match number(answer, "records") {
-            Some(records) => {
-                let records = counted(records, "record");
-                console.line(format_args!("{name}  {status}: {records}"))?;
-            }
-            None => console.line(format_args!("{name}  {status}"))?,
+        let status = answer.status.replace('_', " ");
+        let answer = &answer.report;
+        if self.subject.is_some() {
+            let records = counted(answer.records, "record");
+            console.line(format_args!("{name}  {status}: {records}"))?;
+        } else {
+            console.line(format_args!("{name}  {status}"))?;
         }
-        if let Some(learned @ 1..) = number(answer, "learned_records") {
+        if let learned @ 1.. = answer.learned_records as u64 {
             console.line(format_args!(
                 "{} of learned models held what no other claim says, and went too: run `stemedb \
                  learn` again",
@@ -120,7 +129,7 @@ impl EraseCommand {
         for line in remarks(answer).into_iter().chain(left_at(answer)) {
             console.line(line)?;
         }
-        match number(answer, "in_backups_until_ms") {
+        match answer.in_backups_until_ms {
             Some(until_ms) => console.line(format_args!(
                 "backups may hold it until {}; to rewrite them now, add --backups",
                 time(until_ms.next_multiple_of(60_000))
@@ -134,9 +143,47 @@ impl EraseCommand {
     }
 }
 
+/// The answer to either kind of erasure.
+#[derive(Clone)]
+struct ErasureAnswer {
+    /// As the node sent it, for `--json`.
+    json: Value,
+    status: String,
+    /// Of a record: only the places where it may remain, and the learned records.
+    report: SubjectErasure,
+}
+
+impl ErasureAnswer {
+    fn read(json: Value, is_subject: bool) -> Result<Self, CommandFailure> {
+        let (status, report) = if is_subject {
+            let report: SubjectErasure = read(json.clone())?;
+            let is_under_way = report.status == SubjectErasureStatus::UnderWay;
+            let status = if is_under_way { "under_way" } else { "erased" };
+            (status.to_owned(), report)
+        } else {
+            let record: RecordErasure = read(json.clone())?;
+            let report = SubjectErasure {
+                learned_records: record.learned_records.unwrap_or(0),
+                still_at: record.still_at,
+                in_files_of: record.in_files_of,
+                not_purged_at: record.not_purged_at,
+                in_backups_of: record.in_backups_of,
+                in_backups_until_ms: record.in_backups_until_ms,
+                ..SubjectErasure::default()
+            };
+            (record.status, report)
+        };
+        Ok(Self {
+            json,
+            status,
+            report,
+        })
+    }
+}
+
 /// Asks until nothing is left anywhere. Returns the last answer, with what the first one found.
 fn until_done(
-    ask: impl Fn() -> Result<Value, CommandFailure>,
+    ask: impl Fn() -> Result<ErasureAnswer, CommandFailure>,
     console: &CommandConsole<'_>,
 ) -> Result<Value, CommandFailure> {
     let bar = console.progress.then(indicatif::ProgressBar::new_spinner);
@@ -146,11 +193,11 @@ fn until_done(
     let mut pause = PAUSE_MIN;
     let mut records_before = u64::MAX;
     loop {
-        let mut left = left_at(&answer);
-        if left.is_empty() && status(&answer) != "under_way" {
+        let mut left = left_at(&answer.report);
+        if left.is_empty() && answer.status != "under_way" {
             break;
         }
-        if let Some(records @ 1..) = number(&answer, "records") {
+        if let records @ 1.. = answer.report.records {
             // As long as it gets on, no node is in the way.
             if records < std::mem::replace(&mut records_before, records) {
                 left.clear();
@@ -162,7 +209,7 @@ fn until_done(
             match &bar {
                 Some(bar) => bar.set_message(left.join("; ")),
                 // Purging takes a moment on every node: that is no news.
-                None if pause < PAUSE_MAX && nodes(&answer, "still_at").is_none() => left.clear(),
+                None if pause < PAUSE_MAX && answer.report.still_at.is_empty() => left.clear(),
                 None => left.iter().for_each(|line| console.note(line)),
             }
             reported = left;
@@ -174,33 +221,32 @@ fn until_done(
     }
     bar.iter()
         .for_each(indicatif::ProgressBar::finish_and_clear);
-    if let Some(last) = answer.as_object_mut() {
+    if let Some(last) = answer.json.as_object_mut() {
         let found = FOUND
             .iter()
-            .filter_map(|name| Some((*name, first.get(name)?)));
+            .filter_map(|name| Some((*name, first.json.get(name)?)));
         last.extend(found.map(|(name, value)| (name.to_owned(), value.clone())));
-        if status(&first) != "already_erased" {
+        if first.status != "already_erased" {
             last.insert("status".to_owned(), "erased".into());
         }
     }
-    Ok(answer)
+    Ok(answer.json)
 }
 
 fn show_preview(
     name: &str,
-    answer: &Value,
+    answer: &SubjectErasure,
     console: &mut CommandConsole<'_>,
 ) -> std::io::Result<()> {
-    let records = number(answer, "records").unwrap_or(0);
+    let records = answer.records;
     console.line(format_args!("{name}: {}", counted(records, "record")))?;
-    for (field, title) in [("kinds", "Kind"), ("predicates", "Predicate")] {
-        let counts = answer.get(field).and_then(Value::as_object);
-        let Some(counts) = counts.filter(|counts| !counts.is_empty()) else {
+    for (counts, title) in [(&answer.kinds, "Kind"), (&answer.predicates, "Predicate")] {
+        if counts.is_empty() {
             continue;
-        };
+        }
         let mut table = console.table(&[title, "Records"]);
         for (name, count) in counts {
-            let count = Cell::new(grouped(count.as_u64().unwrap_or(0)));
+            let count = Cell::new(grouped(*count));
             table.add_row([
                 Cell::new(harmless(name)),
                 count.set_alignment(CellAlignment::Right),
@@ -208,7 +254,7 @@ fn show_preview(
         }
         console.line(table.trim_fmt())?;
     }
-    if let Some(learned @ 1..) = number(answer, "learned_records") {
+    if let learned @ 1.. = answer.learned_records as u64 {
         let learned = counted(learned, "record");
         console.line(format_args!("{learned} of learned models would go too"))?;
     }
@@ -223,43 +269,32 @@ fn show_preview(
 }
 
 /// Where a record may still be, a line each for nodes, their files and their backups.
-fn left_at(answer: &Value) -> Vec<String> {
+fn left_at(answer: &SubjectErasure) -> Vec<String> {
     let places = [
-        ("still_at", "on"),
-        ("in_files_of", "in the files of"),
-        ("in_backups_of", "in the backups of"),
+        (&answer.still_at, "on"),
+        (&answer.in_files_of, "in the files of"),
+        (&answer.in_backups_of, "in the backups of"),
     ];
-    let lines = places.into_iter().filter_map(|(field, place)| {
-        Some(format!("it may still be {place} {}", nodes(answer, field)?))
-    });
+    let lines = places
+        .into_iter()
+        .filter_map(|(nodes, place)| Some(format!("it may still be {place} {}", listed(nodes)?)));
     lines.collect()
 }
 
 /// What no waiting changes.
-fn remarks(answer: &Value) -> Vec<String> {
-    let earlier = nodes(answer, "not_purged_at").map(|nodes| {
+fn remarks(answer: &SubjectErasure) -> Vec<String> {
+    let earlier = listed(&answer.not_purged_at).map(|nodes| {
         format!(
             "an earlier release keeps words of it in the index and the audit of {nodes}: upgrade, \
              then erase again"
         )
     });
-    let unreadable = nodes(answer, "unreadable")
+    let unreadable = listed(&answer.unreadable)
         .map(|ids| format!("damaged records may be about it; erase them by id: {ids}"));
     earlier.into_iter().chain(unreadable).collect()
 }
 
-/// A list of names in an answer, unless it is empty.
-fn nodes(answer: &Value, field: &str) -> Option<String> {
-    let names = answer.get(field)?.as_array()?.iter();
-    let names: Vec<_> = names.filter_map(Value::as_str).map(harmless).collect();
-    (!names.is_empty()).then(|| names.join(", "))
-}
-
-fn status(answer: &Value) -> &str {
-    let status = answer.get("status").and_then(Value::as_str);
-    status.unwrap_or("erased")
-}
-
-fn number(answer: &Value, field: &str) -> Option<u64> {
-    answer.get(field)?.as_u64()
+/// The names on one line, unless there are none.
+fn listed(names: &[String]) -> Option<String> {
+    (!names.is_empty()).then(|| harmless(&names.join(", ")))
 }

@@ -2,6 +2,7 @@
 
 use super::access::{MACHINE_HINT, VARIABLE};
 use super::client::NodeClient;
+use super::cluster::{get, post, read};
 use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
 use super::key_file::{KeyPlace, ShowKey, close_to_others};
@@ -9,11 +10,12 @@ use super::key_terms::{self, KeyTerms, warn};
 use super::output_file::OutputFile;
 use super::text::{counted, harmless, span};
 use super::time_flags::duration_ms;
-use api::access::{KEY_WARNING_MS, KeyLimits, KeyScope, LOGIN_NAME};
+use api::access::{IssuedKey, KEY_WARNING_MS, KeyList, KeyScope, LOGIN_NAME, ListedKey};
+use api::database::StatusReport;
+use api::json::{KeyChange, KeyRevocation, KeyRotation, NewKeyRequest};
 use clap::builder::PossibleValuesParser;
 use comfy_table::ColumnConstraint;
 use indicatif::HumanBytes;
-use serde::Deserialize;
 use serde_json::{Value, json};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -129,21 +131,6 @@ fn key_end(text: &str) -> Result<KeyEnd, String> {
     }
 }
 
-/// A key as a node shows it.
-#[derive(Clone, Debug, Deserialize)]
-struct KeyAnswer {
-    id: String,
-    name: String,
-    scopes: Vec<String>,
-    #[serde(default)]
-    limits: KeyLimits,
-    #[serde(default)]
-    stored_bytes: u64,
-    state: String,
-    created_at: u64,
-    expires_at: Option<u64>,
-}
-
 impl KeyCommand {
     /// Does it, on the admin listener of any node.
     ///
@@ -157,21 +144,19 @@ impl KeyCommand {
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let post = |path: &str, body: Value| post(admin, path, &body);
         match self {
             Self::Create(new) => {
                 let scopes = new.terms.scopes_over(&[], &[]);
                 key_terms::check(&scopes)?;
-                let mut body = json!({"name": new.name, "scopes": scopes});
-                if let Some(fields) = body.as_object_mut() {
-                    let end = |span| console.now.ms().saturating_add(span);
-                    let end = new.expires.map(end).map(Value::from);
-                    fields.extend(end.map(|end| ("expires_at".to_owned(), end)));
-                    let limits = new.terms.limits();
-                    let limits = (!limits.is_empty()).then(|| json!(limits));
-                    fields.extend(limits.map(|limits| ("limits".to_owned(), limits)));
-                }
-                let create = || post(PATH, body).inspect(|_| warn_of_open_nodes(admin));
+                let request = NewKeyRequest {
+                    name: new.name.clone(),
+                    scopes,
+                    limits: Some(new.terms.limits()).filter(|limits| !limits.is_empty()),
+                    expires_at: new
+                        .expires
+                        .map(|span| console.now.ms().saturating_add(span)),
+                };
+                let create = || post(admin, PATH, &request).inspect(|_| warn_of_open_nodes(admin));
                 if let Some(path) = &new.fill {
                     return new.fill(path, create, admin, json, console);
                 }
@@ -184,15 +169,19 @@ impl KeyCommand {
                 if json {
                     return Ok(console.json(&keys)?);
                 }
-                Ok(print(&listed(keys)?, console)?)
+                Ok(print(&read::<KeyList>(keys)?.keys, console)?)
             }
             Self::Update(update) => update.run(admin, json, console),
             Self::Rotate(rotate) => rotate.run(admin, json, console),
             Self::Revoke(key) => {
                 let keys = active(admin)?;
                 let meant = key.among(&keys)?;
-                for KeyAnswer { id, .. } in &meant {
-                    let revoked = post(&format!("{PATH}/revoke"), json!({"id": id}))?;
+                for ListedKey { id, .. } in &meant {
+                    let request = KeyRevocation {
+                        id: id.clone(),
+                        grace_ms: None,
+                    };
+                    let revoked = post(admin, &format!("{PATH}/revoke"), &request)?;
                     if json {
                         console.json(&revoked)?;
                     } else {
@@ -219,28 +208,29 @@ impl UpdateKey {
         let scopes = self.terms.scopes_over(&key.scopes, &self.without);
         let limits = self.terms.limits_over(key.limits, &self.without);
         // Only what is named is sent, so another operator's change of the rest stays.
-        let mut body = serde_json::Map::new();
-        if !self.terms.scopes().is_empty() || scopes != key.scopes {
+        let sets_scopes = !self.terms.scopes().is_empty() || scopes != key.scopes;
+        let sets_limits = !self.terms.limits().is_empty() || limits != key.limits;
+        if sets_scopes {
             key_terms::check(&scopes)?;
-            body.insert("scopes".to_owned(), json!(scopes));
         }
-        if !self.terms.limits().is_empty() || limits != key.limits {
-            body.insert("limits".to_owned(), json!(limits));
-        }
-        if body.is_empty() && self.without.is_empty() {
+        if !sets_scopes && !sets_limits && self.without.is_empty() {
             let what =
                 "nothing to change: name a right or a limit, or take one away with --without";
             return Err(CommandFailure::Usage(what.to_owned()));
         }
-        body.insert("id".to_owned(), json!(key.id));
-        let updated = post(admin, &format!("{PATH}/update"), &body.into())?;
+        let request = KeyChange {
+            id: key.id.clone(),
+            scopes: sets_scopes.then(|| scopes.clone()),
+            limits: sets_limits.then_some(limits),
+        };
+        let updated = post(admin, &format!("{PATH}/update"), &request)?;
         if !scopes.iter().any(|scope| scope == "root") {
             warn_if_last_root(&keys, &meant);
         }
         if json {
             return Ok(console.json(&updated)?);
         }
-        Ok(print(&listed(json!({"keys": [updated]}))?, console)?)
+        Ok(print(&[read(updated)?], console)?)
     }
 }
 
@@ -255,15 +245,17 @@ impl RotateKey {
         // The others of that name end soon: they were rotated already.
         let key = newest(&meant)?;
         let now = console.now.ms();
-        let body = |end| json!({"id": key.id, "grace_ms": self.grace, "expires_at": end});
-        let body = match self.expires {
-            Some(KeyEnd::After(span)) => body(Some(now.saturating_add(span))),
-            Some(KeyEnd::Never) => body(None),
-            None => json!({"id": key.id, "grace_ms": self.grace}),
+        let request = KeyRotation {
+            id: key.id.clone(),
+            grace_ms: Some(self.grace),
+            expires_at: self.expires.map(|end| match end {
+                KeyEnd::After(span) => Some(now.saturating_add(span)),
+                KeyEnd::Never => None,
+            }),
         };
         let file = self.output.open()?;
-        let issued = post(admin, &format!("{PATH}/rotate"), &body)?;
-        if let Some(left) = key.ends_soon(now).filter(|_| self.expires.is_none()) {
+        let issued = post(admin, &format!("{PATH}/rotate"), &request)?;
+        if let Some(left) = ends_soon(key, now).filter(|_| self.expires.is_none()) {
             warn(&format!(
                 "the new key ends in {left}, as the old one would have: --expires sets another end"
             ));
@@ -272,45 +264,45 @@ impl RotateKey {
     }
 }
 
-impl KeyAnswer {
-    /// The time that it has left, if that is short. Logins always have little.
-    fn ends_soon(&self, now_ms: u64) -> Option<String> {
-        let left = self.expires_at?.checked_sub(now_ms)?;
-        let is_soon = left <= KEY_WARNING_MS && self.state == "active" && !self.is_login();
-        is_soon.then(|| span(Duration::from_millis(left).as_secs_f64()))
-    }
+/// The time that a key has left, if that is short. Logins always have little.
+fn ends_soon(key: &ListedKey, now_ms: u64) -> Option<String> {
+    let left = key.expires_at?.checked_sub(now_ms)?;
+    let is_soon = left <= KEY_WARNING_MS && key.state == "active" && !is_login(key);
+    is_soon.then(|| span(Duration::from_millis(left).as_secs_f64()))
+}
 
-    fn is_login(&self) -> bool {
-        self.name.starts_with(LOGIN_NAME)
-    }
+fn is_login(key: &ListedKey) -> bool {
+    key.name.starts_with(LOGIN_NAME)
+}
 
-    fn is_root(&self) -> bool {
-        !self.is_login() && self.scopes.iter().any(|scope| scope == "root")
-    }
+fn is_root(key: &ListedKey) -> bool {
+    !is_login(key) && key.scopes.iter().any(|scope| scope == "root")
 }
 
 /// Warns after the first key if nodes are unreachable: one that still runs cannot learn of the key.
 fn warn_of_open_nodes(admin: &NodeClient) {
     let unreachable = || {
-        let get = |path| admin.get(path, &[]).ok()?.taken().ok();
-        listed(get(PATH)?).ok().filter(|keys| keys.len() == 1)?;
-        let status = get("/v1/admin/status")?;
-        let count = |name| status.get("cluster")?.get(name)?.as_u64();
-        count("nodes")?.checked_sub(count("nodes_up")?)
+        get(admin, PATH)
+            .ok()
+            .filter(|KeyList { keys }| keys.len() == 1)?;
+        let cluster = get::<StatusReport>(admin, "/v1/admin/status")
+            .ok()?
+            .cluster?;
+        cluster.nodes.checked_sub(cluster.nodes_up)
     };
     if let Some(nodes @ 1..) = unreachable() {
         warn(&format!(
             "the first key has not reached {}: a node that is cut off but still runs admits every \
              client until it is back. Stop those that `stemedb status` does not show as up",
-            counted(nodes, "node")
+            counted(nodes as u64, "node")
         ));
     }
 }
 
 /// Warns if no root key is left among `keys` once those in `ended` are none any more.
-fn warn_if_last_root(keys: &[KeyAnswer], ended: &[KeyAnswer]) {
-    let is_left = |key: &KeyAnswer| key.is_root() && ended.iter().all(|gone| gone.id != key.id);
-    if ended.iter().any(KeyAnswer::is_root) && !keys.iter().any(is_left) {
+fn warn_if_last_root(keys: &[ListedKey], ended: &[ListedKey]) {
+    let is_left = |key: &ListedKey| is_root(key) && ended.iter().all(|gone| gone.id != key.id);
+    if ended.iter().any(is_root) && !keys.iter().any(is_left) {
         warn(&format!(
             "that was the last root key: `stemedb key add NAME --root` makes another. \
              {MACHINE_HINT}"
@@ -318,22 +310,15 @@ fn warn_if_last_root(keys: &[KeyAnswer], ended: &[KeyAnswer]) {
     }
 }
 
-fn post(admin: &NodeClient, path: &str, body: &Value) -> Result<Value, CommandFailure> {
-    let body = body.to_string();
-    admin
-        .post(path, &[], "application/json", body.as_bytes())?
-        .taken()
-}
-
 /// The keys that have not ended, the newest first.
-fn active(admin: &NodeClient) -> Result<Vec<KeyAnswer>, CommandFailure> {
-    let mut keys = listed(admin.get(PATH, &[])?.taken()?)?;
+fn active(admin: &NodeClient) -> Result<Vec<ListedKey>, CommandFailure> {
+    let KeyList { mut keys } = get(admin, PATH)?;
     keys.retain(|key| key.state == "active");
     keys.sort_by_key(|key| std::cmp::Reverse(key.created_at));
     Ok(keys)
 }
 
-fn newest(keys: &[KeyAnswer]) -> Result<&KeyAnswer, CommandFailure> {
+fn newest(keys: &[ListedKey]) -> Result<&ListedKey, CommandFailure> {
     let none = || CommandFailure::Usage("no key is named".to_owned());
     keys.first().ok_or_else(none)
 }
@@ -350,8 +335,7 @@ impl CreateKey {
     ) -> Result<(), CommandFailure> {
         let place = KeyPlace::of(path)?;
         // With a key in the file no node has to answer.
-        let is_open =
-            place != KeyPlace::Filled && listed(admin.get(PATH, &[])?.taken()?)?.is_empty();
+        let is_open = place != KeyPlace::Filled && get::<KeyList>(admin, PATH)?.keys.is_empty();
         if let Some(why) = place.needs_none(is_open, self.terms.root) {
             if json {
                 return Ok(console.json(&json!({"file": path, "made": false}))?);
@@ -395,12 +379,14 @@ impl KeyOutput {
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let field = |name| issued.get(name).and_then(Value::as_str).unwrap_or_default();
+        let IssuedKey {
+            id, name, token, ..
+        } = read(issued.clone())?;
         let Some((path, mut file)) = self.out.as_ref().zip(file) else {
             if json {
                 return Ok(console.json(&issued)?);
             }
-            console.line(field("token"))?;
+            console.line(token)?;
             if console.for_person {
                 let hint = format!(
                     "It cannot be shown again. Commands send what {VARIABLE} has, or a file that \
@@ -410,33 +396,30 @@ impl KeyOutput {
             }
             return Ok(());
         };
-        let written = writeln!(file, "{}", field("token")).and_then(|()| file.finish());
+        let written = writeln!(file, "{token}").and_then(|()| file.finish());
         written.map_err(|error| {
             // It counts already, and would be lost.
             CommandFailure::Failed(format!(
-                "cannot write {}: {error}. The key was made: `stemedb key remove {}`",
-                path.display(),
-                field("id")
+                "cannot write {}: {error}. The key was made: `stemedb key remove {id}`",
+                path.display()
             ))
         })?;
         if json {
-            return Ok(
-                console.json(&json!({"id": field("id"), "name": field("name"), "file": path}))?
-            );
+            return Ok(console.json(&json!({"id": id, "name": name, "file": path}))?);
         }
-        Ok(console.line(format_args!("{}  {}", field("id"), path.display()))?)
+        Ok(console.line(format_args!("{id}  {}", path.display()))?)
     }
 }
 
 impl NamedAccessKey {
     /// The keys that are meant: all of that name, or else one whose id begins like this.
-    fn among(&self, keys: &[KeyAnswer]) -> Result<Vec<KeyAnswer>, CommandFailure> {
+    fn among(&self, keys: &[ListedKey]) -> Result<Vec<ListedKey>, CommandFailure> {
         let named = keys.iter().filter(|key| key.name == self.key);
         let named: Vec<_> = named.cloned().collect();
         if !named.is_empty() {
             return Ok(named);
         }
-        let is_meant = |key: &&KeyAnswer| !self.key.is_empty() && key.id.starts_with(&self.key);
+        let is_meant = |key: &&ListedKey| !self.key.is_empty() && key.id.starts_with(&self.key);
         let meant: Vec<_> = keys.iter().filter(is_meant).collect();
         match meant.as_slice() {
             [key] => Ok(vec![(*key).clone()]),
@@ -456,16 +439,7 @@ impl NamedAccessKey {
     }
 }
 
-fn listed(mut answer: Value) -> Result<Vec<KeyAnswer>, CommandFailure> {
-    let keys = answer.get_mut("keys").map(Value::take).unwrap_or_default();
-    serde_json::from_value(keys).map_err(|error| {
-        CommandFailure::Failed(format!(
-            "the answer is not that of a node of this release: {error}"
-        ))
-    })
-}
-
-fn print(keys: &[KeyAnswer], console: &mut CommandConsole<'_>) -> std::io::Result<()> {
+fn print(keys: &[ListedKey], console: &mut CommandConsole<'_>) -> std::io::Result<()> {
     if keys.is_empty() {
         let open = "no keys: any client may do all that a node offers";
         return console.line(console.paint(TextTone::Warning, open));
@@ -473,7 +447,7 @@ fn print(keys: &[KeyAnswer], console: &mut CommandConsole<'_>) -> std::io::Resul
     let mut table = console.table(&["Key", "Name", "Allows", "At most", "State", "Made", "Ends"]);
     for key in keys {
         let ends = key.expires_at.map(day).unwrap_or_default();
-        let ends = match key.ends_soon(console.now.ms()) {
+        let ends = match ends_soon(key, console.now.ms()) {
             Some(left) => format!("{ends}, in {left}"),
             None => ends,
         };
@@ -493,10 +467,10 @@ fn print(keys: &[KeyAnswer], console: &mut CommandConsole<'_>) -> std::io::Resul
     console.line(table.trim_fmt())
 }
 
-fn at_most(key: &KeyAnswer) -> String {
+fn at_most(key: &ListedKey) -> String {
     let limits = &key.limits;
     let stored = limits.storage_bytes.map(|max| {
-        let stored = HumanBytes(key.stored_bytes);
+        let stored = HumanBytes(key.stored_bytes.unwrap_or(0));
         let max = HumanBytes(max);
         format!("{max} stored (now {stored})")
     });

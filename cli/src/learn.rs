@@ -5,6 +5,7 @@ use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
 use super::text::{counted, grouped, harmless, short};
 use api::database::{LearningReport, LearningStatus, ReportedAuthor};
+use api::json::LearningRequest;
 use node::text_input::composed;
 use serde_json::json;
 use std::io;
@@ -40,10 +41,11 @@ impl LearnCommand {
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let order = match self.prefix.as_deref().map(composed) {
-            Some(prefix) => json!({"dry_run": self.dry_run, "check": self.check, "prefix": prefix}),
-            None => json!({"dry_run": self.dry_run, "check": self.check}),
-        };
+        let order = json!(LearningRequest {
+            prefix: self.prefix.as_deref().map(composed),
+            dry_run: self.dry_run,
+            check: self.check,
+        });
         let spinner = console.spinner("learning");
         let reply = admin.post_and_wait("/v1/admin/learn", order.to_string().as_bytes());
         spinner.finish_and_clear();
@@ -77,9 +79,10 @@ fn print(report: &LearningReport, console: &mut CommandConsole<'_>) -> io::Resul
     let tone = match report.status {
         LearningStatus::Differs => TextTone::Bad,
         LearningStatus::Stored | LearningStatus::Verified => TextTone::Good,
-        LearningStatus::WouldStore | LearningStatus::Unchanged | LearningStatus::NothingToLearn => {
-            TextTone::Strong
-        }
+        LearningStatus::WouldStore
+        | LearningStatus::Unchanged
+        | LearningStatus::NothingToLearn
+        | LearningStatus::Unknown => TextTone::Strong,
     };
     let verdict = console.paint(tone, &verdict(report, console));
     console.line(verdict)?;
@@ -167,6 +170,7 @@ fn verdict(report: &LearningReport, console: &CommandConsole<'_>) -> String {
             format!("Run {run} follows from the records as of {}.", report.as_of)
         }
         LearningStatus::Differs => format!("Run {run} has another result."),
+        LearningStatus::Unknown => "The outcome is unknown to this release: see --json.".to_owned(),
     }
 }
 

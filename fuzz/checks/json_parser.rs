@@ -3,13 +3,14 @@
 //! The parser never panics, and accepts only text that another library also reads as JSON. An
 //! accepted envelope prints so that the same envelope, the same bytes and the same id come back.
 
-use api::json::{envelope_json, parse_envelope, parse_erasure};
+use api::json::{ErasureRequest, NewKeyRequest, RequestBody as _, envelope_json, parse_envelope};
 use model::canonical::{canonical_bytes, id_of};
 use model::{Envelope, RecordKind, RefusalCode};
 
 /// Panics if `bytes` break a rule.
 pub(crate) fn check(bytes: &[u8]) {
-    drop(parse_erasure(bytes));
+    drop(ErasureRequest::parse(bytes));
+    drop(NewKeyRequest::parse(bytes));
     for expected in RecordKind::ALL.into_iter().map(Some).chain([None]) {
         if let Ok(envelope) = parse_envelope(bytes, expected) {
             assert!(

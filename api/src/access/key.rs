@@ -94,7 +94,7 @@ pub struct ClientKey {
 }
 
 /// A new key with its token. The token is shown only once.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[schema(as = IssuedKey)]
 pub struct IssuedKey {
     /// Its id, 16 hex digits.
@@ -111,6 +111,49 @@ pub struct IssuedKey {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub expires_at: Option<u64>,
+}
+
+/// All keys.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Keys)]
+pub struct KeyList {
+    /// Ascending by id.
+    pub keys: Vec<ListedKey>,
+}
+
+/// A key, without its secret, which no node keeps.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Key)]
+pub struct ListedKey {
+    /// Its id.
+    #[schema(pattern = "^[0-9a-f]{16}$")]
+    pub id: String,
+    /// The name of the key, for people.
+    pub name: String,
+    /// The scopes that the key grants.
+    #[schema(examples(json!(["read geo://", "feed"])))]
+    pub scopes: Vec<String>,
+    /// Its limits, if it has any.
+    #[serde(default, skip_serializing_if = "KeyLimits::is_empty")]
+    pub limits: KeyLimits,
+    /// How many bytes of records the key and its predecessors have stored, if it has a storage
+    /// limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub stored_bytes: Option<u64>,
+    /// `active`, `expired` or `revoked`.
+    #[schema(pattern = "^(active|expired|revoked)$")]
+    pub state: String,
+    /// When the key was created, in milliseconds since the Unix epoch.
+    pub created_at: u64,
+    /// When the key expires.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub expires_at: Option<u64>,
+    /// When it was revoked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub revoked_at: Option<u64>,
 }
 
 /// What a request sends to say who it is of.

@@ -23,7 +23,8 @@ mod write_limits;
 
 pub(crate) use guard::GuardedDatabase;
 pub use key::{
-    AccessToken, ClientKey, IssuedKey, KEY_WARNING_MS, KeyId, KeyUpdate, MachineToken, NewKey,
+    AccessToken, ClientKey, IssuedKey, KEY_WARNING_MS, KeyId, KeyList, KeyUpdate, ListedKey,
+    MachineToken, NewKey,
 };
 pub use limits::LimitKind;
 pub use model::SubjectPrefix;

@@ -3,30 +3,44 @@
 use super::limits::LimitKind;
 use super::quota::KeyLimits;
 use super::scope::KeyScope;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use utoipa::ToSchema;
 
-/// Whose word counts on who people are, for those who are to get a token there.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// Where people get a token.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Issuer)]
 pub struct TokenIssuer {
-    /// Its address, as its tokens name it.
+    /// An `OpenID` Connect issuer.
+    #[schema(examples("https://login.example.com"))]
     pub issuer: String,
     /// The client id of the cluster at the issuer.
+    #[schema(examples("stemedb"))]
     pub client_id: String,
-    /// What the issuer wants from a program besides; empty for most. It is no secret.
+    /// The client secret, if the issuer requires one.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub client_secret: String,
-    /// The loopback addresses that are registered there for `stemedb key login`; none if any port
-    /// is.
+    /// The loopback addresses to which a command may have the browser redirected. If absent: any
+    /// port of `http://127.0.0.1/`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub redirect_uris: Vec<String>,
-    /// The scopes to ask for; none for the usual ones.
+    /// The scopes to request. If absent: `openid`, `profile`, `email`, and `groups` if the issuer
+    /// supports it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scopes: Vec<String>,
 }
 
-/// The tokens that a client logs in with.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A login request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Login)]
 pub struct LoginTokens {
-    /// Says who logs in.
+    /// An `OpenID` Connect ID token issued for the cluster, by the issuer for people or the one for
+    /// jobs.
     pub id_token: String,
-    /// Lets the node ask the issuer's `UserInfo` endpoint for claims that the ID token lacks.
+    /// The access token that came with it. The node uses it once, if a grant is about a claim that
+    /// only the issuer's `UserInfo` endpoint has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub access_token: Option<String>,
 }
 

@@ -254,3 +254,27 @@ pub struct AuditPage<Entry = AuditedAnswer> {
     /// Where to go on, if there may be more; there may be also where none was found.
     pub next: Option<AuditPosition>,
 }
+
+/// A page of questions that a node answered.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Questions)]
+pub struct AuditedQuestions {
+    /// The node that answered them.
+    pub node_id: String,
+    /// Newest first.
+    pub questions: Vec<AuditedAnswer>,
+    /// Where the next page begins, if there may be one.
+    pub cursor: Option<String>,
+}
+
+/// A page of requests, other than questions, that a node answered.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Requests)]
+pub struct AuditedRequests {
+    /// The node that answered them.
+    pub node_id: String,
+    /// Newest first.
+    pub requests: Vec<AuditedRequest>,
+    /// Where the next page begins, if there may be one.
+    pub cursor: Option<String>,
+}

@@ -2,7 +2,7 @@
 
 use model::record::SourceClass;
 use model::{AgentId, Stamp, SubjectPrefix};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// A decision of operators on whose word counts for more. Asking for one that holds already is
@@ -37,7 +37,7 @@ pub enum OperatorRuling {
 }
 
 /// The current curators, granted tiers and admitted agents, with their history.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Authorities)]
 pub struct CurrentAuthorities {
     /// Whether claims of agents without a grant have the tier that they declare; otherwise they are
@@ -48,15 +48,24 @@ pub struct CurrentAuthorities {
     /// The granted tiers, ascending by agent.
     pub tiers: Vec<DatedRuling>,
     /// Whether all agents' records count; otherwise only those of admitted agents do.
+    #[serde(default = "is_open_by_default")]
+    #[schema(required = true)]
     pub agents_open: bool,
     /// The admitted and the blocked agents, ascending by agent.
+    #[serde(default)]
+    #[schema(required = true)]
     pub agents: Vec<DatedRuling>,
     /// All rulings ever made, in order.
     pub history: Vec<DatedRuling>,
 }
 
+/// A release without `agents_open` counts the records of all agents.
+pub(super) fn is_open_by_default() -> bool {
+    true
+}
+
 /// A ruling, and when it took effect.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Ruled)]
 pub struct DatedRuling {
     /// The first `as_of` to which it applies, `<ms>.<counter>`; null for a default that no ruling
@@ -67,19 +76,18 @@ pub struct DatedRuling {
     /// `block`, `unblock`, `open_agents` or `close_agents`.
     #[schema(pattern = "^(appoint|dismiss|grant|revoke|open_tiers|close_tiers|\
                         admit|expel|block|unblock|open_agents|close_agents)$")]
-    pub ruling: &'static str,
+    pub ruling: String,
     /// The agent concerned; omitted if the ruling concerns all agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, pattern = "^[0-9a-f]{64}$")]
     pub agent_id: Option<String>,
     /// The prefixes of a curator; omitted for a curator of all subjects.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub prefixes: Vec<String>,
     /// The tier that was granted.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, nullable = false, examples("clinical"))]
-    pub tier: Option<&'static str>,
+    #[schema(nullable = false, examples("clinical"))]
+    pub tier: Option<String>,
     /// For a blocked agent: records accepted after this time do not count, `<ms>.<counter>`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -123,10 +131,10 @@ impl DatedRuling {
         };
         Self {
             since: since.map(|since| since.to_string()),
-            ruling: word,
+            ruling: word.to_owned(),
             agent_id: agent.map(|agent| agent.to_string()),
             prefixes,
-            tier,
+            tier: tier.map(str::to_owned),
             blocked_after,
         }
     }

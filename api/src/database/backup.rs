@@ -1,10 +1,10 @@
 //! Copies of a node's log outside of it, as operators see them.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// One backup of a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Backup)]
 pub struct BackupSummary {
     /// Where backups are kept.

@@ -1,7 +1,7 @@
 //! The cluster changes that an operator can request, and their outcomes.
 
 use super::{ReadError, Speaks};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use utoipa::ToSchema;
 
@@ -44,7 +44,7 @@ pub enum MembershipChange {
 }
 
 /// The effect of a change.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Changed)]
 pub struct ChangeReceipt {
     /// Whether the change was applied; otherwise this is only a plan.
@@ -60,7 +60,7 @@ pub struct ChangeReceipt {
 }
 
 /// What a node owns.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Share)]
 pub struct NodeShare {
     /// The id of the node.
@@ -102,7 +102,7 @@ pub enum LoginError {
 }
 
 /// The progress of rebalancing toward the placement that members and settings call for.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Moves)]
 pub struct PendingMoves {
     /// Partitions that are not yet on their target nodes, including those in transit.

@@ -1,8 +1,8 @@
 //! A node's view of its cluster: the members, the health of each, and the number of missing copies.
 
 use super::PendingMoves;
-use model::lens::{Lens, LensSettings};
-use serde::Serialize;
+use model::lens::LensSettings;
+use serde::{Deserialize, Serialize};
 use std::num::NonZeroU8;
 use std::ops::RangeInclusive;
 use utoipa::ToSchema;
@@ -29,7 +29,7 @@ pub struct Cluster {
 }
 
 /// A new node that has the cluster key and has been discovered.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Candidate {
     /// The id of the node.
     #[schema(examples("3b6a27bcceb6a42d"))]
@@ -44,7 +44,7 @@ pub struct Candidate {
 }
 
 /// A node that belongs to the cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Member {
     /// The node's permanent id, 16 hex digits.
     #[schema(examples("3b6a27bcceb6a42d"))]
@@ -63,7 +63,7 @@ pub struct Member {
 }
 
 /// The range of versions of formats and protocol that a node supports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Speaks {
     /// The oldest.
     #[schema(minimum = 1)]
@@ -83,7 +83,7 @@ pub struct Versions {
 }
 
 /// The addresses of a node; null where unknown.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Addresses {
     /// For clients.
     #[schema(examples("10.0.0.7:18180"))]
@@ -102,7 +102,7 @@ pub const REPLICATION_FACTORS: RangeInclusive<NonZeroU8> =
     NonZeroU8::new(2).expect("not 0")..=NonZeroU8::new(7).expect("not 0");
 
 /// The cluster-wide settings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClusterSettings {
     /// How many nodes should store each record; fewer do if the cluster is smaller.
     #[schema(minimum = 1)]
@@ -111,11 +111,16 @@ pub struct ClusterSettings {
     /// they are anecdotal.
     pub tiers_open: bool,
     /// Whether all agents' records count; otherwise only those of admitted agents do.
+    #[serde(default = "super::authorities::is_open_by_default")]
+    #[schema(required = true)]
     pub agents_open: bool,
     /// The lens used when neither the query nor the predicate's definition names one.
-    #[schema(value_type = String, examples("evidence"))]
-    pub default_lens: &'static str,
+    #[serde(default)]
+    #[schema(required = true, examples("evidence"))]
+    pub default_lens: String,
     /// The version of the lens rules: the newest that every member supports.
+    #[serde(default)]
+    #[schema(required = true)]
     pub lens_version: u32,
 }
 
@@ -126,23 +131,10 @@ impl Default for ClusterSettings {
             replication_factor: 2,
             tiers_open: true,
             agents_open: true,
-            default_lens: LensSettings::FOUNDED.default_lens.as_str(),
+            default_lens: LensSettings::FOUNDED.default_lens.as_str().to_owned(),
             lens_version: LensSettings::FOUNDED.version.number(),
         }
     }
-}
-
-/// Changes to the cluster's settings; a field that is `None` leaves its setting as it is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct NewSettings {
-    /// One of [`REPLICATION_FACTORS`].
-    pub replication_factor: Option<NonZeroU8>,
-    /// See [`ClusterSettings::tiers_open`].
-    pub tiers_open: Option<bool>,
-    /// See [`ClusterSettings::agents_open`].
-    pub agents_open: Option<bool>,
-    /// See [`ClusterSettings::default_lens`]. It picks a winner.
-    pub default_lens: Option<Lens>,
 }
 
 /// How a node is, as far as the one that was asked can tell.
@@ -157,7 +149,7 @@ pub struct NodeView {
 }
 
 /// Whether a node is alive, according to gossip. This is advisory and never causes data to move.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(rename_all = "snake_case")]
 pub enum NodeState {
@@ -168,7 +160,20 @@ pub enum NodeState {
     /// No node can reach it.
     Down,
     /// Nothing was heard of it yet since the node that was asked started.
+    #[serde(other)]
     Unknown,
+}
+
+impl NodeState {
+    /// Its name in answers.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Alive => "alive",
+            Self::Suspect => "suspect",
+            Self::Down => "down",
+            Self::Unknown => "unknown",
+        }
+    }
 }
 
 /// What a node says of itself.
@@ -188,7 +193,7 @@ pub struct NodeFigures {
 }
 
 /// How many records are under-replicated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Shortfall {
     /// The number of records; a lower bound if it is not exact.
     pub records: u64,

@@ -1,8 +1,8 @@
-//! Types of the erasure of a subject, and of what erasures leave in files.
+//! Types of the erasure of a record or a subject, and of what erasures leave in files.
 
 use model::RecordId;
 use model::record::Subject;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
@@ -13,6 +13,42 @@ pub struct FileCopies {
     pub nodes: Vec<String>,
     /// Those of an earlier release, which does not purge.
     pub earlier_release: Vec<String>,
+}
+
+/// A record was erased.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Erased)]
+pub struct RecordErasure {
+    /// Its id.
+    pub id: String,
+    /// `erased`, `already_erased`, or `under_way` while some nodes may still have it.
+    #[schema(examples("erased"))]
+    pub status: String,
+    /// The nodes that may still have it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub still_at: Vec<String>,
+    /// How many records of learned models this request also erased, because they contained
+    /// something that no other claim states. If there were any, run learning again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub learned_records: Option<usize>,
+    /// Once no node has the record: the nodes whose log, indexes or audit log may still contain
+    /// traces of it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub in_files_of: Vec<String>,
+    /// The nodes on an earlier release, whose index and audit log keep words from the record.
+    /// Repeat the request once they are upgraded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_purged_at: Vec<String>,
+    /// The nodes whose backups are to be rewritten and may still hold the record. Repeat the
+    /// request to see their progress.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub in_backups_of: Vec<String>,
+    /// When the last backup that may hold the record expires, in milliseconds since the Unix epoch.
+    /// Absent if none holds it, or if `backups` asked to rewrite them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub in_backups_until_ms: Option<u64>,
 }
 
 /// All that is said about a subject is to be erased.
@@ -27,7 +63,7 @@ pub struct SubjectErasureOrder {
 }
 
 /// The progress of a subject's erasure.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SubjectErasureStatus {
     /// Nothing was changed.
@@ -37,10 +73,13 @@ pub enum SubjectErasureStatus {
     UnderWay,
     /// Nothing is left on any node.
     Erased,
+    /// A status of a later release. No node sends this value.
+    #[serde(other, skip_serializing)]
+    Unknown,
 }
 
 /// What was found about a subject when the request began, and where data may remain.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SubjectErasure {
     /// The progress of the erasure.
     pub status: SubjectErasureStatus,
@@ -56,25 +95,20 @@ pub struct SubjectErasure {
     /// no other claim states.
     pub learned_records: usize,
     /// The ids of damaged records that may be about the subject. Erase them by id.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreadable: Vec<String>,
     /// The nodes that may still have records.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub still_at: Vec<String>,
     /// The nodes whose log, indexes or audit log may still contain traces of the records.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub in_files_of: Vec<String>,
     /// The nodes on an earlier release, whose index and audit log keep names until they are
     /// upgraded.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_purged_at: Vec<String>,
     /// The nodes whose backups are to be rewritten and may still hold records.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub in_backups_of: Vec<String>,
     /// When the last backup that may hold the records expires, in milliseconds since the Unix
     /// epoch. Absent if there are no backups, or if `backups` asked to rewrite them.

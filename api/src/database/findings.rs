@@ -1,11 +1,11 @@
 //! Findings: the problems of a node or its cluster, judged once for readiness, status, metrics and
 //! alerts.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// A health problem, with what still works and how to fix it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Finding)]
 pub struct ReportedFinding {
     /// Its stable name.
@@ -25,7 +25,7 @@ pub struct ReportedFinding {
 }
 
 /// The severity of a finding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(rename_all = "snake_case")]
 #[schema(as = Severity)]
@@ -35,6 +35,8 @@ pub enum ReportedSeverity {
     /// Somebody has to do something; clients notice nothing yet.
     NeedsAttention,
     /// Clients are refused.
+    // A severity of a later release counts as the worst.
+    #[serde(other)]
     RefusesTraffic,
 }
 
@@ -50,7 +52,7 @@ impl ReportedSeverity {
 }
 
 /// How many partitions are available for reads and for writes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Service)]
 pub struct ServedHomes {
     /// The total number of partitions.

@@ -40,6 +40,9 @@ pub enum LearningStatus {
     Verified,
     /// Of a check: the records give another model than the run in force has.
     Differs,
+    /// An outcome of a later release. No node sends this value.
+    #[serde(other, skip_serializing)]
+    Unknown,
 }
 
 /// What was learned.

@@ -14,6 +14,7 @@ mod findings;
 mod learning;
 mod read;
 mod repair;
+mod reports;
 mod search;
 mod status;
 mod trace;
@@ -21,7 +22,8 @@ mod write;
 
 pub use audit::{
     AUDITED_IDS_MAX, AskedQuestion, AuditPage, AuditPlan, AuditPosition, AuditedAnswer,
-    AuditedRequest, DigestedResult, PrintedIds, ResultDigest, ServedRequest,
+    AuditedQuestions, AuditedRequest, AuditedRequests, DigestedResult, PrintedIds, ResultDigest,
+    ServedRequest,
 };
 pub use authorities::{CurrentAuthorities, DatedRuling, OperatorRuling};
 pub use backup::BackupSummary;
@@ -29,10 +31,12 @@ pub use change::{
     ChangeError, ChangeReceipt, LoginError, MembershipChange, NodeName, NodeShare, PendingMoves,
 };
 pub use cluster::{
-    Addresses, Candidate, Cluster, ClusterSettings, Member, NewSettings, NodeFigures, NodeState,
-    NodeView, REPLICATION_FACTORS, Shortfall, Speaks, Versions,
+    Addresses, Candidate, Cluster, ClusterSettings, Member, NodeFigures, NodeState, NodeView,
+    REPLICATION_FACTORS, Shortfall, Speaks, Versions,
 };
-pub use erasure::{FileCopies, SubjectErasure, SubjectErasureOrder, SubjectErasureStatus};
+pub use erasure::{
+    FileCopies, RecordErasure, SubjectErasure, SubjectErasureOrder, SubjectErasureStatus,
+};
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
 pub use findings::{NodeJudgement, ReportedFinding, ReportedSeverity, ServedHomes};
 pub use learning::{
@@ -45,8 +49,10 @@ pub use read::{
     ValidAt, VoteTarget,
 };
 pub use repair::{
-    AcceptedLoss, REPAIR_RATES, RepairPeer, RepairState, RepairStatus, RepairSteering, RepairTotals,
+    AcceptedLoss, AcceptedLosses, REPAIR_RATES, RepairPeer, RepairState, RepairStatus,
+    RepairSteering, RepairTotals,
 };
+pub use reports::{ClusterGlance, ClusterReport, NodeReport, NodeReports, StatusReport};
 pub use search::{CountPlan, SearchPage, SearchPlan};
 pub use status::{CompactionReport, HttpObservation, NodeIdentity, NodeStatus, ReadinessPart};
 pub use trace::{GoldPage, HiddenAncestors, JudgingRecord, NamedEvidence, RecordTrace};

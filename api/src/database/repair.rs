@@ -1,6 +1,6 @@
 //! The state of repair between a node and its replicas, and an operator's controls for it.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use utoipa::ToSchema;
 
@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 pub const REPAIR_RATES: RangeInclusive<u64> = 64 << 10..=64 << 30;
 
 /// The progress of repair between a node and its peers.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Repair)]
 pub struct RepairStatus {
     /// Whether repair is paused: no records are fetched or sent, but comparisons continue.
@@ -23,7 +23,7 @@ pub struct RepairStatus {
 }
 
 /// The progress of repair between this node and one peer.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct RepairPeer {
     /// The id of the peer.
     #[schema(examples("3b6a27bcceb6a42d"))]
@@ -49,7 +49,7 @@ pub struct RepairPeer {
 }
 
 /// Whether two nodes are in sync.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(rename_all = "snake_case")]
 pub enum RepairState {
@@ -61,11 +61,12 @@ pub enum RepairState {
     /// two.
     Differing,
     /// They were not compared lately.
+    #[serde(other)]
     Unknown,
 }
 
 /// Totals of the comparisons since a node started.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RepairTotals {
     /// Comparisons that this node ran. In each pair of nodes, one compares for both.
     pub comparisons: u64,
@@ -80,7 +81,7 @@ pub struct RepairTotals {
 }
 
 /// Records that a node has lost, and that an operator no longer waits for.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AcceptedLoss {
     /// The id of the node.
     #[schema(examples("3b6a27bcceb6a42d"))]
@@ -89,13 +90,28 @@ pub struct AcceptedLoss {
     pub records: u64,
 }
 
-/// What an operator changes of repair, on one node and until it stops.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// The losses that were accepted.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AcceptedLosses {
+    /// One for each node that had lost records.
+    pub accepted: Vec<AcceptedLoss>,
+}
+
+/// The changes to repair; at least one is required.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = SteeringShape)]
 pub struct RepairSteering {
     /// Whether to stop fetching and sending records.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub paused: Option<bool>,
-    /// How fast records are to be taken over at most, one of [`REPAIR_RATES`].
+    /// The maximum rate at which this node fetches records.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, minimum = 65536, maximum = 68719476736u64)]
     pub bytes_per_second: Option<u64>,
     /// Whether to compare with every other node at once.
-    pub now: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub now: Option<bool>,
 }

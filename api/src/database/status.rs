@@ -1,7 +1,7 @@
 //! The status that a node reports about itself.
 
 use model::lens::Lens;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use utoipa::ToSchema;
 
@@ -15,7 +15,7 @@ pub struct NodeIdentity {
 }
 
 /// One thing that must hold before a node should get traffic.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Part)]
 pub struct ReadinessPart {
     /// Its name: `log`, `index`, `clock`, `disk`.
@@ -29,7 +29,7 @@ pub struct ReadinessPart {
 }
 
 /// Figures for an operator.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Status)]
 pub struct NodeStatus {
     /// The version of the program.
@@ -60,7 +60,7 @@ pub struct NodeStatus {
 }
 
 /// What a compaction did.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Compaction)]
 pub struct CompactionReport {
     /// Segments rewritten.

@@ -4,24 +4,29 @@
 //! unknown keys, wrong types, other spellings of bytes. It does not verify signatures.
 
 mod definition;
+#[cfg(feature = "http")]
+mod deserializer;
 mod envelope;
 mod learned;
-#[cfg(feature = "http")]
-mod orders;
 mod path;
 mod print;
+#[cfg(feature = "http")]
+mod question;
 mod reader;
+#[cfg(feature = "http")]
+mod requests;
 
 #[cfg(test)]
 mod tests;
 
 pub use envelope::{parse_envelope, submit_path};
-#[cfg(feature = "http")]
-pub use orders::{
-    parse_change, parse_ending_key, parse_erasure, parse_learning, parse_login, parse_new_key,
-    parse_ruling, parse_settings, parse_steering, parse_subject_erasure,
-};
-#[cfg(feature = "http")]
-pub(crate) use orders::{parse_key_update, parse_question, parse_rotation};
 pub use print::{envelope_json, write_envelope};
+#[cfg(feature = "http")]
+pub(crate) use question::parse_question;
 pub use reader::DEPTH_MAX;
+#[cfg(feature = "http")]
+pub use requests::{
+    ChangeKind, ChangeRequest, ErasureRequest, KeyChange, KeyRevocation, KeyRotation,
+    LearningRequest, NewKeyRequest, RequestBody, RulingKind, RulingRequest, SettingsChange,
+    SubjectErasureRequest,
+};

@@ -60,23 +60,26 @@ impl<'a> JsonReader<'a> {
         mut member: impl FnMut(&mut Self, &str) -> Result<(), InputRefusal>,
     ) -> Result<(), InputRefusal> {
         self.open(b'{', path, "an object")?;
-        if self.eat(b'}') {
-            self.depth -= 1;
-            return Ok(());
-        }
-        loop {
-            if self.peek() != Some(b'"') {
-                return Err(self.malformed("a key in double quotes"));
-            }
-            let key = self.text_literal()?;
-            if !self.eat(b':') {
-                return Err(self.malformed("a colon after a key"));
-            }
+        let mut is_first = true;
+        while !self.ends(b'}', is_first)? {
+            let key = self.key()?;
             member(self, &key)?;
-            if self.close(b'}')? {
-                return Ok(());
-            }
+            is_first = false;
         }
+        Ok(())
+    }
+
+    /// Reads the key of a member, and the colon after it.
+    #[inline]
+    pub(super) fn key(&mut self) -> Result<Cow<'a, str>, InputRefusal> {
+        if self.peek() != Some(b'"') {
+            return Err(self.malformed("a key in double quotes"));
+        }
+        let key = self.text_literal()?;
+        if !self.eat(b':') {
+            return Err(self.malformed("a colon after a key"));
+        }
+        Ok(key)
     }
 
     /// Reads an array: `element` is called with each position and must read the value there.
@@ -86,15 +89,10 @@ impl<'a> JsonReader<'a> {
         mut element: impl FnMut(&mut Self, usize) -> Result<(), InputRefusal>,
     ) -> Result<(), InputRefusal> {
         self.open(b'[', path, "an array")?;
-        if self.eat(b']') {
-            self.depth -= 1;
-            return Ok(());
-        }
-        for position in 0.. {
+        let mut position = 0;
+        while !self.ends(b']', position == 0)? {
             element(self, position)?;
-            if self.close(b']')? {
-                break;
-            }
+            position += 1;
         }
         Ok(())
     }
@@ -177,7 +175,8 @@ impl<'a> JsonReader<'a> {
         )
     }
 
-    fn open(
+    /// Reads the opening bracket of an object or an array.
+    pub(super) fn open(
         &mut self,
         bracket: u8,
         path: JsonPath<'_>,
@@ -197,10 +196,11 @@ impl<'a> JsonReader<'a> {
         Ok(())
     }
 
-    /// After a member or an element: whether the bracket closes; otherwise a comma has been read.
-    fn close(&mut self, bracket: u8) -> Result<bool, InputRefusal> {
+    /// Before a member or an element: whether the bracket closes instead. Otherwise a comma has
+    /// been read, unless it is the first.
+    pub(super) fn ends(&mut self, bracket: u8, is_first: bool) -> Result<bool, InputRefusal> {
         match self.peek() {
-            Some(b',') => {
+            Some(b',') if !is_first => {
                 self.at += 1;
                 Ok(false)
             }
@@ -209,6 +209,7 @@ impl<'a> JsonReader<'a> {
                 self.depth -= 1;
                 Ok(true)
             }
+            _ if is_first => Ok(false),
             _ => Err(self.malformed(if bracket == b'}' {
                 "a comma or `}`"
             } else {

@@ -2,17 +2,16 @@
 
 use super::body;
 use super::describe::{
-    AdminProblems, BackupProblems, ChangeProblems, ChangeShape, ClusterShape, EraseProblems,
-    Erased, Glance, Naming, NodesShape, RulingShape, SettingsChange, StatusShape, SteeringProblems,
-    SteeringShape,
+    AdminProblems, BackupProblems, ChangeProblems, EraseProblems, SteeringProblems,
 };
 use super::{App, DescribedRoutes};
 use crate::database::{
-    AcceptedLoss, BackupCopies, BackupSummary, ChangeReceipt, ClusterSettings, CompactionReport,
-    CurrentAuthorities, DatedRuling, ErasureReceipt, FileCopies, NewSettings, NodeJudgement,
-    OperatorRuling, RepairStatus,
+    AcceptedLosses, BackupCopies, BackupSummary, ChangeReceipt, ClusterGlance, ClusterReport,
+    ClusterSettings, CompactionReport, CurrentAuthorities, DatedRuling, ErasureReceipt, FileCopies,
+    NodeJudgement, NodeReports, OperatorRuling, RecordErasure, RepairStatus, RepairSteering,
+    StatusReport,
 };
-use crate::json::{parse_change, parse_erasure, parse_ruling, parse_settings, parse_steering};
+use crate::json::{ChangeRequest, ErasureRequest, RulingRequest, SettingsChange};
 use crate::problem::RequestFault;
 use axum::Json;
 use axum::body::Body;
@@ -44,16 +43,19 @@ pub(super) fn routes() -> DescribedRoutes {
 /// remaining nodes. Backups hold the record until they expire, unless `backups` asks to rewrite
 /// them.
 #[utoipa::path(
-    post, path = "/v1/admin/erase", tag = "admin", request_body = Naming,
-    responses((status = 200, description = "The record is erased.", body = Erased), EraseProblems),
+    post, path = "/v1/admin/erase", tag = "admin", request_body = ErasureRequest,
+    responses(
+        (status = 200, description = "The record is erased.", body = RecordErasure),
+        EraseProblems,
+    ),
 )]
 pub(crate) async fn erase(
     app: App,
     headers: HeaderMap,
     body: Body,
-) -> Result<Json<Erased>, RequestFault> {
+) -> Result<Json<RecordErasure>, RequestFault> {
     let database = app.database()?.operate()?;
-    let order = body::order(&app, &headers, body, parse_erasure).await?;
+    let order = body::order::<ErasureRequest>(&app, &headers, body).await?;
     let learned_records = database.erase_in_models(order.id).await?;
     let (status, still_at) = match database.erase(order.id).await? {
         ErasureReceipt::Erased => ("erased", Vec::new()),
@@ -70,9 +72,9 @@ pub(crate) async fn erase(
         true => database.erase_in_files().await,
         false => FileCopies::default(),
     };
-    Ok(Json(Erased {
+    Ok(Json(RecordErasure {
         id: order.id.to_string(),
-        status,
+        status: status.to_owned(),
         still_at,
         learned_records: Some(learned_records).filter(|count| *count > 0),
         in_files_of: files.nodes,
@@ -114,11 +116,11 @@ pub(crate) async fn backup(app: App) -> Result<Json<BackupSummary>, RequestFault
 #[utoipa::path(
     get, path = "/v1/admin/status", tag = "admin",
     responses(
-        (status = 200, description = "Statistics of this node.", body = StatusShape),
+        (status = 200, description = "Statistics of this node.", body = StatusReport),
         AdminProblems,
     ),
 )]
-pub(crate) async fn status(app: App) -> Result<Json<StatusShape>, RequestFault> {
+pub(crate) async fn status(app: App) -> Result<Json<StatusReport>, RequestFault> {
     let database = app.database()?.observe()?;
     let (node, cluster, nodes) =
         tokio::join!(database.status(), database.cluster(), database.nodes());
@@ -126,12 +128,12 @@ pub(crate) async fn status(app: App) -> Result<Json<StatusShape>, RequestFault> 
     let cluster = cluster
         .ok()
         .zip(nodes.ok())
-        .map(|(cluster, nodes)| Glance::of(cluster, &nodes, database.key_ring().is_open()));
+        .map(|(cluster, nodes)| ClusterGlance::of(cluster, &nodes, database.key_ring().is_open()));
     let NodeJudgement { findings, works } = database.judgement();
-    Ok(Json(StatusShape {
+    Ok(Json(StatusReport {
         node: node?,
         cluster,
-        findings,
+        findings: Some(findings),
         works,
     }))
 }
@@ -139,9 +141,9 @@ pub(crate) async fn status(app: App) -> Result<Json<StatusShape>, RequestFault> 
 /// The cluster as this node knows it: its members and settings.
 #[utoipa::path(
     get, path = "/v1/admin/cluster", tag = "admin",
-    responses((status = 200, description = "The cluster.", body = ClusterShape), AdminProblems),
+    responses((status = 200, description = "The cluster.", body = ClusterReport), AdminProblems),
 )]
-pub(crate) async fn cluster(app: App) -> Result<Json<ClusterShape>, RequestFault> {
+pub(crate) async fn cluster(app: App) -> Result<Json<ClusterReport>, RequestFault> {
     let database = app.database()?.observe()?;
     Ok(Json(database.cluster().await?.into()))
 }
@@ -166,15 +168,10 @@ pub(crate) async fn settings(
     body: Body,
 ) -> Result<Json<ClusterSettings>, RequestFault> {
     let database = app.database()?.operate()?;
-    let NewSettings {
-        replication_factor,
-        tiers_open,
-        agents_open,
-        default_lens,
-    } = body::order(&app, &headers, body, parse_settings).await?;
+    let (new, default_lens) = body::order::<SettingsChange>(&app, &headers, body).await?;
     let cluster = database.cluster().await?;
     let mut settings = cluster.settings;
-    if replication_factor.is_some() && cluster.members.len() == 1 {
+    if new.replication_factor.is_some() && cluster.members.len() == 1 {
         let expected = "nothing: this node is alone, and keeps one copy of each record";
         return Err(RequestFault::Body(InputRefusal::new(
             RefusalCode::OutOfRange,
@@ -187,15 +184,15 @@ pub(crate) async fn settings(
         database.set_default_lens(lens).await?;
         settings = database.cluster().await?.settings;
     }
-    if let Some(copies) = replication_factor {
+    if let Some(copies) = new.replication_factor {
         database.set_replication_factor(copies).await?;
         settings.replication_factor = copies.get();
     }
-    if let Some(are_open) = tiers_open {
+    if let Some(are_open) = new.tiers_open {
         database.rule(OperatorRuling::OpenTiers(are_open)).await?;
         settings.tiers_open = are_open;
     }
-    if let Some(are_open) = agents_open {
+    if let Some(are_open) = new.agents_open {
         database.rule(OperatorRuling::OpenAgents(are_open)).await?;
         settings.agents_open = are_open;
     }
@@ -225,7 +222,7 @@ pub(crate) async fn authorities(app: App) -> Result<Json<CurrentAuthorities>, Re
 /// An agent's claims never have a stronger tier than it was granted. A ruling applies from now on:
 /// answers as of an earlier time do not change. The request is safe to repeat.
 #[utoipa::path(
-    post, path = "/v1/admin/authorities", tag = "admin", request_body = RulingShape,
+    post, path = "/v1/admin/authorities", tag = "admin", request_body = RulingRequest,
     responses(
         (status = 200, description = "The ruling, and when it took effect.", body = DatedRuling),
         ChangeProblems,
@@ -237,7 +234,7 @@ pub(crate) async fn rule(
     body: Body,
 ) -> Result<Json<DatedRuling>, RequestFault> {
     let database = app.database()?.operate()?;
-    let ruling = body::order(&app, &headers, body, parse_ruling).await?;
+    let ruling = body::order::<RulingRequest>(&app, &headers, body).await?;
     Ok(Json(database.rule(ruling).await?))
 }
 
@@ -247,7 +244,7 @@ pub(crate) async fn rule(
 /// automatically, a few partitions at a time; reads and writes continue meanwhile.
 /// `GET /v1/admin/cluster` shows the progress. The request is safe to repeat.
 #[utoipa::path(
-    post, path = "/v1/admin/changes", tag = "admin", request_body = ChangeShape,
+    post, path = "/v1/admin/changes", tag = "admin", request_body = ChangeRequest,
     responses(
         (status = 200, description = "The effect of the change.", body = ChangeReceipt),
         ChangeProblems,
@@ -259,7 +256,7 @@ pub(crate) async fn change(
     body: Body,
 ) -> Result<Json<ChangeReceipt>, RequestFault> {
     let database = app.database()?.operate()?;
-    let (change, plan_only) = body::order(&app, &headers, body, parse_change).await?;
+    let (change, plan_only) = body::order::<ChangeRequest>(&app, &headers, body).await?;
     Ok(Json(database.change(change, plan_only).await?))
 }
 
@@ -268,13 +265,13 @@ pub(crate) async fn change(
 /// Every node is queried. One that does not answer is listed with what this node knows about it.
 #[utoipa::path(
     get, path = "/v1/admin/nodes", tag = "admin",
-    responses((status = 200, description = "Every node.", body = NodesShape), AdminProblems),
+    responses((status = 200, description = "Every node.", body = NodeReports), AdminProblems),
 )]
-pub(crate) async fn nodes(app: App) -> Result<Json<NodesShape>, RequestFault> {
+pub(crate) async fn nodes(app: App) -> Result<Json<NodeReports>, RequestFault> {
     let database = app.database()?.observe()?;
     let (cluster, nodes) = tokio::join!(database.cluster(), database.nodes());
     let own = app.identity().node_id;
-    Ok(Json(NodesShape::new(
+    Ok(Json(NodeReports::new(
         nodes?,
         &own,
         cluster?.leader.as_deref(),
@@ -306,7 +303,7 @@ pub(crate) async fn repair(app: App) -> Result<Json<RepairStatus>, RequestFault>
 /// records that they find; partitions that are moving from or to it wait. It still receives the
 /// hints that other nodes kept while it was away, and copies of its damaged records.
 #[utoipa::path(
-    post, path = "/v1/admin/repair", tag = "admin", request_body = SteeringShape,
+    post, path = "/v1/admin/repair", tag = "admin", request_body = RepairSteering,
     responses(
         (status = 200, description = "The new state of repair.", body = RepairStatus),
         SteeringProblems,
@@ -318,15 +315,8 @@ pub(crate) async fn steer_repair(
     body: Body,
 ) -> Result<Json<RepairStatus>, RequestFault> {
     let database = app.database()?.operate()?;
-    database.steer_repair(body::order(&app, &headers, body, parse_steering).await?);
+    database.steer_repair(body::order::<RepairSteering>(&app, &headers, body).await?);
     Ok(Json(database.repair()))
-}
-
-/// The losses that were accepted.
-#[derive(serde::Serialize, utoipa::ToSchema)]
-pub(crate) struct AcceptedLosses {
-    /// One for each node that had lost records.
-    accepted: Vec<AcceptedLoss>,
 }
 
 /// Accept that records are lost.

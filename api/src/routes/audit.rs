@@ -6,7 +6,7 @@ use super::served::Requester;
 use super::{App, DescribedRoutes};
 use crate::access::KeyScope;
 use crate::database::{
-    AUDITED_IDS_MAX, AnswerPage, AskedQuestion, AuditedAnswer, AuditedRequest, RelayedAnswer,
+    AUDITED_IDS_MAX, AnswerPage, AskedQuestion, AuditedQuestions, AuditedRequests, RelayedAnswer,
     ResultDigest,
 };
 use crate::problem::RequestFault;
@@ -25,7 +25,6 @@ use model::lens::Lens;
 use model::record::Subject;
 use serde::Serialize;
 use std::convert::Infallible;
-use utoipa::ToSchema;
 use utoipa_axum::routes;
 
 /// What is noted of an answer before it is rendered.
@@ -150,18 +149,6 @@ pub(crate) fn noted(
     Ok((headers, body).into_response())
 }
 
-/// A page of questions that a node answered.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Questions)]
-pub(crate) struct AuditedQuestions {
-    /// The node that answered them.
-    node_id: String,
-    /// Newest first.
-    questions: Vec<AuditedAnswer>,
-    /// Where the next page begins, if there may be one.
-    cursor: Option<String>,
-}
-
 /// The routes of this file.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
@@ -195,18 +182,6 @@ pub(crate) async fn audit(
         questions: page.entries,
         cursor,
     }))
-}
-
-/// A page of requests, other than questions, that a node answered.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Requests)]
-pub(crate) struct AuditedRequests {
-    /// The node that answered them.
-    node_id: String,
-    /// Newest first.
-    requests: Vec<AuditedRequest>,
-    /// Where the next page begins, if there may be one.
-    cursor: Option<String>,
 }
 
 /// Who did what else at this node.

@@ -1,6 +1,7 @@
 //! The body of a request, within its limits.
 
 use super::App;
+use crate::json::RequestBody;
 use crate::problem::RequestFault;
 use axum::body::{Body, BodyDataStream, Bytes};
 use axum::http::{HeaderMap, header};
@@ -80,16 +81,15 @@ pub(crate) async fn read(
 }
 
 /// What an operator sends: one JSON object, which the audit keeps.
-pub(crate) async fn order<T>(
+pub(crate) async fn order<T: RequestBody>(
     app: &App,
     headers: &HeaderMap,
     body: Body,
-    parse: impl FnOnce(&[u8]) -> Result<T, InputRefusal>,
-) -> Result<T, RequestFault> {
+) -> Result<T::Checked, RequestFault> {
     check_media_type(headers, JSON)?;
     let bytes = read(app, app.settings.body_bytes_max, headers, body).await?;
     app.note_body(&bytes);
-    parse(&bytes).map_err(RequestFault::Body)
+    T::parse(&bytes).map_err(RequestFault::Body)
 }
 
 /// A body as it arrives, unpacked if it is packed.

@@ -4,30 +4,13 @@ use super::describe::EraseProblems;
 use super::{App, body};
 use crate::access::KeyScope;
 use crate::database::SubjectErasure;
-use crate::json::parse_subject_erasure;
+use crate::json::{RequestBody as _, SubjectErasureRequest};
 use crate::problem::RequestFault;
 use crate::query::HIDDEN;
 use axum::Json;
 use axum::body::Body;
 use axum::http::HeaderMap;
 use axum::response::IntoResponse;
-use serde::Serialize;
-use utoipa::ToSchema;
-
-/// Names the subject to erase.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct SubjectErasureRequest {
-    /// Exactly this subject, and none below it.
-    #[schema(min_length = 1, examples("hr://team-a/ada"))]
-    subject: String,
-    /// Only reports what would be erased.
-    #[schema(nullable = false)]
-    dry_run: Option<bool>,
-    /// Whether every node rewrites its backups without the records.
-    #[schema(nullable = false)]
-    backups: Option<bool>,
-}
 
 /// Erase all records about a subject, or preview the erasure.
 ///
@@ -50,7 +33,7 @@ pub(crate) async fn erase_subject(
     let database = app.database()?.uncut(&KeyScope::Operate)?;
     body::check_media_type(&headers, body::JSON)?;
     let bytes = body::read(&app, app.settings.body_bytes_max, &headers, body).await?;
-    let order = parse_subject_erasure(&bytes).map_err(RequestFault::Body)?;
+    let order = SubjectErasureRequest::parse(&bytes).map_err(RequestFault::Body)?;
     let noted = format!(
         r#"{{"subject":"{HIDDEN}","dry_run":{},"backups":{}}}"#,
         order.dry_run, order.backups

@@ -3,33 +3,15 @@
 use super::describe::ChangeProblems;
 use super::{App, agent_names, body};
 use crate::database::LearningReport;
-use crate::json::parse_learning;
+use crate::json::LearningRequest;
 use crate::problem::RequestFault;
 use axum::Json;
 use axum::body::Body;
 use axum::http::HeaderMap;
 use model::AgentId;
-use serde::Serialize;
-use utoipa::ToSchema;
 
 /// Of so many authors at each end of the list, the names that they gave themselves are looked up.
 const NAMED_MAX: usize = 50;
-
-/// What to learn from, and what to do with the result.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct LearningRequest {
-    /// Learns from, and for, the subjects with this prefix. If omitted: all subjects.
-    #[schema(nullable = false, min_length = 1, examples("geo://"))]
-    prefix: Option<String>,
-    /// Stores nothing.
-    #[schema(nullable = false)]
-    dry_run: Option<bool>,
-    /// Repeats the run that is in force for the prefix, as of its time, and compares the results.
-    /// Stores nothing.
-    #[schema(nullable = false)]
-    check: Option<bool>,
-}
 
 /// Learn how reliable each author is, from how claims agree and from gold standards.
 ///
@@ -50,7 +32,7 @@ pub(crate) async fn learn(
     body: Body,
 ) -> Result<Json<LearningReport>, RequestFault> {
     let database = app.database()?.operate()?;
-    let order = body::order(&app, &headers, body, parse_learning).await?;
+    let order = body::order::<LearningRequest>(&app, &headers, body).await?;
     let order = app.database()?.confine(order)?;
     let mut report = database.learn(order).await?;
     let last = report.authors.len().saturating_sub(NAMED_MAX);

@@ -35,6 +35,7 @@ mod trace;
 mod write;
 
 pub(crate) use context::App;
+pub(crate) use describe::Hex64;
 pub use describe::openapi;
 
 use crate::database::Database;

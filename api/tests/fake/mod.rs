@@ -437,7 +437,7 @@ impl Database for FakeDatabase {
     }
 
     fn set_default_lens(&self, lens: Lens) -> DatabaseFuture<'_, Result<(), ChangeError>> {
-        self.cluster.lock().unwrap().settings.default_lens = lens.as_str();
+        self.cluster.lock().unwrap().settings.default_lens = lens.as_str().to_owned();
         Box::pin(async { Ok(()) })
     }
 
@@ -616,7 +616,7 @@ impl Database for FakeDatabase {
         let mut repair = self.repair.lock().unwrap();
         repair.is_paused = steering.paused.unwrap_or(repair.is_paused);
         repair.bytes_per_second = steering.bytes_per_second.unwrap_or(repair.bytes_per_second);
-        repair.totals.comparisons += u64::from(steering.now);
+        repair.totals.comparisons += u64::from(steering.now == Some(true));
     }
 
     fn identity(&self) -> NodeIdentity {

@@ -8,6 +8,7 @@
 
 mod access;
 mod audit;
+mod bodies;
 #[path = "../fake/mod.rs"]
 mod fake;
 mod feed;

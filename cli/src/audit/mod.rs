@@ -7,11 +7,10 @@ use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
 use super::text::{ago, counted, grouped, harmless};
-use api::database::{AuditedAnswer, AuditedRequest};
+use api::database::{AuditedAnswer, AuditedQuestions, AuditedRequest, AuditedRequests};
 use check::{AuditVerdict, ask_again};
 use comfy_table::{Cell, CellAlignment};
 use model::Timestamp;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 /// How many pages are asked of one node in a row that find nothing: the audit trail may be long.
@@ -49,14 +48,6 @@ pub struct AuditCommand {
     pub check: bool,
 }
 
-/// A page of one node's audit.
-#[derive(Deserialize)]
-struct AuditedPage<Entry> {
-    #[serde(alias = "questions", alias = "requests")]
-    entries: Vec<Entry>,
-    cursor: Option<String>,
-}
-
 impl AuditCommand {
     /// Shows the last questions that fit, the last first.
     ///
@@ -77,11 +68,12 @@ impl AuditCommand {
         let nodes: Vec<_> = std::iter::once(client.clone()).chain(others).collect();
         if self.requests {
             let at = |request: &AuditedRequest| request.at;
-            let requests = self.entries(&nodes, "/v1/audit/requests", at)?;
+            let open = |page: AuditedRequests| (page.requests, page.cursor);
+            let requests = self.entries(&nodes, "/v1/audit/requests", open, at)?;
             return Ok(show_requests(&requests, json, console)?);
         }
-        let questions =
-            self.entries(&nodes, "/v1/audit", |question: &AuditedAnswer| question.at)?;
+        let open = |page: AuditedQuestions| (page.questions, page.cursor);
+        let questions = self.entries(&nodes, "/v1/audit", open, |question| question.at)?;
         let mut shown = Vec::with_capacity(questions.len());
         for question in questions {
             let verdict = match self.check {
@@ -98,25 +90,28 @@ impl AuditCommand {
     }
 
     /// The last entries of all nodes, the last first.
-    fn entries<Entry: DeserializeOwned>(
+    /// `open` gives the entries and cursor of a page.
+    fn entries<Page: DeserializeOwned, Entry>(
         &self,
         nodes: &[NodeClient],
         path: &str,
+        open: fn(Page) -> (Vec<Entry>, Option<String>),
         at: impl Fn(&Entry) -> u64,
     ) -> Result<Vec<Entry>, CommandFailure> {
         let mut entries = Vec::new();
         for node in nodes {
-            entries.extend(self.entries_of(node, path)?);
+            entries.extend(self.entries_of(node, path, open)?);
         }
         entries.sort_by_key(|entry| std::cmp::Reverse(at(entry)));
         entries.truncate(self.limit);
         Ok(entries)
     }
 
-    fn entries_of<Entry: DeserializeOwned>(
+    fn entries_of<Page: DeserializeOwned, Entry>(
         &self,
         node: &NodeClient,
         path: &str,
+        open: fn(Page) -> (Vec<Entry>, Option<String>),
     ) -> Result<Vec<Entry>, CommandFailure> {
         let named = [
             ("subject", &self.subject),
@@ -136,14 +131,15 @@ impl AuditCommand {
             parameters.push(("limit", (self.limit - entries.len()).to_string()));
             parameters.extend(cursor.map(|cursor| ("cursor", cursor)));
             let page = node.get(path, &parameters)?.taken()?;
-            let page: AuditedPage<Entry> = serde_json::from_value(page).map_err(|error| {
+            let page = serde_json::from_value(page).map_err(|error| {
                 CommandFailure::Failed(format!(
                     "the answer of {} is not understood ({error})",
                     node.url()
                 ))
             })?;
-            entries.extend(page.entries);
-            cursor = page.cursor;
+            let (found, next) = open(page);
+            entries.extend(found);
+            cursor = next;
             if cursor.is_none() || entries.len() >= self.limit {
                 break;
             }

@@ -10,13 +10,13 @@ use super::super::failure::CommandFailure;
 use super::super::keys::{KeyFolder, NamedKey};
 use super::super::text::harmless;
 use super::super::write::source_class;
-use super::read;
+use super::{post, read};
+use api::database::{CurrentAuthorities, DatedRuling};
+use api::json::{RulingKind, RulingRequest};
 use comfy_table::ColumnConstraint;
 use model::record::SourceClass;
 use model::{AgentId, Stamp};
 use node::text_input::composed;
-use serde::Deserialize;
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -138,24 +138,27 @@ impl CuratorCommand {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let keys = KeyFolder::new(keys, true);
-        let (ruling, agent, is) = match self {
-            Self::Add(CuratorAppointment { agent, prefixes }) if !prefixes.is_empty() => {
-                let agent = agent.id(&keys)?.to_string();
-                let prefixes: Vec<_> = prefixes.iter().map(|prefix| composed(prefix)).collect();
-                let body = json!({"ruling": "appoint", "agent_id": agent, "prefixes": prefixes});
-                let holds = format!("{agent} is a curator of {}", harmless(&prefixes.join(", ")));
-                return rule(admin, &body, &holds, json, console);
+        let (request, is) = match self {
+            Self::Add(CuratorAppointment { agent, prefixes }) => {
+                let mut request = agent.ruling(RulingKind::Appoint, &keys)?;
+                let mut is = "is a curator".to_owned();
+                if !prefixes.is_empty() {
+                    let prefixes: Vec<_> = prefixes.iter().map(|text| composed(text)).collect();
+                    is = format!("{is} of {}", harmless(&prefixes.join(", ")));
+                    request.prefixes = Some(prefixes);
+                }
+                (request, is)
             }
-            Self::Add(of_all) => ("appoint", &of_all.agent, "is a curator"),
-            Self::Remove(agent) => ("dismiss", agent, "is no curator"),
+            Self::Remove(agent) => (
+                agent.ruling(RulingKind::Dismiss, &keys)?,
+                "is no curator".to_owned(),
+            ),
             Self::List(shown) => {
                 let rulings = ShownRulings(&["appoint", "dismiss"], |all| all.curators);
                 return shown.list(admin, &rulings, &keys, json, console);
             }
         };
-        let agent = agent.id(&keys)?;
-        let body = json!({"ruling": ruling, "agent_id": agent.to_string()});
-        rule(admin, &body, &format!("{agent} {is}"), json, console)
+        rule(admin, &request, &is, json, console)
     }
 }
 
@@ -174,16 +177,13 @@ impl AgentCommand {
     ) -> Result<(), CommandFailure> {
         let keys = KeyFolder::new(keys, true);
         let (ruling, agent, is) = match self {
-            Self::Admit(agent) => ("admit", agent, "is admitted"),
-            Self::Expel(agent) => ("expel", agent, "is not admitted"),
-            Self::Unblock(agent) => ("unblock", agent, "is not blocked"),
+            Self::Admit(agent) => (RulingKind::Admit, agent, "is admitted"),
+            Self::Expel(agent) => (RulingKind::Expel, agent, "is not admitted"),
+            Self::Unblock(agent) => (RulingKind::Unblock, agent, "is not blocked"),
             Self::Block(BlockedAgent { agent, since }) => {
-                let agent = agent.id(&keys)?;
-                let mut body = json!({"ruling": "block", "agent_id": agent.to_string()});
-                if let Some((since, fields)) = since.as_ref().zip(body.as_object_mut()) {
-                    fields.insert("since".to_owned(), since.as_str().into());
-                }
-                return rule(admin, &body, &format!("{agent} is blocked"), json, console);
+                let mut request = agent.ruling(RulingKind::Block, &keys)?;
+                request.since.clone_from(since);
+                return rule(admin, &request, "is blocked", json, console);
             }
             Self::List(shown) => {
                 let words = [
@@ -198,9 +198,7 @@ impl AgentCommand {
                 return shown.list(admin, &rulings, &keys, json, console);
             }
         };
-        let agent = agent.id(&keys)?;
-        let body = json!({"ruling": ruling, "agent_id": agent.to_string()});
-        rule(admin, &body, &format!("{agent} {is}"), json, console)
+        rule(admin, &agent.ruling(ruling, &keys)?, is, json, console)
     }
 }
 
@@ -220,27 +218,14 @@ impl TierCommand {
         let keys = KeyFolder::new(keys, true);
         match self {
             Self::Grant(TierGrant { agent, tier }) => {
-                let agent = agent.id(&keys)?;
-                let tier = tier.as_str();
-                let body = json!({"ruling": "grant", "agent_id": agent.to_string(), "tier": tier});
-                rule(
-                    admin,
-                    &body,
-                    &format!("{agent} is granted {tier}"),
-                    json,
-                    console,
-                )
+                let mut request = agent.ruling(RulingKind::Grant, &keys)?;
+                request.tier = Some(tier.as_str().to_owned());
+                let is = format!("is granted {}", tier.as_str());
+                rule(admin, &request, &is, json, console)
             }
             Self::Revoke(agent) => {
-                let agent = agent.id(&keys)?;
-                let body = json!({"ruling": "revoke", "agent_id": agent.to_string()});
-                rule(
-                    admin,
-                    &body,
-                    &format!("{agent} is granted no tier"),
-                    json,
-                    console,
-                )
+                let request = agent.ruling(RulingKind::Revoke, &keys)?;
+                rule(admin, &request, "is granted no tier", json, console)
             }
             Self::List(shown) => {
                 let words = ["grant", "revoke", "open_tiers", "close_tiers"];
@@ -252,6 +237,10 @@ impl TierCommand {
 }
 
 impl AgentArgument {
+    fn ruling(&self, kind: RulingKind, keys: &KeyFolder) -> Result<RulingRequest, CommandFailure> {
+        Ok(RulingRequest::new(kind, self.id(keys)?))
+    }
+
     /// The id of the agent that the argument names.
     fn id(&self, keys: &KeyFolder) -> Result<AgentId, CommandFailure> {
         if let Some(agent) = AgentId::from_hex(&self.agent) {
@@ -282,47 +271,25 @@ impl AgentArgument {
     }
 }
 
-/// What the node that was asked says of a ruling.
-#[derive(Debug, Deserialize)]
-struct RulingAnswer {
-    since: Option<String>,
-    ruling: String,
-    agent_id: Option<String>,
-    #[serde(default)]
-    prefixes: Vec<String>,
-    tier: Option<String>,
-    blocked_after: Option<String>,
-}
-
-#[derive(Debug, Deserialize)]
-struct AuthoritiesAnswer {
-    curators: Vec<RulingAnswer>,
-    tiers: Vec<RulingAnswer>,
-    #[serde(default)]
-    agents: Vec<RulingAnswer>,
-    history: Vec<RulingAnswer>,
-}
-
+/// Sends a ruling, and prints what the agent `is` since then.
 fn rule(
     admin: &NodeClient,
-    body: &Value,
-    holds: &str,
+    request: &RulingRequest,
+    is: &str,
     json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let answer = admin
-        .post(PATH, &[], "application/json", body.to_string().as_bytes())?
-        .taken()?;
+    let answer = post(admin, PATH, request)?;
     if json {
         return Ok(console.json(&answer)?);
     }
-    let since = read::<RulingAnswer>(answer)?.since().map(moment);
+    let since = start(&read(answer)?).map(moment);
     let since = since.map_or_else(String::new, |since| format!(" since {since}"));
-    Ok(console.line(format_args!("{holds}{since}"))?)
+    Ok(console.line(format_args!("{} {is}{since}", request.agent_id))?)
 }
 
 /// The words of some rulings, and where those are that hold now.
-struct ShownRulings<'a>(&'a [&'a str], fn(AuthoritiesAnswer) -> Vec<RulingAnswer>);
+struct ShownRulings<'a>(&'a [&'a str], fn(CurrentAuthorities) -> Vec<DatedRuling>);
 
 impl HistoryArguments {
     /// Shows some of the rulings, or for a program all that the node says.
@@ -338,7 +305,7 @@ impl HistoryArguments {
         if json {
             return Ok(console.json(&answer)?);
         }
-        let mut answer: AuthoritiesAnswer = read(answer)?;
+        let mut answer: CurrentAuthorities = read(answer)?;
         let rulings = if self.history {
             answer
                 .history
@@ -352,7 +319,7 @@ impl HistoryArguments {
 }
 
 fn print(
-    rulings: &[RulingAnswer],
+    rulings: &[DatedRuling],
     names: &BTreeMap<String, String>,
     console: &mut CommandConsole<'_>,
 ) -> std::io::Result<()> {
@@ -363,10 +330,10 @@ fn print(
     for ruled in rulings {
         let agent = ruled.agent_id.as_deref().unwrap_or("all others");
         let name = names.get(agent).map_or("", String::as_str);
-        let since = ruled.since().map(moment).unwrap_or_default();
+        let since = start(ruled).map(moment).unwrap_or_default();
         let is = match ruled.prefixes.as_slice() {
-            [] => ruled.is().to_owned(),
-            prefixes => format!("{} of {}", ruled.is(), prefixes.join(", ")),
+            [] => effect(ruled).to_owned(),
+            prefixes => format!("{} of {}", effect(ruled), prefixes.join(", ")),
         };
         table.add_row([
             harmless(agent),
@@ -382,29 +349,27 @@ fn print(
     console.line(table.trim_fmt())
 }
 
-impl RulingAnswer {
-    /// The time from which the ruling holds.
-    fn since(&self) -> Option<&str> {
-        self.blocked_after.as_deref().or(self.since.as_deref())
-    }
+/// The time from which the ruling holds.
+fn start(ruled: &DatedRuling) -> Option<&str> {
+    ruled.blocked_after.as_deref().or(ruled.since.as_deref())
+}
 
-    /// What is so since it was ruled.
-    fn is(&self) -> &str {
-        match (self.ruling.as_str(), &self.tier) {
-            ("appoint", _) => "curator",
-            ("dismiss", _) => "no curator",
-            ("revoke", _) => "granted no tier",
-            ("open_tiers", _) => "as they claim",
-            ("close_tiers", _) => "anecdotal",
-            ("admit", _) => "admitted",
-            ("expel", _) => "not admitted",
-            ("block", _) => "blocked",
-            ("unblock", _) => "not blocked",
-            ("open_agents", _) => "count",
-            ("close_agents", _) => "do not count",
-            (_, Some(tier)) => tier,
-            (other, None) => other,
-        }
+/// What is so since it was ruled.
+fn effect(ruled: &DatedRuling) -> &str {
+    match (ruled.ruling.as_str(), &ruled.tier) {
+        ("appoint", _) => "curator",
+        ("dismiss", _) => "no curator",
+        ("revoke", _) => "granted no tier",
+        ("open_tiers", _) => "as they claim",
+        ("close_tiers", _) => "anecdotal",
+        ("admit", _) => "admitted",
+        ("expel", _) => "not admitted",
+        ("block", _) => "blocked",
+        ("unblock", _) => "not blocked",
+        ("open_agents", _) => "count",
+        ("close_agents", _) => "do not count",
+        (_, Some(tier)) => tier,
+        (other, None) => other,
     }
 }
 
@@ -423,6 +388,7 @@ mod tests {
     use super::super::tests::shown;
     use super::*;
     use expect_test::expect_file;
+    use serde_json::json;
 
     const AGENT: &str = "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29";
 
@@ -430,7 +396,7 @@ mod tests {
     fn rulings_are_shown_with_the_names_of_agents_and_when_they_began_to_count() {
         let ruled = |ruling: &str, agent: bool, tier: Option<&str>| {
             let agent = agent.then_some(AGENT);
-            read::<RulingAnswer>(json!({
+            read::<DatedRuling>(json!({
                 "since": "1785000000123.4",
                 "ruling": ruling,
                 "agent_id": agent,

@@ -8,15 +8,15 @@ use super::super::client::NodeClient;
 use super::super::console::{CommandConsole, TextTone};
 use super::super::failure::CommandFailure;
 use super::super::stop::StopRequest;
-use super::answers::{MovesAnswer, NodeRow, NodesAnswer, SpokenVersions};
-use super::read;
+use super::{get, post, read, versions};
 use crate::text::{harmless, span};
+use api::database::{ChangeReceipt, ClusterReport, NodeReport, NodeReports, NodeShare, NodeState};
+use api::json::{ChangeKind, ChangeRequest};
 use comfy_table::{Cell, CellAlignment};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use serde::Deserialize;
-use serde_json::{Value, json};
 use std::time::Duration;
 
+const PATH: &str = "/v1/admin/changes";
 /// How often it is looked how far the cluster is.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// How many looks there are from one line to the next where nothing can be drawn.
@@ -83,47 +83,17 @@ pub struct ChangeOptions {
     pub no_wait: bool,
 }
 
-/// What the node that was asked says of a change.
-#[derive(Debug, Deserialize)]
-struct ChangeAnswer {
-    is_made: bool,
-    homes_to_move: u64,
-    #[serde(default)]
-    active_version: u16,
-    nodes: Vec<ShareAnswer>,
-}
-
-#[derive(Debug, Deserialize)]
-struct ShareAnswer {
-    node_id: String,
-    homes_now: u16,
-    homes_then: u16,
-    speaks: Option<SpokenVersions>,
-}
-
-/// As much of the cluster as tells how far it is.
-#[derive(Debug, Deserialize)]
-struct ClusterProgress {
-    members: Vec<MemberAnswer>,
-    moves: MovesAnswer,
-}
-
-#[derive(Debug, Deserialize)]
-struct MemberAnswer {
-    node_id: String,
-    is_draining: bool,
-}
-
 /// Makes a change, or shows what it would come to.
 pub(super) fn make(
     admin: &NodeClient,
-    body: Value,
+    mut request: ChangeRequest,
     how: ChangeOptions,
     json_output: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let answer = ask(admin, body, how)?;
-    let changed: ChangeAnswer = read(answer.clone())?;
+    request.plan = how.plan;
+    let answer = post(admin, PATH, &request)?;
+    let changed: ChangeReceipt = read(answer.clone())?;
     if json_output {
         console.json(&answer)?;
     } else {
@@ -133,7 +103,7 @@ pub(super) fn make(
         return Ok(());
     }
     console.out.flush()?; // it is read while the homes move
-    watch(admin, changed.homes_to_move, console)?;
+    watch(admin, changed.homes_to_move.into(), console)?;
     if json_output {
         Ok(())
     } else {
@@ -144,9 +114,10 @@ pub(super) fn make(
 /// Refuses if a member that is about to be removed as dead is alive and has something to give away
 /// first.
 pub(super) fn must_be_dead(admin: &NodeClient, node: &str) -> Result<(), CommandFailure> {
-    let NodesAnswer { nodes } = read(admin.get("/v1/admin/nodes", &[])?.taken()?)?;
-    let lives =
-        |member: &&NodeRow| member.node_id == node && member.state == "alive" && member.homes > 0;
+    let NodeReports { nodes } = get(admin, "/v1/admin/nodes")?;
+    let lives = |member: &&NodeReport| {
+        member.node_id == node && member.state == NodeState::Alive && member.homes > 0
+    };
     let Some(member) = nodes.iter().find(lives) else {
         return Ok(());
     };
@@ -165,12 +136,13 @@ pub(super) fn activate(
     json_output: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let answer = ask(
-        admin,
-        json!({"change": "activate", "version": version}),
-        how,
-    )?;
-    let ChangeAnswer {
+    let request = ChangeRequest {
+        version: Some(version),
+        plan: how.plan,
+        ..ChangeRequest::new(ChangeKind::Activate, None)
+    };
+    let answer = post(admin, PATH, &request)?;
+    let ChangeReceipt {
         is_made,
         active_version,
         nodes,
@@ -180,14 +152,11 @@ pub(super) fn activate(
         return Ok(console.json(&answer)?);
     }
     let mut table = console.table(&["Node", "Speaks"]);
-    for ShareAnswer {
+    for NodeShare {
         node_id, speaks, ..
     } in &nodes
     {
-        table.add_row([
-            harmless(node_id),
-            speaks.map_or_else(String::new, |speaks| speaks.to_string()),
-        ]);
+        table.add_row([harmless(node_id), speaks.map(versions).unwrap_or_default()]);
     }
     console.line(table.trim_fmt())?;
     let verb = if is_made {
@@ -198,24 +167,10 @@ pub(super) fn activate(
     Ok(console.line(format_args!("version {active_version} {verb}"))?)
 }
 
-fn ask(admin: &NodeClient, mut body: Value, how: ChangeOptions) -> Result<Value, CommandFailure> {
-    if let Some(fields) = body.as_object_mut() {
-        fields.insert("plan".to_owned(), how.plan.into());
-    }
-    admin
-        .post(
-            "/v1/admin/changes",
-            &[],
-            "application/json",
-            body.to_string().as_bytes(),
-        )?
-        .taken()
-}
-
-fn show(changed: &ChangeAnswer, console: &mut CommandConsole<'_>) -> std::io::Result<()> {
+fn show(changed: &ChangeReceipt, console: &mut CommandConsole<'_>) -> std::io::Result<()> {
     let mut table = console.table(&["Node", "Homes now", "Homes then"]);
     let number = |homes: u16| Cell::new(homes).set_alignment(CellAlignment::Right);
-    for ShareAnswer {
+    for NodeShare {
         node_id,
         homes_now,
         homes_then,
@@ -259,8 +214,8 @@ fn watch(
     let mut down = None;
     let watched = stop.on_interrupt(|| {
         loop {
-            let cluster: ClusterProgress = read(admin.get("/v1/admin/cluster", &[])?.taken()?)?;
-            let left = cluster.moves.homes_left;
+            let cluster = ClusterProgress(get(admin, "/v1/admin/cluster")?);
+            let left = u64::from(cluster.0.moves.homes_left);
             // A plan is made a moment after the change, and may be made anew when something else
             // changes meanwhile.
             bar.set_length(bar.length().unwrap_or(0).max(left));
@@ -270,8 +225,8 @@ fn watch(
             }
             let time_left = (bar.position() > 0).then(|| bar.eta());
             if looks.is_multiple_of(LOOKS_A_LINE) {
-                let NodesAnswer { nodes } = read(admin.get("/v1/admin/nodes", &[])?.taken()?)?;
-                down = nodes.into_iter().find(|node| node.state == "down");
+                let NodeReports { nodes } = get(admin, "/v1/admin/nodes")?;
+                down = nodes.into_iter().find(|node| node.state == NodeState::Down);
             }
             let waiting_for = match &down {
                 Some(node) if left > 0 => waiting_for_dead(node),
@@ -293,7 +248,7 @@ fn watch(
 
 /// What is said while a member is down: records may be there that no other node has, so its homes
 /// move once it is back, or is known to be lost.
-fn waiting_for_dead(node: &NodeRow) -> String {
+fn waiting_for_dead(node: &NodeReport) -> String {
     let node = harmless(&node.node_id);
     format!(
         "those of node {node} wait, as it is down: start it, or `stemedb node replace {node} NEW` \
@@ -301,26 +256,29 @@ fn waiting_for_dead(node: &NodeRow) -> String {
     )
 }
 
+/// The progress of a change, as the report of the cluster shows it.
+struct ClusterProgress(ClusterReport);
+
 impl ClusterProgress {
     fn is_done(&self) -> bool {
-        self.moves.homes_left == 0 && self.draining().is_empty()
+        self.0.moves.homes_left == 0 && self.draining().is_empty()
     }
 
     fn draining(&self) -> Vec<String> {
-        let draining = self.members.iter().filter(|member| member.is_draining);
+        let draining = self.0.members.iter().filter(|member| member.is_draining);
         draining.map(|member| harmless(&member.node_id)).collect()
     }
 
     /// What is under way, and how long it takes, if something has arrived by which that can be
     /// told.
     fn waiting_for(&self, time_left: Option<Duration>) -> String {
-        if self.moves.is_paused {
+        if self.0.moves.is_paused {
             return "paused: `stemedb node resume` goes on".to_owned();
         }
         let draining = Some(self.draining()).filter(|draining| !draining.is_empty());
         let draining = draining.map(|draining| format!("draining {}", draining.join(", ")));
         let left = match time_left {
-            _ if self.moves.homes_left == 0 => "the remaining data is handed over".to_owned(),
+            _ if self.0.moves.homes_left == 0 => "the remaining data is handed over".to_owned(),
             Some(left) => format!("{} left", span(left.as_secs_f64())),
             None => "the first ones are being copied".to_owned(),
         };
@@ -333,7 +291,7 @@ impl ClusterProgress {
 
     /// The failure that is reported when the user stops watching.
     fn left_alone(&self) -> CommandFailure {
-        let left = match self.moves.homes_left {
+        let left = match self.0.moves.homes_left {
             0 => format!("{} is still draining", self.draining().join(", ")),
             1 => "1 home is still to move".to_owned(),
             left => format!("{left} homes are still to move"),
@@ -344,32 +302,17 @@ impl ClusterProgress {
     }
 }
 
-/// A change of one node.
-pub(super) fn of_one(change: &str, node: &str) -> Value {
-    json!({"change": change, "node": node})
-}
-
-/// A change that concerns no node.
-pub(super) fn of_all(change: &str) -> Value {
-    json!({"change": change})
-}
-
-/// One node in the place of another.
-pub(super) fn of_two(old: &str, new: &str) -> Value {
-    json!({"change": "replace", "node": old, "by": new})
-}
-
 #[cfg(test)]
 mod tests {
+    use super::super::tests::{NAMES, member};
     use super::*;
 
-    fn cluster(homes_left: u64, is_paused: bool, is_draining: bool) -> ClusterProgress {
-        let member = json!({"node_id": "3b6a27bcceb6a42d", "is_draining": is_draining});
-        read(json!({
-            "members": [member],
-            "moves": {"homes_left": homes_left, "is_paused": is_paused},
-        }))
-        .unwrap()
+    fn cluster(homes_left: u16, is_paused: bool, is_draining: bool) -> ClusterProgress {
+        let mut cluster = ClusterReport::default();
+        cluster.members.push(member(NAMES[0], is_draining));
+        cluster.moves.homes_left = homes_left;
+        cluster.moves.is_paused = is_paused;
+        ClusterProgress(cluster)
     }
 
     #[test]

@@ -1,12 +1,13 @@
 //! A cluster and a node at a glance, problems first.
 
-use super::answers::{
-    ClusterGlance, NodeRow, ReadyAnswer, ShownFinding, ShownService, StatusAnswer,
-};
+use super::answers::ReadyAnswer;
 use super::{list, shortfall};
 use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
 use crate::text::{grouped, harmless};
+use api::database::{
+    ClusterGlance, NodeReport, ReportedFinding, ReportedSeverity, ServedHomes, StatusReport,
+};
 use serde_json::Value;
 use std::io;
 
@@ -16,8 +17,10 @@ pub(super) struct SeenCluster {
     pub(super) url: String,
     pub(super) health: Value,
     pub(super) ready: ReadyAnswer,
-    pub(super) figures: Result<StatusAnswer, CommandFailure>,
-    pub(super) nodes: Vec<NodeRow>,
+    pub(super) figures: Result<StatusReport, CommandFailure>,
+    /// The status as JSON, so that the figures of later releases are shown too.
+    pub(super) own: Value,
+    pub(super) nodes: Vec<NodeReport>,
 }
 
 impl SeenCluster {
@@ -48,16 +51,16 @@ impl SeenCluster {
     /// What an operator should know first, with what works meanwhile and what helps.
     fn print_findings(
         &self,
-        findings: &[ShownFinding],
+        findings: &[ReportedFinding],
         console: &mut CommandConsole<'_>,
     ) -> io::Result<()> {
         for finding in findings {
-            let (tone, mark) = match finding.severity.as_str() {
-                "note" => (TextTone::Dim, "·"),
-                "needs_attention" => (TextTone::Warning, "✗"),
-                _ => (TextTone::Bad, "✗"),
+            let (tone, mark) = match finding.severity {
+                ReportedSeverity::Note => (TextTone::Dim, "·"),
+                ReportedSeverity::NeedsAttention => (TextTone::Warning, "✗"),
+                ReportedSeverity::RefusesTraffic => (TextTone::Bad, "✗"),
             };
-            let line = console.paint(tone, &format!("{mark} {}", finding.sentence()));
+            let line = console.paint(tone, &format!("{mark} {}", sentence(finding)));
             console.line(line)?;
             let meanwhile = harmless(&finding.meanwhile);
             let remedy = harmless(&finding.remedy);
@@ -117,12 +120,11 @@ impl SeenCluster {
             ))?;
         }
         match &self.figures {
-            Ok(figures) => {
-                for (name, value) in figures
-                    .own
-                    .iter()
-                    .filter(|(_, value)| !value.is_array() && !value.is_object())
-                {
+            Ok(_) => {
+                let own = self.own.as_object().into_iter().flatten();
+                let is_figure =
+                    |value: &Value| !(value.is_array() || value.is_object() || value.is_null());
+                for (name, value) in own.filter(|(_, value)| is_figure(value)) {
                     // Of a cluster it is a share, and other nodes have more.
                     let name = match name.as_str() {
                         "records" => "records here".to_owned(),
@@ -145,7 +147,7 @@ impl SeenCluster {
 
 fn print_cluster(
     cluster: &ClusterGlance,
-    works: Option<ShownService>,
+    works: Option<ServedHomes>,
     console: &mut CommandConsole<'_>,
 ) -> io::Result<()> {
     let heading = console.paint(TextTone::Strong, "cluster");
@@ -159,7 +161,7 @@ fn print_cluster(
     } else {
         ""
     };
-    let works = works.map_or_else(|| "not told".to_owned(), |works| works.to_string());
+    let works = works.map_or_else(|| "not told".to_owned(), service);
     let rows = [
         ("works now", works),
         (
@@ -190,6 +192,28 @@ fn print_cluster(
     ];
     rows.iter()
         .try_for_each(|(name, value)| console.line(format_args!("    {name:<17} {value}")))
+}
+
+/// What is wrong, with the node that it is about.
+fn sentence(ReportedFinding { node_id, what, .. }: &ReportedFinding) -> String {
+    match node_id.as_deref().filter(|node| !what.contains(node)) {
+        Some(node) => harmless(&format!("node {node}: {what}")),
+        None => harmless(what),
+    }
+}
+
+/// For how many partitions reads and writes work.
+fn service(works: ServedHomes) -> String {
+    let share = |homes| match homes {
+        0 => "none".to_owned(),
+        some if some == works.homes => "all".to_owned(),
+        some => format!("{some} of {} homes", works.homes),
+    };
+    format!(
+        "reads {}, writes {}",
+        share(works.reads),
+        share(works.writes)
+    )
 }
 
 /// Describes the access control of the cluster.

@@ -1,9 +1,9 @@
 //! A table with a row a node.
 
-use super::answers::{NodeRow, WaitingNode};
-use super::{shortfall, tone_of};
+use super::{shortfall, versions};
 use crate::console::{CommandConsole, TextTone};
 use crate::text::{grouped, harmless, span};
+use api::database::{Candidate, NodeReport, NodeState};
 use comfy_table::{Cell, CellAlignment, Color, ColumnConstraint};
 use std::io;
 
@@ -11,7 +11,7 @@ use std::io;
 const PLACEHOLDER: &str = "–";
 
 /// Prints the nodes, and how many of them live.
-pub(super) fn print(nodes: &[NodeRow], console: &mut CommandConsole<'_>) -> io::Result<()> {
+pub(super) fn print(nodes: &[NodeReport], console: &mut CommandConsole<'_>) -> io::Result<()> {
     let header = [
         "Node",
         "State",
@@ -33,7 +33,10 @@ pub(super) fn print(nodes: &[NodeRow], console: &mut CommandConsole<'_>) -> io::
         names.set_constraint(ColumnConstraint::ContentWidth);
     }
     console.line(table.trim_fmt())?;
-    let alive = nodes.iter().filter(|node| node.state == "alive").count();
+    let alive = nodes
+        .iter()
+        .filter(|node| node.state == NodeState::Alive)
+        .count();
     let total = console.paint(TextTone::Dim, &format!("{alive} of {} alive", nodes.len()));
     console.line(total)
 }
@@ -41,17 +44,18 @@ pub(super) fn print(nodes: &[NodeRow], console: &mut CommandConsole<'_>) -> io::
 /// Prints who waits to be made a member, and by which command: while a member is down, it may be
 /// meant to take that one's place.
 pub(super) fn print_candidates(
-    candidates: &[WaitingNode],
-    nodes: &[NodeRow],
+    candidates: &[Candidate],
+    nodes: &[NodeReport],
     console: &mut CommandConsole<'_>,
 ) -> io::Result<()> {
-    for WaitingNode {
+    for Candidate {
         node_id,
         addresses,
         in_place_of,
+        ..
     } in candidates
     {
-        let is_down = |node: &&NodeRow| node.state == "down";
+        let is_down = |node: &&NodeReport| node.state == NodeState::Down;
         let down = nodes.iter().find(is_down).map(|node| &node.node_id);
         let node = harmless(node_id);
         let at = addresses.client.as_deref().unwrap_or(PLACEHOLDER);
@@ -70,7 +74,7 @@ pub(super) fn print_candidates(
     Ok(())
 }
 
-fn row(node: &NodeRow) -> [Cell; 10] {
+fn row(node: &NodeReport) -> [Cell; 10] {
     let figure = |text: String| Cell::new(text).set_alignment(CellAlignment::Right);
     let or_placeholder = |figure: Option<String>| figure.unwrap_or_else(|| PLACEHOLDER.to_owned());
     let roles = [
@@ -82,18 +86,17 @@ fn row(node: &NodeRow) -> [Cell; 10] {
         .into_iter()
         .filter_map(|(holds, role)| holds.then_some(role))
         .collect();
-    let state = Cell::new(harmless(&node.state));
-    let state = match tone_of(&node.state) {
-        TextTone::Good => state.fg(Color::Green),
-        TextTone::Bad => state.fg(Color::Red),
-        TextTone::Strong | TextTone::Dim | TextTone::Warning => state.fg(Color::Yellow),
-    };
+    let state = Cell::new(node.state.as_str()).fg(match node.state {
+        NodeState::Alive => Color::Green,
+        NodeState::Down => Color::Red,
+        NodeState::Suspect | NodeState::Unknown => Color::Yellow,
+    });
     [
         Cell::new(harmless(&node.node_id)),
         state,
         Cell::new(harmless(&or_placeholder(node.addresses.client.clone()))),
         Cell::new(harmless(&or_placeholder(node.zone.clone()))),
-        Cell::new(or_placeholder(node.speaks.map(|speaks| speaks.to_string()))),
+        Cell::new(versions(node.speaks)),
         figure(node.homes.to_string()),
         figure(or_placeholder(node.replication_lag_seconds.map(span))),
         figure(or_placeholder(node.hints_pending.map(grouped))),

@@ -17,6 +17,7 @@ mod watch;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use answers::{get, post, read};
 pub use authorities::{
     AgentArgument, AgentCommand, BlockedAgent, CuratorAppointment, CuratorCommand,
     HistoryArguments, TierCommand, TierGrant,
@@ -28,9 +29,11 @@ pub use settings::{SetSettings, SettingsCommand};
 pub use watch::WatchOptions;
 
 use super::client::NodeClient;
-use super::console::{CommandConsole, TextTone};
+use super::console::CommandConsole;
 use super::failure::CommandFailure;
-use answers::{NodesAnswer, ReadyAnswer, StatusAnswer, WaitingNode};
+use answers::ReadyAnswer;
+use api::database::{Candidate, ClusterReport, NodeReports, Shortfall, Speaks};
+use api::json::{ChangeKind, ChangeRequest};
 use glance::SeenCluster;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -180,10 +183,11 @@ impl NodeAnswers {
             url: self.url,
             health: self.health,
             ready: read::<ReadyAnswer>(self.parts)?,
-            figures: self.figures.and_then(read::<StatusAnswer>),
+            own: self.figures.as_ref().ok().cloned().unwrap_or_default(),
+            figures: self.figures.and_then(read),
             nodes: self
                 .nodes
-                .and_then(read::<NodesAnswer>)
+                .and_then(read::<NodeReports>)
                 .map(|nodes| nodes.nodes)
                 .unwrap_or_default(),
         })
@@ -237,27 +241,29 @@ impl NodeCommand {
             plan: false,
             no_wait: true,
         };
-        let named =
-            |beginning: &str| whole_name(beginning, &admin.get("/v1/admin/cluster", &[])?.taken()?);
-        let (body, how) = match self {
+        let named = |beginning: &str| whole_name(beginning, &get(admin, "/v1/admin/cluster")?);
+        let of_one = |kind, node| ChangeRequest::new(kind, Some(node));
+        let (request, how) = match self {
             Self::List(ListNodes { watch }) => {
                 return watch.run(console, |console| list(admin, json, console));
             }
-            Self::Join(OneNode { node, how }) => (change::of_one("join", &named(node)?), *how),
-            Self::Drain(OneNode { node, how }) => (change::of_one("drain", &named(node)?), *how),
-            Self::Keep(OneNode { node, how }) => (change::of_one("keep", &named(node)?), *how),
+            Self::Join(OneNode { node, how }) => (of_one(ChangeKind::Join, named(node)?), *how),
+            Self::Drain(OneNode { node, how }) => (of_one(ChangeKind::Drain, named(node)?), *how),
+            Self::Keep(OneNode { node, how }) => (of_one(ChangeKind::Keep, named(node)?), *how),
             Self::Remove(Removal { node, force, how }) => {
                 let node = named(node)?;
                 if !force && !how.plan {
                     change::must_be_dead(admin, &node)?;
                 }
-                (change::of_one("remove", &node), *how)
+                (of_one(ChangeKind::Remove, node), *how)
             }
             Self::Replace(TwoNodes { old, new, how }) => {
-                (change::of_two(&named(old)?, &named(new)?), *how)
+                let mut request = of_one(ChangeKind::Replace, named(old)?);
+                request.by = Some(named(new)?);
+                (request, *how)
             }
-            Self::Pause => (change::of_all("pause"), at_once),
-            Self::Resume => (change::of_all("resume"), at_once),
+            Self::Pause => (ChangeRequest::new(ChangeKind::Pause, None), at_once),
+            Self::Resume => (ChangeRequest::new(ChangeKind::Resume, None), at_once),
             Self::Activate(ActivateVersion { version, plan }) => {
                 let how = ChangeOptions {
                     plan: *plan,
@@ -266,20 +272,18 @@ impl NodeCommand {
                 return change::activate(admin, *version, how, json, console);
             }
         };
-        change::make(admin, body, how, json, console)
+        change::make(admin, request, how, json, console)
     }
 }
 
 /// The name of the one node that begins so, of members and of those that wait to be one. A prefix
 /// that matches no name is left as it is: the node that is asked says what is wrong with it.
-fn whole_name(beginning: &str, cluster: &Value) -> Result<String, CommandFailure> {
+fn whole_name(beginning: &str, cluster: &ClusterReport) -> Result<String, CommandFailure> {
     let wanted = beginning.trim_end_matches('…').to_ascii_lowercase();
-    let nodes = ["members", "candidates"]
-        .into_iter()
-        .filter_map(|list| cluster.get(list)?.as_array())
-        .flatten();
-    let names = nodes
-        .filter_map(|node| node.get("node_id")?.as_str())
+    let members = cluster.members.iter().map(|member| &member.node_id);
+    let candidates = cluster.candidates.iter().map(|node| &node.node_id);
+    let names = members
+        .chain(candidates)
         .filter(|name| name.starts_with(&wanted));
     match names
         .collect::<BTreeSet<_>>()
@@ -320,27 +324,17 @@ fn list(
         }
         return Ok(console.json(&nodes)?);
     }
-    let nodes = read::<NodesAnswer>(nodes)?.nodes;
+    let nodes = read::<NodeReports>(nodes)?.nodes;
     list::print(&nodes, console)?;
     Ok(list::print_candidates(
-        &read::<Vec<WaitingNode>>(candidates)?,
+        &read::<Vec<Candidate>>(candidates)?,
         &nodes,
         console,
     )?)
 }
 
-/// An answer in the shape that this release knows.
-fn read<T: serde::de::DeserializeOwned>(answer: Value) -> Result<T, CommandFailure> {
-    let strange = |error| {
-        CommandFailure::Failed(format!(
-            "the answer is not that of a node of this release: {error}"
-        ))
-    };
-    serde_json::from_value(answer).map_err(strange)
-}
-
 /// A count, marked if it is only a lower bound.
-fn shortfall(shortfall: answers::MissingCopies) -> String {
+fn shortfall(shortfall: Shortfall) -> String {
     let count = super::text::grouped(shortfall.records);
     if shortfall.is_exact {
         count
@@ -349,11 +343,11 @@ fn shortfall(shortfall: answers::MissingCopies) -> String {
     }
 }
 
-/// A node's state, in the colour it deserves.
-fn tone_of(state: &str) -> TextTone {
-    match state {
-        "alive" => TextTone::Good,
-        "down" => TextTone::Bad,
-        _ => TextTone::Warning,
+/// The versions of formats and protocol that a node supports.
+fn versions(Speaks { min, max }: Speaks) -> String {
+    if min == max {
+        min.to_string()
+    } else {
+        format!("{min} to {max}")
     }
 }

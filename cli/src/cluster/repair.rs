@@ -5,15 +5,16 @@ use super::super::client::NodeClient;
 use super::super::console::{CommandConsole, TextTone};
 use super::super::failure::CommandFailure;
 use super::super::stop::StopRequest;
-use super::answers::MovesAnswer;
-use super::{WatchOptions, read};
+use super::{WatchOptions, get, post, read};
 use crate::text::{counted, grouped, harmless, span};
+use api::database::{
+    AcceptedLoss, AcceptedLosses, ClusterReport, RepairPeer, RepairState, RepairStatus,
+    RepairSteering, RepairTotals, StatusReport,
+};
 use comfy_table::{Cell, CellAlignment, Color};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use node::clock::{NodeClock as _, SystemClock};
 use node::settings::REPAIR_RATE;
-use serde::Deserialize;
-use serde_json::{Map, Value};
 use std::time::Duration;
 
 /// How often it is looked how far repair is.
@@ -52,54 +53,6 @@ pub struct RepairCommand {
     pub watch: WatchOptions,
 }
 
-/// What a node says of its repairs.
-#[derive(Clone, Debug, Deserialize)]
-struct RepairAnswer {
-    is_paused: bool,
-    bytes_per_second: u64,
-    peers: Vec<RepairPeerRow>,
-    totals: RepairTotalsRow,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct RepairPeerRow {
-    node_id: String,
-    is_up: bool,
-    state: String,
-    same_age_seconds: Option<f64>,
-    records_wanted: u64,
-    records_moved: u64,
-    records_per_second: u64,
-    bytes_per_second: u64,
-    seconds_left: Option<f64>,
-}
-
-/// As much of `/v1/admin/cluster` as tells what moves.
-#[derive(Debug, Deserialize)]
-struct ClusterMoves {
-    moves: MovesAnswer,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct RepairTotalsRow {
-    comparisons: u64,
-    metadata_bytes: u64,
-    bodies: u64,
-    needless_bodies: u64,
-    damaged_records: u64,
-}
-
-#[derive(Debug, Deserialize)]
-struct AcceptedLossesReply {
-    accepted: Vec<AcceptedLossRow>,
-}
-
-#[derive(Debug, Deserialize)]
-struct AcceptedLossRow {
-    node_id: String,
-    records: u64,
-}
-
 impl RepairCommand {
     /// Changes what is to be changed, waits if that is asked for, and shows how far the node is
     /// then.
@@ -117,12 +70,13 @@ impl RepairCommand {
         if self.accept_loss {
             return accept_loss(admin, json, console);
         }
-        let changes = self.changes();
-        if !changes.is_empty() {
-            let body = Value::Object(changes).to_string();
-            admin
-                .post(PATH, &[], "application/json", body.as_bytes())?
-                .taken()?;
+        let steering = RepairSteering {
+            paused: (self.pause || self.resume).then_some(self.pause),
+            bytes_per_second: self.limit,
+            now: self.now.then_some(true),
+        };
+        if steering != RepairSteering::default() {
+            post(admin, PATH, &steering)?;
         }
         let waited = if self.now {
             wait(admin, console)
@@ -132,17 +86,6 @@ impl RepairCommand {
         self.watch
             .run(console, |console| show(admin, json, console))?;
         waited
-    }
-
-    fn changes(&self) -> Map<String, Value> {
-        let paused = (self.pause || self.resume).then(|| ("paused", self.pause.into()));
-        let limit = self.limit.map(|limit| ("bytes_per_second", limit.into()));
-        let now = self.now.then(|| ("now", true.into()));
-        [paused, limit, now]
-            .into_iter()
-            .flatten()
-            .map(|(name, value)| (name.to_owned(), value))
-            .collect()
     }
 }
 
@@ -156,8 +99,8 @@ fn accept_loss(
     if json {
         return Ok(console.json(&answer)?);
     }
-    let AcceptedLossesReply { accepted } = read(answer)?;
-    for AcceptedLossRow { node_id, records } in &accepted {
+    let AcceptedLosses { accepted } = read(answer)?;
+    for AcceptedLoss { node_id, records } in &accepted {
         console.line(format_args!(
             "Accepted: node {} lost at least {}.",
             harmless(node_id),
@@ -168,13 +111,12 @@ fn accept_loss(
         return Ok(());
     }
     console.line("No node reports lost records.")?;
-    let status = admin.get("/v1/admin/status", &[])?.taken()?;
-    let findings = status.get("findings").and_then(Value::as_array);
-    let mut codes = findings
-        .into_iter()
+    let StatusReport { findings, .. } = get(admin, "/v1/admin/status")?;
+    if findings
+        .iter()
         .flatten()
-        .filter_map(|finding| finding.get("code"));
-    if codes.any(|code| code == "records_damaged") {
+        .any(|finding| finding.code == "records_damaged")
+    {
         console.line(
             "Damaged records that an index still names are not given up by this; see \
              docs/runbooks/restore-from-backup.md.",
@@ -192,7 +134,7 @@ fn show(
     if json {
         return Ok(console.json(&answer)?);
     }
-    Ok(read::<RepairAnswer>(answer)?.print(console)?)
+    Ok(print(&read(answer)?, console)?)
 }
 
 /// Waits until this node and each other one have the same, up to now at least.
@@ -214,7 +156,7 @@ fn wait(admin: &NodeClient, console: &CommandConsole<'_>) -> Result<(), CommandF
     let mut looks = 0_u32;
     let waited = stop.on_interrupt(|| {
         loop {
-            let answer: RepairAnswer = read(admin.get(PATH, &[])?.taken()?)?;
+            let answer: RepairStatus = get(admin, PATH)?;
             let now = clock.monotonic();
             let moved = answer
                 .peers
@@ -223,7 +165,7 @@ fn wait(admin: &NodeClient, console: &CommandConsole<'_>) -> Result<(), CommandF
             if moved != moved_before {
                 (moved_before, silent_since) = (moved, now);
             }
-            let due = match answer.still_differs(now, now.saturating_sub(silent_since)) {
+            let due = match still_differs(&answer, now, now.saturating_sub(silent_since)) {
                 RepairWait::Over(Ok(())) => homes_to_move(admin)?,
                 due @ (RepairWait::For(_) | RepairWait::Over(Err(_))) => due,
             };
@@ -257,7 +199,7 @@ fn wait(admin: &NodeClient, console: &CommandConsole<'_>) -> Result<(), CommandF
 
 /// Whether homes still get copies on other nodes: before they have them, no node may be stopped.
 fn homes_to_move(admin: &NodeClient) -> Result<RepairWait, CommandFailure> {
-    let ClusterMoves { moves } = read(admin.get("/v1/admin/cluster", &[])?.taken()?)?;
+    let ClusterReport { moves, .. } = get(admin, "/v1/admin/cluster")?;
     Ok(match moves.homes_left {
         0 => RepairWait::Over(Ok(())),
         left if moves.is_paused => RepairWait::Over(Err(format!(
@@ -274,161 +216,156 @@ enum RepairWait {
     Over(Result<(), String>),
 }
 
-impl RepairAnswer {
-    /// Whether another node differs from this one, or was last the same before somebody began to
-    /// wait, so long ago. `silent` is for how long no records have travelled.
-    fn still_differs(&self, waited: Duration, silent: Duration) -> RepairWait {
-        let is_same = |peer: &RepairPeerRow| {
-            peer.state == "same"
-                && peer
-                    .same_age_seconds
-                    .is_some_and(|age| age <= waited.as_secs_f64())
-        };
-        let names = |peers: Vec<&RepairPeerRow>| {
-            peers
-                .iter()
-                .map(|peer| harmless(&peer.node_id))
-                .collect::<Vec<_>>()
-                .join(", ")
-        };
-        let (up, down): (Vec<_>, Vec<_>) = self
-            .peers
+/// Whether another node differs from this one, or was last the same before somebody began to
+/// wait, so long ago. `silent` is for how long no records have travelled.
+fn still_differs(repair: &RepairStatus, waited: Duration, silent: Duration) -> RepairWait {
+    let is_same = |peer: &RepairPeer| {
+        peer.state == RepairState::Same
+            && peer
+                .same_age_seconds
+                .is_some_and(|age| age <= waited.as_secs_f64())
+    };
+    let names = |peers: Vec<&RepairPeer>| {
+        peers
             .iter()
-            .filter(|peer| !is_same(peer))
-            .partition(|peer| peer.is_up);
-        if self.is_paused && up.iter().any(|peer| peer.state == "differing") {
-            let differ = format!(
-                "it differs from {}, and repair is paused: `stemedb node repair --resume --now`",
-                names(up)
-            );
-            return RepairWait::Over(Err(differ));
-        }
-        let differing: Vec<_> = up
-            .iter()
-            .copied()
-            .filter(|peer| peer.state == "differing")
-            .collect();
-        if silent >= SILENT_MAX && !differing.is_empty() {
-            let stuck = format!(
-                "it differs from {}, and no records have travelled for {}: repair may be paused \
-                 there, which `stemedb node repair` tells at its --admin-url, or records are \
-                 refused, which the log of the node that lacks them tells",
-                names(differing),
-                span(silent.as_secs_f64())
-            );
-            return RepairWait::Over(Err(stuck));
-        }
-        if !up.is_empty() {
-            let left = up
-                .iter()
-                .filter_map(|peer| peer.seconds_left)
-                .reduce(f64::max);
-            let left = left
-                .map(|left| format!(", {} left", span(left)))
-                .unwrap_or_default();
-            return RepairWait::For(format!("waiting for {}{left}", names(up)));
-        }
-        let is_down = || {
-            format!(
-                "all that live have the same; down, and not compared: {}",
-                names(down.clone())
-            )
-        };
-        RepairWait::Over(if down.is_empty() {
-            Ok(())
-        } else {
-            Err(is_down())
-        })
-    }
-
-    fn print(&self, console: &mut CommandConsole<'_>) -> std::io::Result<()> {
-        if self.is_paused {
-            let line = "! repair is paused on this node: `stemedb node repair --resume` has \
-                        records travel again";
-            console.line(console.paint(TextTone::Warning, line))?;
-        }
-        if self.peers.is_empty() {
-            console.line("no other node keeps copies of what this one has")?;
-        } else {
-            let mut table =
-                console.table(&["Node", "State", "Same until", "Records", "Rate", "Left"]);
-            for peer in &self.peers {
-                table.add_row(peer.row());
-            }
-            console.line(table.trim_fmt())?;
-        }
-        let RepairTotalsRow {
-            comparisons,
-            metadata_bytes,
-            bodies,
-            needless_bodies,
-            damaged_records,
-        } = self.totals;
-        if damaged_records > 0 {
-            let line = format!(
-                "! {} damaged records are being fetched from others",
-                grouped(damaged_records)
-            );
-            console.line(console.paint(TextTone::Warning, &line))?;
-        }
-        let line = format!(
-            "since its start: {} comparisons for {}; {} records came, {} of them needlessly; \
-             limit {}/s",
-            grouped(comparisons),
-            HumanBytes(metadata_bytes),
-            grouped(bodies),
-            grouped(needless_bodies),
-            HumanBytes(self.bytes_per_second),
+            .map(|peer| harmless(&peer.node_id))
+            .collect::<Vec<_>>()
+            .join(", ")
+    };
+    let (up, down): (Vec<_>, Vec<_>) = repair
+        .peers
+        .iter()
+        .filter(|peer| !is_same(peer))
+        .partition(|peer| peer.is_up);
+    if repair.is_paused && up.iter().any(|peer| peer.state == RepairState::Differing) {
+        let differ = format!(
+            "it differs from {}, and repair is paused: `stemedb node repair --resume --now`",
+            names(up)
         );
-        console.line(console.paint(TextTone::Dim, &line))
+        return RepairWait::Over(Err(differ));
     }
+    let differing: Vec<_> = up
+        .iter()
+        .copied()
+        .filter(|peer| peer.state == RepairState::Differing)
+        .collect();
+    if silent >= SILENT_MAX && !differing.is_empty() {
+        let stuck = format!(
+            "it differs from {}, and no records have travelled for {}: repair may be paused \
+             there, which `stemedb node repair` tells at its --admin-url, or records are \
+             refused, which the log of the node that lacks them tells",
+            names(differing),
+            span(silent.as_secs_f64())
+        );
+        return RepairWait::Over(Err(stuck));
+    }
+    if !up.is_empty() {
+        let left = up
+            .iter()
+            .filter_map(|peer| peer.seconds_left)
+            .reduce(f64::max);
+        let left = left
+            .map(|left| format!(", {} left", span(left)))
+            .unwrap_or_default();
+        return RepairWait::For(format!("waiting for {}{left}", names(up)));
+    }
+    let is_down = || {
+        format!(
+            "all that live have the same; down, and not compared: {}",
+            names(down.clone())
+        )
+    };
+    RepairWait::Over(if down.is_empty() {
+        Ok(())
+    } else {
+        Err(is_down())
+    })
 }
 
-impl RepairPeerRow {
-    fn row(&self) -> [Cell; 6] {
-        let figure = |text: Option<String>| {
-            Cell::new(text.unwrap_or_else(|| NONE.to_owned())).set_alignment(CellAlignment::Right)
-        };
-        let (state, color) = match self.state.as_str() {
-            _ if !self.is_up => ("down".to_owned(), Color::Red),
-            "same" => ("same".to_owned(), Color::Green),
-            "repairing" => ("being repaired".to_owned(), Color::Yellow),
-            "differing" => ("differs".to_owned(), Color::Yellow),
-            other => (harmless(other), Color::Yellow),
-        };
-        let records = || {
-            format!(
-                "{} of {}",
-                grouped(self.records_moved),
-                grouped(self.records_wanted)
-            )
-        };
-        let rate = || {
-            format!(
-                "{}/s, {}/s",
-                grouped(self.records_per_second),
-                HumanBytes(self.bytes_per_second)
-            )
-        };
-        [
-            Cell::new(harmless(&self.node_id)),
-            Cell::new(state).fg(color),
-            figure(
-                self.same_age_seconds
-                    .map(|age| format!("{} ago", span(age))),
-            ),
-            figure((self.records_wanted > 0).then(records)),
-            figure((self.records_per_second > 0).then(rate)),
-            figure(self.seconds_left.map(span)),
-        ]
+fn print(repair: &RepairStatus, console: &mut CommandConsole<'_>) -> std::io::Result<()> {
+    if repair.is_paused {
+        let line = "! repair is paused on this node: `stemedb node repair --resume` has \
+                    records travel again";
+        console.line(console.paint(TextTone::Warning, line))?;
     }
+    if repair.peers.is_empty() {
+        console.line("no other node keeps copies of what this one has")?;
+    } else {
+        let mut table = console.table(&["Node", "State", "Same until", "Records", "Rate", "Left"]);
+        for peer in &repair.peers {
+            table.add_row(row(peer));
+        }
+        console.line(table.trim_fmt())?;
+    }
+    let RepairTotals {
+        comparisons,
+        metadata_bytes,
+        bodies,
+        needless_bodies,
+        damaged_records,
+    } = repair.totals;
+    if damaged_records > 0 {
+        let line = format!(
+            "! {} damaged records are being fetched from others",
+            grouped(damaged_records)
+        );
+        console.line(console.paint(TextTone::Warning, &line))?;
+    }
+    let line = format!(
+        "since its start: {} comparisons for {}; {} records came, {} of them needlessly; \
+         limit {}/s",
+        grouped(comparisons),
+        HumanBytes(metadata_bytes),
+        grouped(bodies),
+        grouped(needless_bodies),
+        HumanBytes(repair.bytes_per_second),
+    );
+    console.line(console.paint(TextTone::Dim, &line))
+}
+
+fn row(peer: &RepairPeer) -> [Cell; 6] {
+    let figure = |text: Option<String>| {
+        Cell::new(text.unwrap_or_else(|| NONE.to_owned())).set_alignment(CellAlignment::Right)
+    };
+    let (state, color) = match peer.state {
+        _ if !peer.is_up => ("down", Color::Red),
+        RepairState::Same => ("same", Color::Green),
+        RepairState::Repairing => ("being repaired", Color::Yellow),
+        RepairState::Differing => ("differs", Color::Yellow),
+        RepairState::Unknown => ("unknown", Color::Yellow),
+    };
+    let records = || {
+        format!(
+            "{} of {}",
+            grouped(peer.records_moved),
+            grouped(peer.records_wanted)
+        )
+    };
+    let rate = || {
+        format!(
+            "{}/s, {}/s",
+            grouped(peer.records_per_second),
+            HumanBytes(peer.bytes_per_second)
+        )
+    };
+    [
+        Cell::new(harmless(&peer.node_id)),
+        Cell::new(state).fg(color),
+        figure(
+            peer.same_age_seconds
+                .map(|age| format!("{} ago", span(age))),
+        ),
+        figure((peer.records_wanted > 0).then(records)),
+        figure((peer.records_per_second > 0).then(rate)),
+        figure(peer.seconds_left.map(span)),
+    ]
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::tests::{NAMES, shown};
     use super::*;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     fn peer(number: usize, state: &str, age: f64) -> Value {
         json!({
@@ -458,7 +395,7 @@ mod tests {
         })
     }
 
-    fn repair_answer(is_paused: bool, peers: &[Value]) -> RepairAnswer {
+    fn repair_answer(is_paused: bool, peers: &[Value]) -> RepairStatus {
         let totals = json!({
             "comparisons": 1_204,
             "metadata_bytes": 154_112,
@@ -481,20 +418,20 @@ mod tests {
         gone["is_up"] = false.into();
         let all = repair_answer(false, &[peer(0, "same", 2.5), travelling(1), gone]);
         expect_test::expect_file!["snapshots/repair_transfer.txt"]
-            .assert_eq(&shown(|console| all.print(console)));
+            .assert_eq(&shown(|console| print(&all, console)));
         let mut paused = repair_answer(true, &[peer(0, "differing", 61.0)]);
         paused.totals.damaged_records = 3;
         expect_test::expect_file!["snapshots/repair_paused.txt"]
-            .assert_eq(&shown(|console| paused.print(console)));
+            .assert_eq(&shown(|console| print(&paused, console)));
         expect_test::expect_file!["snapshots/repair_alone.txt"]
-            .assert_eq(&shown(|console| repair_answer(false, &[]).print(console)));
+            .assert_eq(&shown(|console| print(&repair_answer(false, &[]), console)));
     }
 
     #[test]
     fn repair_waits_for_live_peers_that_are_not_in_sync_yet() {
         let waited = Duration::from_secs(3);
         let wait = |is_paused, peers: &[Value]| {
-            repair_answer(is_paused, peers).still_differs(waited, Duration::ZERO)
+            still_differs(&repair_answer(is_paused, peers), waited, Duration::ZERO)
         };
         let same = || peer(0, "same", 2.5);
         assert_eq!(wait(false, &[]), RepairWait::Over(Ok(())));
@@ -514,7 +451,7 @@ mod tests {
         };
         assert!(why.contains("--resume") && why.contains(NAMES[1]), "{why}");
         let silent =
-            |peers: &[Value]| repair_answer(false, peers).still_differs(waited, SILENT_MAX);
+            |peers: &[Value]| still_differs(&repair_answer(false, peers), waited, SILENT_MAX);
         let RepairWait::Over(Err(why)) = silent(&[peer(1, "differing", 9.0)]) else {
             panic!("it waits for ever")
         };

@@ -3,7 +3,10 @@
 use super::super::client::NodeClient;
 use super::super::console::CommandConsole;
 use super::super::failure::CommandFailure;
-use serde_json::{Map, Value, json};
+use super::post;
+use api::json::SettingsChange;
+use serde_json::Value;
+use std::num::NonZeroU8;
 
 /// Shows or changes what holds for the whole cluster; `config` shows the settings of one node
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -54,31 +57,14 @@ impl SettingsCommand {
                 let cluster = admin.get("/v1/admin/cluster", &[])?.taken()?;
                 cluster.get("settings").cloned().unwrap_or_default()
             }
-            Self::Set(SetSettings {
-                replication_factor,
-                tiers_open,
-                agents_open,
-                default_lens,
-            }) => {
-                let settings = [
-                    ("replication_factor", json!(replication_factor)),
-                    ("tiers_open", json!(tiers_open)),
-                    ("agents_open", json!(agents_open)),
-                    ("default_lens", json!(default_lens)),
-                ];
-                let given = settings.into_iter().filter(|(_, value)| !value.is_null());
-                let body = given
-                    .map(|(name, value)| (name.to_owned(), value))
-                    .collect::<Map<_, _>>();
-                let body = Value::from(body).to_string();
-                admin
-                    .post(
-                        "/v1/admin/settings",
-                        &[],
-                        "application/json",
-                        body.as_bytes(),
-                    )?
-                    .taken()?
+            Self::Set(new) => {
+                let request = SettingsChange {
+                    replication_factor: new.replication_factor.and_then(NonZeroU8::new),
+                    tiers_open: new.tiers_open,
+                    agents_open: new.agents_open,
+                    default_lens: new.default_lens.clone(),
+                };
+                post(admin, "/v1/admin/settings", &request)?
             }
         };
         if json {

@@ -1,6 +1,7 @@
 //! The output that an operator sees for four clusters: healthy, a node down, no leader, one node.
 
 use super::*;
+use api::database::{Member, NodeStatus, ReportedFinding};
 use model::Timestamp;
 
 pub(super) fn shown(print: impl FnOnce(&mut CommandConsole<'_>) -> std::io::Result<()>) -> String {
@@ -44,6 +45,13 @@ pub(super) fn node(number: usize) -> Value {
     })
 }
 
+pub(super) fn member(name: &str, is_draining: bool) -> Member {
+    let mut member = node(0);
+    member["node_id"] = name.into();
+    member["is_draining"] = is_draining.into();
+    read(member).unwrap()
+}
+
 /// A node that is gone: the fields that only it can report are missing.
 pub(super) fn gone(number: usize, state: &str) -> Value {
     let mut node = node(number);
@@ -76,7 +84,7 @@ pub(super) fn cluster() -> Value {
 }
 
 /// What a node finds wrong that sees these.
-pub(super) fn findings(nodes: &[Value]) -> Vec<answers::ShownFinding> {
+pub(super) fn findings(nodes: &[Value]) -> Vec<ReportedFinding> {
     let down = nodes
         .iter()
         .filter(|node| node["state"] == "down")
@@ -104,7 +112,7 @@ fn finding(code: &str, severity: &str, node: Option<&str>, what: &str) -> Value 
 }
 
 fn list(nodes: &[Value]) -> String {
-    let nodes: NodesAnswer = read(json!({"nodes": nodes})).unwrap();
+    let nodes: NodeReports = read(json!({"nodes": nodes})).unwrap();
     shown(|console| list::print(&nodes.nodes, console))
 }
 
@@ -129,12 +137,17 @@ fn glance(cluster: &Value, nodes: &[Value], findings: &[Value], is_ready: bool) 
         "findings": findings,
         "works": {"homes": 257, "reads": 257, "writes": if findings.is_empty() { 257 } else { 0 }},
     });
+    let mut whole = json!(NodeStatus::default());
+    for field in ["cluster", "findings", "works"] {
+        whole[field] = figures[field].clone();
+    }
     let seen = SeenCluster {
         url: "http://127.0.0.1:18181".to_owned(),
         health: json!({"node_id": NAMES[0], "status": "healthy", "version": "0.1.0"}),
         ready: read(parts).unwrap(),
-        figures: read(figures),
-        nodes: read::<NodesAnswer>(json!({"nodes": nodes})).unwrap().nodes,
+        figures: read(whole),
+        own: figures,
+        nodes: read::<NodeReports>(json!({"nodes": nodes})).unwrap().nodes,
     };
     shown(|console| seen.print(console))
 }
@@ -247,7 +260,7 @@ fn a_name_cannot_move_the_cursor() {
 
 #[test]
 fn an_answer_of_another_shape_is_reported_as_such() {
-    let failure = read::<NodesAnswer>(json!({"nodes": 7})).unwrap_err();
+    let failure = read::<NodeReports>(json!({"nodes": 7})).unwrap_err();
     assert!(
         failure
             .to_string()
@@ -259,16 +272,13 @@ fn an_answer_of_another_shape_is_reported_as_such() {
 #[test]
 fn a_node_is_named_by_as_much_of_its_name_as_only_it_has() {
     let named = |beginning: &str| {
-        let member = |name: &str| json!({"node_id": name});
-        let members = [
-            member(NAMES[0]),
-            member(NAMES[1]),
-            member("3b7000000000000f"),
-        ];
-        whole_name(
-            beginning,
-            &json!({"members": members, "candidates": [member(NAMES[2])]}),
-        )
+        let members = [NAMES[0], NAMES[1], "3b7000000000000f"];
+        let cluster = ClusterReport {
+            members: members.map(|name| member(name, false)).into(),
+            candidates: vec![read(node(2)).unwrap()],
+            ..ClusterReport::default()
+        };
+        whole_name(beginning, &cluster)
     };
     for beginning in ["3b6", "3B6A27BCCEB6A42", "3b6a27bc…", NAMES[0]] {
         assert_eq!(named(beginning).unwrap(), NAMES[0], "{beginning}");
@@ -291,8 +301,8 @@ fn while_a_node_is_down_another_may_wait_to_take_its_place() {
         ])
     };
     let output = |other: Value, old: Value| {
-        let NodesAnswer { nodes } = read(json!({"nodes": [node(0), other]})).unwrap();
-        let candidates: Vec<WaitingNode> = read(waiting(old)).unwrap();
+        let NodeReports { nodes } = read(json!({"nodes": [node(0), other]})).unwrap();
+        let candidates: Vec<Candidate> = read(waiting(old)).unwrap();
         shown(|console| list::print_candidates(&candidates, &nodes, console))
     };
     let join =

@@ -4,7 +4,7 @@
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
 use crate::text::harmless;
-use api::access::LoginTokens;
+use api::access::{LoginTokens, TokenIssuer};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
 use model::hex;
@@ -19,19 +19,6 @@ const SCOPES: [&str; 2] = ["profile", "email"];
 /// What is asked for besides, where it is known: some issuers do not say it by themselves.
 const GROUPS: &str = "groups";
 
-/// Where people log in, as a node says.
-#[derive(Debug, Deserialize)]
-pub(super) struct IssuerReply {
-    issuer: String,
-    client_id: String,
-    #[serde(default)]
-    client_secret: String,
-    #[serde(default)]
-    redirect_uris: Vec<String>,
-    #[serde(default)]
-    scopes: Vec<String>,
-}
-
 /// What an issuer says of itself.
 #[derive(Debug, Deserialize)]
 struct IssuerDescription {
@@ -44,7 +31,7 @@ struct IssuerDescription {
 
 /// One login at an issuer.
 pub(super) struct IssuerSession<'a> {
-    client: IssuerReply,
+    client: TokenIssuer,
     about: IssuerDescription,
     /// Those of the cluster, if the system does not trust the issuer.
     authorities: Option<&'a Path>,
@@ -62,7 +49,7 @@ pub(super) struct IssuerAnswer {
 impl<'a> IssuerSession<'a> {
     /// Asks the issuer where its endpoints are.
     pub(super) fn begin(
-        client: IssuerReply,
+        client: TokenIssuer,
         authorities: Option<&'a Path>,
     ) -> Result<Self, CommandFailure> {
         let issuer = client.issuer.trim_end_matches('/');

@@ -10,11 +10,12 @@ mod issuer;
 
 use super::access::{AccessKey, is_here};
 use super::client::NodeClient;
+use super::cluster::{get, post, read};
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
 use super::keys::write_synced;
-use api::access::LoginTokens;
-use issuer::{IssuerReply, IssuerSession};
+use api::access::{IssuedKey, LoginTokens};
+use issuer::IssuerSession;
 use node::clock::{NodeClock as _, SystemClock};
 use node::text_input;
 use serde::{Deserialize, Serialize};
@@ -84,8 +85,7 @@ impl LoginCommand {
                 }
             }
             None => {
-                let issuer: IssuerReply =
-                    place.client.get("/v1/login", &[])?.taken().and_then(read)?;
+                let issuer = get(place.client, "/v1/login")?;
                 let issuer = IssuerSession::begin(issuer, authorities)?;
                 match self.device {
                     true => device::log_in(&issuer, console)?,
@@ -93,14 +93,10 @@ impl LoginCommand {
                 }
             }
         };
-        let issued = buy_key(place.client, &tokens)?;
-        let text = |name| issued.get(name).and_then(Value::as_str).unwrap_or_default();
+        let issued: IssuedKey = read(buy_key(place.client, tokens)?)?;
         let kept = KeptLogin {
-            token: text("token").to_owned(),
-            expires_at: issued
-                .get("expires_at")
-                .and_then(Value::as_u64)
-                .unwrap_or(u64::MAX),
+            token: issued.token,
+            expires_at: issued.expires_at.unwrap_or(u64::MAX),
         };
         let written = json!(kept).to_string();
         for file in place.files() {
@@ -109,12 +105,12 @@ impl LoginCommand {
             })?;
         }
         if json {
-            let name = text("name");
+            let name = issued.name;
             let expires_at = kept.expires_at;
             return Ok(console.json(&json!({"name": name, "expires_at": expires_at}))?);
         }
         let hours = kept.expires_at.saturating_sub(console.now.ms()) / 3_600_000;
-        let name = text("name").trim_start_matches(api::access::LOGIN_NAME);
+        let name = issued.name.trim_start_matches(api::access::LOGIN_NAME);
         let name = super::text::harmless(name);
         Ok(console.line(format_args!("{name}: logged in for {} h", hours.max(1)))?)
     }
@@ -167,18 +163,16 @@ impl<'a> LoginPlace<'a> {
 }
 
 /// Exchanges tokens for a key. A node of an earlier release takes the ID token alone.
-fn buy_key(client: &NodeClient, tokens: &LoginTokens) -> Result<Value, CommandFailure> {
-    let post = |body: Value| {
-        let body = body.to_string();
-        client.post("/v1/login", &[], "application/json", body.as_bytes())
-    };
-    if let Some(access_token) = &tokens.access_token {
-        let reply = post(json!({"id_token": tokens.id_token, "access_token": access_token}))?;
+fn buy_key(client: &NodeClient, mut tokens: LoginTokens) -> Result<Value, CommandFailure> {
+    if tokens.access_token.is_some() {
+        let body = json!(tokens).to_string();
+        let reply = client.post("/v1/login", &[], "application/json", body.as_bytes())?;
         if !reply.refuses("access_token") {
             return reply.taken();
         }
+        tokens.access_token = None;
     }
-    post(json!({"id_token": tokens.id_token}))?.taken()
+    post(client, "/v1/login", &tokens)
 }
 
 /// The key with which somebody is logged in at the host of a URL.
@@ -192,16 +186,6 @@ pub(super) fn kept(keys: &Path, url: &str) -> Option<AccessKey> {
 fn file(keys: &Path, url: &str) -> Option<PathBuf> {
     let url = url::Url::parse(url).ok()?;
     Some(keys.join(FOLDER).join(format!("{}.login", url.host_str()?)))
-}
-
-/// What a node answers, in the form that this release knows.
-fn read(answer: Value) -> Result<IssuerReply, CommandFailure> {
-    serde_json::from_value(answer).map_err(|error| {
-        CommandFailure::of(
-            "the node answered in a form that this release does not know",
-            &error,
-        )
-    })
 }
 
 #[test]

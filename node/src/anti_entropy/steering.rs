@@ -138,6 +138,7 @@ impl AntiEntropy {
             bytes_per_second,
             now,
         } = steering;
+        let now = now == Some(true);
         tracing::info!(?paused, ?bytes_per_second, now, "repair settings changed");
         if let Some(bytes_per_second) = bytes_per_second {
             lock(&self.sessions.pace).limit(bytes_per_second, self.node.now());

@@ -33,7 +33,7 @@ impl StatusReporter {
                     .map_or(1, |settings| settings.replication_factor.get()),
                 tiers_open: standing.tiers_open,
                 agents_open: !standing.admission.is_closed,
-                default_lens: standing.lenses.default_lens.as_str(),
+                default_lens: standing.lenses.default_lens.as_str().to_owned(),
                 lens_version: standing.lenses.version.number(),
             },
             moves: self.consensus.moves(),

@@ -1,17 +1,14 @@
 //! The parts of the OpenAPI document beside the routes: its head, the schemas, and each route's
 //! possible problems.
 
-mod cluster;
 mod receipt;
 mod request;
 
-pub(crate) use cluster::{ClusterShape, Glance, NodesShape, StatusShape};
-pub(crate) use receipt::{EnvelopeLines, Erased, Health, LineResult, Readiness, Receipt};
+pub(crate) use receipt::{EnvelopeLines, Health, LineResult, Readiness, Receipt};
 pub(crate) use request::{
-    AliasEnvelope, AnyEnvelope, AssertionEnvelope, ChangeShape, EpochEnvelope,
-    GoldStandardEnvelope, Naming, OutcomeEnvelope, PredicateEnvelope, RetractionEnvelope,
-    RulingShape, SettingsChange, SourceEnvelope, SteeringShape, StreamParameters, VoteEnvelope,
-    WriteParameters,
+    AliasEnvelope, AnyEnvelope, AssertionEnvelope, EpochEnvelope, GoldStandardEnvelope, Hex64,
+    OutcomeEnvelope, PredicateEnvelope, RetractionEnvelope, SourceEnvelope, StreamParameters,
+    VoteEnvelope, WriteParameters,
 };
 
 use crate::problem::{PROBLEM_JSON, Problem};

@@ -1,4 +1,4 @@
-//! OpenAPI schemas of the responses to writes, probes and erasures.
+//! OpenAPI schemas of the responses to writes and probes.
 
 use super::request;
 use crate::database::{self, ReadinessPart, ReportedFinding, Speaks, SubmitOutcome};
@@ -194,43 +194,4 @@ pub(crate) struct Readiness {
     pub(crate) parts: Vec<ReadinessPart>,
     /// Problems that do not affect readiness, the worst first.
     pub(crate) findings: Vec<ReportedFinding>,
-}
-
-/// A record was erased.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Erased {
-    /// Its id.
-    pub(crate) id: String,
-    /// `erased`, `already_erased`, or `under_way` while some nodes may still have it.
-    #[schema(value_type = String, examples("erased"))]
-    pub(crate) status: &'static str,
-    /// The nodes that may still have it.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    pub(crate) still_at: Vec<String>,
-    /// How many records of learned models this request also erased, because they contained
-    /// something that no other claim states. If there were any, run learning again.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub(crate) learned_records: Option<usize>,
-    /// Once no node has the record: the nodes whose log, indexes or audit log may still contain
-    /// traces of it.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    pub(crate) in_files_of: Vec<String>,
-    /// The nodes on an earlier release, whose index and audit log keep words from the record.
-    /// Repeat the request once they are upgraded.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    pub(crate) not_purged_at: Vec<String>,
-    /// The nodes whose backups are to be rewritten and may still hold the record. Repeat the
-    /// request to see their progress.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    pub(crate) in_backups_of: Vec<String>,
-    /// When the last backup that may hold the record expires, in milliseconds since the Unix epoch.
-    /// Absent if none holds it, or if `backups` asked to rewrite them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub(crate) in_backups_until_ms: Option<u64>,
 }

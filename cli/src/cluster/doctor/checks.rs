@@ -3,10 +3,10 @@
 //! A check is worth points: all of them if it is good, half if it is fair. A check without a
 //! verdict is left out of the score.
 
-use super::super::answers::{ClusterGlance, NodeRow, ShownFinding};
 use super::scrape::ScrapedMetrics;
 use crate::access::is_here;
 use crate::text::{grouped, span};
+use api::database::{ClusterGlance, NodeReport, ReportedFinding, ReportedSeverity};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
@@ -54,9 +54,9 @@ const BELONGS: [(&str, &str); 15] = [
 const FINDING_POINTS: u32 = 20;
 
 /// Adds what the node that was asked finds wrong to what was measured: the worse of the two counts.
-pub(super) fn add_findings(checks: &mut Vec<DoctorCheck>, findings: Vec<ShownFinding>) {
+pub(super) fn add_findings(checks: &mut Vec<DoctorCheck>, findings: Vec<ReportedFinding>) {
     for finding in findings {
-        let verdict = if finding.severity == "note" {
+        let verdict = if finding.severity == ReportedSeverity::Note {
             CheckVerdict::Fair
         } else {
             CheckVerdict::Poor
@@ -274,7 +274,7 @@ fn disk(node: &ScrapedMetrics) -> (CheckVerdict, String) {
 /// Of the cluster as a whole: as one node tells it, and by the metrics of those that answer.
 pub(super) fn of_cluster(
     cluster: &ClusterGlance,
-    nodes: &[NodeRow],
+    nodes: &[NodeReport],
     scrapes: &[&ScrapedMetrics],
 ) -> Vec<DoctorCheck> {
     let lag = nodes

@@ -7,12 +7,12 @@
 mod checks;
 mod scrape;
 
-use super::answers::{ClusterGlance, NodeRow, NodesAnswer, ShownFinding, StatusAnswer};
-use super::read;
+use super::get;
 use crate::client::NodeClient;
 use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
 use crate::text::harmless;
+use api::database::{ClusterGlance, NodeReport, NodeReports, ReportedFinding, StatusReport};
 use checks::{CheckVerdict, DoctorCheck, FiringAlert, score};
 use scrape::ScrapedMetrics;
 use serde_json::{Value, json};
@@ -81,8 +81,8 @@ impl DoctorCommand {
     }
 
     fn examine(&self, admin: &NodeClient) -> Result<Vec<CheckedSubject>, CommandFailure> {
-        let figures: StatusAnswer = read(admin.get("/v1/admin/status", &[])?.taken()?)?;
-        let NodesAnswer { nodes } = read(admin.get("/v1/admin/nodes", &[])?.taken()?)?;
+        let figures: StatusReport = get(admin, "/v1/admin/status")?;
+        let NodeReports { nodes } = get(admin, "/v1/admin/nodes")?;
         let findings = figures.findings.ok_or_else(|| {
             CommandFailure::Failed(
                 "the release of this node does not say what is wrong: ask one that was upgraded"
@@ -110,7 +110,7 @@ impl DoctorCommand {
 }
 
 /// The metrics of a node, if it tells them.
-fn scrape(node: &NodeRow, admin: &NodeClient) -> Option<ScrapedMetrics> {
+fn scrape(node: &NodeReport, admin: &NodeClient) -> Option<ScrapedMetrics> {
     let client = match &node.addresses.client {
         _ if node.is_self => admin.clone(),
         address => admin.of_neighbour(address.as_deref()?, Some(NODE_DEADLINE)),
@@ -165,8 +165,8 @@ fn expiry(prometheus: &NodeClient) -> Result<Option<f64>, CommandFailure> {
 }
 
 fn judged(
-    (cluster, findings): (&ClusterGlance, &[ShownFinding]),
-    nodes: &[NodeRow],
+    (cluster, findings): (&ClusterGlance, &[ReportedFinding]),
+    nodes: &[NodeReport],
     scrapes: &[Option<ScrapedMetrics>],
     (alerts, expires_in): (Option<&[FiringAlert]>, Option<f64>),
 ) -> Vec<CheckedSubject> {
@@ -283,6 +283,7 @@ fn print(
 
 #[cfg(test)]
 mod tests {
+    use super::super::read;
     use super::super::tests::{NAMES, cluster, findings, gone, node, shown};
     use super::*;
 
@@ -304,7 +305,7 @@ mod tests {
         alerts: Option<&[FiringAlert]>,
     ) -> String {
         let findings = findings(nodes);
-        let nodes: Vec<NodeRow> = nodes
+        let nodes: Vec<NodeReport> = nodes
             .iter()
             .map(|node| read(node.clone()).unwrap())
             .collect();

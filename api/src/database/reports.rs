@@ -1,61 +1,51 @@
-//! OpenAPI schemas of the cluster reports for operators.
+//! The answers to operators about the cluster, its nodes, and the status of one node.
 
-use crate::database::{
+use super::{
     Addresses, Candidate, Cluster, ClusterSettings, Member, NodeFigures, NodeState, NodeStatus,
     NodeView, PendingMoves, ReportedFinding, ServedHomes, Shortfall, Speaks,
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// The cluster as this node's control plane knows it.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ClusterShape {
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = ClusterShape)]
+pub struct ClusterReport {
     /// The cluster's permanent id; null until the cluster is founded.
     #[schema(pattern = "^[0-9a-f]{32}$")]
-    cluster_id: Option<String>,
+    pub cluster_id: Option<String>,
     /// The epoch of the placement table in use; 0 before the first.
-    epoch: u64,
+    pub epoch: u64,
     /// The leader of the control plane, if this node knows one; reads and writes continue without a
     /// leader.
-    leader: Option<String>,
+    pub leader: Option<String>,
     /// The active version of formats and protocol; null until the cluster is founded.
-    active_version: Option<u16>,
+    pub active_version: Option<u16>,
     /// How many nodes store each record: the replication factor, or the number of nodes if that is
     /// smaller.
-    copies: u8,
+    pub copies: u8,
     /// The members of the cluster, ascending by name.
-    members: Vec<Member>,
+    pub members: Vec<Member>,
     /// The cluster-wide settings.
-    settings: ClusterSettings,
+    pub settings: ClusterSettings,
     /// The progress of rebalancing.
-    moves: PendingMoves,
+    pub moves: PendingMoves,
     /// Nodes that are waiting to join, ascending by name.
-    candidates: Vec<Candidate>,
+    pub candidates: Vec<Candidate>,
 }
 
-impl From<Cluster> for ClusterShape {
+impl From<Cluster> for ClusterReport {
     fn from(cluster: Cluster) -> Self {
-        let copies = copies(&cluster);
-        let Cluster {
-            cluster_id,
-            epoch,
-            leader,
-            active_version,
-            members,
-            settings,
-            moves,
-            candidates,
-        } = cluster;
         Self {
-            cluster_id,
-            epoch,
-            leader,
-            active_version,
-            copies,
-            members,
-            settings,
-            moves,
-            candidates,
+            copies: copies(&cluster),
+            cluster_id: cluster.cluster_id,
+            epoch: cluster.epoch,
+            leader: cluster.leader,
+            active_version: cluster.active_version,
+            members: cluster.members,
+            settings: cluster.settings,
+            moves: cluster.moves,
+            candidates: cluster.candidates,
         }
     }
 }
@@ -68,19 +58,20 @@ fn copies(cluster: &Cluster) -> u8 {
 }
 
 /// Every node of the cluster.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct NodesShape {
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = NodesShape)]
+pub struct NodeReports {
     /// Ascending by name.
-    nodes: Vec<NodeShape>,
+    pub nodes: Vec<NodeReport>,
 }
 
-impl NodesShape {
+impl NodeReports {
     /// `own` is the name of the node that was asked, and `leader` that of the leader.
     pub(crate) fn new(nodes: Vec<NodeView>, own: &str, leader: Option<&str>) -> Self {
         let shape = |view: NodeView| {
             let is_self = view.member.node_id == own;
             let is_leader = leader == Some(&view.member.node_id);
-            NodeShape::new(view, is_self, is_leader)
+            NodeReport::new(view, is_self, is_leader)
         };
         Self {
             nodes: nodes.into_iter().map(shape).collect(),
@@ -90,44 +81,47 @@ impl NodesShape {
 
 /// The status of one node. Figures that only the node itself can report are null if it did not
 /// answer.
-#[derive(Debug, Serialize, ToSchema)]
-struct NodeShape {
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = NodeShape)]
+pub struct NodeReport {
     /// The node's permanent id, 16 hex digits.
     #[schema(examples("3b6a27bcceb6a42d"))]
-    node_id: String,
+    pub node_id: String,
     /// Whether the node is alive, according to gossip.
-    state: NodeState,
+    pub state: NodeState,
     /// Whether it is the node that was asked.
-    is_self: bool,
+    pub is_self: bool,
     /// Whether it leads the control plane.
-    is_leader: bool,
+    pub is_leader: bool,
     /// Its addresses.
-    addresses: Addresses,
+    pub addresses: Addresses,
     /// Its zone; null if it has none.
-    zone: Option<String>,
+    pub zone: Option<String>,
     /// How many partitions it owns, including the global one.
     #[schema(maximum = 257)]
-    homes: u16,
+    pub homes: u16,
     /// Whether it is handing over its partitions, after which it is removed.
-    is_draining: bool,
+    #[serde(default)]
+    #[schema(required = true)]
+    pub is_draining: bool,
     /// The versions of formats and protocol that it supports, as reported when it started.
-    speaks: Speaks,
+    pub speaks: Speaks,
     /// The version of its program.
-    version: Option<String>,
+    pub version: Option<String>,
     /// Its longest lag behind the other owners of its partitions.
-    replication_lag_seconds: Option<f64>,
+    pub replication_lag_seconds: Option<f64>,
     /// Records that it holds for other nodes until they have them.
-    hints_pending: Option<u64>,
+    pub hints_pending: Option<u64>,
     /// Records not yet on all their owners, in the partitions that this node counts.
-    under_replicated: Option<Shortfall>,
+    pub under_replicated: Option<Shortfall>,
     /// The version that its log was upgraded to; omitted until the queried node uses version 2, or
     /// if the listed node did not answer.
     #[cfg(feature = "next")]
     #[serde(skip_serializing_if = "Option::is_none")]
-    log_version: Option<u16>,
+    pub log_version: Option<u16>,
 }
 
-impl NodeShape {
+impl NodeReport {
     fn new(view: NodeView, is_self: bool, is_leader: bool) -> Self {
         let NodeView {
             member,
@@ -166,48 +160,54 @@ impl NodeShape {
 }
 
 /// Statistics of this node, and a summary of its cluster.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct StatusShape {
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = StatusShape)]
+pub struct StatusReport {
     /// The status of this node.
     #[serde(flatten)]
-    pub(crate) node: NodeStatus,
+    pub node: NodeStatus,
     /// A summary of the cluster; null if this node cannot provide one now.
-    pub(crate) cluster: Option<Glance>,
+    pub cluster: Option<ClusterGlance>,
     /// Problems of the cluster and its nodes, the worst first; empty if everything was checked and
     /// is healthy.
-    pub(crate) findings: Vec<ReportedFinding>,
+    // `None` only in the answer of a release without findings.
+    #[schema(value_type = Vec<ReportedFinding>)]
+    pub findings: Option<Vec<ReportedFinding>>,
     /// What works for clients; null before there is a cluster.
-    pub(crate) works: Option<ServedHomes>,
+    pub works: Option<ServedHomes>,
 }
 
 /// A summary of a cluster.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Glance {
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Glance)]
+pub struct ClusterGlance {
     /// The cluster's permanent id; null until the cluster is founded.
-    cluster_id: Option<String>,
+    pub cluster_id: Option<String>,
     /// The epoch of the placement table in use.
-    epoch: u64,
+    pub epoch: u64,
     /// The node that leads the control plane, if this node knows one.
-    leader: Option<String>,
+    pub leader: Option<String>,
     /// The active version of formats and protocol; null until the cluster is founded.
-    active_version: Option<u16>,
+    pub active_version: Option<u16>,
     /// How many nodes belong to it.
-    nodes: usize,
+    pub nodes: usize,
     /// How many of them are up.
-    nodes_up: usize,
+    pub nodes_up: usize,
     /// How many nodes store each record.
-    copies: u8,
+    pub copies: u8,
     /// How many nodes should store each record.
-    replication_factor: u8,
+    pub replication_factor: u8,
     /// Records that nodes hold for other nodes, summed over the nodes that reported.
-    hints_pending: u64,
+    pub hints_pending: u64,
     /// Records not yet on all their owners.
-    under_replicated: Shortfall,
+    pub under_replicated: Shortfall,
     /// Whether requests need no key, so that any client that reaches a node may do anything.
-    is_open: bool,
+    // `None` only in the answer of a release without keys.
+    #[schema(value_type = bool)]
+    pub is_open: Option<bool>,
 }
 
-impl Glance {
+impl ClusterGlance {
     /// What `cluster` and its `nodes` come to.
     pub(crate) fn of(cluster: Cluster, nodes: &[NodeView], is_open: bool) -> Self {
         let figures = || nodes.iter().filter_map(|node| node.figures.as_ref());
@@ -226,7 +226,7 @@ impl Glance {
             hints_pending: figures()
                 .fold(0, |sum, figures| sum.saturating_add(figures.hints_pending)),
             under_replicated: Shortfall::of(nodes),
-            is_open,
+            is_open: Some(is_open),
         }
     }
 }

@@ -1,0 +1,103 @@
+//! Requests about stored records: to erase them, or to learn from them.
+
+use super::RequestBody;
+use crate::database::{ErasureOrder, LearningMode, LearningOrder, SubjectErasureOrder};
+use crate::json::path::JsonPath;
+use crate::routes::Hex64;
+use model::record::Subject;
+use model::{InputRefusal, RecordId, RefusalCode};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// Names the record to erase.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = Naming)]
+pub struct ErasureRequest {
+    /// Its id.
+    #[schema(value_type = Hex64)]
+    pub id: String,
+    /// Whether every node rewrites its backups at once, so that none holds the record. Otherwise
+    /// they hold it until they expire.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub backups: bool,
+}
+
+impl RequestBody for ErasureRequest {
+    type Checked = ErasureOrder;
+
+    const EXPECTED: &[(&str, &str)] = &[("id", "64 lower-case hex digits")];
+
+    fn check(self) -> Result<ErasureOrder, InputRefusal> {
+        let id = RecordId::from_hex(&self.id);
+        Ok(ErasureOrder {
+            id: id.ok_or_else(|| Self::refuse(RefusalCode::BadHex, "id"))?,
+            backups: self.backups,
+        })
+    }
+}
+
+/// Names the subject to erase.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SubjectErasureRequest {
+    /// Exactly this subject, and none below it.
+    #[schema(min_length = 1, examples("hr://team-a/ada"))]
+    pub subject: String,
+    /// Only reports what would be erased.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// Whether every node rewrites its backups without the records.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub backups: bool,
+}
+
+impl RequestBody for SubjectErasureRequest {
+    type Checked = SubjectErasureOrder;
+
+    const EXPECTED: &[(&str, &str)] = &[("subject", "a subject")];
+
+    fn check(self) -> Result<SubjectErasureOrder, InputRefusal> {
+        Ok(SubjectErasureOrder {
+            subject: subject("subject", self.subject)?,
+            dry_run: self.dry_run,
+            backups: self.backups,
+        })
+    }
+}
+
+/// What to learn from, and what to do with the result.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LearningRequest {
+    /// Learns from, and for, the subjects with this prefix. If omitted: all subjects.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, min_length = 1, examples("geo://"))]
+    pub prefix: Option<String>,
+    /// Stores nothing.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// Repeats the run that is in force for the prefix, as of its time, and compares the results.
+    /// Stores nothing.
+    #[serde(default)]
+    pub check: bool,
+}
+
+impl RequestBody for LearningRequest {
+    type Checked = LearningOrder;
+
+    fn check(self) -> Result<LearningOrder, InputRefusal> {
+        let prefix = (self.prefix.map(|text| subject("prefix", text))).transpose()?;
+        // A check stores nothing either, so `dry_run` adds nothing to it.
+        let mode = match (self.check, self.dry_run) {
+            (true, _) => LearningMode::Check,
+            (false, true) => LearningMode::DryRun,
+            (false, false) => LearningMode::Store,
+        };
+        Ok(LearningOrder { prefix, mode })
+    }
+}
+
+fn subject(field: &str, text: String) -> Result<Subject, InputRefusal> {
+    Subject::new(text).map_err(|refusal| JsonPath::Field(field).relocate(refusal))
+}

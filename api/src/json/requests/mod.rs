@@ -1,0 +1,59 @@
+//! The unsigned request bodies. Each is one type that the node reads, OpenAPI describes and the
+//! commands send.
+//!
+//! A field that is not set is not sent, because a node of an earlier release refuses fields that it
+//! does not know.
+
+mod change;
+mod data;
+mod key;
+mod ruling;
+
+pub use change::{ChangeKind, ChangeRequest, SettingsChange};
+pub use data::{ErasureRequest, LearningRequest, SubjectErasureRequest};
+pub use key::{KeyChange, KeyRevocation, KeyRotation, NewKeyRequest};
+pub use ruling::{RulingKind, RulingRequest};
+
+use super::deserializer::deserialize;
+use model::{InputRefusal, RefusalCode};
+use serde::de::DeserializeOwned;
+
+/// The JSON body of a request.
+pub trait RequestBody: DeserializeOwned {
+    /// The request once its values are checked.
+    type Checked;
+
+    /// What a refusal says that a field should be, by field.
+    const EXPECTED: &[(&str, &str)] = &[];
+
+    /// Checks the rules that the types of the fields do not express.
+    ///
+    /// # Errors
+    ///
+    /// An [`InputRefusal`] that names a broken rule and its field.
+    fn check(self) -> Result<Self::Checked, InputRefusal>;
+
+    /// Reads and checks a body.
+    ///
+    /// # Errors
+    ///
+    /// An [`InputRefusal`] that names a broken rule and its field.
+    fn parse(bytes: &[u8]) -> Result<Self::Checked, InputRefusal> {
+        let explain = |refusal: InputRefusal| {
+            if [RefusalCode::MissingField, RefusalCode::OutOfRange].contains(&refusal.code) {
+                Self::refuse(refusal.code, &refusal.field)
+            } else {
+                refusal
+            }
+        };
+        deserialize::<Self>(bytes).map_err(explain)?.check()
+    }
+
+    /// The refusal of a field, or of a value within it.
+    fn refuse(code: RefusalCode, path: &str) -> InputRefusal {
+        let field = path.split(['.', '[']).next();
+        let entry = Self::EXPECTED.iter().find(|entry| Some(entry.0) == field);
+        let expected = entry.map_or("a value as in the OpenAPI document", |entry| entry.1);
+        InputRefusal::new(code, path.to_owned(), expected)
+    }
+}
