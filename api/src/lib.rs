@@ -9,7 +9,7 @@ pub mod json;
 #[cfg(feature = "http")]
 pub mod access;
 #[cfg(feature = "http")]
-mod answer;
+pub mod answer;
 #[cfg(feature = "http")]
 pub mod database;
 #[cfg(feature = "http")]

@@ -7,10 +7,12 @@ use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
 use super::import::bulk::send_all;
 use super::keys::NamedKey;
+use super::read::understood;
 use super::signing::{refused, signed_line, signed_retraction, sole_author};
 use super::text::harmless;
-use super::whole_answer::whole;
+use super::whole_answer::whole_query;
 use super::write::{SigningOptions, object, post_for_effect};
+use api::answer::{Answer, QueryAnswer, Receipt};
 use model::lens::DECISION_META_KEY;
 use model::record::{
     Brief, Confidence, Lifecycle, Meta, Predicate, SourceClass, Subject, Validity, Vector,
@@ -71,12 +73,13 @@ impl DecideCommand {
         let replaced = self.earlier_decisions(client, &key, time)?;
         for (id, envelope) in &claims {
             let receipt = post_for_effect(client, RecordKind::Assertion, envelope, false)?;
-            let effect = |name: &str| receipt.get("effect")?.get(name);
-            let failure = if effect("by_curator") == Some(&Value::Bool(false)) {
+            let Some(effect) = understood::<Receipt>(receipt)?.effect else {
+                continue;
+            };
+            let failure = if effect.by_curator == Some(false) {
                 no_curator("nothing is decided", &key)
-            } else if effect("counts") == Some(&Value::Bool(false)) {
-                let why = effect("explanation").and_then(Value::as_str);
-                let why = harmless(why.unwrap_or_default().trim_end_matches('.'));
+            } else if !effect.counts {
+                let why = harmless(effect.explanation.trim_end_matches('.'));
                 return Err(CommandFailure::Refused(format!(
                     "nothing is decided. {why}"
                 )));
@@ -140,16 +143,16 @@ impl DecideCommand {
         let mut terms = self.question();
         terms.push(("lens", "none".to_owned()));
         terms.push(("agent", key.agent_id().to_string()));
-        let reply = client.get_in_turn("/v1/query", &terms)?;
-        let answer = whole(client, ("/v1/query", &terms), reply)?;
-        let claims = answer.pointer("/result/answers/0/candidates");
-        let claims = claims.and_then(Value::as_array).into_iter().flatten();
-        let earlier = claims.filter_map(|claim| {
-            claim.get("meta")?.get(DECISION_META_KEY)?;
-            let id = RecordId::from_hex(claim.get("id")?.as_str()?)?;
-            let value = claim.pointer("/object/value")?.clone();
-            (claim.get("timestamp")?.as_u64()? < time.ms()).then_some(EarlierDecision { id, value })
-        });
+        let answers = whole_query(client, &terms)?.result.answers;
+        let earlier = answers
+            .iter()
+            .flat_map(Answer::candidates)
+            .filter_map(|claim| {
+                claim.meta.get(DECISION_META_KEY)?;
+                let id = RecordId::from_hex(&claim.id)?;
+                let value = claim.object.value();
+                (claim.timestamp < time.ms()).then_some(EarlierDecision { id, value })
+            });
         Ok(earlier.collect())
     }
 
@@ -178,9 +181,9 @@ impl DecideCommand {
     ) -> Result<(), CommandFailure> {
         let ids: Vec<_> = ids.iter().map(RecordId::to_string).collect();
         let answer = client.get_in_turn("/v1/query", &self.question())?.taken()?;
-        let decision = answer.pointer("/result/answers/0/decision/id");
-        let decision = decision.and_then(Value::as_str);
-        let decides = ids.iter().any(|id| Some(id.as_str()) == decision);
+        let answers = understood::<QueryAnswer>(answer)?.result.answers;
+        let decision = answers.first().and_then(Answer::decision);
+        let decides = decision.is_some_and(|decision| ids.contains(&decision.id));
         if json {
             let replaced = replaced.iter();
             let replaced =

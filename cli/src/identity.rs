@@ -158,7 +158,10 @@ fn as_json(stored: &StoredKey) -> Value {
 }
 
 /// The key of that name, or of the only agent whose id begins so.
-fn find<'a>(stored: &'a [StoredKey], wanted: &str) -> Result<&'a StoredKey, CommandFailure> {
+pub(super) fn find<'a>(
+    stored: &'a [StoredKey],
+    wanted: &str,
+) -> Result<&'a StoredKey, CommandFailure> {
     let named = |key: &&StoredKey| as_read(&key.key.name) == as_read(wanted);
     if let Some(key) = stored.iter().find(named) {
         return Ok(key);

@@ -2,10 +2,10 @@
 
 use super::client::NodeClient;
 use super::failure::CommandFailure;
-use super::whole_answer::whole;
+use super::whole_answer::whole_query;
+use api::answer::{Claim, QueryAnswer};
 use model::{AgentId, RecordId, Timestamp};
 use node::text_input::composed;
-use serde_json::Value;
 
 /// A claim that one agent signed alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,55 +54,38 @@ impl AgentQuestion<'_> {
             ("agent", self.agent.to_string()),
             ("valid_at", "any".to_owned()),
         ];
-        let reply = client.get_in_turn("/v1/query", &parameters)?;
-        let answer = whole(client, ("/v1/query", &parameters), reply)?;
-        Ok(known_claims(&answer))
+        Ok(known_claims(&whole_query(client, &parameters)?))
     }
 }
 
-fn known_claims(answer: &Value) -> Vec<KnownClaim> {
-    let answers = answer.pointer("/result/answers").and_then(Value::as_array);
+fn known_claims(page: &QueryAnswer) -> Vec<KnownClaim> {
     let mut claims = Vec::new();
-    for answer in answers.into_iter().flatten() {
-        let list = |name: &str| {
-            answer
-                .get(name)
-                .and_then(Value::as_array)
-                .into_iter()
-                .flatten()
-        };
-        claims
-            .extend(list("candidates").filter_map(|claim| known_claim(claim, ClaimState::Counts)));
-        claims.extend(list("excluded").filter_map(|excluded| {
-            let by = |name: &str| RecordId::from_hex(excluded.get(name)?.as_str()?);
-            let state = match excluded.get("reason")?.as_str()? {
+    for answer in &page.result.answers {
+        let counting = answer.candidates().iter();
+        claims.extend(counting.filter_map(|claim| known_claim(claim, ClaimState::Counts)));
+        claims.extend(answer.excluded().iter().filter_map(|excluded| {
+            let by = |id: &Option<String>| RecordId::from_hex(id.as_ref()?);
+            let state = match &*excluded.reason {
                 // Its author has no say in that either.
-                "retracted" | "quarantined" => by("retracted_by").map(ClaimState::Retracted),
-                "outdated" => by("outdated_by").map(ClaimState::Outdated),
+                "retracted" | "quarantined" => {
+                    by(&excluded.retracted_by).map(ClaimState::Retracted)
+                }
+                "outdated" => by(&excluded.outdated_by).map(ClaimState::Outdated),
                 _ => None,
             };
-            known_claim(
-                excluded.get("claim")?,
-                state.unwrap_or(ClaimState::Excluded),
-            )
+            known_claim(&excluded.claim, state.unwrap_or(ClaimState::Excluded))
         }));
     }
     claims
 }
 
 /// Nothing for a claim of several authors.
-fn known_claim(claim: &Value, state: ClaimState) -> Option<KnownClaim> {
-    let value = claim.pointer("/object/value")?;
-    let is_sole = claim.get("authors")?.as_array()?.len() == 1;
-    is_sole.then_some(KnownClaim {
-        id: RecordId::from_hex(claim.get("id")?.as_str()?)?,
-        timestamp: Timestamp::from_ms(claim.get("timestamp")?.as_u64()?)?,
-        value: value
-            .as_str()
-            .map_or_else(|| value.to_string(), str::to_owned),
-        has_validity: ["valid_from", "valid_to"]
-            .iter()
-            .any(|name| claim.get(*name).is_some()),
+fn known_claim(claim: &Claim, state: ClaimState) -> Option<KnownClaim> {
+    (claim.authors.len() == 1).then_some(KnownClaim {
+        id: RecordId::from_hex(&claim.id)?,
+        timestamp: Timestamp::from_ms(claim.timestamp)?,
+        value: claim.object.to_string(),
+        has_validity: claim.valid_from.or(claim.valid_to).is_some(),
         state,
     })
 }
@@ -126,7 +109,7 @@ fn claims_are_read_with_their_states() {
         claim(&b, ""),
         claim(&c, r#","valid_to":9"#),
     );
-    let claims = known_claims(&serde_json::from_str(&answer).unwrap());
+    let claims = known_claims(&crate::read::samples::completed(answer.parse().unwrap()));
     let read: Vec<_> = claims
         .iter()
         .map(|claim| (claim.value.as_str(), claim.has_validity, claim.state))

@@ -3,8 +3,10 @@
 use super::client::NodeClient;
 use super::console::CommandConsole;
 use super::failure::CommandFailure;
+use super::read::understood;
 use super::signing::{refused, sole_author};
 use super::write::{SigningOptions, send};
+use api::answer::{PredicateShape, Predicates};
 use model::comparison::{Tolerance, ValueComparison};
 use model::lens::{Cardinality, Lens, PredicatePolicy, Rule};
 use model::record::{Brief, ObjectType, OpaqueKind as _, Predicate, PredicateDefinition};
@@ -96,20 +98,16 @@ impl SetPredicate {
         let key = self.signing.key(keys)?;
         let defined = get_for_curator(client, "/v1/predicates", &[], Some(key.agent_id()))?;
         let name = composed(&self.predicate);
-        let defined = defined
-            .get("predicates")
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten();
-        let is_it = |one: &&Value| one.get("predicate").is_some_and(|known| *known == *name);
-        let before = defined.into_iter().find(is_it);
-        let known = |field: &str| before?.get(field)?.as_str();
-        let or_known = |given: &Option<String>, field| {
-            let known = || known(field).unwrap_or_default().to_owned();
-            composed(&given.clone().unwrap_or_else(known))
-        };
-        let is_many = self.many || (!self.one && known("cardinality") == Some("many"));
-        let object_type = self.object_type.as_deref().or(known("type"));
+        let Predicates { predicates } = understood(defined)?;
+        let before = predicates.into_iter().find(|one| one.predicate == name);
+        let before = before.unwrap_or_default();
+        let or_before =
+            |given: &Option<String>, before: &String| composed(given.as_ref().unwrap_or(before));
+        let is_many = self.many || (!self.one && before.cardinality == "many");
+        let object_type = self
+            .object_type
+            .as_deref()
+            .or(before.object_type.as_deref());
         let is_type = |one: &ObjectType| {
             object_type.is_some_and(|wanted| wanted.eq_ignore_ascii_case(one.as_str()))
         };
@@ -123,10 +121,10 @@ impl SetPredicate {
                 } else {
                     Cardinality::One
                 },
-                description: Brief::new(or_known(&self.description, "description"))?,
+                description: Brief::new(or_before(&self.description, &before.description))?,
                 object_type: ObjectType::ALL.into_iter().find(is_type),
-                unit: Brief::new(or_known(&self.unit, "unit"))?,
-                policy: self.policy(&known),
+                unit: Brief::new(or_before(&self.unit, &before.unit))?,
+                policy: self.policy(&before),
             })
         };
         let definition = definition().map_err(|refusal: InputRefusal| refused(&refusal))?;
@@ -139,24 +137,27 @@ impl SetPredicate {
         send(client, RecordKind::Predicate, body, &key, json, console)
     }
 
-    /// The policy that was given, with the rest as it is `known`.
-    fn policy<'k>(&'k self, known: &dyn Fn(&str) -> Option<&'k str>) -> PredicatePolicy {
-        let word = |given: &'k Option<String>, field| given.as_deref().or_else(|| known(field));
+    /// The policy that was given, with the rest as it was `before`.
+    fn policy(&self, before: &PredicateShape) -> PredicatePolicy {
+        let lens = self.lens.as_deref().or(before.lens.as_deref());
+        let compare = self.compare.as_deref().or(before.compare.as_deref());
+        let tolerance = self.tolerance.as_deref().or(before.tolerance.as_deref());
+        let aggregate = self.aggregate.as_deref().or(before.aggregate.as_deref());
         // Of exact comparison and a tolerance, the one that is given replaces the other.
         let exact = self
             .tolerance
             .as_deref()
             .and_then(Tolerance::from_word)
             .is_none()
-            && word(&self.compare, "compare") == Some("exact");
-        let tolerance = word(&self.tolerance, "tolerance").and_then(Tolerance::from_word);
+            && compare == Some("exact");
+        let tolerance = tolerance.and_then(Tolerance::from_word);
         PredicatePolicy {
-            lens: word(&self.lens, "lens").and_then(Lens::from_word),
+            lens: lens.and_then(Lens::from_word),
             comparison: ValueComparison {
                 exact,
                 tolerance: tolerance.filter(|_| !exact),
             },
-            takes_median: word(&self.aggregate, "aggregate") == Some("median"),
+            takes_median: aggregate == Some("median"),
         }
     }
 }
@@ -217,8 +218,7 @@ fn list(
     if json {
         return Ok(console.json(&answer)?);
     }
-    let predicates = answer.get("predicates").and_then(Value::as_array);
-    let predicates = predicates.map(Vec::as_slice).unwrap_or_default();
+    let Predicates { predicates } = understood(answer)?;
     if predicates.is_empty() {
         return Ok(console.line("No curator has defined a predicate yet.")?);
     }
@@ -230,19 +230,24 @@ fn list(
         "Meaning",
         "Resolved by",
     ]);
-    for predicate in predicates {
-        let text = |name: &str| {
-            predicate
-                .get(name)
-                .and_then(Value::as_str)
-                .unwrap_or_default()
-        };
-        let cells = ["predicate", "cardinality", "type", "unit", "description"];
-        let given = ["lens", "compare", "tolerance", "aggregate"].into_iter();
-        let given = given.filter(|name| !text(name).is_empty());
-        let policy: Vec<_> = given.map(|name| format!("{name} {}", text(name))).collect();
-        let policy = policy.join(", ");
-        table.add_row(cells.map(text).into_iter().chain([policy.as_str()]));
+    for one in &predicates {
+        let policy = [
+            ("lens", one.lens.as_deref()),
+            ("compare", one.compare.as_deref()),
+            ("tolerance", one.tolerance.as_deref()),
+            ("aggregate", one.aggregate.as_deref()),
+        ];
+        let policy = policy
+            .iter()
+            .filter_map(|(name, word)| Some(format!("{name} {}", (*word)?)));
+        table.add_row([
+            one.predicate.as_str(),
+            &one.cardinality,
+            one.object_type.as_deref().unwrap_or_default(),
+            &one.unit,
+            &one.description,
+            &policy.collect::<Vec<_>>().join(", "),
+        ]);
     }
     Ok(console.line(table.trim_fmt())?)
 }

@@ -2,9 +2,10 @@
 
 use super::client::NodeClient;
 use super::failure::CommandFailure;
+use super::read::understood;
 use super::text::short;
+use api::answer::{SearchAnswer, Terms};
 use model::RecordId;
-use serde_json::Value;
 
 /// The least that names a record, in hex digits.
 const DIGITS_MIN: usize = 6;
@@ -52,10 +53,8 @@ impl RecordName {
             Self::Begin(begin) => begin,
         };
         let asked = [("id", begin.clone()), ("lens", "none".to_owned())];
-        let reply = client.get("/v1/search", &asked)?.taken()?;
-        let hits = reply.pointer("/result/hits").and_then(Value::as_array);
-        let ids = hits.into_iter().flatten();
-        let ids: Vec<_> = ids.filter_map(|hit| hit.get("claim")?.as_str()).collect();
+        let found: SearchAnswer = understood(client.get("/v1/search", &asked)?.taken()?)?;
+        let ids: Vec<_> = found.result.hits.iter().map(|hit| &hit.claim).collect();
         match ids.as_slice() {
             [only] => RecordId::from_hex(only).ok_or_else(|| {
                 CommandFailure::Failed("the node's answer is not understood".to_owned())
@@ -86,10 +85,8 @@ pub fn whole_id(client: &NodeClient, kind: &str, text: &str) -> Result<String, C
     };
     let asked = [("by", kind), ("after", &begin), ("limit", "2")];
     let asked = asked.map(|(name, value)| (name, value.to_owned()));
-    let reply = client.get("/v1/terms", &asked)?.taken()?;
-    let terms = reply.get("terms").and_then(Value::as_array);
-    let ids = terms.into_iter().flatten();
-    let ids = ids.filter_map(|term| term.get("name")?.as_str());
+    let Terms { terms, .. } = understood(client.get("/v1/terms", &asked)?.taken()?)?;
+    let ids = terms.iter().map(|term| term.name.as_str());
     let ids: Vec<_> = ids.filter(|id| id.starts_with(&begin)).collect();
     match ids.as_slice() {
         [only] => Ok((*only).to_owned()),

@@ -7,11 +7,14 @@
 use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
+use super::read::understood;
 use super::receipt;
 use super::record_name::RecordName;
 use super::text::{date, harmless, short};
+use api::answer::{Judgement, SignedRecord, TraceShape};
 use model::{Home, Record, RecordBody, RecordId, acceptance};
 use node::serve::VerifyReport;
+use serde::Deserialize as _;
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -51,7 +54,8 @@ impl TraceCommand {
         if json {
             return Ok(console.json(&trace)?);
         }
-        let bundle = TraceReply::read(&trace);
+        let trace = understood(trace)?;
+        let bundle = TraceCheck::of(&trace);
         show(&trace, console)?;
         match bundle.problems.as_slice() {
             [] => Ok(console.line(console.paint(
@@ -66,132 +70,79 @@ impl TraceCommand {
     }
 }
 
-fn show(trace: &Value, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
-    let list = |field| {
-        trace
-            .get(field)
-            .and_then(Value::as_array)
-            .cloned()
-            .unwrap_or_default()
-    };
-    console.line(line(trace.get("record")))?;
-    for parent in list("ancestry") {
-        console.line(format_args!("  follows {}", line(Some(&parent))))?;
+fn show(trace: &TraceShape, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+    console.line(line(&trace.record))?;
+    for parent in &trace.ancestry {
+        console.line(format_args!("  follows {}", line(parent)))?;
     }
-    if let Some(beyond) = trace.get("beyond_id").and_then(Value::as_str) {
-        let word = trace
-            .get("beyond")
-            .and_then(Value::as_str)
-            .unwrap_or_default();
-        console.line(format_args!("  follows {} ({word})", short(beyond)))?;
+    if let Some(id) = &trace.beyond_id {
+        console.line(format_args!("  follows {} ({})", short(id), trace.beyond))?;
     }
-    for (name, says) in [("source", "withdrawn by"), ("epoch", "superseded by")] {
-        let Some(named) = trace.get(name).filter(|named| !named.is_null()) else {
-            continue;
-        };
-        let id = named.get("id").and_then(Value::as_str).unwrap_or_default();
-        let record = named.get("record").filter(|record| !record.is_null());
+    for (name, named, says) in [
+        ("source", &trace.source, "withdrawn by"),
+        ("epoch", &trace.epoch, "superseded by"),
+    ] {
+        let Some(named) = named else { continue };
+        let record = named.record.as_ref().map_or_else(|| short(&named.id), line);
+        console.line(format_args!("  {name}  {record}"))?;
+        judgements(&named.judgements, says, console)?;
+    }
+    judgements(&trace.retractions, "retracted by", console)?;
+    if !trace.votes.is_empty() {
         console.line(format_args!(
-            "  {name}  {}",
-            record.map_or_else(|| short(id), |record| line(Some(record)))
-        ))?;
-        judgements(named.get("judgements"), says, console)?;
-    }
-    judgements(trace.get("retractions"), "retracted by", console)?;
-    let votes = list("votes");
-    let in_all = trace
-        .get("votes_in_all")
-        .and_then(Value::as_u64)
-        .unwrap_or_default();
-    if !votes.is_empty() {
-        console.line(format_args!(
-            "  the votes of {in_all} count; the newest {}:",
-            votes.len()
+            "  the votes of {} count; the newest {}:",
+            trace.votes_in_all,
+            trace.votes.len()
         ))?;
     }
-    for vote in votes {
+    for vote in &trace.votes {
         let weight = vote
-            .pointer("/envelope/weight")
+            .envelope
+            .get("weight")
             .map(ToString::to_string)
             .unwrap_or_default();
-        console.line(format_args!("    {weight}  {}", line(Some(&vote))))?;
+        console.line(format_args!("    {weight}  {}", line(vote)))?;
     }
     Ok(())
 }
 
 fn judgements(
-    judged: Option<&Value>,
+    judgements: &[Judgement],
     says: &str,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    for judged in judged.and_then(Value::as_array).into_iter().flatten() {
-        let counts = judged.get("counts").and_then(Value::as_bool) == Some(true);
-        let note = if counts {
-            ""
-        } else {
-            ", which does not count: neither an author nor a curator signed it"
+    for Judgement { counts, record } in judgements {
+        let (tone, note) = match counts {
+            true => (TextTone::Warning, ""),
+            false => (
+                TextTone::Dim,
+                ", which does not count: neither an author nor a curator signed it",
+            ),
         };
-        let text = format!("  {says} {}{note}", line(Some(judged)));
-        console.line(console.paint(
-            if counts {
-                TextTone::Warning
-            } else {
-                TextTone::Dim
-            },
-            &text,
-        ))?;
+        console.line(console.paint(tone, &format!("  {says} {}{note}", line(record))))?;
     }
     Ok(())
 }
 
-/// One record in one line.
-fn line(signed: Option<&Value>) -> String {
-    let text = |pointer| {
-        signed
-            .and_then(|signed| signed.pointer(pointer))
-            .and_then(Value::as_str)
-            .map(harmless)
-    };
-    let value = signed.and_then(|signed| signed.pointer("/envelope/object/value"));
+/// One record in one line. It may be of any kind, also of a later release.
+fn line(SignedRecord { id, envelope, .. }: &SignedRecord) -> String {
+    let text = |name: &str| envelope.get(name)?.as_str().map(harmless);
+    let value = envelope.pointer("/object/value");
     let value = value.map(|value| value.as_str().map_or_else(|| value.to_string(), harmless));
-    let words = [
-        text("/envelope/kind"),
-        text("/envelope/subject"),
-        text("/envelope/predicate"),
-        value,
-    ];
-    let others = [
-        text("/envelope/title"),
-        text("/envelope/name"),
-        text("/envelope/reason"),
-    ];
-    let words: Vec<_> = words
-        .into_iter()
-        .chain(others)
-        .flatten()
-        .filter(|word| !word.is_empty())
-        .collect();
-    let time = signed
-        .and_then(|signed| signed.pointer("/envelope/timestamp"))
-        .and_then(Value::as_u64);
-    let time = time
-        .and_then(model::Timestamp::from_ms)
-        .map(date)
-        .unwrap_or_default();
-    let authors = signed
-        .and_then(|signed| signed.pointer("/envelope/authors"))
-        .and_then(Value::as_array);
-    let authors: Vec<_> = authors
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .map(short)
-        .collect();
-    let id = text("/id").map(|id| short(&id)).unwrap_or_default();
+    let question = ["kind", "subject", "predicate"].map(text);
+    let others = ["title", "name", "reason"].map(text);
+    let words = question.into_iter().chain([value]).chain(others).flatten();
+    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+    let time = envelope.get("timestamp").and_then(Value::as_u64);
+    let time = time.and_then(model::Timestamp::from_ms).map(date);
+    let authors = envelope.get("authors").and_then(Value::as_array);
+    let authors = authors.into_iter().flatten().filter_map(Value::as_str);
     format!(
-        "{id}  {}, {time}, by {}",
+        "{}  {}, {}, by {}",
+        short(&harmless(id)),
         words.join(" "),
-        authors.join(", ")
+        time.unwrap_or_default(),
+        authors.map(short).collect::<Vec<_>>().join(", ")
     )
 }
 
@@ -217,11 +168,12 @@ pub(super) fn verify(path: &Path) -> Result<(VerifyReport, Vec<String>), Command
             path.display()
         )));
     }
-    let TraceReply {
+    let trace = TraceShape::deserialize(trace).map_err(|error| unreadable(&error))?;
+    let TraceCheck {
         records,
         signatures,
         problems,
-    } = TraceReply::read(&trace);
+    } = TraceCheck::of(&trace);
     let report = VerifyReport {
         counts: vec![("records", records), ("signatures", signatures)],
         problems,
@@ -229,25 +181,25 @@ pub(super) fn verify(path: &Path) -> Result<(VerifyReport, Vec<String>), Command
     Ok((report, Vec::new()))
 }
 
-/// What was found of a trace.
+/// What a check of a trace found.
 #[derive(Debug, Default)]
-struct TraceReply {
+struct TraceCheck {
     records: u64,
     signatures: u64,
     problems: Vec<String>,
 }
 
-impl TraceReply {
-    fn read(trace: &Value) -> Self {
+impl TraceCheck {
+    fn of(trace: &TraceShape) -> Self {
         let mut bundle = Self::default();
-        let Some(record) = bundle.record("record", trace.get("record")) else {
+        let Some(record) = bundle.record("record", &trace.record) else {
             return bundle;
         };
         let mut parent = parent_of(&record);
         let claim = record.body().assertion();
-        for (number, entry) in list(trace.get("ancestry")).enumerate() {
+        for (number, entry) in trace.ancestry.iter().enumerate() {
             let name = format!("ancestry[{number}]");
-            let Some(ancestor) = bundle.record(&name, Some(entry)) else {
+            let Some(ancestor) = bundle.record(&name, entry) else {
                 return bundle;
             };
             bundle.hold(
@@ -257,9 +209,9 @@ impl TraceReply {
             );
             parent = parent_of(&ancestor);
         }
-        for (number, entry) in list(trace.get("votes")).enumerate() {
+        for (number, entry) in trace.votes.iter().enumerate() {
             let name = format!("votes[{number}]");
-            let Some(vote) = bundle.record(&name, Some(entry)) else {
+            let Some(vote) = bundle.record(&name, entry) else {
                 continue;
             };
             let on_it = vote
@@ -269,25 +221,27 @@ impl TraceReply {
                 && vote.home() == record.home();
             bundle.hold(on_it, &name, "is no vote on the claim");
         }
-        bundle.judgements("retractions", trace.get("retractions"), |body| {
+        bundle.judgements("retractions", &trace.retractions, |body| {
             retracts(body, record.id())
         });
         let named = [
-            ("source", claim.and_then(|claim| claim.source_hash)),
-            ("epoch", claim.and_then(|claim| claim.epoch)),
+            (
+                "source",
+                &trace.source,
+                claim.and_then(|claim| claim.source_hash),
+            ),
+            ("epoch", &trace.epoch, claim.and_then(|claim| claim.epoch)),
         ];
-        for (name, id) in named {
-            let entry = trace.get(name).filter(|entry| !entry.is_null());
+        for (name, entry, id) in named {
             let entry_id = entry
-                .and_then(|entry| entry.get("id"))
-                .and_then(Value::as_str)
-                .and_then(RecordId::from_hex);
+                .as_ref()
+                .and_then(|entry| RecordId::from_hex(&entry.id));
             bundle.hold(entry_id == id, name, "is not the one that the claim names");
             let (Some(entry), Some(id)) = (entry, id) else {
                 continue;
             };
-            if let Some(signed) = entry.get("record").filter(|signed| !signed.is_null())
-                && let Some(found) = bundle.record(name, Some(signed))
+            if let Some(signed) = &entry.record
+                && let Some(found) = bundle.record(name, signed)
             {
                 bundle.hold(
                     found.id() == id && found.home() == Home::GLOBAL,
@@ -295,7 +249,7 @@ impl TraceReply {
                     "is another record",
                 );
             }
-            bundle.judgements(name, entry.get("judgements"), |body| {
+            bundle.judgements(name, &entry.judgements, |body| {
                 retracts(body, id) || supersedes(body, id)
             });
         }
@@ -305,11 +259,11 @@ impl TraceReply {
     fn judgements(
         &mut self,
         name: &str,
-        entries: Option<&Value>,
+        entries: &[Judgement],
         fits: impl Fn(&RecordBody) -> bool,
     ) {
-        for entry in list(entries) {
-            if let Some(judgement) = self.record(name, Some(entry)) {
+        for entry in entries {
+            if let Some(judgement) = self.record(name, &entry.record) {
                 self.hold(
                     fits(judgement.body()),
                     name,
@@ -320,22 +274,16 @@ impl TraceReply {
     }
 
     /// The record as it was signed, if it holds.
-    fn record(&mut self, name: &str, entry: Option<&Value>) -> Option<Record> {
-        let envelope = entry
-            .and_then(|entry| entry.get("envelope"))
-            .map(ToString::to_string)
-            .unwrap_or_default();
+    fn record(&mut self, name: &str, entry: &SignedRecord) -> Option<Record> {
+        let envelope = entry.envelope.to_string();
         let accepted =
             api::json::parse_envelope(envelope.as_bytes(), None).and_then(acceptance::accept);
         match accepted {
             Ok(record) => {
                 self.records += 1;
                 self.signatures += record.envelope().signatures().len() as u64;
-                let id = entry
-                    .and_then(|entry| entry.get("id"))
-                    .and_then(Value::as_str);
                 self.hold(
-                    id == Some(&record.id().to_string()),
+                    entry.id == record.id().to_string(),
                     name,
                     "bears another id than its own",
                 );
@@ -353,10 +301,6 @@ impl TraceReply {
             self.problems.push(format!("{name} {what}"));
         }
     }
-}
-
-fn list(array: Option<&Value>) -> impl Iterator<Item = &Value> {
-    array.and_then(Value::as_array).into_iter().flatten()
 }
 
 fn parent_of(record: &Record) -> Option<RecordId> {

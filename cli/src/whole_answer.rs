@@ -5,6 +5,8 @@
 
 use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
+use crate::read::understood;
+use api::answer::QueryAnswer;
 use serde_json::Value;
 
 /// The lists that come in parts.
@@ -31,7 +33,21 @@ const CHOOSING: [&str; 9] = [
     "claims_from",
 ];
 
+/// One page of `/v1/query`, with all claims of each answer.
+///
+/// # Errors
+///
+/// [`CommandFailure`] if the node refuses or does not answer.
+pub(crate) fn whole_query(
+    client: &NodeClient,
+    parameters: &[(&str, String)],
+) -> Result<QueryAnswer, CommandFailure> {
+    let reply = client.get_in_turn("/v1/query", parameters)?;
+    understood(whole(client, ("/v1/query", parameters), reply)?)
+}
+
 /// The page in `reply`, which answers `path` with `parameters`, with all claims of each answer.
+/// It stays JSON, so that `--json` prints the fields of later releases too.
 ///
 /// # Errors
 ///

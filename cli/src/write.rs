@@ -3,10 +3,13 @@
 use super::client::NodeClient;
 use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
+use super::identity;
 use super::import::sources::words;
-use super::keys::{NamedKey, OWN_KEY};
+use super::keys::{KeyFolder, NamedKey, OWN_KEY};
+use super::read::understood;
 use super::signing::{not_ahead, refused, signed_line};
 use super::text::{harmless, parse_moment};
+use api::answer::Receipt;
 use api::json::submit_path;
 use model::record::{Object, SourceClass, Subject, Text};
 use model::{InputRefusal, RecordBody, RecordId, RecordKind, Timestamp, canonical};
@@ -45,11 +48,16 @@ impl SigningOptions {
         Ok((key, self.time(now).map_err(|why| refused(&why))?))
     }
 
-    /// The key.
+    /// The key in the given file or, if there is no such file, the identity of that name.
     pub(super) fn key(&self, keys: &Path) -> Result<NamedKey, CommandFailure> {
         let path = self.key.clone().unwrap_or_else(|| keys.join(OWN_KEY));
         if path.exists() {
             return NamedKey::read(&path);
+        }
+        if let Some(name) = self.key.as_deref().and_then(Path::to_str)
+            && let Ok(found) = identity::find(&KeyFolder::new(keys, true).stored(), name)
+        {
+            return NamedKey::read(&found.path);
         }
         let how = if self.key.is_some() {
             format!(" --out {}", path.display())
@@ -115,11 +123,13 @@ pub(super) fn tell(
     if json {
         return Ok(console.json(answer)?);
     }
-    let status = answer
-        .get("status")
-        .and_then(Value::as_str)
-        .unwrap_or("taken");
-    let copies = answer.get("copies").and_then(Value::as_u64).unwrap_or(1);
+    let Receipt {
+        status,
+        copies,
+        effect,
+        target_known,
+        ..
+    } = understood(answer.clone())?;
     let copies = if copies == 1 {
         "1 copy".to_owned()
     } else {
@@ -127,18 +137,13 @@ pub(super) fn tell(
     };
     let summary = console.paint(TextTone::Dim, &format!("{status}, durable in {copies}"));
     console.line(format_args!("{id}  {summary}"))?;
-    let effect = answer.get("effect");
-    let explained = effect.and_then(|effect| effect.get("explanation")?.as_str());
-    if let Some(explained) = explained {
-        let counts = effect.and_then(|effect| effect.get("counts")?.as_bool());
-        let tone = if counts == Some(false) {
-            TextTone::Warning
-        } else {
-            TextTone::Dim
+    if let Some(effect) = effect {
+        let tone = match effect.counts {
+            true => TextTone::Dim,
+            false => TextTone::Warning,
         };
-        let explained = console.paint(tone, &harmless(explained));
-        console.line(explained)?;
-    } else if answer.get("target_known").and_then(Value::as_bool) == Some(false) {
+        console.line(console.paint(tone, &harmless(&effect.explanation)))?;
+    } else if target_known == Some(false) {
         let note = console.paint(
             TextTone::Warning,
             "its target is not known here yet; the vote is kept",
@@ -244,6 +249,28 @@ pub(super) fn source_class(word: &str) -> Result<SourceClass, String> {
 /// A phrase that says what would be accepted.
 pub(super) fn record_id(text: &str) -> Result<RecordId, String> {
     RecordId::from_hex(text).ok_or_else(|| "expected 64 lower-case hex digits".to_owned())
+}
+
+#[test]
+fn a_key_is_a_file_or_the_name_of_an_identity() {
+    let folder = tempfile::tempdir().unwrap();
+    let alice = KeyFolder::new(folder.path(), false)
+        .key_of("Alice")
+        .unwrap();
+    let agent = |name: &str| {
+        let signing = SigningOptions {
+            key: Some(name.into()),
+            timestamp: None,
+        };
+        signing.key(folder.path()).map(|key| key.agent_id())
+    };
+    assert_eq!(agent("alice").unwrap(), alice.agent_id());
+    assert!(
+        agent("bob")
+            .unwrap_err()
+            .to_string()
+            .contains("there is no key bob")
+    );
 }
 
 #[test]

@@ -1,11 +1,10 @@
 //! Claims as readers see them, with the numbers behind the decision.
 
 use super::shape::{
-    Claim, ClaimObject, Conflict, Constraint, Decimal, Excluded, Position, Tier, Votes,
+    Claim, ClaimObject, Conflict, Constraint, Decimal, Excluded, Position, Tier, Votes, Word,
 };
 use super::{explain, values};
 use crate::database::{AnswerDetail, ClaimView, ClaimWindow, ResolvedQuestion};
-use model::comparison::ConflictKind;
 use model::lens::{self, ClaimAppraisal, Rule, ValueSummary, VotePoll, WinnerSupport, clamped};
 use model::{AgentId, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,8 +60,8 @@ impl<'a> NumberedClaims<'a> {
         self.summary?.support.as_ref()
     }
 
-    pub(super) fn conflict_kind(&self) -> Option<&'static str> {
-        self.summary?.kind.map(ConflictKind::as_str)
+    pub(super) fn conflict_kind(&self) -> Option<Word> {
+        self.summary?.kind.map(|kind| kind.as_str().into())
     }
 
     /// The most entries of a list.
@@ -115,7 +114,7 @@ impl<'a> NumberedClaims<'a> {
         Some(Claim {
             weight: self.weight(ranked),
             value_row: support.and_then(|support| *support.row_of.get(ranked.claim)?),
-            stance: support.map(stance),
+            stance: support.map(stance).map(Word::from),
             reliability: record.map(Into::into),
             ..self.claim(ranked.claim)?
         })
@@ -141,10 +140,10 @@ impl<'a> NumberedClaims<'a> {
 
     pub(super) fn tier(&self, layer: &lens::TierAnswer) -> Option<Tier> {
         Some(Tier {
-            tier: layer.tier.as_str(),
+            tier: layer.tier.as_str().into(),
             winner: self.winner(&layer.decision)?,
             confidence: Decimal::of_millionths(layer.decision.confidence),
-            reason: layer.decision.reason.as_str(),
+            reason: layer.decision.reason.as_str().into(),
             explanation: explain::decision(Some(&layer.decision), *self),
             beside: self.beside(&layer.decision),
             runners_up: self.runners_up(&layer.decision),
@@ -154,7 +153,7 @@ impl<'a> NumberedClaims<'a> {
 
     pub(super) fn conflict(&self, conflict: &lens::LensConflict) -> Conflict {
         Conflict {
-            verdict: conflict.verdict.as_str(),
+            verdict: conflict.verdict.as_str().into(),
             kind: None,
             score: conflict.score.map(Decimal::of_millionths),
             explanation: explain::conflict(conflict),
@@ -200,7 +199,7 @@ impl<'a> NumberedClaims<'a> {
         let (first, appraisal) = self.strongest(constraint)?;
         Some(Constraint {
             object: object(&first.assertion.object),
-            tier: appraisal.tier.as_str(),
+            tier: appraisal.tier.as_str().into(),
             explanation: explain::constraint(constraint, appraisal.tier),
             authors: constraint.authors.iter().map(ToString::to_string).collect(),
             claims: self.others(&constraint.claims),
@@ -219,7 +218,7 @@ impl<'a> NumberedClaims<'a> {
         let [retracted_by, superseded_by, outdated_by] =
             [retracted_by, superseded_by, outdated_by].map(|id| id.map(|id| id.to_string()));
         Some(Excluded {
-            reason,
+            reason: reason.into(),
             explanation,
             retracted_by,
             retraction_reason: retraction_reason.cloned(),
@@ -236,22 +235,18 @@ impl<'a> NumberedClaims<'a> {
             id: view.id.to_string(),
             object: object(&assertion.object),
             confidence: Decimal(assertion.confidence.get()),
-            source_class: Some(assertion.source_class.as_str()),
-            source_tier: appraisal
-                .source_tier
-                .map(model::record::SourceClass::as_str),
-            granted_tier: appraisal
-                .granted_tier
-                .map(model::record::SourceClass::as_str),
+            source_class: Some(assertion.source_class.as_str().into()),
+            source_tier: appraisal.source_tier.map(|tier| tier.as_str().into()),
+            granted_tier: appraisal.granted_tier.map(|tier| tier.as_str().into()),
             similarity: view.likeness.map(Decimal::of_millionths),
-            effective_tier: appraisal.tier.as_str(),
+            effective_tier: appraisal.tier.as_str().into(),
             trust: Some(Decimal::of_millionths(appraisal.trust)),
             votes: votes(appraisal.votes),
             weight: None,
             value_row: None,
             stance: None,
             reliability: None,
-            lifecycle: Some(assertion.lifecycle.as_str()),
+            lifecycle: Some(assertion.lifecycle.as_str().into()),
             authors: assertion
                 .authors
                 .as_slice()

@@ -1,12 +1,25 @@
-//! Turns a lens's resolution of a question into the answer and the explanation that a reader sees.
+//! What a node answers to clients. Each type is written by the node, described in the OpenAPI
+//! document and read by the commands. A field that a released node does not send has a default.
 //!
-//! `result` is a function of the page's answers alone; nothing of this node enters it.
+//! The functions here turn a lens's resolution into the answer to a query. Its `result` is a
+//! function of the page's answers alone; nothing of this node enters it.
 
 mod claims;
 mod constraints;
 mod explain;
+mod predicates;
+mod receipt;
+mod search;
 pub(crate) mod shape;
+mod trace;
 mod values;
+
+pub use predicates::*;
+pub use receipt::*;
+pub use search::*;
+pub use shape::*;
+pub use trace::*;
+pub use values::{AnswerSupport, ShownDecision, ShownReliability, ShownSpread, SupportedValue};
 
 use crate::database::{self, AnswerDetail, AnswerPage, ClaimWindow, QueryPlan};
 use crate::query::{QueryCursor, QueryDigest};
@@ -15,10 +28,6 @@ pub(crate) use constraints::render as render_constraints;
 use model::Question;
 use model::lens::{Lens, LensConflict, LensOutcome, LensVersion, TierAnswer, WinningClaim};
 use serde_json::value::{RawValue, to_raw_value};
-use shape::{
-    Answer, Candidates, Conflict, Contested, Decided, Decimal, Excluded, Layered, Meta,
-    QueryAnswer, QueryResult, Ruled,
-};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -34,7 +43,7 @@ pub(crate) fn render(
     digest: &QueryDigest,
     page: AnswerPage,
     bytes_max: usize,
-) -> QueryAnswer {
+) -> QueryAnswer<PrintedAnswer> {
     let cursor = page.next.clone().map(|after| {
         QueryCursor {
             as_of: page.as_of,
@@ -139,7 +148,7 @@ fn meta(lens: Lens, page: AnswerPage) -> Meta {
         page.lenses.version
     };
     Meta {
-        lens: lens.as_str(),
+        lens: lens.as_str().into(),
         lens_version: version.number(),
         as_of: page.as_of.to_string(),
         placement_epoch: page.placement_epoch,
@@ -162,18 +171,18 @@ fn abridged(
         question,
         claims_left_out,
     }: database::AbridgedQuestion,
-) -> shape::Abridged {
+) -> Abridged {
     let Question { subject, predicate } = question;
-    shape::Abridged {
+    Abridged {
         subject: subject.to_string(),
         predicate: predicate.to_string(),
         claims_left_out,
     }
 }
 
-fn unanswered(damaged: database::DamagedQuestion) -> shape::Unanswered {
+fn unanswered(damaged: database::DamagedQuestion) -> Unanswered {
     let Question { subject, predicate } = damaged.question;
-    shape::Unanswered {
+    Unanswered {
         subject: subject.to_string(),
         predicate: predicate.to_string(),
         position: damaged.position,
@@ -181,7 +190,7 @@ fn unanswered(damaged: database::DamagedQuestion) -> shape::Unanswered {
 }
 
 /// Where the lists of an answer go on, if they do.
-fn more(answer: &database::ResolvedQuestion, window: ClaimWindow) -> Option<shape::MoreClaims> {
+fn more(answer: &database::ResolvedQuestion, window: ClaimWindow) -> Option<MoreClaims> {
     let resolution = &answer.resolution;
     let of_decision =
         |decision: &WinningClaim| decision.runners_up.len().max(decision.beside.len());
@@ -207,7 +216,7 @@ fn more(answer: &database::ResolvedQuestion, window: ClaimWindow) -> Option<shap
     };
     let longest = longest.max(resolution.excluded.len());
     let claims_from = window.from.saturating_add(window.max);
-    (claims_from < longest).then(|| shape::MoreClaims {
+    (claims_from < longest).then(|| MoreClaims {
         subject: answer.question.subject.to_string(),
         predicate: answer.question.predicate.to_string(),
         claims_from,
@@ -299,10 +308,10 @@ fn decided(
         lens: resolution
             .summary
             .as_ref()
-            .map(|_| resolution.lens.as_str()),
+            .map(|_| resolution.lens.as_str().into()),
         winner: decision.and_then(|decision| claims.winner(decision)),
         confidence: decision.map(|decision| Decimal::of_millionths(decision.confidence)),
-        reason: decision.map(|decision| decision.reason.as_str()),
+        reason: decision.map(|decision| decision.reason.as_str().into()),
         explanation: explain::decision(decision, claims),
         support: values::support(decision, rows.max().unwrap_or(0), claims),
         beside,

@@ -1,11 +1,15 @@
-//! The shapes of answers, as they are printed and as the OpenAPI document describes them.
+//! The answer to a query.
 
 use super::values::{AnswerSupport, ShownDecision, ShownReliability};
-use crate::routes::source_names::NamedSource;
 use axum::body::Bytes;
-use serde::{Serialize, Serializer};
+use model::AgentId;
+use model::lens::ClaimValue;
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::value::RawValue;
+use serde_json::{Value, json};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 use utoipa::ToSchema;
 
@@ -13,11 +17,23 @@ use utoipa::ToSchema;
 /// costs as much.
 const COPIED_BYTES_MAX: usize = 8 << 10;
 
+/// One of a set of words, like a tier. A node borrows it; a reader also takes the words of later
+/// releases.
+pub type Word = Cow<'static, str>;
+
+/// An [`Answer`] as JSON, which a node prints once and then keeps.
+pub(crate) type PrintedAnswer = Arc<RawValue>;
+
 /// A number as RFC 8785 prints it wherever that is an integer: `11051600`, not `11051600.0`.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Decimal(pub(crate) f64);
+#[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
+pub struct Decimal(pub(crate) f64);
 
 impl Decimal {
+    /// The number.
+    pub fn get(self) -> f64 {
+        self.0
+    }
+
     /// Millionths as a decimal: 950,000 is 0.95. The quotient is the nearest double, so every
     /// machine prints the same.
     #[expect(clippy::cast_precision_loss, reason = "weights are far below 2^53")]
@@ -55,26 +71,33 @@ impl Serialize for Decimal {
     }
 }
 
+impl fmt::Display for Decimal {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        json!(self).fmt(out)
+    }
+}
+
 /// The resolved result of a query, and how it was produced.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct QueryAnswer {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct QueryAnswer<A = Answer> {
     /// Depends only on the records: identical on every node for the same parameters and `as_of`.
-    pub(crate) result: QueryResult,
+    #[schema(value_type = QueryResult)]
+    pub result: QueryResult<A>,
     /// How this node produced the result.
-    pub(crate) meta: Meta,
+    pub meta: Meta,
 }
 
 /// One page of answers.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct QueryResult {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct QueryResult<A = Answer> {
     /// One answer per question, in ascending order of (subject, predicate); in a similarity search,
     /// the most similar first.
     #[schema(value_type = Vec<Answer>)]
-    pub(crate) answers: Vec<Arc<RawValue>>,
+    pub answers: Vec<A>,
 }
 
 /// An answer that is sent from where it is kept.
-struct Kept(Arc<RawValue>);
+struct Kept(PrintedAnswer);
 
 impl AsRef<[u8]> for Kept {
     fn as_ref(&self) -> &[u8] {
@@ -82,7 +105,7 @@ impl AsRef<[u8]> for Kept {
     }
 }
 
-impl QueryResult {
+impl QueryResult<PrintedAnswer> {
     /// The result as JSON, in pieces: a long answer stays where it is.
     pub(crate) fn into_pieces(self) -> Vec<Bytes> {
         let is_copied = |answer: &RawValue| answer.get().len() <= COPIED_BYTES_MAX;
@@ -115,111 +138,122 @@ impl QueryResult {
 }
 
 /// How a node produced an answer.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Meta {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Meta {
     /// The requested lens. If none was requested: the lens of the answer if there is only one,
     /// otherwise the cluster's default.
     #[schema(value_type = String, examples("evidence"))]
-    pub(crate) lens: &'static str,
+    pub lens: Word,
     /// The version of the lens rules.
-    pub(crate) lens_version: u32,
+    pub lens_version: u32,
     /// The answer reflects the records accepted up to this time: `<ms>.<counter>`.
     #[schema(examples("1785000000000.0"))]
-    pub(crate) as_of: String,
+    pub as_of: String,
     /// The epoch of the placement table.
-    pub(crate) placement_epoch: u64,
+    pub placement_epoch: u64,
     /// How many copies were consulted.
-    pub(crate) copies_consulted: u16,
+    pub copies_consulted: u16,
     /// How stale the answer may be: it includes every write acknowledged longer ago than this, even
     /// if nodes were down in between. Null if unknown: the answering node has not been in sync with
     /// another owner since it came back, and could reach none.
-    pub(crate) freshness_ms: Option<u64>,
+    pub freshness_ms: Option<u64>,
     /// The stable time: `<ms>.<counter>`. With an `as_of` at or before it, the `result` of the same
     /// question never changes on any node, except that an erased claim is listed as erased. It
     /// trails the current time by a few seconds while all owners are up, and stops advancing while
     /// one is down. Null if unknown: an owner that answered has not compared its copy with every
     /// other owner since it came back.
     #[schema(examples("1784999997000.0"))]
-    pub(crate) stable_at: Option<String>,
+    pub stable_at: Option<String>,
     /// Where the next page begins; null on the last page.
-    pub(crate) cursor: Option<String>,
+    pub cursor: Option<String>,
     /// Questions of this page that are not answered, because a claim on them is damaged on this
     /// node's disk.
-    pub(crate) damaged: Vec<Unanswered>,
+    pub damaged: Vec<Unanswered>,
     /// True if a node has lost records that this answer may depend on, until other nodes have sent
     /// them back or an operator has accepted the loss.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    #[schema(required = false)]
-    pub(crate) may_be_incomplete: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_be_incomplete: bool,
     /// Questions on this page with more claims than one answer can take: only their newest claims
     /// count.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    pub(crate) abridged: Vec<Abridged>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub abridged: Vec<Abridged>,
     /// Questions on this page whose lists of claims were shortened by `claims` or by a limit of the
     /// node.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    pub(crate) more_claims: Vec<MoreClaims>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub more_claims: Vec<MoreClaims>,
     /// The names of the sources that claims on this page cite (`source_hash`), by id: the first
     /// hundred.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    #[schema(required = false, value_type = BTreeMap<String, NamedSource>)]
-    pub(crate) sources: BTreeMap<String, Arc<NamedSource>>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, NamedSource>)]
+    pub sources: BTreeMap<String, Arc<NamedSource>>,
     /// With `names`, the self-declared names of the authors on this page, by id: the first hundred.
     /// Anybody can take any name.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    #[schema(required = false)]
-    pub(crate) agents: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub agents: BTreeMap<String, String>,
     /// If aliases were followed, the subject names that were searched for claims; the first is the
     /// requested one.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    pub(crate) names: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub names: Vec<String>,
+}
+
+/// The human-readable details of a source.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Source)]
+pub struct NamedSource {
+    /// Its title.
+    pub title: String,
+    /// Where it was found.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub url: String,
+    /// The tier of the source: no claim that cites it has a stronger one.
+    #[schema(value_type = String, examples("expert"))]
+    pub source_class: Word,
+    #[serde(skip)]
+    pub(crate) authors: Vec<AgentId>,
 }
 
 /// A question on which there are more claims than the answer shows.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct MoreClaims {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct MoreClaims {
     /// What the question is about.
-    pub(crate) subject: String,
+    pub subject: String,
     /// The predicate.
-    pub(crate) predicate: String,
+    pub predicate: String,
     /// The `claims_from` that continues each list; pass it with the `as_of` of this answer.
-    pub(crate) claims_from: usize,
+    pub claims_from: usize,
     /// How many claims the answer is based on.
-    pub(crate) claims: usize,
+    pub claims: usize,
 }
 
 /// A question with more claims than one answer can take: at most 100,000 claims, or 24 MiB of them.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Abridged {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Abridged {
     /// What the question is about.
-    pub(crate) subject: String,
+    pub subject: String,
     /// The predicate.
-    pub(crate) predicate: String,
+    pub predicate: String,
     /// How many of its claims do not count. They are the oldest claims of the most prolific
     /// authors; an earlier `as_of` finds them.
-    pub(crate) claims_left_out: u64,
+    pub claims_left_out: u64,
 }
 
 /// A question that is not answered: one of its claims is damaged, and the answer might be different
 /// without that claim.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Unanswered {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Unanswered {
     /// What the question is about.
-    pub(crate) subject: String,
+    pub subject: String,
     /// The predicate.
-    pub(crate) predicate: String,
+    pub predicate: String,
     /// Where in the log the damage is.
     #[schema(examples("3:120"))]
-    pub(crate) position: String,
+    pub position: String,
 }
 
 /// The answer of a lens to one question. The lens determines its form.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(untagged)]
-pub(crate) enum Answer {
+pub enum Answer {
     /// From the lens `none`.
     Candidates(Candidates),
     /// From the lenses `evidence`, `recency`, `confidence`, `consensus`, `vote_aware_consensus`,
@@ -233,261 +267,313 @@ pub(crate) enum Answer {
     Constraints(Ruled),
 }
 
-/// All candidates, with no winner chosen.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Candidates {
-    /// What the question is about.
-    pub(crate) subject: String,
-    /// The predicate.
-    pub(crate) predicate: String,
-    /// Newest first, then by id.
-    pub(crate) candidates: Vec<Claim>,
+impl Answer {
+    /// The subject and the predicate.
+    pub fn question(&self) -> (&str, &str) {
+        match self {
+            Self::Candidates(answer) => (&answer.subject, &answer.predicate),
+            Self::Decision(answer) => (&answer.subject, &answer.predicate),
+            Self::Conflict(answer) => (&answer.subject, &answer.predicate),
+            Self::Layers(answer) => (&answer.subject, &answer.predicate),
+            Self::Constraints(answer) => (&answer.subject, &answer.predicate),
+        }
+    }
+
     /// The claims that were not candidates.
-    pub(crate) excluded: Vec<Excluded>,
+    pub fn excluded(&self) -> &[Excluded] {
+        match self {
+            Self::Candidates(answer) => &answer.excluded,
+            Self::Decision(answer) => &answer.excluded,
+            Self::Conflict(answer) => &answer.excluded,
+            Self::Layers(answer) => &answer.excluded,
+            Self::Constraints(answer) => &answer.excluded,
+        }
+    }
+
+    /// The candidates under the lens `none`; empty under any other.
+    pub fn candidates(&self) -> &[Claim] {
+        let Self::Candidates(answer) = self else {
+            return &[];
+        };
+        &answer.candidates
+    }
+
+    /// The curators' decision, if there is one and the lens reads decisions.
+    pub fn decision(&self) -> Option<&ShownDecision> {
+        match self {
+            Self::Decision(answer) => answer.support.decision.as_ref(),
+            Self::Conflict(answer) => answer.decision.as_ref(),
+            Self::Candidates(_) | Self::Layers(_) | Self::Constraints(_) => None,
+        }
+    }
+
+    /// The answer, if its lens picks a winner.
+    pub fn decided(&self) -> Option<&Decided> {
+        let Self::Decision(decided) = self else {
+            return None;
+        };
+        Some(decided)
+    }
+}
+
+/// All candidates, with no winner chosen.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Candidates {
+    /// What the question is about.
+    pub subject: String,
+    /// The predicate.
+    pub predicate: String,
+    /// Newest first, then by id.
+    pub candidates: Vec<Claim>,
+    /// The claims that were not candidates.
+    pub excluded: Vec<Excluded>,
 }
 
 /// The claim that won, and why.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Decided {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Decided {
     /// What the question is about.
-    pub(crate) subject: String,
+    pub subject: String,
     /// The predicate.
-    pub(crate) predicate: String,
+    pub predicate: String,
     /// The lens that resolved it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("evidence"))]
-    pub(crate) lens: Option<&'static str>,
+    pub lens: Option<Word>,
     /// The winner; null if there was no candidate.
-    pub(crate) winner: Option<Claim>,
+    pub winner: Option<Claim>,
     /// The lens's confidence in the winner, 0 to 1; null without a winner.
     #[schema(value_type = Option<f64>)]
-    pub(crate) confidence: Option<Decimal>,
+    pub confidence: Option<Decimal>,
     /// Which comparison decided; null without a winner.
     #[schema(value_type = Option<String>, examples("higher_tier"))]
-    pub(crate) reason: Option<&'static str>,
+    pub reason: Option<Word>,
     /// A human-readable explanation.
-    pub(crate) explanation: String,
+    pub explanation: String,
     /// Who supports it, and who opposes it.
     #[serde(flatten)]
-    pub(crate) support: AnswerSupport,
+    pub support: AnswerSupport,
     /// Other values that hold alongside the winner's without contradicting it, each shown by its
     /// best claim: those that the same authors state at the same moment or, if the predicate has
     /// many values, all others. Under `evidence`, only those with enough support.
-    pub(crate) beside: Vec<Claim>,
+    #[serde(default)]
+    #[schema(required = true)]
+    pub beside: Vec<Claim>,
     /// The other candidates, best first: those that support the winner, and those that oppose it.
-    pub(crate) runners_up: Vec<Claim>,
+    pub runners_up: Vec<Claim>,
     /// The claims that were not candidates.
-    pub(crate) excluded: Vec<Excluded>,
+    pub excluded: Vec<Excluded>,
 }
 
 /// How contested a question is.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Contested {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Contested {
     /// What the question is about.
-    pub(crate) subject: String,
+    pub subject: String,
     /// The predicate.
-    pub(crate) predicate: String,
+    pub predicate: String,
     /// The conflict.
-    pub(crate) conflict: Conflict,
+    pub conflict: Conflict,
     /// The curators' decision.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) decision: Option<ShownDecision>,
+    pub decision: Option<ShownDecision>,
     /// The claims that were not candidates.
-    pub(crate) excluded: Vec<Excluded>,
+    pub excluded: Vec<Excluded>,
 }
 
 /// The answer tier by tier.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Layered {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Layered {
     /// What the question is about.
-    pub(crate) subject: String,
+    pub subject: String,
     /// The predicate.
-    pub(crate) predicate: String,
+    pub predicate: String,
     /// The winner of the strongest populated tier; null if there was no candidate.
-    pub(crate) winner: Option<Claim>,
+    pub winner: Option<Claim>,
     /// The populated tiers, strongest first.
-    pub(crate) tiers: Vec<Tier>,
+    pub tiers: Vec<Tier>,
     /// The conflict between the winners of the tiers.
-    pub(crate) cross_tier: Conflict,
+    pub cross_tier: Conflict,
     /// The claims that were not candidates.
-    pub(crate) excluded: Vec<Excluded>,
+    pub excluded: Vec<Excluded>,
 }
 
 /// What one tier says.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Tier {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Tier {
     /// The tier.
     #[schema(value_type = String, examples("regulatory"))]
-    pub(crate) tier: &'static str,
+    pub tier: Word,
     /// Its winner.
-    pub(crate) winner: Claim,
+    pub winner: Claim,
     /// The lens's confidence in the winner, 0 to 1.
     #[schema(value_type = f64)]
-    pub(crate) confidence: Decimal,
+    pub confidence: Decimal,
     /// Which comparison decided.
     #[schema(value_type = String, examples("only_candidate"))]
-    pub(crate) reason: &'static str,
+    pub reason: Word,
     /// A human-readable explanation.
-    pub(crate) explanation: String,
+    pub explanation: String,
     /// Other values of the tier that hold alongside the winner's without contradicting it.
-    pub(crate) beside: Vec<Claim>,
+    #[serde(default)]
+    #[schema(required = true)]
+    pub beside: Vec<Claim>,
     /// The other candidates of the tier, best first.
-    pub(crate) runners_up: Vec<Claim>,
+    pub runners_up: Vec<Claim>,
     /// The conflict inside the tier.
-    pub(crate) conflict: Conflict,
+    pub conflict: Conflict,
 }
 
 /// Values that hold side by side.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Ruled {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Ruled {
     /// What the question is about.
-    pub(crate) subject: String,
+    pub subject: String,
     /// The predicate.
-    pub(crate) predicate: String,
+    pub predicate: String,
     /// One row per value, strongest tier first.
-    pub(crate) constraints: Vec<Constraint>,
+    pub constraints: Vec<Constraint>,
     /// The claims that were not candidates.
-    pub(crate) excluded: Vec<Excluded>,
+    pub excluded: Vec<Excluded>,
 }
 
 /// The rules that bind an agent that is about to act, and how they were found.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ConstraintsAnswer {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ConstraintsAnswer {
     /// Depends only on the records: identical on every node for the same parameters and `as_of`.
-    pub(crate) result: Constraints,
+    pub result: Constraints,
     /// How this node produced the result; with several questions, what holds for all of them.
-    pub(crate) meta: Meta,
+    pub meta: Meta,
 }
 
 /// The rules that bind an agent that is about to act. Contradictions between rules are not
 /// resolved.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Constraints {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Constraints {
     /// The subject that the agent is about to act on.
-    pub(crate) context: String,
+    pub context: String,
     /// What must be used: strongest tier first, then nearest to the context.
-    pub(crate) must_use: Vec<Binding>,
+    pub must_use: Vec<Binding>,
     /// What must not be used, in the same order.
-    pub(crate) forbidden: Vec<Binding>,
+    pub forbidden: Vec<Binding>,
     /// Claims that would be binding rules, but are excluded.
-    pub(crate) excluded: Vec<Unbinding>,
+    pub excluded: Vec<Unbinding>,
 }
 
 /// One rule.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Binding {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Binding {
     /// The subject of the rule: the context, or a subject above it.
-    pub(crate) subject: String,
+    pub subject: String,
     /// Whether the same value is both required and forbidden, in which case somebody has to decide.
-    pub(crate) is_conflicting: bool,
+    pub is_conflicting: bool,
     /// The rule and who states it.
     #[serde(flatten)]
-    pub(crate) constraint: Constraint,
+    pub constraint: Constraint,
 }
 
 /// A claim that would be a rule, but does not bind.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Unbinding {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Unbinding {
     /// The subject of the claim.
-    pub(crate) subject: String,
+    pub subject: String,
     /// `must_use` or `forbidden`.
-    pub(crate) predicate: String,
+    pub predicate: String,
     /// The claim, and why it does not bind.
     #[serde(flatten)]
-    pub(crate) excluded: Excluded,
+    pub excluded: Excluded,
 }
 
 /// One value and who states it.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Constraint {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Constraint {
     /// The value.
-    pub(crate) object: ClaimObject,
+    pub object: ClaimObject,
     /// The strongest tier that states it.
     #[schema(value_type = String, examples("regulatory"))]
-    pub(crate) tier: &'static str,
+    pub tier: Word,
     /// Who states it, as a human-readable sentence.
-    pub(crate) explanation: String,
+    pub explanation: String,
     /// The authors that state it, ascending.
-    pub(crate) authors: Vec<String>,
+    pub authors: Vec<String>,
     /// The claims that state it, strongest first.
-    pub(crate) claims: Vec<Claim>,
+    pub claims: Vec<Claim>,
 }
 
 /// Who holds what, and how far they disagree.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Conflict {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Conflict {
     /// `silent`, `unanimous`, `agreed` or `contested`.
     #[schema(value_type = String, examples("contested"))]
-    pub(crate) verdict: &'static str,
+    pub verdict: Word,
     /// How the claims differ: `spelling`, `near_numbers` or `substance`; omitted if they do not.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("substance"))]
-    pub(crate) kind: Option<&'static str>,
+    pub kind: Option<Word>,
     /// How much the authors disagree, from 0 (all state the same value) to 1 (each states a
     /// different value, and all have equal weight); null if no author has any weight.
     #[schema(value_type = Option<f64>)]
-    pub(crate) score: Option<Decimal>,
+    pub score: Option<Decimal>,
     /// A human-readable explanation.
-    pub(crate) explanation: String,
+    pub explanation: String,
     /// One row per value, largest share first.
-    pub(crate) values: Vec<Position>,
+    pub values: Vec<Position>,
 }
 
 /// One value and who holds it.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Position {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Position {
     /// The value.
-    pub(crate) object: ClaimObject,
+    pub object: ClaimObject,
     /// Its other spellings, or the numbers within the tolerance.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    pub(crate) variants: Vec<ClaimObject>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub variants: Vec<ClaimObject>,
     /// The weighted share of authors that state it, 0 to 1; null if no author has any weight.
     #[schema(value_type = Option<f64>)]
-    pub(crate) share: Option<Decimal>,
+    pub share: Option<Decimal>,
     /// The sum of its authors' weights.
     #[schema(value_type = f64)]
-    pub(crate) weight: Decimal,
+    pub weight: Decimal,
     /// The authors that hold it, ascending.
-    pub(crate) authors: Vec<String>,
+    pub authors: Vec<String>,
     /// The claims that state it and count, newest first.
-    pub(crate) claims: Vec<Claim>,
+    pub claims: Vec<Claim>,
 }
 
 /// A claim that was not a candidate.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Excluded {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Excluded {
     /// `blocked`, `not_admitted`, `retracted`, `quarantined`, `source_withdrawn`, `superseded`,
     /// `superseded_epoch`, `inactive`, `not_valid` or `outdated`: the first that applies.
     #[schema(value_type = String, examples("superseded"))]
-    pub(crate) reason: &'static str,
+    pub reason: Word,
     /// A human-readable explanation.
-    pub(crate) explanation: String,
+    pub explanation: String,
     /// The retraction of the claim, or of its source.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) retracted_by: Option<String>,
+    pub retracted_by: Option<String>,
     /// The reason given in the retraction of the claim.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) retraction_reason: Option<String>,
+    pub retraction_reason: Option<String>,
     /// The claim that supersedes it, or the epoch that supersedes its own.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) superseded_by: Option<String>,
+    pub superseded_by: Option<String>,
     /// For an outdated claim, what its authors have stated since.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) outdated_by: Option<String>,
+    pub outdated_by: Option<String>,
     /// The claim.
-    pub(crate) claim: Claim,
+    pub claim: Claim,
 }
 
 /// What a claim says.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "type", content = "value")]
-pub(crate) enum ClaimObject {
+pub enum ClaimObject {
     /// A string.
     Text(String),
     /// A number.
@@ -497,45 +583,93 @@ pub(crate) enum ClaimObject {
     Boolean(bool),
     /// Another subject.
     Reference(String),
+    /// A type of a later release. It is only read, and the OpenAPI document does not list it.
+    #[serde(skip_serializing, untagged)]
+    Unknown {
+        /// The value as it came.
+        value: Value,
+    },
+}
+
+impl ClaimObject {
+    /// The value without its type.
+    pub fn value(&self) -> Value {
+        match self {
+            Self::Text(text) | Self::Reference(text) => json!(text),
+            Self::Number(number) => json!(number),
+            Self::Boolean(boolean) => json!(boolean),
+            Self::Unknown { value } => value.clone(),
+        }
+    }
+
+    /// The value, if it is a number.
+    pub fn number(&self) -> Option<f64> {
+        let Self::Number(number) = self else {
+            return None;
+        };
+        Some(number.0)
+    }
+
+    /// The value as lenses compare it, if its type is known.
+    pub fn compared(&self) -> Option<ClaimValue<'_>> {
+        match self {
+            Self::Text(text) => Some(ClaimValue::Text(text)),
+            Self::Number(number) => Some(ClaimValue::Number(number.0)),
+            Self::Boolean(boolean) => Some(ClaimValue::Boolean(*boolean)),
+            Self::Reference(subject) => Some(ClaimValue::Reference(subject)),
+            Self::Unknown { .. } => None,
+        }
+    }
+}
+
+/// The value without the quotes of JSON.
+impl fmt::Display for ClaimObject {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let value = self.value();
+        match value.as_str() {
+            Some(text) => out.write_str(text),
+            None => value.fmt(out),
+        }
+    }
 }
 
 /// A claim as answers show it. Its signatures and its vector, if any, are at `/v1/records/{id}`.
 ///
 /// With `detail=brief`, a claim that did not win has only its id, object, confidence, effective
 /// tier, weight, authors and timestamp.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Claim {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Claim {
     /// The id of the claim.
-    pub(crate) id: String,
+    pub id: String,
     /// What it says.
-    pub(crate) object: ClaimObject,
+    pub object: ClaimObject,
     /// The confidence of its authors, 0 to 1.
     #[schema(value_type = f64)]
-    pub(crate) confidence: Decimal,
+    pub confidence: Decimal,
     /// The tier that the claim declares.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("community"))]
-    pub(crate) source_class: Option<&'static str>,
+    pub source_class: Option<Word>,
     /// The tier of the source that it cites, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("community"))]
-    pub(crate) source_tier: Option<&'static str>,
+    pub source_tier: Option<Word>,
     /// The strongest tier that its authors may use (the weakest of these, with several authors);
     /// omitted if they may use every tier.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("community"))]
-    pub(crate) granted_tier: Option<&'static str>,
+    pub granted_tier: Option<Word>,
     /// The tier that counts: the weakest of `source_class`, `source_tier` and `granted_tier`.
     #[schema(value_type = String, examples("community"))]
-    pub(crate) effective_tier: &'static str,
+    pub effective_tier: Word,
     /// The trust in its least trusted author, 0 to 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
-    pub(crate) trust: Option<Decimal>,
+    pub trust: Option<Decimal>,
     /// The votes on the claim; omitted if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) votes: Option<Votes>,
+    pub votes: Option<Votes>,
     /// The number by which the lens ranked the claim, if no other field shows it. For `consensus`:
     /// how many authors hold its value. For `vote_aware_consensus`: that number plus the votes on
     /// their claims of the value. For `confidence`: the confidence after decay. For `evidence`: the
@@ -543,67 +677,67 @@ pub(crate) struct Claim {
     /// trust.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
-    pub(crate) weight: Option<Decimal>,
+    pub weight: Option<Decimal>,
     /// The index of its value in `values`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) value_row: Option<usize>,
+    pub value_row: Option<usize>,
     /// Whether it is `supporting` or `opposing` the winner.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("supporting"))]
-    pub(crate) stance: Option<&'static str>,
+    pub stance: Option<Word>,
     /// Under `evidence`, the learned reliability of its most reliable author.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) reliability: Option<ShownReliability>,
+    pub reliability: Option<ShownReliability>,
     /// In a similarity search, the similarity, 0 to 1: the cosine for vectors, the share of equal
     /// bits for images.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
-    pub(crate) similarity: Option<Decimal>,
+    pub similarity: Option<Decimal>,
     /// Its lifecycle state.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("proposed"))]
-    pub(crate) lifecycle: Option<&'static str>,
+    pub lifecycle: Option<Word>,
     /// Its authors, ascending.
-    pub(crate) authors: Vec<String>,
+    pub authors: Vec<String>,
     /// When its authors made the claim, by their own account, in milliseconds since the Unix epoch.
-    pub(crate) timestamp: u64,
+    pub timestamp: u64,
     /// The timestamp that lenses use: never later than five minutes after `received_at`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) timestamp_counted: Option<u64>,
+    pub timestamp_counted: Option<u64>,
     /// When a node accepted it: `<ms>.<counter>`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) received_at: Option<String>,
+    pub received_at: Option<String>,
     /// The first moment at which it holds.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) valid_from: Option<u64>,
+    pub valid_from: Option<u64>,
     /// The first moment at which it no longer holds.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) valid_to: Option<u64>,
+    pub valid_to: Option<u64>,
     /// The claim it follows.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) parent_hash: Option<String>,
+    pub parent_hash: Option<String>,
     /// The source it cites.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) source_hash: Option<String>,
+    pub source_hash: Option<String>,
     /// The epoch it belongs to.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) epoch: Option<String>,
+    pub epoch: Option<String>,
     /// The image it is about.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub(crate) visual_hash: Option<String>,
+    pub visual_hash: Option<String>,
     /// Free-form metadata.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) meta: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub meta: BTreeMap<String, String>,
 }
 
 impl Claim {
@@ -655,13 +789,13 @@ impl Claim {
 }
 
 /// How a claim was voted on.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Votes {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Votes {
     /// The sum of the votes, each from -1 to 1.
     #[schema(value_type = f64)]
-    pub(crate) weight: Decimal,
+    pub weight: Decimal,
     /// How many agents cast their latest vote on the question for this claim.
-    pub(crate) voters: u32,
+    pub voters: u32,
 }
 
 #[test]
@@ -675,6 +809,15 @@ fn numbers_print_alike_on_every_machine() {
 }
 
 #[test]
+fn a_value_of_a_later_release_is_read() {
+    let object: ClaimObject = serde_json::from_str(r#"{"type":"Point","value":[1,2]}"#).unwrap();
+    assert_eq!(
+        (object.to_string().as_str(), object.compared()),
+        ("[1,2]", None)
+    );
+}
+
+#[test]
 fn long_answers_are_sent_uncopied_and_the_pieces_join_to_the_result() {
     let answer = |length| Arc::from(serde_json::value::to_raw_value(&"x".repeat(length)).unwrap());
     for (lengths, pieces) in [
@@ -683,7 +826,7 @@ fn long_answers_are_sent_uncopied_and_the_pieces_join_to_the_result() {
         (vec![9_000], 3),
         (vec![1, 9_000, 2, 3, 9_000, 9_000], 7),
     ] {
-        let result = QueryResult {
+        let result = QueryResult::<PrintedAnswer> {
             answers: lengths.into_iter().map(answer).collect(),
         };
         let whole = serde_json::to_vec(&result).unwrap();

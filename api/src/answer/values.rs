@@ -1,121 +1,119 @@
 //! An answer value by value: the shapes of rows, decisions and spreads, and how they are filled.
 
 use super::claims::{NumberedClaims, object};
-use super::shape::{ClaimObject, Decimal};
-use model::comparison::ConflictKind;
+use super::shape::{ClaimObject, Decimal, Word};
 use model::learning::AuthorRecord;
 use model::lens::{
     CuratorDecision, DECISION_META_KEY, NumberSpread, ValueRow, WinnerSupport, WinningClaim,
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// Who supports the winner and who opposes it. Omitted if `meta.lens_version` is 4.
-#[derive(Debug, Default, Serialize, ToSchema)]
-pub(crate) struct AnswerSupport {
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct AnswerSupport {
     /// What `confidence` means: the winner's `share` of all support, a `probability` calibrated by
     /// gold standards, what its authors `stated`, or 1 because a curator `decided`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("share"))]
-    confidence_kind: Option<&'static str>,
+    pub confidence_kind: Option<Word>,
     /// Whether an opposing value is as good as the winner's.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    tie: Option<bool>,
+    pub tie: Option<bool>,
     /// How the claims differ: `spelling`, `near_numbers` or `substance`; omitted if they do not.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("substance"))]
-    conflict_kind: Option<&'static str>,
+    pub conflict_kind: Option<Word>,
     /// How many runners-up agree with the winner, or with a value beside it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    supporting: Option<usize>,
+    pub supporting: Option<usize>,
     /// How many runners-up disagree.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    opposing: Option<usize>,
+    pub opposing: Option<usize>,
     /// A row for each value, best first. With `claims`, only the rows up to the last one that a
     /// listed claim names.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    values: Option<Vec<SupportedValue>>,
+    pub values: Option<Vec<SupportedValue>>,
     /// The curators' decision.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    decision: Option<ShownDecision>,
+    pub decision: Option<ShownDecision>,
     /// For a weighted median, the spread of the numbers.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    spread: Option<ShownSpread>,
+    pub spread: Option<ShownSpread>,
 }
 
 /// One value, in all its spellings.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct SupportedValue {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct SupportedValue {
     /// The value, as its best claim states it.
-    object: ClaimObject,
+    pub object: ClaimObject,
     /// `winner`, `beside` or `opposed`.
     #[schema(value_type = String, examples("winner"))]
-    stance: &'static str,
+    pub stance: Word,
     /// Its other spellings, or the numbers within the tolerance.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    variants: Vec<ClaimObject>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub variants: Vec<ClaimObject>,
     /// How many sources state it; authors who repeat one source count once.
-    sources: usize,
+    pub sources: usize,
     /// Under `evidence`, the sum of confidence times reliability in the deciding tier.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
-    weight: Option<Decimal>,
+    pub weight: Option<Decimal>,
     /// That weight as a share of the weight of all sources in the tier, 0 to 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
-    share: Option<Decimal>,
+    pub share: Option<Decimal>,
 }
 
 /// The decision of curators on a question.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ShownDecision {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ShownDecision {
     /// The id of the record; retract it to undo the decision.
-    id: String,
+    pub id: String,
     /// `decision` or `gold_standard`.
     #[schema(value_type = String, examples("decision"))]
-    kind: &'static str,
+    pub kind: Word,
     /// The reason that the curators gave.
-    pub(super) reason: String,
+    pub reason: String,
     /// Who signed it.
-    curators: Vec<String>,
+    pub curators: Vec<String>,
     /// Whether a claim that disagrees came after it.
-    challenged: bool,
+    pub challenged: bool,
 }
 
 /// The spread of the numbers claimed for a question.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ShownSpread {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ShownSpread {
     /// The smallest.
     #[schema(value_type = f64)]
-    min: Decimal,
+    pub min: Decimal,
     /// The weighted lower quartile.
     #[schema(value_type = f64)]
-    lower_quartile: Decimal,
+    pub lower_quartile: Decimal,
     /// The weighted upper quartile.
     #[schema(value_type = f64)]
-    upper_quartile: Decimal,
+    pub upper_quartile: Decimal,
     /// The largest.
     #[schema(value_type = f64)]
-    max: Decimal,
+    pub max: Decimal,
 }
 
 /// The learned reliability of an author.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ShownReliability {
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ShownReliability {
     /// The estimated number of questions on which the author was right.
-    right: u32,
+    pub right: u32,
     /// Out of how many questions.
-    of: u32,
+    pub of: u32,
     /// The weight of the author's claims.
     #[schema(value_type = f64)]
-    weight: Decimal,
+    pub weight: Decimal,
 }
 
 impl From<AuthorRecord> for ShownReliability {
@@ -145,7 +143,6 @@ pub(super) fn support(
     last_row: usize,
     claims: NumberedClaims<'_>,
 ) -> AnswerSupport {
-    let summary = claims.summary();
     let Some((winning, support)) = winning.zip(claims.support()) else {
         return AnswerSupport::default();
     };
@@ -153,9 +150,9 @@ pub(super) fn support(
     let supporting = others.filter(|other| stands(support, other.claim)).count();
     let rows = support.rows.iter().enumerate().take(last_row + 1);
     AnswerSupport {
-        confidence_kind: Some(support.confidence_kind.as_str()),
+        confidence_kind: Some(support.confidence_kind.as_str().into()),
         tie: Some(support.is_tie),
-        conflict_kind: summary.and_then(|one| one.kind).map(ConflictKind::as_str),
+        conflict_kind: claims.conflict_kind(),
         supporting: Some(supporting),
         opposing: Some(winning.runners_up.len() - supporting),
         values: Some(rows.filter_map(|row| value(row, claims)).collect()),
@@ -186,9 +183,9 @@ pub(super) fn decision(claims: NumberedClaims<'_>) -> Option<ShownDecision> {
     Some(ShownDecision {
         id: id.to_string(),
         kind: if *is_gold {
-            "gold_standard"
+            "gold_standard".into()
         } else {
-            "decision"
+            "decision".into()
         },
         reason: reason.map_or_else(|| "a gold standard".to_owned(), |(_, why)| why.clone()),
         curators: curators.iter().map(ToString::to_string).collect(),
@@ -202,9 +199,9 @@ fn value((place, row): (usize, &ValueRow), claims: NumberedClaims<'_>) -> Option
     Some(SupportedValue {
         object: stated(&row.claim)?,
         stance: match (place, row.stands) {
-            (0, _) => "winner",
-            (_, true) => "beside",
-            (_, false) => "opposed",
+            (0, _) => "winner".into(),
+            (_, true) => "beside".into(),
+            (_, false) => "opposed".into(),
         },
         variants: variants.filter_map(stated).collect(),
         sources: row.voices,

@@ -3,10 +3,11 @@
 
 use super::agent_names::KnownAgents;
 use super::served::NotedRequest;
-use super::source_names::{KnownSources, NamedSource};
+use super::source_names::KnownSources;
 use crate::access::{
     Access, AccessDenied, GuardedDatabase, IssuedKey, LoginTokens, QuotaMeter, TokenIssuer,
 };
+use crate::answer::NamedSource;
 use crate::database::{
     Database, HttpObservation, NodeIdentity, ServedRequest, SubmitError, SubmitTerms, Versions,
     WriteReceipt,

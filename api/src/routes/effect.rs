@@ -5,45 +5,15 @@
 
 use super::App;
 use crate::access::{GuardedDatabase, SubjectScope};
+use crate::answer::{ReplacedClaim, WriteEffect};
 use crate::database::{ClaimView, QueryPlan, RecordTrace, ResolvedQuestion, SubmitError};
 use crate::problem::RequestFault;
 use model::lens::{DECISION_META_KEY, ExclusionReason, LensOutcome, Rule};
 use model::record::{Object, Retraction};
 use model::{AgentId, Envelope, Home, Question, RecordBody, RecordId, Vote};
-use serde::Serialize;
-use utoipa::ToSchema;
 
 /// The most claims that are listed as replaced.
 const REPLACED_MAX: usize = 20;
-
-/// The effect of a record.
-#[derive(Debug, PartialEq, Serialize, ToSchema)]
-#[schema(as = Effect)]
-pub(crate) struct WriteEffect {
-    /// Whether it counts in answers now.
-    counts: bool,
-    /// A human-readable explanation.
-    explanation: String,
-    /// The author's earlier claims that it replaces, up to about 20.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    replaces: Vec<ReplacedClaim>,
-    /// For a claim with the meta key `decision`: whether a curator signed it. If not, it is an
-    /// ordinary claim.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    by_curator: Option<bool>,
-}
-
-/// A claim that no longer counts.
-#[derive(Debug, PartialEq, Serialize, ToSchema)]
-pub(crate) struct ReplacedClaim {
-    /// The id of the claim.
-    id: String,
-    /// Its value, as human-readable text.
-    value: String,
-    /// When the claim was made, in milliseconds since the Unix epoch.
-    timestamp: u64,
-}
 
 impl WriteEffect {
     fn of(counts: bool, explanation: impl Into<String>) -> Self {

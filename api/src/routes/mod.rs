@@ -13,7 +13,7 @@ mod console;
 mod context;
 mod cors;
 mod date;
-mod describe;
+pub(crate) mod describe;
 mod effect;
 mod erasure;
 mod export;
@@ -30,7 +30,7 @@ mod read;
 mod results;
 mod search;
 mod served;
-pub(crate) mod source_names;
+mod source_names;
 mod trace;
 mod write;
 

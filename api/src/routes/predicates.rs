@@ -3,65 +3,13 @@
 use super::App;
 use super::describe::QueryProblems;
 use crate::access::{SubjectPrefix, SubjectScope};
+use crate::answer::{PredicateShape, Predicates};
 use crate::database::DefinedPredicate;
 use crate::problem::RequestFault;
 use crate::query::{self, QueryParameters};
 use axum::Json;
 use axum::extract::RawQuery;
 use model::record::Subject;
-use serde::Serialize;
-use utoipa::ToSchema;
-
-/// The predicates that curators defined.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Predicates {
-    /// In the order of their names.
-    predicates: Vec<PredicateShape>,
-}
-
-/// A curator's definition of a predicate.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Predicate)]
-pub(crate) struct PredicateShape {
-    /// The name of the predicate.
-    predicate: String,
-    /// `one`: an author's new value replaces its earlier one. `many`: each value stands until it is
-    /// retracted.
-    #[schema(value_type = String, examples("many"))]
-    cardinality: &'static str,
-    /// What it means.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    #[schema(required = false)]
-    description: String,
-    /// The type of its values: `Text`, `Number`, `Boolean` or `Reference`.
-    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, nullable = false, examples("Number"))]
-    object_type: Option<&'static str>,
-    /// The unit of its values.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    #[schema(required = false, examples("mg"))]
-    unit: String,
-    /// The lens of queries that name none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, nullable = false, examples("recency"))]
-    lens: Option<&'static str>,
-    /// `exact`, if different spellings count as different values.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, nullable = false, examples("exact"))]
-    compare: Option<&'static str>,
-    /// How much numbers may differ and still agree.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, nullable = false, examples("0.5%"))]
-    tolerance: Option<String>,
-    /// `median`, if `evidence` answers with the weighted median.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, nullable = false, examples("median"))]
-    aggregate: Option<&'static str>,
-    /// The record that says so.
-    id: String,
-    /// Who signed it.
-    authors: Vec<String>,
-}
 
 /// List the predicates that curators have defined.
 ///
@@ -112,16 +60,14 @@ fn shape(DefinedPredicate { id, definition }: DefinedPredicate) -> PredicateShap
     let policy = definition.policy;
     PredicateShape {
         predicate: definition.predicate.to_string(),
-        cardinality: definition.cardinality.as_str(),
+        cardinality: definition.cardinality.as_str().into(),
         description: definition.description.to_string(),
-        object_type: definition
-            .object_type
-            .map(model::record::ObjectType::as_str),
+        object_type: definition.object_type.map(|one| one.as_str().into()),
         unit: definition.unit.to_string(),
-        lens: policy.lens.map(model::lens::Lens::as_str),
-        compare: policy.comparison.exact.then_some("exact"),
+        lens: policy.lens.map(|lens| lens.as_str().into()),
+        compare: policy.comparison.exact.then(|| "exact".into()),
         tolerance: policy.comparison.tolerance.map(|one| one.to_string()),
-        aggregate: policy.takes_median.then_some("median"),
+        aggregate: policy.takes_median.then(|| "median".into()),
         id: id.to_string(),
         authors: definition
             .authors

@@ -5,7 +5,7 @@ use super::body;
 use super::describe::{AnyEnvelope, LongQueryProblems, QueryProblems, RecordProblems};
 use super::served::Requester;
 use super::{App, DescribedRoutes};
-use crate::answer::{self, shape::ConstraintsAnswer, shape::QueryAnswer};
+use crate::answer::{self, ConstraintsAnswer, QueryAnswer};
 use crate::database::{AnswerPage, ClaimWindow, HttpObservation, QueryPlan, ResolvedQuestion};
 use crate::json::{envelope_json, parse_question};
 use crate::problem::RequestFault;

@@ -4,9 +4,11 @@ use super::audit::{AnswerFacts, AuditedQuestion, noted};
 use super::describe::QueryProblems;
 use super::read::ask;
 use super::served::Requester;
-use super::source_names::NamedSource;
 use super::{App, DescribedRoutes};
-use crate::answer::{self, shape::Decimal};
+use crate::answer::{
+    self, CountedTerm, Decimal, PrintedAnswer, SearchAnswer, SearchHit, SearchMeta, SearchResult,
+    Terms,
+};
 use crate::database::{QueryPlan, SearchPlan};
 use crate::problem::RequestFault;
 use crate::query::{self, CountQuery, QueryCursor, QueryDigest, SearchQuery, SearchRequest};
@@ -17,12 +19,8 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::lens::{Lens, LensSettings};
 use model::search::{ClaimSearch, CountedField, FoundClaim, SubjectPart};
 use model::{Question, RecordId, Stamp};
-use serde::Serialize;
-use serde_json::value::RawValue;
-use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
-use utoipa::ToSchema;
 use utoipa_axum::routes;
 
 /// The most questions of one search that are answered at once, and names of sources that are looked
@@ -31,62 +29,6 @@ const IN_FLIGHT_MAX: usize = 8;
 /// How often a search goes on where all that was found was replaced since.
 const ROUNDS_MAX: usize = 16;
 const SEARCH: &str = "/v1/search";
-
-/// What was found.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SearchAnswer {
-    result: SearchResult,
-    meta: SearchMeta,
-}
-
-/// Some of what was found.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SearchResult {
-    /// Best first; newest first if the search has no words.
-    hits: Vec<SearchHit>,
-}
-
-/// A question on which a claim was found.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SearchHit {
-    /// How well its best claim matches, relative to the other hits of this search.
-    #[schema(value_type = f64)]
-    score: Decimal,
-    /// Whether that claim matches every search word, exactly or by a variant of it.
-    all_words: bool,
-    /// The id of that claim. It counts in the answer, though another one may have won.
-    claim: String,
-    /// The question with its answer, as `GET /v1/query` gives it.
-    #[schema(value_type = answer::shape::Answer)]
-    answer: Arc<RawValue>,
-    /// If the answer lists only its strongest claims: where a query continues each list.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    claims_from: Option<usize>,
-}
-
-/// How it was found.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SearchMeta {
-    /// How contradictions were resolved.
-    #[schema(value_type = String, examples("authority"))]
-    lens: &'static str,
-    /// The names of the sources that claims on this page cite (`source_hash`), by id.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    #[schema(required = false, value_type = BTreeMap<String, NamedSource>)]
-    sources: BTreeMap<String, Arc<NamedSource>>,
-    /// With `names`, the self-declared names of the authors on this page, by id.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    #[schema(required = false)]
-    agents: BTreeMap<String, String>,
-    /// True if a node has lost records that this answer may depend on, until other nodes have sent
-    /// them back or an operator has accepted the loss.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    #[schema(required = false)]
-    may_be_incomplete: bool,
-    /// Where the next page begins; null on the last page.
-    cursor: Option<String>,
-}
 
 /// The routes of this file.
 pub(super) fn routes() -> DescribedRoutes {
@@ -163,7 +105,7 @@ pub(crate) async fn search(
         .map(|hit| Arc::clone(&hit.answer))
         .collect();
     let meta = SearchMeta {
-        lens: lens.as_str(),
+        lens: lens.as_str().into(),
         sources: app.sources_of(&answers).await?,
         agents: app.agents_of(&parameters, &answers).await?,
         may_be_incomplete: app.has_lost_records(),
@@ -176,7 +118,7 @@ pub(crate) async fn search(
 
 /// Some of what was found, with the answers.
 struct FoundPage {
-    hits: Vec<SearchHit>,
+    hits: Vec<SearchHit<PrintedAnswer>>,
     facts: Option<AnswerFacts>,
     /// The last question that was looked at, if others follow.
     last: Option<(Stamp, Question)>,
@@ -296,44 +238,6 @@ async fn standing(
     Ok(None)
 }
 
-/// The names in use.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Terms {
-    /// What the claims were grouped by.
-    #[schema(value_type = String, examples("predicate"))]
-    by: &'static str,
-    /// In byte order.
-    terms: Vec<CountedTerm>,
-    /// True if a node has lost records that this answer may depend on, until other nodes have sent
-    /// them back or an operator has accepted the loss.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    #[schema(required = false)]
-    may_be_incomplete: bool,
-    /// The `after` value for the next page; null on the last page.
-    cursor: Option<String>,
-}
-
-/// A name, and how many claims have it.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct CountedTerm {
-    /// A subject, a predicate, or the id of an agent or a source.
-    name: String,
-    /// How many claims have it, including replaced ones.
-    claims: u64,
-    /// The title of a source.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    title: Option<String>,
-    /// Where a source was found.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    url: Option<String>,
-    /// The tier of a source, unless each claim declares its own.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, nullable = false, examples("expert"))]
-    source_class: Option<&'static str>,
-}
-
 /// List the subjects, predicates, agents or sources in use, with the number of their claims.
 #[utoipa::path(
     get, path = "/v1/terms", tag = "read", params(CountQuery),
@@ -353,7 +257,7 @@ pub(crate) async fn terms(
     let described = counted.into_iter().map(|counted| term(&app, by, counted));
     let terms = stream::iter(described).buffered(IN_FLIGHT_MAX);
     Ok(Json(Terms {
-        by: by.as_str(),
+        by: by.as_str().into(),
         terms: terms.collect().await,
         may_be_incomplete: app.has_lost_records(),
         cursor,
@@ -380,7 +284,7 @@ async fn term(app: &App, by: CountedField, (name, claims): (String, u64)) -> Cou
     CountedTerm {
         title: text(source.title.as_str()),
         url: text(source.url.as_str()),
-        source_class: Some(source.source_class),
+        source_class: Some(source.source_class.clone()),
         ..term
     }
 }

@@ -5,14 +5,13 @@
 
 use super::looked_up::LookedUp;
 use crate::access::{GuardedDatabase, KeyId};
+use crate::answer::NamedSource;
 use crate::database::Database;
 use model::{AgentId, RecordId};
-use serde::Serialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
-use utoipa::ToSchema;
 
 /// The most sources that are named beside one answer.
 const NAMED_MAX: usize = 100;
@@ -22,23 +21,6 @@ const LOOKED_AT_MAX: usize = 1 << 20;
 /// a backslash before it.
 const FIELD: &str = "\"source_hash\":\"";
 const ID_CHARS: usize = 64;
-
-/// The human-readable details of a source.
-#[derive(Clone, Debug, Serialize, ToSchema)]
-#[schema(as = Source)]
-pub(crate) struct NamedSource {
-    /// Its title.
-    pub(super) title: String,
-    /// Where it was found.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    #[schema(required = false)]
-    pub(super) url: String,
-    /// The tier of the source: no claim that cites it has a stronger one.
-    #[schema(value_type = String, examples("expert"))]
-    pub(super) source_class: &'static str,
-    #[serde(skip)]
-    authors: Vec<AgentId>,
-}
 
 /// What was looked up last.
 #[derive(Debug, Default)]
@@ -134,7 +116,7 @@ async fn look_up(database: &dyn Database, id: RecordId) -> Option<NamedSource> {
     Some(NamedSource {
         title: source.title.to_string(),
         url: source.url.to_string(),
-        source_class: source.source_class.as_str(),
+        source_class: source.source_class.as_str().into(),
         authors: source.authors.as_slice().to_vec(),
     })
 }

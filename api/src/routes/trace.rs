@@ -1,11 +1,11 @@
 //! Routes for a record's origin and later history, for gold standards, and for the claims resting
 //! on a source.
 
-use super::describe::{AnyEnvelope, QueryProblems, RecordProblems};
+use super::describe::{QueryProblems, RecordProblems};
 use super::read::{QUERY, resolve};
 use super::served::Requester;
 use super::{App, DescribedRoutes};
-use crate::answer::shape::QueryAnswer;
+use crate::answer::{GoldStandards, Judgement, Named, QueryAnswer, SignedRecord, TraceShape};
 use crate::database::{HiddenAncestors, JudgingRecord, NamedEvidence, RecordTrace, StoredEnvelope};
 use crate::json::envelope_json;
 use crate::problem::RequestFault;
@@ -17,89 +17,7 @@ use axum::response::Response;
 use model::canonical::{canonical_bytes, id_of};
 use model::record::Subject;
 use model::{Envelope, RecordId, RefusalCode};
-use serde::Serialize;
-use serde_json::Value;
-use utoipa::ToSchema;
 use utoipa_axum::routes;
-
-/// A record as it was signed.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SignedRecord {
-    /// The id of the record: the BLAKE3 hash of the canonical bytes of the envelope without
-    /// `signatures`.
-    id: String,
-    /// When a node accepted it: `<ms>.<counter>`. Not signed.
-    received_at: String,
-    /// The record, verifiable offline.
-    #[schema(value_type = AnyEnvelope)]
-    envelope: Value,
-    /// Never present: see `envelope.signatures`. Earlier versions of this document listed it here.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    agent_id: Option<String>,
-    /// Never present: see `envelope.signatures`. Earlier versions of this document listed it here.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    signature: Option<String>,
-}
-
-/// A record that refers to another record.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Judgement {
-    /// Whether it counts: an author of the other record, or a curator, signed it.
-    counts: bool,
-    /// The record.
-    #[serde(flatten)]
-    record: SignedRecord,
-}
-
-/// A source or an epoch that the record names.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Named {
-    /// Its id.
-    id: String,
-    /// The record; null if it is not known here.
-    record: Option<SignedRecord>,
-    /// For a source, the records that withdraw it; for an epoch, those that supersede it.
-    judgements: Vec<Judgement>,
-}
-
-/// A record with everything that it depends on and that refers to it, each as it was signed.
-/// `stemedb record verify --bundle` checks such an answer without a node.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct TraceShape {
-    /// The record.
-    record: SignedRecord,
-    /// The claims that it follows, the nearest first.
-    ancestry: Vec<SignedRecord>,
-    /// What precedes the last listed ancestor: `nothing`, `unknown` (not known here, or erased) or
-    /// `more` (request its trace).
-    #[schema(value_type = String, examples("nothing"))]
-    beyond: &'static str,
-    /// The id of the record that precedes the last listed ancestor.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    beyond_id: Option<String>,
-    /// The newest votes on it, newest first.
-    votes: Vec<SignedRecord>,
-    /// How many votes count: each voter's newest vote on the question.
-    votes_in_all: u32,
-    /// The retractions of the record.
-    retractions: Vec<Judgement>,
-    /// The source that it rests on.
-    source: Option<Named>,
-    /// The epoch that it belongs to.
-    epoch: Option<Named>,
-}
-
-/// A page of gold standards.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct GoldStandards {
-    /// The earliest first.
-    gold_standards: Vec<SignedRecord>,
-    /// Where the next page begins, if there may be one.
-    cursor: Option<String>,
-}
 
 /// The routes of this file. Gold standards are listed at the path where they are written.
 pub(super) fn routes() -> DescribedRoutes {
@@ -225,7 +143,7 @@ fn shape(trace: RecordTrace) -> Result<TraceShape, RequestFault> {
     Ok(TraceShape {
         record: signed(&trace.record)?,
         ancestry: list(&trace.ancestry)?,
-        beyond,
+        beyond: beyond.into(),
         beyond_id,
         votes: list(&trace.votes)?,
         votes_in_all: trace.votes_in_all,

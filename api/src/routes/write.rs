@@ -3,11 +3,12 @@
 use super::body::{self, JSON};
 use super::describe::{
     AliasEnvelope, AssertionEnvelope, EpochEnvelope, GoldStandardEnvelope, OutcomeEnvelope,
-    PredicateEnvelope, Receipt, RetractionEnvelope, SourceEnvelope, VoteEnvelope, WriteParameters,
+    PredicateEnvelope, RetractionEnvelope, SourceEnvelope, VoteEnvelope, WriteParameters,
     WriteProblems,
 };
 use super::effect::effect;
 use super::{App, DescribedRoutes, predicates, trace};
+use crate::answer::Receipt;
 use crate::database::{AckLevel, SubmitError, SubmitOutcome, SubmitTerms};
 use crate::json::parse_envelope;
 use crate::problem::RequestFault;

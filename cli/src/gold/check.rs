@@ -1,7 +1,7 @@
 //! `stemedb gold check`: judges each claim once, by all gold standards of its question.
 
+use super::PAGE;
 use super::known::{ListedStatement, QuestionName, gold_by_question, rules_by_predicate};
-use super::{PAGE, plain};
 use crate::client::NodeClient;
 use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
@@ -9,12 +9,13 @@ use crate::import::bulk::send_all;
 use crate::keys::NamedKey;
 use crate::signing::{refused, signed_line, sole_author};
 use crate::text::{harmless, short};
-use crate::whole_answer::whole;
+use crate::whole_answer::whole_query;
 use crate::write::SigningOptions;
+use api::answer::Answer;
 use model::comparison::ValueComparison;
 use model::record::Outcome;
 use model::{AgentId, InputRefusal, RecordId, Timestamp};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -93,12 +94,17 @@ fn claims_on(
         ("lens", "none".to_owned()),
         ("limit", PAGE.to_owned()),
     ];
-    let reply = client.get_in_turn("/v1/query", &terms)?;
-    let answer = whole(client, ("/v1/query", &terms), reply)?;
-    let claims = answer.pointer("/result/answers/0/candidates");
-    let claims = claims.and_then(Value::as_array).into_iter().flatten();
+    let answers = whole_query(client, &terms)?.result.answers;
+    let claims = answers.iter().flat_map(Answer::candidates);
     claims
-        .map(|claim| ListedStatement::read(claim, claim))
+        .map(|claim| {
+            ListedStatement::new(
+                &claim.id,
+                &claim.authors,
+                claim.timestamp,
+                claim.object.clone(),
+            )
+        })
         .collect()
 }
 
@@ -116,7 +122,7 @@ fn measure(
     let mut judged = Vec::new();
     for claim in claims {
         let agreeing = gold.iter().find(|truth| {
-            let values = truth.value().zip(claim.value());
+            let values = truth.object.compared().zip(claim.object.compared());
             values.is_some_and(|(truth, value)| comparison.agree(truth, value))
         });
         judged.extend(claim.authors.iter().map(|agent| (*agent, claim, agreeing)));
@@ -141,7 +147,7 @@ fn measure(
                 claim: claim.id,
                 gold: truth.id,
                 question: format!("{subject} {predicate}"),
-                says: claim.object.get("value").map(plain).unwrap_or_default(),
+                says: claim.object.to_string(),
                 correct: agreeing.is_some(),
                 counts: taken.insert(truth.id),
                 timestamp: claim.timestamp.max(truth.timestamp),

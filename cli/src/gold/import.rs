@@ -11,13 +11,15 @@ use crate::import::TableOptions;
 use crate::import::bulk::{read_claims, send_envelopes};
 use crate::import::report::RefusedLine;
 use crate::keys::NamedKey;
+use crate::read::understood;
 use crate::signing::{refused, signed_line, sole_author};
 use crate::text::{counted, grouped, harmless};
 use crate::write::{SigningOptions, post_for_effect};
+use api::answer::Receipt;
 use model::lens::ClaimValue;
 use model::record::{Brief, GoldStandard, Predicate, Retraction};
 use model::{InputRefusal, RecordBody, RecordId, RecordKind};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
@@ -161,8 +163,9 @@ impl ImportGold {
             rows.dedup_by(|one, other| value_of(one) == value_of(other));
             let mut own = known.remove(&question).unwrap_or_default();
             own.retain(|gold| gold.authors == [key.agent_id()]);
-            let states =
-                |gold: &ListedStatement, row: &GoldRow| gold.value() == Some(value_of(row));
+            let states = |gold: &ListedStatement, row: &GoldRow| {
+                gold.object.compared() == Some(value_of(row))
+            };
             let is_known = |row: &GoldRow| own.iter().any(|gold| states(gold, row));
             // Of a predicate with one value only the newest moment decides, so values that are to
             // stand side by side are signed together.
@@ -293,7 +296,10 @@ fn require_curator(
     });
     let (_, envelope) = signed(0, retraction.map(RecordBody::from), key)?;
     post_for_effect(client, RecordKind::Retraction, &envelope, false)?;
-    if receipt.pointer("/effect/counts") == Some(&Value::Bool(false)) {
+    if understood::<Receipt>(receipt)?
+        .effect
+        .is_some_and(|effect| !effect.counts)
+    {
         return Err(no_curator("nothing is imported", key));
     }
     Ok(())

@@ -1,12 +1,13 @@
-//! The gold standards and definitions that a node has, read from its JSON.
+//! The gold standards and definitions that a node has.
 
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
 use crate::predicate::get_for_curator;
+use crate::read::understood;
+use api::answer::{ClaimObject, Predicates, SignedRecord};
 use model::comparison::{Tolerance, ValueComparison};
-use model::lens::ClaimValue;
 use model::{AgentId, RecordId, Timestamp};
-use serde_json::Value;
+use serde::Deserialize;
 use std::collections::BTreeMap;
 
 /// A subject and a predicate.
@@ -17,35 +18,34 @@ pub(super) struct ListedStatement {
     pub id: RecordId,
     pub authors: Vec<AgentId>,
     pub timestamp: Timestamp,
-    pub object: Value,
+    pub object: ClaimObject,
+}
+
+/// The fields of a gold standard's envelope that claims are judged by.
+#[derive(Deserialize)]
+struct GoldFields {
+    subject: String,
+    predicate: String,
+    authors: Vec<String>,
+    timestamp: u64,
+    object: ClaimObject,
 }
 
 impl ListedStatement {
-    /// Reads the id in `record`, and all else in `fields`.
-    pub(super) fn read(record: &Value, fields: &Value) -> Result<Self, CommandFailure> {
-        let read = || {
-            let authors = fields.get("authors")?.as_array()?.iter();
-            let authors = authors.map(|author| AgentId::from_hex(author.as_str()?));
-            Some(Self {
-                id: RecordId::from_hex(record.get("id")?.as_str()?)?,
-                authors: authors.collect::<Option<_>>()?,
-                timestamp: Timestamp::from_ms(fields.get("timestamp")?.as_u64()?)?,
-                object: fields.get("object")?.clone(),
-            })
-        };
-        read().ok_or_else(strange)
-    }
-
-    /// What it states; nothing if that is of a type that this release does not know.
-    pub(super) fn value(&self) -> Option<ClaimValue<'_>> {
-        let value = self.object.get("value")?;
-        match self.object.get("type")?.as_str()? {
-            "Text" => value.as_str().map(ClaimValue::Text),
-            "Number" => value.as_f64().map(ClaimValue::Number),
-            "Boolean" => value.as_bool().map(ClaimValue::Boolean),
-            "Reference" => value.as_str().map(ClaimValue::Reference),
-            _ => None,
-        }
+    /// Reads the ids and the time of a statement.
+    pub(super) fn new(
+        id: &str,
+        authors: &[String],
+        timestamp: u64,
+        object: ClaimObject,
+    ) -> Result<Self, CommandFailure> {
+        let authors = authors.iter().map(|author| AgentId::from_hex(author));
+        Ok(Self {
+            id: RecordId::from_hex(id).ok_or_else(strange)?,
+            authors: authors.collect::<Option<_>>().ok_or_else(strange)?,
+            timestamp: Timestamp::from_ms(timestamp).ok_or_else(strange)?,
+            object,
+        })
     }
 }
 
@@ -63,10 +63,10 @@ pub(super) fn gold_by_question(
 ) -> Result<BTreeMap<QuestionName, Vec<ListedStatement>>, CommandFailure> {
     let mut questions = BTreeMap::<_, Vec<_>>::new();
     for gold in super::all(client, judge)? {
-        let envelope = gold.get("envelope").ok_or_else(strange)?;
-        let text = |name| Some(envelope.get(name)?.as_str()?.to_owned());
-        let question = text("subject").zip(text("predicate")).ok_or_else(strange)?;
-        let statement = ListedStatement::read(&gold, envelope)?;
+        let SignedRecord { id, envelope, .. } = understood(gold)?;
+        let gold: GoldFields = understood(envelope)?;
+        let statement = ListedStatement::new(&id, &gold.authors, gold.timestamp, gold.object)?;
+        let question = (gold.subject, gold.predicate);
         questions.entry(question).or_default().push(statement);
     }
     Ok(questions)
@@ -78,17 +78,19 @@ pub(super) fn rules_by_predicate(
     curator: Option<AgentId>,
 ) -> Result<BTreeMap<String, ValueRules>, CommandFailure> {
     let answer = get_for_curator(client, "/v1/predicates", &[], curator)?;
-    let definitions = answer.get("predicates").and_then(Value::as_array);
-    let rules = definitions.into_iter().flatten().filter_map(|definition| {
-        let text = |name: &str| definition.get(name).and_then(Value::as_str);
+    let Predicates { predicates } = understood(answer)?;
+    let rules = predicates.into_iter().map(|definition| {
         let rules = ValueRules {
-            many: text("cardinality") == Some("many"),
+            many: definition.cardinality == "many",
             comparison: ValueComparison {
-                exact: text("compare") == Some("exact"),
-                tolerance: text("tolerance").and_then(Tolerance::from_word),
+                exact: definition.compare.as_deref() == Some("exact"),
+                tolerance: definition
+                    .tolerance
+                    .as_deref()
+                    .and_then(Tolerance::from_word),
             },
         };
-        Some((text("predicate")?.to_owned(), rules))
+        (definition.predicate, rules)
     });
     Ok(rules.collect())
 }

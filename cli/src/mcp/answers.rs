@@ -2,10 +2,9 @@
 //! number. A value is cut only where the answer would be too long.
 
 use crate::escaping::{harmless, printable};
-use crate::read::AnswerCertainty;
+use crate::read::{ClaimPlace, certainty, placed};
 use crate::text::{grouped, short};
-use serde::Deserialize as _;
-use serde_json::Value;
+use api::answer::{Answer, Claim, Meta, QueryAnswer};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -34,9 +33,12 @@ pub(super) fn bounded(mut text: String) -> String {
 
 /// What holds: of one question with who supports it and what it overruled, of several in a line
 /// each.
-pub(super) fn held(printed: &str, names: &BTreeMap<String, String>) -> String {
-    let reply = AgentReply::read(printed, names);
-    let text = match reply.answers() {
+pub(super) fn held(answered: &QueryAnswer, names: &BTreeMap<String, String>) -> String {
+    let reply = AgentReply {
+        meta: &answered.meta,
+        names,
+    };
+    let text = match answered.result.answers.as_slice() {
         [] => "There are no claims on that.".to_owned(),
         [answer] => fitted(|value_bytes_max| reply.one(answer, value_bytes_max)),
         answers => page(answers.iter().map(|answer| reply.brief(answer)).collect()),
@@ -80,89 +82,62 @@ fn joined(lines: &[String]) -> String {
 }
 
 /// Every claim, the latest first, with what became of it.
-pub(super) fn history(printed: &str, names: &BTreeMap<String, String>) -> String {
-    let reply = AgentReply::read(printed, names);
+pub(super) fn history(answered: &QueryAnswer, names: &BTreeMap<String, String>) -> String {
+    let reply = AgentReply {
+        meta: &answered.meta,
+        names,
+    };
     let mut claims = Vec::new();
-    for answer in reply.answers() {
-        let counting = list(answer, "candidates").iter();
+    for answer in &answered.result.answers {
+        let counting = answer.candidates().iter();
         claims.extend(counting.map(|claim| (claim, "counts")));
-        claims.extend(list(answer, "excluded").iter().filter_map(|excluded| {
-            let why = excluded.get("explanation").and_then(Value::as_str);
-            Some((excluded.get("claim")?, why.unwrap_or("does not count")))
-        }));
+        let excluded = answer.excluded().iter();
+        claims.extend(excluded.map(|excluded| (&excluded.claim, excluded.explanation.as_str())));
     }
     if claims.is_empty() {
         return "There were never any claims on that.".to_owned();
     }
-    claims.sort_by_key(|(claim, _)| Reverse(claim.get("timestamp").and_then(Value::as_u64)));
+    claims.sort_by_key(|(claim, _)| Reverse(claim.timestamp));
     reply.with_warnings(fitted(|value_bytes_max| {
-        let line = |(claim, what): &(&Value, &str)| {
+        let line = |(claim, what): &(&Claim, &str)| {
             format!("{}: {what}", reply.claim(claim, value_bytes_max))
         };
         claims.iter().map(line).collect()
     }))
 }
 
-/// What a node answered.
+/// What the lines of one reply are written with.
 struct AgentReply<'a> {
-    reply: Value,
+    meta: &'a Meta,
     names: &'a BTreeMap<String, String>,
 }
 
-fn list<'v>(value: &'v Value, name: &str) -> &'v [Value] {
-    value
-        .get(name)
-        .and_then(Value::as_array)
-        .map_or(&[], Vec::as_slice)
+/// The claims of an answer that came out so. A default lens always picks a winner.
+fn claims(answer: &Answer, wanted: ClaimPlace) -> Vec<&Claim> {
+    let placed = answer.decided().into_iter().flat_map(placed);
+    placed
+        .filter_map(|(claim, place)| (place == wanted).then_some(claim))
+        .collect()
 }
 
-fn text<'v>(value: &'v Value, name: &str) -> &'v str {
-    value.get(name).and_then(Value::as_str).unwrap_or_default()
-}
-
-/// The runners-up that support what holds, and those that oppose it. A node of an earlier release
-/// does not say which do: there, equal values agree.
-fn stances(answer: &Value) -> (Vec<&Value>, Vec<&Value>) {
-    let held = answer.get("winner").into_iter();
-    let held = held.chain(list(answer, "beside"));
-    let held: Vec<_> = held.map(|claim| claim.get("object")).collect();
-    let others = list(answer, "runners_up").iter();
-    others.partition(|claim| match text(claim, "stance") {
-        "" => held.contains(&claim.get("object")),
-        stance => stance == "supporting",
-    })
-}
-
-impl<'a> AgentReply<'a> {
-    fn read(printed: &str, names: &'a BTreeMap<String, String>) -> Self {
-        let reply = serde_json::from_str(printed).unwrap_or_default();
-        Self { reply, names }
-    }
-
-    fn answers(&self) -> &[Value] {
-        self.reply
-            .get("result")
-            .map_or(&[], |result| list(result, "answers"))
-    }
-
-    fn one(&self, answer: &Value, value_bytes_max: usize) -> Vec<String> {
+impl AgentReply<'_> {
+    fn one(&self, answer: &Answer, value_bytes_max: usize) -> Vec<String> {
         let line = |what: &str, claim| format!("{what}: {}", self.claim(claim, value_bytes_max));
-        let mut lines = vec![format!(
-            "{} {}",
-            text(answer, "subject"),
-            text(answer, "predicate")
-        )];
-        let winner = answer.get("winner").filter(|winner| winner.is_object());
-        match winner {
+        let (subject, predicate) = answer.question();
+        let mut lines = vec![format!("{subject} {predicate}")];
+        match claims(answer, ClaimPlace::Winner).pop() {
             Some(winner) => lines.push(line("holds", winner)),
             None => lines.push("nothing holds".to_owned()),
         }
-        let beside = list(answer, "beside").iter();
+        let beside = claims(answer, ClaimPlace::Beside).into_iter();
         lines.extend(beside.map(|claim| line("holds as well", claim)));
         // Before the lists that may be long, and so are cut.
-        lines.push(format!("why: {}", text(answer, "explanation")));
-        lines.extend(self.certainty(answer));
-        let (supporting, opposing) = stances(answer);
+        if let Some(decided) = answer.decided() {
+            lines.push(format!("why: {}", decided.explanation));
+            lines.extend(certainty(decided, |agent| self.name(agent)));
+        }
+        let supporting = claims(answer, ClaimPlace::Supporting);
+        let opposing = claims(answer, ClaimPlace::Opposing);
         let named = supporting.iter().take(SUPPORTERS_MAX);
         lines.extend(named.map(|claim| line("supports", claim)));
         if supporting.len() > SUPPORTERS_MAX {
@@ -170,7 +145,7 @@ impl<'a> AgentReply<'a> {
             lines.push(format!("{more} more support it: see the history"));
         }
         lines.extend(opposing.iter().map(|claim| line("overruled", claim)));
-        let excluded = list(answer, "excluded").len();
+        let excluded = answer.excluded().len();
         if excluded > 0 {
             let excluded = grouped(excluded as u64);
             lines.push(format!(
@@ -180,46 +155,32 @@ impl<'a> AgentReply<'a> {
         lines
     }
 
-    fn brief(&self, answer: &Value) -> String {
-        let what = format!("{} {}", text(answer, "subject"), text(answer, "predicate"));
-        let winner = answer.get("winner").filter(|winner| winner.is_object());
-        let held = winner.map_or_else(
+    fn brief(&self, answer: &Answer) -> String {
+        let (subject, predicate) = answer.question();
+        let held = claims(answer, ClaimPlace::Winner).pop().map_or_else(
             || "nothing holds".to_owned(),
             |winner| self.claim(winner, BYTES_MAX),
         );
-        let held_as_well = list(answer, "beside")
-            .iter()
-            .map(|claim| self.claim(claim, BYTES_MAX));
-        let held: Vec<_> = std::iter::once(held).chain(held_as_well).collect();
-        let (supporting, opposing) = stances(answer);
-        let count = |claims: Vec<_>, what| {
+        let beside = claims(answer, ClaimPlace::Beside).into_iter();
+        let held = std::iter::once(held).chain(beside.map(|claim| self.claim(claim, BYTES_MAX)));
+        let count = |place, what| {
+            let claims = claims(answer, place);
             (!claims.is_empty()).then(|| format!("{} {what}", grouped(claims.len() as u64)))
         };
-        let is_tie = answer.get("tie") == Some(&Value::Bool(true));
+        let is_tie = answer.decided().and_then(|decided| decided.support.tie) == Some(true);
         let remarks = [
-            count(supporting, "more supporting"),
-            count(opposing, "overruled"),
+            count(ClaimPlace::Supporting, "more supporting"),
+            count(ClaimPlace::Opposing, "overruled"),
             is_tie.then(|| "a tie".to_owned()),
-            answer
-                .get("decision")
-                .map(|_| "decided by a curator".to_owned()),
+            answer.decision().map(|_| "decided by a curator".to_owned()),
         ];
-        let parts: Vec<_> = held
-            .into_iter()
-            .chain(remarks.into_iter().flatten())
-            .collect();
-        format!("{what}: {}", parts.join("; "))
-    }
-
-    fn certainty(&self, answer: &Value) -> Vec<String> {
-        let certainty = AnswerCertainty::deserialize(answer).unwrap_or_default();
-        certainty.sentences(text(answer, "explanation"), |agent| self.name(agent))
+        let parts: Vec<_> = held.chain(remarks.into_iter().flatten()).collect();
+        format!("{subject} {predicate}: {}", parts.join("; "))
     }
 
     /// An agent by its name here, else by what it calls itself, with its key.
     fn name(&self, agent: &str) -> String {
-        let agents = self.reply.pointer("/meta/agents");
-        match (self.names.get(agent), agents.map(|all| text(all, agent))) {
+        match (self.names.get(agent), self.meta.agents.get(agent)) {
             (Some(known), _) => known.clone(),
             (None, Some(name)) if !name.is_empty() => format!("{name} {}", short(agent)),
             (None, _) => short(agent),
@@ -227,25 +188,17 @@ impl<'a> AgentReply<'a> {
     }
 
     /// Value, author, time and how sure the author is.
-    fn claim(&self, claim: &Value, value_bytes_max: usize) -> String {
-        let value = claim.pointer("/object/value").map(Value::to_string);
-        let mut value = printable(&value.unwrap_or_default(), false).into_owned();
+    fn claim(&self, claim: &Claim, value_bytes_max: usize) -> String {
+        let mut value = printable(&claim.object.value().to_string(), false).into_owned();
         if value.len() > value_bytes_max {
             let whole = grouped(value.len() as u64);
             value.truncate(value.floor_char_boundary(value_bytes_max));
             value.push_str(&format!("{CUT} of {whole} bytes"));
         }
-        let authors = list(claim, "authors").iter().filter_map(Value::as_str);
-        let authors: Vec<_> = authors.map(|agent| self.name(agent)).collect();
-        let ms = claim
-            .get("timestamp")
-            .and_then(Value::as_i64)
-            .unwrap_or_default();
-        let time = jiff::Timestamp::from_second(ms / 1000).map(|time| time.to_string());
-        let sure = claim
-            .get("confidence")
-            .map(Value::to_string)
-            .unwrap_or_default();
+        let authors: Vec<_> = claim.authors.iter().map(|agent| self.name(agent)).collect();
+        let second = i64::try_from(claim.timestamp / 1000).unwrap_or_default();
+        let time = jiff::Timestamp::from_second(second).map(|time| time.to_string());
+        let sure = claim.confidence;
         format!(
             "{value} ({}, {}, confidence {sure})",
             authors.join(" and "),
@@ -255,18 +208,20 @@ impl<'a> AgentReply<'a> {
 
     /// An answer with what else there is to know of it.
     fn with_warnings(&self, answer: String) -> String {
-        let meta = self.reply.get("meta").unwrap_or(&Value::Null);
-        let cursor = meta.get("cursor").and_then(Value::as_str);
+        let meta = self.meta;
+        let cursor = meta.cursor.as_ref();
         let more =
             cursor.map(|cursor| format!("There is more: ask again with the cursor {cursor}"));
-        let warning =
-            |name: &str, what: &str| (!list(meta, name).is_empty()).then(|| what.to_owned());
-        let damaged = warning("damaged", "Some is left out, since it is damaged.");
-        let abridged = warning("abridged", "Only the newest claims are looked at.");
-        let cut = warning("more_claims", "Only the strongest claims are listed.");
-        let lost = meta.get("may_be_incomplete").and_then(Value::as_bool) == Some(true);
-        let lost =
-            lost.then(|| "This may be incomplete: the database has lost records.".to_owned());
+        let warning = |count: usize, what: &str| (count > 0).then(|| what.to_owned());
+        let damaged = warning(meta.damaged.len(), "Some is left out, since it is damaged.");
+        let abridged = warning(meta.abridged.len(), "Only the newest claims are looked at.");
+        let cut = warning(
+            meta.more_claims.len(),
+            "Only the strongest claims are listed.",
+        );
+        let lost = meta
+            .may_be_incomplete
+            .then(|| "This may be incomplete: the database has lost records.".to_owned());
         let lines = [Some(answer), more, lost, damaged, abridged, cut]
             .into_iter()
             .flatten();
@@ -277,7 +232,8 @@ impl<'a> AgentReply<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use crate::read::samples::completed;
+    use serde_json::{Value, json};
 
     fn claim(value: &Value, timestamp: u64) -> Value {
         json!({
@@ -305,7 +261,7 @@ mod tests {
             "excluded": [{}],
         });
         let reply = |answers: &[&Value]| {
-            json!({"result": {"answers": answers}, "meta": {"cursor": "x"}}).to_string()
+            completed(json!({"result": {"answers": answers}, "meta": {"cursor": "x"}}))
         };
         let expected = format!(
             r#"a://b is
@@ -323,7 +279,7 @@ There is more: ask again with the cursor x"#
         assert_eq!(both.lines().count(), 3);
         assert!(both.contains("; 1 overruled\n"), "{both}");
         assert_eq!(
-            held(r#"{"result":{"answers":[]}}"#, &names()),
+            held(&completed(json!({"result": {"answers": []}})), &names()),
             "There are no claims on that."
         );
     }
@@ -341,7 +297,7 @@ There is more: ask again with the cursor x"#
             "confidence": 1,
             "confidence_kind": "share",
         });
-        let reply = |answers: &[&Value]| json!({"result": {"answers": answers}}).to_string();
+        let reply = |answers: &[&Value]| completed(json!({"result": {"answers": answers}}));
         expect_test::expect![[r#"
             a://b is
             holds: "Sucre" (ann, 1970-01-01T00:00:01Z, confidence 0.5)
@@ -358,7 +314,7 @@ There is more: ask again with the cursor x"#
     fn a_long_value_is_cut_and_its_author_and_rivals_stay() {
         let one = json!({"winner": claim(&json!("x".repeat(20_000)), 1_000),
             "runners_up": [claim(&json!("short"), 2_000)], "explanation": "It is."});
-        let held = held(&json!({"result": {"answers": [one]}}).to_string(), &names());
+        let held = held(&completed(json!({"result": {"answers": [one]}})), &names());
         assert!(held.len() <= BYTES_MAX);
         assert!(held.contains("x[…] of 20,002 bytes (ann, "), "{held}");
         assert!(held.contains("overruled: \"short\"") && held.contains("why: It is."));
@@ -373,7 +329,7 @@ There is more: ask again with the cursor x"#
                 "answers": [{"candidates": [claim(&json!("late"), 5_000)], "excluded": [excluded]}],
             },
         });
-        let history = history(&reply.to_string(), &names());
+        let history = history(&completed(reply), &names());
         let lines: Vec<_> = history.lines().collect();
         assert_eq!(lines.len(), 2);
         assert!(lines[0].starts_with("\"late\" ") && lines[0].ends_with(": counts"));

@@ -109,11 +109,14 @@ impl AgentMemory {
             }
         })?;
         let names = || KeyFolder::new(&self.keys, true).names();
-        let printed = String::from_utf8_lossy(&out);
+        let page = || {
+            let page = crate::read::understood(serde_json::from_slice(&out).unwrap_or_default());
+            page.map_err(|failure| failure.to_string())
+        };
         Ok(match tool.prints {
-            PrintedAnswer::Text => answers::bounded(printed.into_owned()),
-            PrintedAnswer::Claims => answers::held(&printed, &names()),
-            PrintedAnswer::History => answers::history(&printed, &names()),
+            PrintedAnswer::Text => answers::bounded(String::from_utf8_lossy(&out).into_owned()),
+            PrintedAnswer::Claims => answers::held(&page()?, &names()),
+            PrintedAnswer::History => answers::history(&page()?, &names()),
         })
     }
 }

@@ -3,12 +3,13 @@
 use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
 use crate::keys::NamedKey;
+use crate::read::understood;
 use crate::signing::signed_retraction;
+use api::answer::Receipt;
 use api::json::submit_path;
 use model::record::{Brief, Retraction};
 use model::{InputRefusal, RecordId, RecordKind, Timestamp};
 use node::text_input::composed;
-use serde_json::Value;
 use std::time::Duration;
 
 /// How often a record is sent while nodes are busy or away.
@@ -60,8 +61,8 @@ impl Curator<'_> {
         let target = (mark.claim, mark.subject);
         let (_, line) = signed_retraction(self.key, mark.timestamp, target, reason)?;
         for attempt in 0..LOOKS {
-            let answer = self.post(&line)?.taken()?;
-            let counts = answer.pointer("/effect/counts").and_then(Value::as_bool);
+            let receipt: Receipt = understood(self.post(&line)?.taken()?)?;
+            let counts = receipt.effect.map(|effect| effect.counts);
             // An owner may not have the claim yet, or the claim may be gone from all nodes.
             let claim = format!("/v1/records/{}", mark.claim);
             let is_gone = || Ok::<_, CommandFailure>(self.client.get(&claim, &[])?.status == 410);

@@ -9,9 +9,11 @@ use crate::client::NodeClient;
 use crate::console::CommandConsole;
 use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
+use crate::read::understood;
 use crate::text::{harmless, short};
 use crate::whole_answer::whole;
 use crate::write::{SigningOptions, record_id, subject_of};
+use api::answer::{Judgement, TraceShape};
 use mark::{Curator, Mark};
 use model::record::Retraction;
 use model::{RecordId, Timestamp};
@@ -167,16 +169,13 @@ fn release(claim: &ReviewedClaim<'_>) -> Result<(), CommandFailure> {
     let id = claim.id;
     let subject = [("subject", claim.subject.clone())];
     let trace = client.get(&format!("/v1/trace/{id}"), &subject)?.taken()?;
-    let retractions = trace.get("retractions").and_then(Value::as_array);
     let mut marks = Vec::new();
     let mut others = Vec::new();
-    for judgement in retractions.into_iter().flatten() {
-        let text = |field| judgement.pointer(field).and_then(Value::as_str);
-        let is_mark = text("/envelope/reason")
-            .and_then(Retraction::quarantined)
-            .is_some();
-        let by = text("/id").and_then(RecordId::from_hex);
-        if judgement.get("counts") == Some(&Value::Bool(true)) {
+    for Judgement { counts, record } in understood::<TraceShape>(trace)?.retractions {
+        let reason = record.envelope.get("reason").and_then(Value::as_str);
+        let is_mark = reason.and_then(Retraction::quarantined).is_some();
+        let by = RecordId::from_hex(&record.id);
+        if counts {
             if is_mark { &mut marks } else { &mut others }.extend(by);
         }
     }

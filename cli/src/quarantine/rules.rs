@@ -4,7 +4,9 @@
 //! wait for a person.
 
 use super::copies::{KnownTexts, TextSketch};
+use api::answer::{Answer, Claim, ClaimObject, QueryAnswer};
 use model::{RecordId, Stamp};
+use serde::Deserialize as _;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use unicode_segmentation::UnicodeSegmentation as _;
@@ -125,35 +127,42 @@ impl FedClaim {
     }
 
     /// Whether at least two others speak on its question, none of them says the same, and its
-    /// author has no record. `answer` is that of the time when it came, by a lens that decides.
-    pub(super) fn stands_alone(&self, answer: &Value) -> bool {
-        let Some(answer) = answer.pointer("/result/answers/0") else {
+    /// author has no record. `page` is that of the time when it came, by a lens that decides.
+    pub(super) fn stands_alone(&self, page: &QueryAnswer) -> bool {
+        let Some(answer) = page.result.answers.first().and_then(Answer::decided) else {
             return false;
         };
-        let list = |name: &str| answer.get(name).and_then(Value::as_array);
-        let beside = list("beside").into_iter().flatten();
-        let winner = answer.get("winner").filter(|winner| !winner.is_null());
+        let authors = |claim: &Claim| BTreeSet::from_iter(claim.authors.clone());
         // Where others stand beside the winner, the predicate has many values: the claims do not
         // conflict.
-        let by = winner.map(agents).unwrap_or_default();
-        if beside.clone().any(|other| agents(other).is_disjoint(&by)) {
+        let by = answer.winner.as_ref().map(authors).unwrap_or_default();
+        if answer
+            .beside
+            .iter()
+            .any(|other| authors(other).is_disjoint(&by))
+        {
             return false;
         }
-        let runners_up = list("runners_up").into_iter().flatten();
+        let object = ClaimObject::deserialize(&self.object).ok();
         let mut others = BTreeSet::new();
         let mut is_new = false;
-        for claim in winner.into_iter().chain(beside).chain(runners_up) {
-            let authors = agents(claim);
-            if authors.is_disjoint(&self.authors) {
-                if claim.get("object") == Some(&self.object) {
+        for claim in answer
+            .winner
+            .iter()
+            .chain(&answer.beside)
+            .chain(&answer.runners_up)
+        {
+            if authors(claim).is_disjoint(&self.authors) {
+                if Some(&claim.object) == object.as_ref() {
                     return false;
                 }
-                others.extend(authors);
-            } else if claim.get("id").and_then(Value::as_str) == Some(&self.id.to_string()) {
-                let trust = claim.get("trust").and_then(Value::as_f64);
-                is_new = trust.is_some_and(|trust| trust <= TRUST_AT_START)
-                    && claim.get("votes").is_none()
-                    && claim.get("granted_tier").is_none();
+                others.extend(&claim.authors);
+            } else if claim.id == self.id.to_string() {
+                is_new = claim
+                    .trust
+                    .is_some_and(|trust| trust.get() <= TRUST_AT_START)
+                    && claim.votes.is_none()
+                    && claim.granted_tier.is_none();
             }
         }
         is_new && others.len() >= OTHERS_MIN
@@ -264,6 +273,7 @@ fn is_noise(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::read::samples::completed;
     use serde_json::json;
 
     const REPORT: &str = "The committee met on Tuesday and found that the new bridge over the \
@@ -381,11 +391,11 @@ mod tests {
             })
         };
         let answer = |candidates: Vec<Value>| {
-            json!({
+            completed::<QueryAnswer>(json!({
                 "result": {
                     "answers": [{"winner": candidates.first(), "runners_up": candidates.get(1..)}],
                 },
-            })
+            }))
         };
         let ann = other("ann", "Sucre");
         let bob = other("bob", "La Paz");
@@ -402,6 +412,6 @@ mod tests {
         let ann = other("ann", "Sucre");
         let bob = other("bob", "La Paz");
         let many = json!({"winner": own(0.5), "beside": [ann, bob]});
-        assert!(!bold.stands_alone(&json!({"result": {"answers": [many]}})));
+        assert!(!bold.stands_alone(&completed(json!({"result": {"answers": [many]}}))));
     }
 }

@@ -9,6 +9,7 @@ use crate::client::NodeClient;
 use crate::console::CommandConsole;
 use crate::failure::CommandFailure;
 use crate::feed_stream::{FeedEvent, FeedStream};
+use crate::read::understood;
 use crate::text::{counted, grouped, harmless, parse_moment};
 use crate::whole_answer::whole;
 use crate::write::SigningOptions;
@@ -144,7 +145,10 @@ fn stands_alone(client: &NodeClient, claim: &FedClaim) -> Result<bool, CommandFa
     ];
     let reply = client.get("/v1/query", &asked)?;
     // If the query fails, the claim is not known to stand alone.
-    Ok(reply.is_success() && claim.stands_alone(&whole(client, ("/v1/query", &asked), reply)?))
+    if !reply.is_success() {
+        return Ok(false);
+    }
+    Ok(claim.stands_alone(&understood(whole(client, ("/v1/query", &asked), reply)?)?))
 }
 
 fn show(

@@ -1,9 +1,6 @@
 //! `contested`: the questions on which sources disagree and no curator has decided: conflicts of
 //! substance first, and of each kind the most contested.
 
-use super::shape::{
-    AnswerReply, ConflictReply, ObjectReply, OutcomeReply, QueryReply, SourceReply,
-};
 use super::show::ShowOptions;
 use super::source_titles::{SourceTitles, sources_in};
 use super::{ComparisonTerms, understood};
@@ -13,17 +10,18 @@ use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
 use crate::text::{counted, harmless};
 use crate::whole_answer::whole;
+use api::answer::{Answer, ClaimObject, Conflict, Contested, Decimal, NamedSource, QueryAnswer};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use comfy_table::{Cell, CellAlignment};
 use model::comparison::{ConflictKind, ValueComparison, ValueGroups};
-use model::lens::ClaimValue;
 use node::text_input::composed;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 
 /// How many questions a node answers at a time.
 const PAGE: &str = "1000";
@@ -78,7 +76,7 @@ struct ContestedPage {
     count: u64,
     /// Where the next page begins, if there is one.
     cursor: Option<String>,
-    sources: BTreeMap<String, SourceReply>,
+    sources: BTreeMap<String, Arc<NamedSource>>,
     agents: BTreeMap<String, String>,
     may_be_incomplete: bool,
 }
@@ -90,7 +88,7 @@ struct ContestedQuestion {
     /// How far numbers lie apart, next to the largest; 1 for texts.
     spread: f64,
     rank: QuestionRank,
-    answer: AnswerReply,
+    answer: Contested,
     /// As it came.
     json: Value,
 }
@@ -98,13 +96,16 @@ struct ContestedQuestion {
 impl ContestedQuestion {
     /// Nothing if all say the same, or if a decision stands.
     #[expect(clippy::cast_possible_truncation, reason = "a weight is 0 to 1")]
-    fn of((answer, json): (AnswerReply, Value)) -> Option<Self> {
-        let conflict = conflict(&answer)?;
+    fn of((answer, json): (Answer, Value)) -> Option<Self> {
+        let Answer::Conflict(answer) = answer else {
+            return None;
+        };
+        let conflict = &answer.conflict;
         if is_challenged(&answer) == Some(false) {
             return None;
         }
         let kind = kind(conflict)?;
-        let score = conflict.score.unwrap_or(0.0);
+        let score = conflict.score.map_or(0.0, Decimal::get);
         let spread = spread(conflict);
         // A question is more contested the further its values lie apart.
         let weaker_kinds = ConflictKind::ALL
@@ -124,9 +125,7 @@ impl ContestedQuestion {
 
     /// Whether one of these agents claims something there.
     fn has_any(&self, agents: &BTreeMap<String, String>) -> bool {
-        let values = conflict(&self.answer)
-            .into_iter()
-            .flat_map(|conflict| &conflict.values);
+        let values = self.answer.conflict.values.iter();
         let mut authors = values
             .flat_map(|value| &value.claims)
             .flat_map(|claim| &claim.authors);
@@ -154,36 +153,27 @@ fn parse_kind(word: &str) -> Result<ConflictKind, String> {
 }
 
 /// The kind that the node names. One of an earlier release names none: the values tell it.
-fn kind(conflict: &ConflictReply) -> Option<ConflictKind> {
+fn kind(conflict: &Conflict) -> Option<ConflictKind> {
     let named = conflict.kind.as_deref().and_then(ConflictKind::from_word);
     named.or_else(|| {
-        let values = conflict.values.iter().map(|value| match &value.object {
-            ObjectReply::Text(text) => ClaimValue::Text(text),
-            ObjectReply::Number(number) => ClaimValue::Number(number.as_f64().unwrap_or_default()),
-            ObjectReply::Boolean(truth) => ClaimValue::Boolean(*truth),
-            ObjectReply::Reference(subject) => ClaimValue::Reference(subject),
-        });
+        let values = conflict
+            .values
+            .iter()
+            .filter_map(|value| value.object.compared());
         ValueGroups::of(&values.collect::<Vec<_>>(), ValueComparison::default()).kind
     })
 }
 
 /// Whether a claim disagrees that came after the decision; nothing if there is no decision.
-fn is_challenged(answer: &AnswerReply) -> Option<bool> {
-    let OutcomeReply::Conflict { decision, .. } = &answer.outcome else {
-        return None;
-    };
-    decision.as_ref().map(|ruling| ruling.challenged)
+fn is_challenged(answer: &Contested) -> Option<bool> {
+    answer.decision.as_ref().map(|decision| decision.challenged)
 }
 
 /// How far the values lie apart, if all are numbers.
-fn spread(conflict: &ConflictReply) -> f64 {
-    let number = |object: &ObjectReply| match object {
-        ObjectReply::Number(number) => number.as_f64(),
-        ObjectReply::Text(_) | ObjectReply::Boolean(_) | ObjectReply::Reference(_) => None,
-    };
+fn spread(conflict: &Conflict) -> f64 {
     let objects = conflict.values.iter();
     let objects = objects.flat_map(|value| std::iter::once(&value.object).chain(&value.variants));
-    let numbers: Option<Vec<_>> = objects.map(number).collect();
+    let numbers: Option<Vec<_>> = objects.map(ClaimObject::number).collect();
     let numbers = numbers.unwrap_or_default();
     let ends = |ends: (f64, f64), number: &f64| (ends.0.min(*number), ends.1.max(*number));
     let (least, most) = numbers
@@ -252,8 +242,7 @@ impl ContestedCommand {
                 answer,
                 ..
             } = question;
-            let values =
-                conflict(answer).map_or_else(String::new, |conflict| values(conflict, &show));
+            let values = values(&answer.conflict, &show);
             let apart = match kind {
                 ConflictKind::Spelling => String::new(),
                 ConflictKind::NearNumbers | ConflictKind::Substance => {
@@ -323,7 +312,7 @@ impl ContestedCommand {
             let page = whole(client, ("/v1/skeptic", &terms), reply)?;
             let answers = page.pointer("/result/answers").and_then(Value::as_array);
             let answers = answers.cloned().unwrap_or_default();
-            let QueryReply { result, meta } = understood(page)?;
+            let QueryAnswer { result, meta } = understood(page)?;
             let questions = result.answers.into_iter().zip(answers);
             let questions = questions.filter_map(ContestedQuestion::of);
             let questions = questions.filter(|one| self.kind.is_none_or(|kind| kind == one.kind));
@@ -350,16 +339,8 @@ impl ContestedCommand {
     }
 }
 
-fn conflict(answer: &AnswerReply) -> Option<&ConflictReply> {
-    if let OutcomeReply::Conflict { conflict, .. } = &answer.outcome {
-        Some(conflict)
-    } else {
-        None
-    }
-}
-
 /// The values with the largest shares, and who holds each.
-fn values(conflict: &ConflictReply, show: &ShowOptions<'_, '_>) -> String {
+fn values(conflict: &Conflict, show: &ShowOptions<'_, '_>) -> String {
     let mut positions: Vec<_> = conflict.values.iter().collect();
     positions.sort_by_key(|position| Reverse(position.claims.len()));
     let shown = positions.iter().take(VALUES_MAX).map(|position| {

@@ -3,71 +3,15 @@
 //! A node of an earlier release tells neither stances nor values. There, claims agree if their
 //! values are equal.
 
-use super::shape::{ClaimReply, ObjectReply};
-use crate::text::{fraction, harmless, millionths, number, percent};
-use serde::Deserialize;
-use serde_json::Number;
-
-#[derive(Deserialize)]
-pub(super) struct DecidedReply {
-    pub(super) winner: Option<ClaimReply>,
-    /// What stands beside the winner; an earlier release does not say.
-    #[serde(default)]
-    pub(super) beside: Vec<ClaimReply>,
-    pub(super) explanation: String,
-    pub(super) runners_up: Vec<ClaimReply>,
-    #[serde(default)]
-    values: Vec<ValueReply>,
-    supporting: Option<usize>,
-    opposing: Option<usize>,
-    pub(super) conflict_kind: Option<String>,
-    #[serde(flatten)]
-    pub(super) certainty: AnswerCertainty,
-}
-
-#[derive(Deserialize)]
-struct ValueReply {
-    object: ObjectReply,
-    stance: String,
-    #[serde(default)]
-    variants: Vec<ObjectReply>,
-    sources: usize,
-    weight: Option<f64>,
-    share: Option<f64>,
-}
-
-/// How far an answer can be relied on.
-#[derive(Debug, Default, Deserialize)]
-pub(crate) struct AnswerCertainty {
-    pub(super) confidence: Option<f64>,
-    pub(super) confidence_kind: Option<String>,
-    #[serde(default)]
-    pub(super) tie: bool,
-    pub(super) decision: Option<RulingReply>,
-    pub(super) spread: Option<SpreadReply>,
-}
-
-/// What curators decided on a question.
-#[derive(Debug, Deserialize)]
-pub(super) struct RulingReply {
-    kind: String,
-    pub(super) reason: Option<String>,
-    curators: Vec<String>,
-    pub(super) challenged: bool,
-}
-
-/// How the numbers lie around their median.
-#[derive(Debug, Deserialize)]
-pub(super) struct SpreadReply {
-    min: Number,
-    pub(super) lower_quartile: Number,
-    pub(super) upper_quartile: Number,
-    max: Number,
-}
+use crate::text::{fraction, grouped, harmless, millionths, number, percent};
+use api::answer::{
+    Claim, ClaimObject, Decided, Decimal, ShownDecision, ShownReliability, ShownSpread,
+    SupportedValue,
+};
 
 /// How a claim or a value came out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ClaimPlace {
+pub(crate) enum ClaimPlace {
     Winner,
     /// Another value that the winner does not contradict.
     Beside,
@@ -78,14 +22,14 @@ pub(super) enum ClaimPlace {
 
 /// A value, and the listed claims that state it, the strongest first.
 pub(super) struct ValueLine<'a> {
-    pub(super) object: &'a ObjectReply,
-    pub(super) variants: &'a [ObjectReply],
+    pub(super) object: &'a ClaimObject,
+    pub(super) variants: &'a [ClaimObject],
     pub(super) place: ClaimPlace,
-    pub(super) share: Option<f64>,
-    pub(super) weight: Option<f64>,
+    pub(super) share: Option<Decimal>,
+    pub(super) weight: Option<Decimal>,
     /// How many state it, listed or not.
     pub(super) sources: usize,
-    pub(super) claims: Vec<&'a ClaimReply>,
+    pub(super) claims: Vec<&'a Claim>,
 }
 
 impl ClaimPlace {
@@ -107,102 +51,113 @@ impl ClaimPlace {
     }
 }
 
-impl DecidedReply {
-    /// The listed claims in the order of the node, each with how it came out.
-    pub(super) fn placed(&self) -> impl Iterator<Item = (&ClaimReply, ClaimPlace)> {
-        let winner = self.winner.iter().map(|claim| (claim, ClaimPlace::Winner));
-        let beside = self.beside.iter().map(|claim| (claim, ClaimPlace::Beside));
-        let others = self.runners_up.iter();
-        winner
-            .chain(beside)
-            .chain(others.map(|claim| (claim, self.place(claim))))
-    }
+/// The listed claims in the order of the node, each with how it came out.
+pub(crate) fn placed(decided: &Decided) -> impl Iterator<Item = (&Claim, ClaimPlace)> {
+    let winner = decided
+        .winner
+        .iter()
+        .map(|claim| (claim, ClaimPlace::Winner));
+    let beside = decided
+        .beside
+        .iter()
+        .map(|claim| (claim, ClaimPlace::Beside));
+    let others = decided.runners_up.iter();
+    winner
+        .chain(beside)
+        .chain(others.map(|claim| (claim, place(decided, claim))))
+}
 
-    fn place(&self, runner_up: &ClaimReply) -> ClaimPlace {
-        let supports = match &runner_up.stance {
-            Some(stance) => stance == "supporting",
-            None => {
-                let mut held = self.winner.iter().chain(&self.beside);
-                held.any(|held| held.object == runner_up.object)
-            }
-        };
-        match supports {
-            true => ClaimPlace::Supporting,
-            false => ClaimPlace::Opposing,
+fn place(decided: &Decided, runner_up: &Claim) -> ClaimPlace {
+    let supports = match &runner_up.stance {
+        Some(stance) => stance == "supporting",
+        None => {
+            let mut held = decided.winner.iter().chain(&decided.beside);
+            held.any(|held| held.object == runner_up.object)
         }
-    }
-
-    /// The value that a claim counts for, and the share of that.
-    pub(super) fn value_of<'a>(&'a self, claim: &'a ClaimReply) -> (&'a ObjectReply, Option<f64>) {
-        let row = claim.value_row.and_then(|row| self.values.get(row));
-        row.map_or((&claim.object, None), |row| (&row.object, row.share))
-    }
-
-    /// The values, the best first.
-    pub(super) fn lines(&self) -> Vec<ValueLine<'_>> {
-        let mut lines: Vec<_> = self.values.iter().map(ValueLine::of).collect();
-        for (claim, place) in self.placed() {
-            let equal = || lines.iter().position(|line| *line.object == claim.object);
-            let row = claim.value_row.or_else(equal);
-            match row.and_then(|row| lines.get_mut(row)) {
-                Some(line) => line.claims.push(claim),
-                None => lines.push(ValueLine {
-                    object: &claim.object,
-                    variants: &[],
-                    place,
-                    share: None,
-                    weight: claim.weight,
-                    sources: 0,
-                    claims: vec![claim],
-                }),
-            }
-        }
-        // A decision goes by no weights: beside it they would make another value look the winner.
-        if self.certainty.decision.is_some() {
-            for line in &mut lines {
-                line.share = None;
-                line.weight = None;
-            }
-        }
-        lines
-    }
-
-    /// Why some claims have no part in the shares, if they have none.
-    pub(super) fn deciding_tier(&self) -> Option<String> {
-        let tier = &self.winner.as_ref()?.effective_tier;
-        let has_shares = self.values.iter().any(|row| row.share.is_some());
-        let has_others = self
-            .placed()
-            .any(|(claim, _)| claim.effective_tier != *tier);
-        (has_shares && has_others && self.certainty.decision.is_none())
-            .then(|| format!("Only the strongest tier counts for shares: {tier}."))
-    }
-
-    /// How many claims are for and against what holds, if there is more than one.
-    pub(super) fn tally(&self) -> Option<String> {
-        let listed = |place| self.placed().filter(|(_, is)| *is == place).count();
-        let supporting = self
-            .supporting
-            .unwrap_or_else(|| listed(ClaimPlace::Supporting));
-        let opposing = self
-            .opposing
-            .unwrap_or_else(|| listed(ClaimPlace::Opposing));
-        let held = self.winner.iter().count() + self.beside.len();
-        let kind = self.conflict_kind.as_deref();
-        let kind = kind.map_or_else(String::new, |kind| format!("; {}", difference(kind)));
-        (supporting + opposing > 0).then(|| {
-            let supporting = held + supporting;
-            format!("Claims: {supporting} supporting, {opposing} opposing{kind}.")
-        })
+    };
+    match supports {
+        true => ClaimPlace::Supporting,
+        false => ClaimPlace::Opposing,
     }
 }
 
+fn values(decided: &Decided) -> &[SupportedValue] {
+    decided.support.values.as_deref().unwrap_or_default()
+}
+
+/// The value that a claim counts for, and the share of that.
+pub(super) fn value_of<'a>(
+    decided: &'a Decided,
+    claim: &'a Claim,
+) -> (&'a ClaimObject, Option<Decimal>) {
+    let row = claim.value_row.and_then(|row| values(decided).get(row));
+    row.map_or((&claim.object, None), |row| (&row.object, row.share))
+}
+
+/// The values, the best first.
+pub(super) fn value_lines(decided: &Decided) -> Vec<ValueLine<'_>> {
+    let mut lines: Vec<_> = values(decided).iter().map(ValueLine::of).collect();
+    for (claim, place) in placed(decided) {
+        let equal = || lines.iter().position(|line| *line.object == claim.object);
+        let row = claim.value_row.or_else(equal);
+        match row.and_then(|row| lines.get_mut(row)) {
+            Some(line) => line.claims.push(claim),
+            None => lines.push(ValueLine {
+                object: &claim.object,
+                variants: &[],
+                place,
+                share: None,
+                weight: claim.weight,
+                sources: 0,
+                claims: vec![claim],
+            }),
+        }
+    }
+    // A decision goes by no weights: beside it they would make another value look the winner.
+    if decided.support.decision.is_some() {
+        for line in &mut lines {
+            line.share = None;
+            line.weight = None;
+        }
+    }
+    lines
+}
+
+/// Why some claims have no part in the shares, if they have none.
+pub(super) fn deciding_tier(decided: &Decided) -> Option<String> {
+    let tier = &decided.winner.as_ref()?.effective_tier;
+    let has_shares = values(decided).iter().any(|row| row.share.is_some());
+    let has_others = placed(decided).any(|(claim, _)| claim.effective_tier != *tier);
+    (has_shares && has_others && decided.support.decision.is_none())
+        .then(|| format!("Only the strongest tier counts for shares: {tier}."))
+}
+
+/// How many claims are for and against what holds, if there is more than one.
+pub(super) fn tally(decided: &Decided) -> Option<String> {
+    let listed = |place| placed(decided).filter(|(_, is)| *is == place).count();
+    let supporting = decided
+        .support
+        .supporting
+        .unwrap_or_else(|| listed(ClaimPlace::Supporting));
+    let opposing = decided
+        .support
+        .opposing
+        .unwrap_or_else(|| listed(ClaimPlace::Opposing));
+    let held = decided.winner.iter().count() + decided.beside.len();
+    let kind = decided.support.conflict_kind.as_deref();
+    let kind = kind.map_or_else(String::new, |kind| format!("; {}", difference(kind)));
+    (supporting + opposing > 0).then(|| {
+        let supporting = held + supporting;
+        format!("Claims: {supporting} supporting, {opposing} opposing{kind}.")
+    })
+}
+
 impl<'a> ValueLine<'a> {
-    fn of(row: &'a ValueReply) -> Self {
+    fn of(row: &'a SupportedValue) -> Self {
         Self {
             object: &row.object,
             variants: &row.variants,
-            place: match row.stance.as_str() {
+            place: match &*row.stance {
                 "winner" => ClaimPlace::Winner,
                 "beside" => ClaimPlace::Beside,
                 _ => ClaimPlace::Opposing,
@@ -215,70 +170,70 @@ impl<'a> ValueLine<'a> {
     }
 }
 
-impl AnswerCertainty {
-    /// A sentence each on the decision, a tie, the spread and the confidence, where there is one,
-    /// to follow the node's `explanation`. `name` says what an agent is called.
-    pub(crate) fn sentences(
-        &self,
-        explanation: &str,
-        name: impl Fn(&str) -> String,
-    ) -> Vec<String> {
-        let decision = self.decision.as_ref();
-        let decision = decision.map(|ruling| ruling.sentence(explanation, name));
-        let tie = (self.tie && !explanation.starts_with("A tie"))
-            .then(|| "A tie: another value has as much support.".to_owned());
-        let spread = self.spread.as_ref().map(SpreadReply::sentence);
-        let sentences = [decision, tie, spread, self.sureness()];
-        sentences.into_iter().flatten().collect()
-    }
-
-    fn sureness(&self) -> Option<String> {
-        let confidence = millionths(self.confidence?);
-        let part = percent(confidence);
-        Some(match self.confidence_kind.as_deref()? {
-            "decided" => return None,
-            "probability" => format!("Confidence: a probability of {part}, calibrated by gold."),
-            "stated" => format!(
-                "Confidence: {}, from what its authors state.",
-                fraction(confidence)
-            ),
-            _ => format!("Confidence: a share of {part} of the evidence."),
-        })
-    }
+/// A sentence each on the decision, a tie, the spread and the confidence, where there is one, to
+/// follow the node's `explanation`. `name` says what an agent is called.
+pub(crate) fn certainty(decided: &Decided, name: impl Fn(&str) -> String) -> Vec<String> {
+    let support = &decided.support;
+    let decision = support.decision.as_ref();
+    let decision = decision.map(|decision| ruling(decision, &decided.explanation, name));
+    let tie = (support.tie == Some(true) && !decided.explanation.starts_with("A tie"))
+        .then(|| "A tie: another value has as much support.".to_owned());
+    let spread = support.spread.as_ref().map(spread);
+    let sentences = [decision, tie, spread, confidence(decided)];
+    sentences.into_iter().flatten().collect()
 }
 
-impl RulingReply {
-    /// Who decided, and why unless that is `told` already. `name` says what an agent is called.
-    pub(super) fn sentence(&self, told: &str, name: impl Fn(&str) -> String) -> String {
-        let curators: Vec<_> = self.curators.iter().map(|id| name(id)).collect();
-        let how = match self.kind.as_str() {
-            "gold_standard" => "Decided by a gold standard of",
-            _ => "Decided by",
-        };
-        let reason = self
-            .reason
-            .as_deref()
-            .filter(|reason| !told.contains(reason) && !how.contains(reason));
-        let reason = reason.map_or_else(String::new, |why| format!(": “{}”", harmless(why)));
-        let since = match self.challenged {
-            true => " A later claim disagrees.",
-            false => "",
-        };
-        format!("{how} {}{reason}.{since}", curators.join(", "))
-    }
+fn confidence(decided: &Decided) -> Option<String> {
+    let confidence = millionths(decided.confidence?.get());
+    let part = percent(confidence);
+    Some(match decided.support.confidence_kind.as_deref()? {
+        "decided" => return None,
+        "probability" => format!("Confidence: a probability of {part}, calibrated by gold."),
+        "stated" => format!(
+            "Confidence: {}, from what its authors state.",
+            fraction(confidence)
+        ),
+        _ => format!("Confidence: a share of {part} of the evidence."),
+    })
 }
 
-impl SpreadReply {
-    fn sentence(&self) -> String {
-        let [min, lower, upper, max] = [
-            &self.min,
-            &self.lower_quartile,
-            &self.upper_quartile,
-            &self.max,
-        ]
-        .map(|end| number(&end.to_string()));
-        format!("Spread: the middle half from {lower} to {upper}, all from {min} to {max}.")
-    }
+/// Who decided, and why unless that is `told` already. `name` says what an agent is called.
+pub(super) fn ruling(
+    decision: &ShownDecision,
+    told: &str,
+    name: impl Fn(&str) -> String,
+) -> String {
+    let curators: Vec<_> = decision.curators.iter().map(|id| name(id)).collect();
+    let how = match &*decision.kind {
+        "gold_standard" => "Decided by a gold standard of",
+        _ => "Decided by",
+    };
+    let reason = match told.contains(&decision.reason) || how.contains(&decision.reason) {
+        true => String::new(),
+        false => format!(": “{}”", harmless(&decision.reason)),
+    };
+    let since = match decision.challenged {
+        true => " A later claim disagrees.",
+        false => "",
+    };
+    format!("{how} {}{reason}.{since}", curators.join(", "))
+}
+
+fn spread(spread: &ShownSpread) -> String {
+    let ends = [
+        spread.min,
+        spread.lower_quartile,
+        spread.upper_quartile,
+        spread.max,
+    ];
+    let [min, lower, upper, max] = ends.map(|end| number(&end.to_string()));
+    format!("Spread: the middle half from {lower} to {upper}, all from {min} to {max}.")
+}
+
+/// How often the author of a claim was right, like `90 of 100`, if that was learned.
+pub(super) fn track_record(claim: &Claim) -> Option<String> {
+    let ShownReliability { right, of, .. } = *claim.reliability.as_ref()?;
+    (of > 0).then(|| format!("{} of {}", grouped(right.into()), grouped(of.into())))
 }
 
 /// A kind of conflict, as a part of a sentence.

@@ -1,6 +1,6 @@
 //! Commands that find: `search` and `list`.
 
-use super::shape::{AnswerReply, ClaimReply, OutcomeReply, SourceReply};
+use super::decided::placed;
 use super::show::{ShowOptions, alignment, warn_of_loss};
 use super::{ComparisonTerms, understood};
 use crate::client::NodeClient;
@@ -9,13 +9,12 @@ use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
 use crate::record_name::complete_ids;
 use crate::text::{grouped, harmless, parse_moment};
+use api::answer::{Answer, Claim, CountedTerm, SearchAnswer, SearchHit, Terms};
 use clap::ValueEnum;
 use comfy_table::{Cell, CellAlignment};
 use model::Timestamp;
 use node::text_input::composed;
-use serde::Deserialize;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Which claims are meant.
@@ -95,35 +94,6 @@ pub struct SearchCommand {
     pub cursor: Option<String>,
 }
 
-#[derive(Deserialize)]
-struct SearchReply {
-    result: HitsReply,
-    meta: SearchMetaReply,
-}
-
-#[derive(Deserialize)]
-struct HitsReply {
-    hits: Vec<HitReply>,
-}
-
-#[derive(Deserialize)]
-struct HitReply {
-    all_words: bool,
-    claim: String,
-    answer: AnswerReply,
-}
-
-#[derive(Deserialize)]
-struct SearchMetaReply {
-    #[serde(default)]
-    may_be_incomplete: bool,
-    cursor: Option<String>,
-    #[serde(default)]
-    sources: BTreeMap<String, SourceReply>,
-    #[serde(default)]
-    agents: BTreeMap<String, String>,
-}
-
 impl SearchCommand {
     /// Searches and prints.
     ///
@@ -152,7 +122,7 @@ impl SearchCommand {
         if json {
             return Ok(console.json(&answer)?);
         }
-        let SearchReply { result, meta } = understood(answer)?;
+        let SearchAnswer { result, meta } = understood(answer)?;
         warn_of_loss(console, meta.may_be_incomplete)?;
         if result.hits.is_empty() {
             console.line("There are no claims like that.")?;
@@ -172,18 +142,13 @@ impl SearchCommand {
 
 /// A row a question, with the value that won. The matching claim stands beside it if that is
 /// another one.
-fn show_hits(hits: &[HitReply], show: &mut ShowOptions<'_, '_>) -> std::io::Result<()> {
+fn show_hits(hits: &[SearchHit], show: &mut ShowOptions<'_, '_>) -> std::io::Result<()> {
     let header = ["Subject", "Predicate", "Value", "Who", "When", "Found"];
     let mut table = show.console.table(&header);
     let mut has_other = false;
     for hit in hits {
-        let AnswerReply {
-            subject,
-            predicate,
-            outcome,
-            ..
-        } = &hit.answer;
-        let claims = claims(outcome);
+        let (subject, predicate) = hit.answer.question();
+        let claims = claims(&hit.answer);
         let Some(first) = claims.first() else {
             continue;
         };
@@ -197,7 +162,7 @@ fn show_hits(hits: &[HitReply], show: &mut ShowOptions<'_, '_>) -> std::io::Resu
             Cell::new(show.who(first)),
             Cell::new(show.when(first)),
             Cell::new(found.map_or_else(String::new, |found| {
-                let stance = stance(outcome, found).map(|stance| format!(", {stance}"));
+                let stance = stance(&hit.answer, found).map(|stance| format!(", {stance}"));
                 let stance = stance.unwrap_or_default();
                 format!(
                     "{} ({}){stance}",
@@ -217,31 +182,29 @@ fn show_hits(hits: &[HitReply], show: &mut ShowOptions<'_, '_>) -> std::io::Resu
 }
 
 /// Whether a claim supports what holds or opposes it, if the lens decides.
-fn stance(outcome: &OutcomeReply, claim: &ClaimReply) -> Option<&'static str> {
-    let OutcomeReply::Decision(decided) = outcome else {
-        return None;
-    };
-    let placed = decided.placed().find(|(other, _)| other.id == claim.id);
+fn stance(answer: &Answer, claim: &Claim) -> Option<&'static str> {
+    let placed = placed(answer.decided()?).find(|(other, _)| other.id == claim.id);
     placed.map(|(_, place)| place.stance())
 }
 
 /// The claims of an answer, the one that counts most first.
-fn claims(outcome: &OutcomeReply) -> Vec<&ClaimReply> {
-    match outcome {
-        OutcomeReply::Decision(decided) => decided.placed().map(|(claim, _)| claim).collect(),
-        OutcomeReply::Layers { winner, tiers, .. } => winner
-            .as_deref()
-            .into_iter()
-            .chain(tiers.iter().map(|tier| &tier.winner))
-            .collect(),
-        OutcomeReply::Conflict { conflict, .. } => {
-            let values = conflict.values.iter();
+fn claims(answer: &Answer) -> Vec<&Claim> {
+    match answer {
+        Answer::Decision(decided) => placed(decided).map(|(claim, _)| claim).collect(),
+        Answer::Layers(layered) => {
+            let of_tiers = layered.tiers.iter().map(|tier| &tier.winner);
+            layered.winner.iter().chain(of_tiers).collect()
+        }
+        Answer::Conflict(contested) => {
+            let values = contested.conflict.values.iter();
             values.flat_map(|value| &value.claims).collect()
         }
-        OutcomeReply::Candidates { candidates } => candidates.iter().collect(),
-        OutcomeReply::Constraints { constraints } => {
-            constraints.iter().flat_map(|row| &row.claims).collect()
-        }
+        Answer::Candidates(all) => all.candidates.iter().collect(),
+        Answer::Constraints(ruled) => ruled
+            .constraints
+            .iter()
+            .flat_map(|row| &row.claims)
+            .collect(),
     }
 }
 
@@ -280,23 +243,6 @@ pub struct ListCommand {
     pub all: bool,
 }
 
-#[derive(Deserialize)]
-struct TermsReply {
-    terms: Vec<TermReply>,
-    #[serde(default)]
-    may_be_incomplete: bool,
-    cursor: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct TermReply {
-    name: String,
-    claims: u64,
-    title: Option<String>,
-    url: Option<String>,
-    source_class: Option<String>,
-}
-
 impl ListCommand {
     /// Asks and prints.
     ///
@@ -330,7 +276,7 @@ impl ListCommand {
             if json {
                 console.line(&answer)?;
             }
-            let page: TermsReply = understood(answer)?;
+            let page: Terms = understood(answer)?;
             terms.extend(page.terms);
             if !self.all || page.cursor.is_none() {
                 warn_of_loss(console, page.may_be_incomplete && !json)?;
@@ -350,7 +296,7 @@ impl ListCommand {
         let names = KeyFolder::new(keys, true).names();
         let mut table = console.table(&["Claims", by, "Called", "Class", "Address"]);
         for term in &terms {
-            let text = |text: &Option<String>| harmless(text.as_deref().unwrap_or_default());
+            let text = |text: Option<&str>| harmless(text.unwrap_or_default());
             let name = names.get(&term.name).map(|name| harmless(name));
             table.add_row([
                 Cell::new(grouped(term.claims)).set_alignment(CellAlignment::Right),
@@ -358,12 +304,12 @@ impl ListCommand {
                     ListedNames::Agents | ListedNames::Sources => console.id(&term.name),
                     ListedNames::Subjects | ListedNames::Predicates => harmless(&term.name),
                 }),
-                Cell::new(name.unwrap_or_else(|| text(&term.title))),
-                Cell::new(text(&term.source_class)),
-                Cell::new(text(&term.url)),
+                Cell::new(name.unwrap_or_else(|| text(term.title.as_deref()))),
+                Cell::new(text(term.source_class.as_deref())),
+                Cell::new(text(term.url.as_deref())),
             ]);
         }
-        let is_named = |term: &TermReply| term.title.is_some() || names.contains_key(&term.name);
+        let is_named = |term: &CountedTerm| term.title.is_some() || names.contains_key(&term.name);
         let shown = [
             ("Called", terms.iter().any(is_named)),
             (

@@ -11,13 +11,14 @@ mod report;
 mod row_writer;
 mod rows;
 mod rules;
-mod shape;
+#[cfg(test)]
+pub(crate) mod samples;
 mod show;
 mod source_titles;
 mod value_table;
 
 pub use contested::ContestedCommand;
-pub(crate) use decided::AnswerCertainty;
+pub(crate) use decided::{ClaimPlace, certainty, placed};
 pub use found::{ClaimTerms, ListCommand, ListedNames, SearchCommand};
 pub use pages::PageOptions;
 pub use report::ReportCommand;
@@ -344,8 +345,8 @@ fn ask<A: ReadableAnswer>(
     Ok(answer.show(&mut ShowOptions::new(console, names))?)
 }
 
-/// The part of an answer that is shown.
-fn understood<A: DeserializeOwned>(answer: Value) -> Result<A, CommandFailure> {
+/// An answer as its type in `api`. Fields of later releases are ignored.
+pub(crate) fn understood<A: DeserializeOwned>(answer: Value) -> Result<A, CommandFailure> {
     serde_json::from_value(answer).map_err(|error| {
         CommandFailure::Failed(format!(
             "the node's answer is not understood ({error}): is it of another release? Try --json"

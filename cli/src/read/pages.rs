@@ -2,7 +2,6 @@
 
 use super::row_writer::RowWriter;
 use super::rows::ClaimRows;
-use super::shape::QueryReply;
 use super::show::{ReadableAnswer as _, ShowOptions};
 use super::source_titles::SourceTitles;
 use super::{reply, understood};
@@ -13,6 +12,7 @@ use crate::keys::KeyFolder;
 use crate::output_file::OutputFile;
 use crate::record_name::complete_ids;
 use crate::whole_answer::whole;
+use api::answer::QueryAnswer;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
@@ -134,7 +134,7 @@ impl PagePrinter<'_, '_> {
                 show,
                 is_anything_shown,
             } => {
-                let mut page: QueryReply = understood(answer)?;
+                let mut page: QueryAnswer = understood(answer)?;
                 page.meta.cursor.take_if(|_| is_all);
                 let is_empty = page.result.answers.is_empty() && page.meta.damaged.is_empty();
                 if is_empty && (*is_anything_shown || !is_last) {

@@ -1,7 +1,6 @@
 //! `report`: writes the claims on a subject, with their sources, as a page for others.
 
-use super::decided::{ClaimPlace, DecidedReply};
-use super::shape::{AnswerReply, ClaimReply, ConflictReply, OutcomeReply, QueryReply};
+use super::decided::{ClaimPlace, placed};
 use super::show::ShowOptions;
 use super::source_titles::SourceTitles;
 use super::{ComparisonTerms, understood};
@@ -12,12 +11,14 @@ use crate::failure::CommandFailure;
 use crate::keys::KeyFolder;
 use crate::output_file::OutputFile;
 use crate::text::{date, millionths, percent};
-use crate::whole_answer::whole;
+use crate::whole_answer::{whole, whole_query};
+use api::answer::{Answer, Claim, Contested, Decided, NamedSource, QueryAnswer};
 use model::Timestamp;
 use node::text_input::composed;
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// How the page of a report looks: it needs no other file.
 const STYLE: &str = "\
@@ -90,9 +91,9 @@ impl ReportCommand {
         let given = others.into_iter();
         parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
         parameters.extend(self.comparison.parameters());
-        let mut decisions = None::<BTreeMap<String, DecidedReply>>;
+        let mut decisions = None::<BTreeMap<String, Decided>>;
         let mut sections = Vec::new();
-        let mut as_of = String::new();
+        let mut as_of;
         let mut caveat = "";
         let names = KeyFolder::new(keys, true).names();
         let mut titles = SourceTitles::default();
@@ -100,13 +101,12 @@ impl ReportCommand {
             let reply = client.get_with_names("/v1/skeptic", &parameters)?;
             let mut page = whole(client, ("/v1/skeptic", &parameters), reply)?;
             titles.complete(client, &mut page)?;
-            if let Some(time) = page.pointer("/meta/as_of").and_then(|time| time.as_str()) {
-                as_of = match time.parse::<model::Stamp>() {
-                    Ok(stamp) => format!("{} (--as-of {time})", crate::restore::time(stamp.ms())),
-                    Err(_no_stamp) => time.to_owned(),
-                };
-            }
-            let page: QueryReply = understood(page)?;
+            let page: QueryAnswer = understood(page)?;
+            let time = &page.meta.as_of;
+            as_of = match time.parse::<model::Stamp>() {
+                Ok(stamp) => format!("{} (--as-of {time})", crate::restore::time(stamp.ms())),
+                Err(_no_stamp) => time.clone(),
+            };
             if page.meta.may_be_incomplete {
                 caveat = ". This may be incomplete: the database has lost records";
             }
@@ -119,10 +119,13 @@ impl ReportCommand {
             show.agents.clone_from(&page.meta.agents);
             let answers = page.result.answers.iter();
             sections.extend(answers.filter_map(|answer| {
+                let Answer::Conflict(answer) = answer else {
+                    return None;
+                };
                 let decided = decisions
                     .as_ref()
                     .and_then(|all| all.get(&answer.predicate));
-                section(answer, decided, &show)
+                Some(section(answer, decided, &show))
             }));
             let Some(next) = page.meta.cursor else { break };
             parameters.retain(|(name, _)| *name != "cursor");
@@ -159,18 +162,17 @@ impl ReportCommand {
         client: &NodeClient,
         parameters: &[(&'static str, String)],
         as_of: &str,
-    ) -> Result<BTreeMap<String, DecidedReply>, CommandFailure> {
+    ) -> Result<BTreeMap<String, Decided>, CommandFailure> {
         let mut parameters = parameters.to_vec();
         parameters.retain(|(name, _)| *name != "as_of");
         parameters.push(("as_of", as_of.to_owned()));
         parameters.extend(self.lens.clone().map(|lens| ("lens", lens)));
         let mut decisions = BTreeMap::new();
         loop {
-            let reply = client.get_in_turn("/v1/query", &parameters)?;
-            let page: QueryReply = understood(whole(client, ("/v1/query", &parameters), reply)?)?;
+            let page = whole_query(client, &parameters)?;
             for answer in page.result.answers {
-                if let OutcomeReply::Decision(decided) = answer.outcome {
-                    decisions.insert(answer.predicate, *decided);
+                if let Answer::Decision(decided) = answer {
+                    decisions.insert(decided.predicate.clone(), *decided);
                 }
             }
             let Some(next) = page.meta.cursor else {
@@ -183,14 +185,11 @@ impl ReportCommand {
 }
 
 fn section(
-    answer: &AnswerReply,
-    decided: Option<&DecidedReply>,
+    answer: &Contested,
+    decided: Option<&Decided>,
     show: &ShowOptions<'_, '_>,
-) -> Option<ReportSection> {
-    let OutcomeReply::Conflict { conflict, .. } = &answer.outcome else {
-        return None;
-    };
-    let placed = decided.into_iter().flat_map(DecidedReply::placed);
+) -> ReportSection {
+    let placed = decided.into_iter().flat_map(placed);
     let stances: BTreeMap<_, _> = placed
         .map(|(claim, place)| (&claim.id, place.stance()))
         .collect();
@@ -199,13 +198,10 @@ fn section(
         let why = show.explanation(&decided.explanation);
         [vec![why], show.remarks(decided)].concat().join(" ")
     });
-    let ConflictReply {
-        verdict, values, ..
-    } = conflict;
-    let rows = values.iter().flat_map(|position| {
+    let rows = answer.conflict.values.iter().flat_map(|position| {
         let share = position
             .share
-            .map_or_else(String::new, |share| percent(millionths(share)));
+            .map_or_else(String::new, |share| percent(millionths(share.get())));
         position.claims.iter().map(move |claim| ReportRow {
             value: show.value(&claim.object),
             share: share.clone(),
@@ -217,25 +213,22 @@ fn section(
     });
     let rows: Vec<_> = rows.collect();
     let is_opposed = (rows.iter()).any(|row| row.stance == ClaimPlace::Opposing.stance());
-    let is_decided = decided.is_some_and(|decided| decided.certainty.decision.is_some());
+    let is_decided = decided.is_some_and(|decided| decided.support.decision.is_some());
     // The node's verdict goes by the shares of authors alone.
-    let verdict = match verdict.as_str() {
+    let verdict = match &*answer.conflict.verdict {
         "agreed" | "unanimous" if is_opposed && is_decided => "decided",
         "agreed" if is_opposed => "mostly agreed",
         verdict => verdict,
     };
-    Some(ReportSection {
+    ReportSection {
         predicate: answer.predicate.clone(),
         verdict: verdict.to_owned(),
         finding: finding.unwrap_or_default(),
         rows,
-    })
+    }
 }
 
-fn address(
-    claim: &ClaimReply,
-    sources: &BTreeMap<String, super::shape::SourceReply>,
-) -> Option<String> {
+fn address(claim: &Claim, sources: &BTreeMap<String, Arc<NamedSource>>) -> Option<String> {
     web_address(&sources.get(claim.source_hash.as_ref()?)?.url)
 }
 

@@ -2,32 +2,32 @@
 //!
 //! Columns may be added at the end.
 
-use super::decided::{AnswerCertainty, ClaimPlace, DecidedReply};
+use super::decided::{ClaimPlace, placed, value_of};
 use super::row_writer::{RowCell, RowWriter};
-use super::shape::{
-    AnswerMeta, AnswerReply, ClaimReply, ConflictReply, ObjectReply, OutcomeReply, QueryReply,
-    SourceReply,
-};
-use super::show::tier_place;
+use super::show::{more_claims, tier_place};
 use crate::console::tell;
 use crate::text::counted;
+use api::answer::{
+    Answer, Claim, ClaimObject, Conflict, Decided, Decimal, Meta, NamedSource, QueryAnswer,
+};
 use model::Timestamp;
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 
 /// What became of a claim by a lens.
 #[derive(Clone, Copy, Default)]
 struct ClaimStanding<'a> {
     word: &'a str,
     /// That of its value among all.
-    share: Option<f64>,
+    share: Option<Decimal>,
     why: &'a str,
     stance: &'a str,
     /// The value that it is a variant of, or its own.
-    counts_as: Option<&'a ObjectReply>,
+    counts_as: Option<&'a ClaimObject>,
     conflict_kind: Option<&'a str>,
-    /// That of the whole answer.
-    certainty: Option<&'a AnswerCertainty>,
+    /// The whole answer, if its lens picks a winner.
+    decided: Option<&'a Decided>,
 }
 
 /// Writes the claims of some pages.
@@ -35,7 +35,7 @@ pub(super) struct ClaimRows<'a> {
     out: RowWriter<'a>,
     names: BTreeMap<String, String>,
     /// Those of the page that is written.
-    sources: BTreeMap<String, SourceReply>,
+    sources: BTreeMap<String, Arc<NamedSource>>,
     agents: BTreeMap<String, String>,
 }
 
@@ -56,7 +56,7 @@ impl<'a> ClaimRows<'a> {
     }
 
     /// Writes a page, and tells on the standard error what is missing there.
-    pub(super) fn write(&mut self, page: &QueryReply) -> io::Result<()> {
+    pub(super) fn write(&mut self, page: &QueryAnswer) -> io::Result<()> {
         self.sources.clone_from(&page.meta.sources);
         self.agents.clone_from(&page.meta.agents);
         for answer in &page.result.answers {
@@ -66,31 +66,27 @@ impl<'a> ClaimRows<'a> {
         Ok(())
     }
 
-    fn answer(&mut self, answer: &AnswerReply) -> io::Result<()> {
+    fn answer(&mut self, answer: &Answer) -> io::Result<()> {
         let as_is = |word| ClaimStanding {
             word,
             ..ClaimStanding::default()
         };
-        match &answer.outcome {
-            OutcomeReply::Decision(decided) => self.decided(answer, decided)?,
-            OutcomeReply::Candidates { candidates } => {
-                self.claims(answer, candidates, as_is("candidate"))?;
+        match answer {
+            Answer::Decision(decided) => self.decided(answer, decided)?,
+            Answer::Candidates(all) => {
+                self.claims(answer, &all.candidates, as_is("candidate"))?;
             }
-            OutcomeReply::Conflict { conflict, .. } => self.conflict(answer, conflict)?,
-            OutcomeReply::Constraints { constraints } => {
-                for constraint in constraints {
+            Answer::Conflict(contested) => self.conflict(answer, &contested.conflict)?,
+            Answer::Constraints(ruled) => {
+                for constraint in &ruled.constraints {
                     self.claims(answer, &constraint.claims, as_is("constraint"))?;
                 }
             }
-            OutcomeReply::Layers {
-                winner,
-                tiers,
-                cross_tier,
-            } => {
-                for tier in tiers {
+            Answer::Layers(layered) => {
+                for tier in &layered.tiers {
                     let won = ClaimStanding {
                         why: &tier.explanation,
-                        stance: tier_place(&tier.winner, winner.as_deref(), cross_tier).stance(),
+                        stance: tier_place(&tier.winner, layered).stance(),
                         ..as_is("tier_winner")
                     };
                     self.claims(answer, std::slice::from_ref(&tier.winner), won)?;
@@ -98,7 +94,7 @@ impl<'a> ClaimRows<'a> {
                 }
             }
         }
-        for excluded in &answer.excluded {
+        for excluded in answer.excluded() {
             let standing = ClaimStanding {
                 why: &excluded.explanation,
                 ..as_is("excluded")
@@ -108,29 +104,29 @@ impl<'a> ClaimRows<'a> {
         Ok(())
     }
 
-    fn decided(&mut self, answer: &AnswerReply, decided: &DecidedReply) -> io::Result<()> {
-        for (claim, place) in decided.placed() {
+    fn decided(&mut self, answer: &Answer, decided: &Decided) -> io::Result<()> {
+        for (claim, place) in placed(decided) {
             let (word, why) = match place {
                 ClaimPlace::Winner => ("winner", decided.explanation.as_str()),
                 ClaimPlace::Beside => ("beside", ""),
                 ClaimPlace::Supporting | ClaimPlace::Opposing => ("runner_up", ""),
             };
-            let (value, share) = decided.value_of(claim);
+            let (value, share) = value_of(decided, claim);
             let standing = ClaimStanding {
                 word,
                 share,
                 why,
                 stance: place.stance(),
                 counts_as: Some(value),
-                conflict_kind: decided.conflict_kind.as_deref(),
-                certainty: Some(&decided.certainty),
+                conflict_kind: decided.support.conflict_kind.as_deref(),
+                decided: Some(decided),
             };
             self.claims(answer, std::slice::from_ref(claim), standing)?;
         }
         Ok(())
     }
 
-    fn conflict(&mut self, answer: &AnswerReply, conflict: &ConflictReply) -> io::Result<()> {
+    fn conflict(&mut self, answer: &Answer, conflict: &Conflict) -> io::Result<()> {
         for position in &conflict.values {
             let standing = ClaimStanding {
                 word: "claimed",
@@ -146,19 +142,19 @@ impl<'a> ClaimRows<'a> {
 
     fn claims(
         &mut self,
-        answer: &AnswerReply,
-        claims: &[ClaimReply],
+        answer: &Answer,
+        claims: &[Claim],
         standing: ClaimStanding<'_>,
     ) -> io::Result<()> {
+        let (subject, predicate) = answer.question();
+        let support = standing.decided.map(|decided| &decided.support);
+        let confidence_kind = support.and_then(|support| support.confidence_kind.as_deref());
+        let tie = support.and_then(|support| support.tie);
+        let decision = support.and_then(|support| support.decision.as_ref());
+        let spread = support.and_then(|support| support.spread.as_ref());
+        let decimal = |number: Option<Decimal>| RowCell::Number(number.map(Decimal::get));
         for claim in claims {
-            let (kind, value, number) = typed(&claim.object);
-            let certainty = standing.certainty;
-            let confidence_kind = certainty.and_then(|sure| sure.confidence_kind.as_deref());
-            let tie = confidence_kind
-                .and(certainty)
-                .map(|sure| sure.tie.to_string());
-            let ruling = certainty.and_then(|sure| sure.decision.as_ref());
-            let spread = certainty.and_then(|sure| sure.spread.as_ref());
+            let (kind, value) = typed(&claim.object);
             let record = claim.reliability.as_ref();
             let names = claim.authors.iter();
             let own_name = |agent| self.agents.get(agent).unwrap_or(agent);
@@ -171,21 +167,21 @@ impl<'a> ClaimRows<'a> {
             let source = claim.source_hash.as_ref();
             let title = source.and_then(|id| self.sources.get(id));
             self.out.write([
-                text(&answer.subject),
-                text(&answer.predicate),
+                text(subject),
+                text(predicate),
                 value,
                 text(kind),
                 text(standing.word),
-                RowCell::Number(standing.share),
-                RowCell::Number(claim.weight),
-                RowCell::Number(Some(claim.confidence)),
+                decimal(standing.share),
+                decimal(claim.weight),
+                decimal(Some(claim.confidence)),
                 text(&claim.effective_tier),
                 RowCell::Text(names.join(", ")),
                 RowCell::Text(claim.authors.join(" ")),
                 RowCell::Text(date.unwrap_or_default()),
                 text(&claim.id),
                 text(standing.why),
-                RowCell::Number(number),
+                RowCell::Number(claim.object.number()),
                 text(title.map_or("", |source| &source.title)),
                 text(title.map_or("", |source| &source.url)),
                 text(standing.stance),
@@ -193,16 +189,12 @@ impl<'a> ClaimRows<'a> {
                     .counts_as
                     .map_or_else(|| text(""), |of| typed(of).1),
                 text(standing.conflict_kind.unwrap_or_default()),
-                RowCell::Number(certainty.and_then(|sure| sure.confidence)),
+                decimal(standing.decided.and_then(|decided| decided.confidence)),
                 text(confidence_kind.unwrap_or_default()),
-                RowCell::Text(tie.unwrap_or_default()),
-                text(
-                    ruling
-                        .and_then(|ruling| ruling.reason.as_deref())
-                        .unwrap_or_default(),
-                ),
-                RowCell::Number(spread.and_then(|spread| spread.lower_quartile.as_f64())),
-                RowCell::Number(spread.and_then(|spread| spread.upper_quartile.as_f64())),
+                RowCell::Text(tie.map_or_else(String::new, |tie| tie.to_string())),
+                text(decision.map_or("", |decision| &decision.reason)),
+                decimal(spread.map(|spread| spread.lower_quartile)),
+                decimal(spread.map(|spread| spread.upper_quartile)),
                 RowCell::Number(record.map(|record| record.right.into())),
                 RowCell::Number(record.map(|record| record.of.into())),
             ])?;
@@ -211,18 +203,16 @@ impl<'a> ClaimRows<'a> {
     }
 }
 
-/// The type of a value, its cell, and its number if it is one.
-fn typed(object: &ObjectReply) -> (&'static str, RowCell, Option<f64>) {
-    match object {
-        ObjectReply::Text(text) => ("Text", RowCell::Text(text.clone()), None),
-        ObjectReply::Number(number) => (
-            "Number",
-            RowCell::Numeral(number.to_string()),
-            number.as_f64(),
-        ),
-        ObjectReply::Boolean(boolean) => ("Boolean", RowCell::Text(boolean.to_string()), None),
-        ObjectReply::Reference(subject) => ("Reference", RowCell::Text(subject.clone()), None),
-    }
+/// The type of a value, and its cell.
+fn typed(object: &ClaimObject) -> (&'static str, RowCell) {
+    let kind = match object {
+        ClaimObject::Number(number) => return ("Number", RowCell::Numeral(number.to_string())),
+        ClaimObject::Text(_) => "Text",
+        ClaimObject::Boolean(_) => "Boolean",
+        ClaimObject::Reference(_) => "Reference",
+        ClaimObject::Unknown { .. } => "",
+    };
+    (kind, RowCell::Text(object.to_string()))
 }
 
 /// In RFC 3339.
@@ -232,14 +222,14 @@ fn moment(time: Timestamp) -> Option<String> {
 }
 
 /// What the rows of a page do not show.
-fn missing(meta: &AnswerMeta) -> impl Iterator<Item = String> {
+fn missing(meta: &Meta) -> impl Iterator<Item = String> {
     let old = (meta.freshness_ms.is_none()).then(|| "the rows may be old".to_owned());
     let warning = |count: usize, what: &str| {
         (count > 0).then(|| format!("{} {what}: see --json", counted(count as u64, "question")))
     };
     let damaged = warning(meta.damaged.len(), "left out for damaged claims");
     let abridged = warning(meta.abridged.len(), "answered from the newest claims");
-    let more = meta.more_claims.iter().map(|more| more.text());
+    let more = meta.more_claims.iter().map(more_claims);
     let lost = meta
         .may_be_incomplete
         .then(|| super::show::INCOMPLETE.to_owned());

@@ -1,12 +1,12 @@
 //! `constraints`: the rules for an agent that is about to act, with the things it must and must not
 //! use.
 
-use super::shape::{BindingReply, ClaimReply, ConstraintReply, ConstraintsReply};
 use super::show::{ReadableAnswer, ShowOptions, alignment, show_column, tier};
 use crate::client::NodeClient;
 use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
 use crate::text::harmless;
+use api::answer::{Binding, Claim, Constraint, ConstraintsAnswer};
 use comfy_table::{Cell, Color};
 use std::io;
 use std::path::Path;
@@ -56,13 +56,13 @@ impl ConstraintsCommand {
             .into_iter()
             .chain(terms)
             .collect();
-        super::ask::<ConstraintsReply>(client, "/v1/constraints", &parameters, keys, json, console)
+        super::ask::<ConstraintsAnswer>(client, "/v1/constraints", &parameters, keys, json, console)
     }
 }
 
 /// A rule as a row of a table.
 pub(super) struct RuleRow<'a> {
-    constraint: &'a ConstraintReply,
+    constraint: &'a Constraint,
     /// What it is said of, where that is not the same for all.
     subject: Option<&'a str>,
     is_conflicting: bool,
@@ -70,7 +70,7 @@ pub(super) struct RuleRow<'a> {
 
 impl<'a> RuleRow<'a> {
     /// A rule of a question that was asked alone.
-    pub(super) fn of(constraint: &'a ConstraintReply) -> Self {
+    pub(super) fn of(constraint: &'a Constraint) -> Self {
         Self {
             constraint,
             subject: None,
@@ -78,8 +78,8 @@ impl<'a> RuleRow<'a> {
         }
     }
 
-    fn binding(binding: &'a BindingReply) -> Self {
-        let BindingReply {
+    fn binding(binding: &'a Binding) -> Self {
+        let Binding {
             subject,
             is_conflicting,
             constraint,
@@ -92,7 +92,7 @@ impl<'a> RuleRow<'a> {
     }
 }
 
-impl ReadableAnswer for ConstraintsReply {
+impl ReadableAnswer for ConstraintsAnswer {
     fn show(&self, show: &mut ShowOptions<'_, '_>) -> io::Result<()> {
         let Self { result, meta } = self;
         show.age(meta)?;
@@ -114,7 +114,7 @@ impl ReadableAnswer for ConstraintsReply {
             let warning = show.console.paint(TextTone::Bad, warning);
             show.console.line(warning)?;
         }
-        show.excluded(&result.excluded)?;
+        show.excluded(result.excluded.iter().map(|claim| &claim.excluded))?;
         show.damaged(meta)
     }
 }
@@ -131,7 +131,7 @@ impl ShowOptions<'_, '_> {
             is_conflicting,
         } in rules
         {
-            let each = |show: &dyn Fn(&ClaimReply) -> String| {
+            let each = |show: &dyn Fn(&Claim) -> String| {
                 constraint
                     .claims
                     .iter()

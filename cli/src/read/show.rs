@@ -3,21 +3,22 @@
 //! A table with a row for each value has short ids. Elsewhere they are shortened for a person,
 //! unless there is room, and a program that reads a pipe gets them whole, like long texts.
 
-use super::decided::{ClaimPlace, difference};
+use super::decided::{ClaimPlace, difference, ruling, track_record};
 use super::rules::RuleRow;
-use super::shape::{
-    AbridgedReply, AnswerMeta, AnswerReply, ClaimReply, ConflictReply, ExcludedReply, ObjectReply,
-    OutcomeReply, PositionReply, QueryReply, SourceReply, TierReply, UnansweredReply, VotesReply,
-};
 use crate::console::{CommandConsole, TextTone};
 use crate::text::{
     ago, bar, date, fraction, grouped, harmless, millionths, number, percent, short,
+};
+use api::answer::{
+    Abridged, Answer, Claim, ClaimObject, Conflict, Decimal, Excluded, Layered, Meta, MoreClaims,
+    NamedSource, Position, QueryAnswer, Unanswered, Votes,
 };
 use comfy_table::{Attribute, Cell, CellAlignment, Color, ColumnConstraint, Table};
 use model::Timestamp;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 
 /// The most characters of a text that a person sees in a table.
 const TEXT_CHARS_MAX: usize = 160;
@@ -33,7 +34,7 @@ pub(super) struct ShowOptions<'a, 'c> {
     /// What agents are called here.
     pub(super) names: BTreeMap<String, String>,
     /// What the claims of the page rest on.
-    pub(super) sources: BTreeMap<String, SourceReply>,
+    pub(super) sources: BTreeMap<String, Arc<NamedSource>>,
     /// What authors call themselves.
     pub(super) agents: BTreeMap<String, String>,
     /// A row for each value, with short ids, rather than one for each claim.
@@ -46,7 +47,7 @@ pub(super) trait ReadableAnswer: DeserializeOwned {
     fn show(&self, show: &mut ShowOptions<'_, '_>) -> io::Result<()>;
 }
 
-impl ReadableAnswer for QueryReply {
+impl ReadableAnswer for QueryAnswer {
     fn show(&self, show: &mut ShowOptions<'_, '_>) -> io::Result<()> {
         let Self { result, meta } = self;
         show.sources.clone_from(&meta.sources);
@@ -59,9 +60,10 @@ impl ReadableAnswer for QueryReply {
             if position > 0 {
                 show.console.line("")?;
             }
-            show.heading(answer, answer.lens.as_ref().unwrap_or(&meta.lens))?;
-            show.outcome(&answer.outcome)?;
-            show.excluded(&answer.excluded)?;
+            let lens = answer.decided().and_then(|decided| decided.lens.as_ref());
+            show.heading(answer, lens.unwrap_or(&meta.lens))?;
+            show.outcome(answer)?;
+            show.excluded(answer.excluded().iter())?;
         }
         show.damaged(meta)?;
         if let Some(cursor) = &meta.cursor {
@@ -98,7 +100,7 @@ impl<'a, 'c> ShowOptions<'a, 'c> {
 
 impl ShowOptions<'_, '_> {
     /// Warnings if the answer may be incomplete, or its age is unknown.
-    pub(super) fn age(&mut self, meta: &AnswerMeta) -> io::Result<()> {
+    pub(super) fn age(&mut self, meta: &Meta) -> io::Result<()> {
         warn_of_loss(self.console, meta.may_be_incomplete)?;
         if meta.freshness_ms.is_some() {
             return Ok(());
@@ -110,8 +112,8 @@ impl ShowOptions<'_, '_> {
     }
 
     /// The questions that are not answered, or not from all that is said on them.
-    pub(super) fn damaged(&mut self, meta: &AnswerMeta) -> io::Result<()> {
-        for AbridgedReply {
+    pub(super) fn damaged(&mut self, meta: &Meta) -> io::Result<()> {
+        for Abridged {
             subject,
             predicate,
             claims_left_out,
@@ -127,10 +129,10 @@ impl ShowOptions<'_, '_> {
             self.console.line(warning)?;
         }
         for more in &meta.more_claims {
-            let warning = self.console.paint(TextTone::Warning, &more.text());
+            let warning = self.console.paint(TextTone::Warning, &more_claims(more));
             self.console.line(warning)?;
         }
-        for UnansweredReply {
+        for Unanswered {
             subject,
             predicate,
             position,
@@ -148,39 +150,32 @@ impl ShowOptions<'_, '_> {
         Ok(())
     }
 
-    fn heading(&mut self, answer: &AnswerReply, lens: &str) -> io::Result<()> {
-        let question = format!(
-            "{}  {}",
-            harmless(&answer.subject),
-            harmless(&answer.predicate)
-        );
+    fn heading(&mut self, answer: &Answer, lens: &str) -> io::Result<()> {
+        let (subject, predicate) = answer.question();
+        let question = format!("{}  {}", harmless(subject), harmless(predicate));
         let question = self.console.paint(TextTone::Strong, &question);
         let lens = self.console.paint(TextTone::Dim, &format!("by {lens}"));
         self.console.line(format_args!("{question}  {lens}"))
     }
 
-    fn outcome(&mut self, outcome: &OutcomeReply) -> io::Result<()> {
-        match outcome {
-            OutcomeReply::Decision(decided) => self.decided(decided),
-            OutcomeReply::Candidates { candidates } => {
-                self.claims(candidates.iter().map(|claim| (claim, None)))
+    fn outcome(&mut self, answer: &Answer) -> io::Result<()> {
+        match answer {
+            Answer::Decision(decided) => self.decided(decided),
+            Answer::Candidates(all) => {
+                self.claims(all.candidates.iter().map(|claim| (claim, None)))
             }
-            OutcomeReply::Conflict { conflict, decision } => {
-                self.conflict(conflict)?;
-                let Some(ruling) = decision else {
+            Answer::Conflict(contested) => {
+                self.conflict(&contested.conflict)?;
+                let Some(decision) = &contested.decision else {
                     return Ok(());
                 };
                 self.console
-                    .line(ruling.sentence("", |agent| self.agent(agent)))
+                    .line(ruling(decision, "", |agent| self.agent(agent)))
             }
-            OutcomeReply::Constraints { constraints } => {
-                self.rules(&constraints.iter().map(RuleRow::of).collect::<Vec<_>>())
+            Answer::Constraints(ruled) => {
+                self.rules(&Vec::from_iter(ruled.constraints.iter().map(RuleRow::of)))
             }
-            OutcomeReply::Layers {
-                winner,
-                tiers,
-                cross_tier,
-            } => self.layers(winner.as_deref(), tiers, cross_tier),
+            Answer::Layers(layered) => self.layers(layered),
         }
     }
 
@@ -188,7 +183,7 @@ impl ShowOptions<'_, '_> {
     /// Trust and votes are shown where they tell some claims from others.
     pub(super) fn claims<'a>(
         &mut self,
-        claims: impl Iterator<Item = (&'a ClaimReply, Option<ClaimPlace>)>,
+        claims: impl Iterator<Item = (&'a Claim, Option<ClaimPlace>)>,
     ) -> io::Result<()> {
         let claims: Vec<_> = claims.collect();
         let header = [
@@ -197,19 +192,20 @@ impl ShowOptions<'_, '_> {
         let mut table = self.console.table(&header);
         for (claim, place) in &claims {
             let weight = match claim.weight {
-                Some(weight) => fraction(millionths(weight)),
-                None => format!("({})", fraction(millionths(claim.confidence))),
+                Some(weight) => fraction(millionths(weight.get())),
+                None => format!("({})", fraction(millionths(claim.confidence.get()))),
             };
-            let votes = |votes: &VotesReply| format!("{:+} of {}", votes.weight, votes.voters);
+            let trust = claim.trust.map(|trust| fraction(millionths(trust.get())));
+            let votes = |votes: &Votes| format!("{:+} of {}", votes.weight.get(), votes.voters);
             let cells = [
                 Cell::new(place.map_or("", ClaimPlace::mark)),
                 Cell::new(self.value(&claim.object)).set_alignment(alignment(&claim.object)),
                 Cell::new(weight).set_alignment(CellAlignment::Right),
-                Cell::new(fraction(millionths(claim.trust))).set_alignment(CellAlignment::Right),
+                Cell::new(trust.unwrap_or_default()).set_alignment(CellAlignment::Right),
                 Cell::new(claim.votes.as_ref().map_or_else(String::new, votes))
                     .set_alignment(CellAlignment::Right),
                 Cell::new(self.who(claim)),
-                Cell::new(claim.record().unwrap_or_default()),
+                Cell::new(track_record(claim).unwrap_or_default()),
                 Cell::new(tier(claim)),
                 Cell::new(self.when(claim)),
                 Cell::new(self.id(&claim.id)),
@@ -229,13 +225,15 @@ impl ShowOptions<'_, '_> {
             "Votes",
             claims.iter().any(|(claim, _)| claim.votes.is_some()),
         );
-        let has_records = claims.iter().any(|(claim, _)| claim.record().is_some());
+        let has_records = claims
+            .iter()
+            .any(|(claim, _)| track_record(claim).is_some());
         show_column(&mut table, "Right in", has_records);
         self.console.line(table.trim_fmt())
     }
 
     /// A row a value, with its share drawn.
-    fn conflict(&mut self, conflict: &ConflictReply) -> io::Result<()> {
+    fn conflict(&mut self, conflict: &Conflict) -> io::Result<()> {
         let mut table = self
             .console
             .table(&["Value", "Share", "", "Who", "Tier", "When"]);
@@ -248,8 +246,8 @@ impl ShowOptions<'_, '_> {
         self.verdict(conflict)
     }
 
-    fn position(&self, position: &PositionReply) -> Vec<Cell> {
-        let each = |show: &dyn Fn(&ClaimReply) -> String| {
+    fn position(&self, position: &Position) -> Vec<Cell> {
+        let each = |show: &dyn Fn(&Claim) -> String| {
             position
                 .claims
                 .iter()
@@ -257,7 +255,7 @@ impl ShowOptions<'_, '_> {
                 .collect::<Vec<_>>()
                 .join("\n")
         };
-        let share = position.share.map(millionths);
+        let share = position.share.map(|share| millionths(share.get()));
         vec![
             Cell::new(self.with_variants(&position.object, &position.variants))
                 .set_alignment(alignment(&position.object)),
@@ -271,15 +269,15 @@ impl ShowOptions<'_, '_> {
         ]
     }
 
-    fn verdict(&mut self, conflict: &ConflictReply) -> io::Result<()> {
-        let tone = match conflict.verdict.as_str() {
+    fn verdict(&mut self, conflict: &Conflict) -> io::Result<()> {
+        let tone = match &*conflict.verdict {
             "unanimous" => TextTone::Good,
             "agreed" => TextTone::Warning,
             "contested" => TextTone::Bad,
             _ => TextTone::Dim,
         };
         let verdict = self.console.paint(tone, &conflict.verdict);
-        let score = match conflict.score {
+        let score = match conflict.score.map(Decimal::get) {
             Some(score) => format!("conflict score {score:.3}"),
             None => "no conflict score, since nothing has any weight".to_owned(),
         };
@@ -297,17 +295,12 @@ impl ShowOptions<'_, '_> {
         }
     }
 
-    fn layers(
-        &mut self,
-        winner: Option<&ClaimReply>,
-        tiers: &[TierReply],
-        cross_tier: &ConflictReply,
-    ) -> io::Result<()> {
+    fn layers(&mut self, layered: &Layered) -> io::Result<()> {
         let mut table =
             self.console
                 .table(&["", "Tier", "Value", "Who", "When", "Inside the tier"]);
-        for tier in tiers {
-            let place = tier_place(&tier.winner, winner, cross_tier);
+        for tier in &layered.tiers {
+            let place = tier_place(&tier.winner, layered);
             let won = place == ClaimPlace::Winner;
             let cells = [
                 Cell::new(place.mark()),
@@ -316,30 +309,36 @@ impl ShowOptions<'_, '_> {
                     .set_alignment(alignment(&tier.winner.object)),
                 Cell::new(self.who(&tier.winner)),
                 Cell::new(self.when(&tier.winner)),
-                Cell::new(match tier.conflict.score {
+                Cell::new(match tier.conflict.score.map(Decimal::get) {
                     Some(score) => format!("{}, {score:.3}", tier.conflict.verdict),
-                    None => tier.conflict.verdict.clone(),
+                    None => tier.conflict.verdict.to_string(),
                 }),
             ];
             let strong = |cell: Cell| cell.add_attribute(Attribute::Bold).fg(Color::Green);
             table.add_row(cells.map(|cell| if won { strong(cell) } else { cell }));
         }
         self.console.line(table.trim_fmt())?;
-        if let Some(strongest) = tiers.first() {
+        if let Some(strongest) = layered.tiers.first() {
             self.sentence(&format!("{}: {}", strongest.tier, strongest.explanation))?;
         }
         self.console.line("Between the tiers:")?;
-        self.verdict(cross_tier)
+        self.verdict(&layered.cross_tier)
     }
 
-    pub(super) fn excluded(&mut self, excluded: &[ExcludedReply]) -> io::Result<()> {
-        if excluded.is_empty() {
+    pub(super) fn excluded<'a>(
+        &mut self,
+        excluded: impl ExactSizeIterator<Item = &'a Excluded>,
+    ) -> io::Result<()> {
+        if excluded.len() == 0 {
             return Ok(());
         }
         let mut table = self
             .console
             .table(&["Excluded", "Who", "When", "Claim", "Why"]);
-        for ExcludedReply { explanation, claim } in excluded {
+        for Excluded {
+            explanation, claim, ..
+        } in excluded
+        {
             table.add_row(
                 [
                     Cell::new(self.value(&claim.object)),
@@ -376,12 +375,13 @@ impl ShowOptions<'_, '_> {
             .join(" ")
     }
 
-    pub(super) fn value(&self, object: &ObjectReply) -> String {
+    pub(super) fn value(&self, object: &ClaimObject) -> String {
         let text = match object {
-            ObjectReply::Number(literal) => return number(&literal.to_string()),
-            ObjectReply::Boolean(boolean) => return boolean.to_string(),
-            ObjectReply::Text(text) => harmless(text),
-            ObjectReply::Reference(subject) => format!("→ {}", harmless(subject)),
+            ClaimObject::Number(literal) => return number(&literal.to_string()),
+            ClaimObject::Boolean(boolean) => return boolean.to_string(),
+            ClaimObject::Text(text) => harmless(text),
+            ClaimObject::Unknown { .. } => harmless(&object.to_string()),
+            ClaimObject::Reference(subject) => format!("→ {}", harmless(subject)),
         };
         if self.console.for_person && text.chars().count() > TEXT_CHARS_MAX {
             return text.chars().take(TEXT_CHARS_MAX).chain(['…']).collect();
@@ -390,7 +390,7 @@ impl ShowOptions<'_, '_> {
     }
 
     /// The values that stand in a tier, one a line.
-    fn values(&self, winner: &ClaimReply, beside: &[ClaimReply]) -> String {
+    fn values(&self, winner: &Claim, beside: &[Claim]) -> String {
         let claims = [winner].into_iter().chain(beside);
         let values: Vec<_> = claims.map(|claim| self.value(&claim.object)).collect();
         values.join("\n")
@@ -398,7 +398,7 @@ impl ShowOptions<'_, '_> {
 
     /// The authors, by their names here. Strangers go by the source that they give, or by what they
     /// call themselves, with their keys: others may say the same.
-    pub(super) fn who(&self, claim: &ClaimReply) -> String {
+    pub(super) fn who(&self, claim: &Claim) -> String {
         let source = claim.source_hash.as_ref();
         if let Some(source) = source.and_then(|id| self.sources.get(id))
             && let [author] = claim.authors.as_slice()
@@ -419,7 +419,7 @@ impl ShowOptions<'_, '_> {
         }
     }
 
-    pub(super) fn when(&self, claim: &ClaimReply) -> String {
+    pub(super) fn when(&self, claim: &Claim) -> String {
         Timestamp::from_ms(claim.timestamp).map_or_else(String::new, |time| {
             format!("{} ({})", date(time), ago(time, self.console.now))
         })
@@ -434,30 +434,41 @@ impl ShowOptions<'_, '_> {
 }
 
 /// How a claim that holds in its tier stands to the winner of all tiers.
-pub(super) fn tier_place(
-    claim: &ClaimReply,
-    winner: Option<&ClaimReply>,
-    cross_tier: &ConflictReply,
-) -> ClaimPlace {
-    match winner {
+pub(super) fn tier_place(claim: &Claim, layered: &Layered) -> ClaimPlace {
+    match &layered.winner {
         Some(winner) if winner.id == claim.id => ClaimPlace::Winner,
-        Some(winner) if cross_tier.agree(winner, claim) => ClaimPlace::Supporting,
+        Some(winner) if agree(&layered.cross_tier, winner, claim) => ClaimPlace::Supporting,
         Some(_) | None => ClaimPlace::Opposing,
     }
 }
 
+/// Whether two claims state the same, be it in other spellings.
+fn agree(conflict: &Conflict, one: &Claim, other: &Claim) -> bool {
+    let has_both = |position: &Position| {
+        let has =
+            |object: &ClaimObject| position.object == *object || position.variants.contains(object);
+        has(&one.object) && has(&other.object)
+    };
+    one.object == other.object || conflict.values.iter().any(has_both)
+}
+
 /// The tier that counts, and the one that is claimed if that is another.
-pub(super) fn tier(claim: &ClaimReply) -> String {
-    let ClaimReply {
-        source_class,
-        effective_tier,
-        ..
-    } = claim;
-    if source_class == effective_tier {
-        source_class.clone()
-    } else {
-        format!("{effective_tier} (claims {source_class})")
+pub(super) fn tier(claim: &Claim) -> String {
+    let tier = &claim.effective_tier;
+    match claim.source_class.as_ref().filter(|class| *class != tier) {
+        Some(class) => format!("{tier} (claims {class})"),
+        None => tier.to_string(),
     }
+}
+
+/// The warning for an answer that lists only a part of its claims.
+pub(super) fn more_claims(more: &MoreClaims) -> String {
+    format!(
+        "{}  {}  has more claims than are listed: a query with --claims-from {} goes on",
+        harmless(&more.subject),
+        harmless(&more.predicate),
+        more.claims_from
+    )
 }
 
 /// Hides a column unless there is something to see in it.
@@ -473,11 +484,9 @@ pub(super) fn show_column(table: &mut Table, name: &str, is_shown: bool) {
     }
 }
 
-pub(super) fn alignment(object: &ObjectReply) -> CellAlignment {
-    match object {
-        ObjectReply::Number(_) => CellAlignment::Right,
-        ObjectReply::Text(_) | ObjectReply::Boolean(_) | ObjectReply::Reference(_) => {
-            CellAlignment::Left
-        }
+pub(super) fn alignment(object: &ClaimObject) -> CellAlignment {
+    match object.number() {
+        Some(_) => CellAlignment::Right,
+        None => CellAlignment::Left,
     }
 }

@@ -1,13 +1,14 @@
 //! The titles of all sources of a page. A node names only the first hundred beside its answer,
 //! since each costs it a look-up; tables, reports and rows name all.
 
-use super::shape::SourceReply;
 use crate::client::NodeClient;
 use crate::console::tell;
 use crate::failure::CommandFailure;
+use api::answer::NamedSource;
 use model::RecordId;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// How many sources are remembered from one page to the next.
 const KEPT_MAX: usize = 10_000;
@@ -16,7 +17,7 @@ const KEPT_MAX: usize = 10_000;
 #[derive(Debug, Default)]
 pub(super) struct SourceTitles {
     /// Nothing for a source that the cluster lacks.
-    known: BTreeMap<RecordId, Option<SourceReply>>,
+    known: BTreeMap<RecordId, Option<Arc<NamedSource>>>,
     /// A node is away. Each source that never came would wait for it, so no more are looked up.
     has_given_up: bool,
 }
@@ -46,7 +47,7 @@ impl SourceTitles {
         &mut self,
         client: &NodeClient,
         ids: impl IntoIterator<Item = RecordId>,
-    ) -> Result<BTreeMap<String, SourceReply>, CommandFailure> {
+    ) -> Result<BTreeMap<String, Arc<NamedSource>>, CommandFailure> {
         let mut found = BTreeMap::new();
         for id in ids {
             if !self.known.contains_key(&id) && !self.has_given_up {

@@ -1,12 +1,11 @@
 //! Answers of a node, and what a person sees of them.
 
-use super::shape::ConstraintsReply;
-use super::shape::QueryReply;
 use super::*;
+use api::answer::{ConstraintsAnswer, QueryAnswer};
 use model::Timestamp;
 
 fn shown(answer: &str, for_person: bool) -> String {
-    printed::<QueryReply>(answer, for_person)
+    printed::<QueryAnswer>(answer, for_person)
 }
 
 fn printed<A: ReadableAnswer>(answer: &str, for_person: bool) -> String {
@@ -24,7 +23,7 @@ fn printed_so<A: ReadableAnswer>(answer: &str, for_person: bool, is_by_value: bo
         now: Timestamp::from_ms(1_785_000_000_000).unwrap(),
     };
     let names = [("aa".repeat(32), "geonamescache 3.0.2".to_owned())].into();
-    let answer: A = serde_json::from_str(answer).unwrap();
+    let answer: A = samples::completed(serde_json::from_str(answer).unwrap());
     let mut show = ShowOptions::new(&mut console, names);
     show.is_by_value = is_by_value;
     answer.show(&mut show).unwrap();
@@ -105,7 +104,7 @@ fn a_decision_shows_who_won_and_why() {
 
 /// What `query` prints by default.
 fn by_value(answer: &str) -> String {
-    printed_so::<QueryReply>(answer, false, true)
+    printed_so::<QueryAnswer>(answer, false, true)
 }
 
 fn text_claim(agent: &str, text: &str, more: &str) -> String {
@@ -249,12 +248,12 @@ fn rules_show_their_subjects_and_their_contradictions() {
     };
     let both = bound(&format!("{tls},{argon}"), &argon);
     expect_test::expect_file!["snapshots/rules_conflicting.txt"]
-        .assert_eq(&printed::<ConstraintsReply>(&both, true));
+        .assert_eq(&printed::<ConstraintsAnswer>(&both, true));
     expect_test::expect![[r#"
         Must use: nothing
         Forbidden: nothing
     "#]]
-    .assert_eq(&printed::<ConstraintsReply>(&bound("", ""), true));
+    .assert_eq(&printed::<ConstraintsAnswer>(&bound("", ""), true));
     let asked_alone = format!(
         r#""constraints":[{}],"excluded":[]"#,
         rule("tls 1.3", &["cc"], "")

@@ -1,9 +1,11 @@
 //! What a lens decided, as a table with a row for each value.
 
-use super::decided::{ClaimPlace, DecidedReply, ValueLine};
-use super::shape::{ClaimReply, ObjectReply};
+use super::decided::{
+    ClaimPlace, ValueLine, certainty, deciding_tier, placed, tally, track_record, value_lines,
+};
 use super::show::{ShowOptions, alignment, show_column, tier};
 use crate::text::{fraction, grouped, millionths, percent};
+use api::answer::{Claim, ClaimObject, Decided, Decimal};
 use comfy_table::{Attribute, Cell, CellAlignment, Color};
 use std::io;
 
@@ -14,10 +16,10 @@ const VARIANTS_MAX: usize = 4;
 
 impl ShowOptions<'_, '_> {
     /// The table, why the winner won, and how sure that is.
-    pub(super) fn decided(&mut self, decided: &DecidedReply) -> io::Result<()> {
+    pub(super) fn decided(&mut self, decided: &Decided) -> io::Result<()> {
         match self.is_by_value {
-            true => self.value_table(&decided.lines())?,
-            false => self.claims(decided.placed().map(|(claim, place)| (claim, Some(place))))?,
+            true => self.value_table(&value_lines(decided))?,
+            false => self.claims(placed(decided).map(|(claim, place)| (claim, Some(place))))?,
         }
         self.sentence(&decided.explanation)?;
         let remarks = self.remarks(decided);
@@ -25,12 +27,10 @@ impl ShowOptions<'_, '_> {
     }
 
     /// What is said of an answer besides why it won, a sentence each.
-    pub(super) fn remarks(&self, decided: &DecidedReply) -> Vec<String> {
-        let certainty = decided
-            .certainty
-            .sentences(&decided.explanation, |agent| self.agent(agent));
-        let remarks = decided.tally().into_iter().chain(certainty);
-        remarks.chain(decided.deciding_tier()).collect()
+    pub(super) fn remarks(&self, decided: &Decided) -> Vec<String> {
+        let certainty = certainty(decided, |agent| self.agent(agent));
+        let remarks = tally(decided).into_iter().chain(certainty);
+        remarks.chain(deciding_tier(decided)).collect()
     }
 
     /// Tier, time and id are those of the strongest claim of a value.
@@ -41,8 +41,9 @@ impl ShowOptions<'_, '_> {
         let mut table = self.console.table(&header);
         for line in lines {
             let best = line.claims.first().copied();
-            let figure = |figure: Option<f64>, print: fn(u64) -> String| {
-                let text = figure.map(millionths).map_or_else(String::new, print);
+            let figure = |figure: Option<Decimal>, print: fn(u64) -> String| {
+                let text =
+                    figure.map_or_else(String::new, |figure| print(millionths(figure.get())));
                 Cell::new(text).set_alignment(CellAlignment::Right)
             };
             let cells = [
@@ -68,7 +69,7 @@ impl ShowOptions<'_, '_> {
     }
 
     /// A value, and below it the other spellings and near numbers that count as it.
-    pub(super) fn with_variants(&self, object: &ObjectReply, variants: &[ObjectReply]) -> String {
+    pub(super) fn with_variants(&self, object: &ClaimObject, variants: &[ClaimObject]) -> String {
         let shown = variants.iter().take(VARIANTS_MAX);
         let shown = shown.map(|variant| format!("also {}", self.value(variant)));
         let lines = std::iter::once(self.value(object))
@@ -79,8 +80,8 @@ impl ShowOptions<'_, '_> {
 
     /// The first who state a value, each with its record where that was learned, and how many more
     /// of `sources` do.
-    pub(super) fn sources_of(&self, claims: &[&ClaimReply], sources: usize) -> String {
-        let name = |claim: &&ClaimReply| match claim.record() {
+    pub(super) fn sources_of(&self, claims: &[&Claim], sources: usize) -> String {
+        let name = |claim: &&Claim| match track_record(claim) {
             Some(record) => format!("{} (right in {record})", self.who(claim)),
             None => self.who(claim),
         };

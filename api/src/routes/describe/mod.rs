@@ -4,7 +4,7 @@
 mod receipt;
 mod request;
 
-pub(crate) use receipt::{EnvelopeLines, Health, LineResult, Readiness, Receipt};
+pub(crate) use receipt::{EnvelopeLines, Health, LineResult, Readiness};
 pub(crate) use request::{
     AliasEnvelope, AnyEnvelope, AssertionEnvelope, EpochEnvelope, GoldStandardEnvelope, Hex64,
     OutcomeEnvelope, PredicateEnvelope, RetractionEnvelope, SourceEnvelope, StreamParameters,

@@ -1,100 +1,10 @@
-//! OpenAPI schemas of the responses to writes and probes.
+//! OpenAPI schemas of the responses to bulk writes and probes.
 
-use super::request;
-use crate::database::{self, ReadinessPart, ReportedFinding, Speaks, SubmitOutcome};
+use crate::answer::Receipt;
+use crate::database::{ReadinessPart, ReportedFinding, Speaks};
 use crate::problem::Problem;
-use crate::routes::effect::WriteEffect;
-use model::StorageProof;
 use serde::Serialize;
 use utoipa::ToSchema;
-
-/// The result of writing a record.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Receipt {
-    /// The id of the record.
-    id: String,
-    /// `created`, `exists`, or `would_create` in a dry run.
-    #[schema(value_type = String, examples("created"))]
-    status: &'static str,
-    /// A lower bound on the number of distinct nodes on which the record is durable.
-    copies: u16,
-    /// When a node first accepted the record: `<ms>.<counter>`; absent in a dry run of a new
-    /// record.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, examples("1785000000000.0"))]
-    received_at: Option<String>,
-    /// For a vote: whether this node knows the claim voted on. If not, the vote is kept, since the
-    /// claim may arrive later.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    target_known: Option<bool>,
-    /// The effect of the record, if requested: whether it counts, and what it replaces.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    effect: Option<WriteEffect>,
-    /// The signatures of the nodes that have the record on disk, if requested. With them, the
-    /// receipt alone proves that the cluster accepted the record.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    signed_by: Vec<NodeSignature>,
-}
-
-/// A node's signed statement that it has synced a record to disk.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct NodeSignature {
-    /// The public key of the node. Its first 16 digits are the node's id.
-    #[schema(value_type = request::Hex64)]
-    node: String,
-    /// When the record was accepted, according to this node: `<ms>.<counter>`.
-    #[schema(examples("1785000000000.0"))]
-    received_at: String,
-    /// The epoch of the placement table that the node used.
-    epoch: u64,
-    /// Covers `stemedb-v1-receipt:`, the 32 bytes of the id, and the stamp and the epoch as 8
-    /// big-endian bytes each. The stamp is its milliseconds times 65,536, plus its counter.
-    #[schema(pattern = "^[0-9a-f]{128}$")]
-    signature: String,
-}
-
-impl From<StorageProof> for NodeSignature {
-    fn from(proof: StorageProof) -> Self {
-        Self {
-            node: proof.node.to_string(),
-            received_at: proof.received_at.to_string(),
-            epoch: proof.epoch,
-            signature: proof.signature.to_string(),
-        }
-    }
-}
-
-impl Receipt {
-    pub(crate) fn with(self, effect: Option<WriteEffect>, proofs: Vec<StorageProof>) -> Self {
-        Self {
-            effect,
-            signed_by: proofs.into_iter().map(NodeSignature::from).collect(),
-            ..self
-        }
-    }
-}
-
-impl From<database::WriteReceipt> for Receipt {
-    fn from(receipt: database::WriteReceipt) -> Self {
-        let (status, durable) = match receipt.outcome {
-            SubmitOutcome::Created(durable) => ("created", Some(durable)),
-            SubmitOutcome::Exists(durable) => ("exists", Some(durable)),
-            SubmitOutcome::WouldCreate => ("would_create", None),
-        };
-        Self {
-            id: receipt.id.to_string(),
-            status,
-            copies: durable.map_or(0, |durable| durable.copies),
-            received_at: durable.map(|durable| durable.received_at.to_string()),
-            target_known: receipt.target_known,
-            effect: None,
-            signed_by: Vec::new(),
-        }
-    }
-}
 
 /// Envelopes, one per line.
 #[derive(Serialize, ToSchema)]

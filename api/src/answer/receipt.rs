@@ -1,0 +1,123 @@
+//! The answer to a write.
+
+use super::Word;
+use crate::database::{self, SubmitOutcome};
+use crate::routes::describe::Hex64;
+use model::StorageProof;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The result of writing a record.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Receipt {
+    /// The id of the record.
+    pub id: String,
+    /// `created`, `exists`, or `would_create` in a dry run.
+    #[schema(value_type = String, examples("created"))]
+    pub status: Word,
+    /// A lower bound on the number of distinct nodes on which the record is durable.
+    pub copies: u16,
+    /// When a node first accepted the record: `<ms>.<counter>`; absent in a dry run of a new
+    /// record.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, examples("1785000000000.0"))]
+    pub received_at: Option<String>,
+    /// For a vote: whether this node knows the claim voted on. If not, the vote is kept, since the
+    /// claim may arrive later.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub target_known: Option<bool>,
+    /// The effect of the record, if requested: whether it counts, and what it replaces.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub effect: Option<WriteEffect>,
+    /// The signatures of the nodes that have the record on disk, if requested. With them, the
+    /// receipt alone proves that the cluster accepted the record.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub signed_by: Vec<NodeSignature>,
+}
+
+/// The effect of a record.
+#[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Effect)]
+pub struct WriteEffect {
+    /// Whether it counts in answers now.
+    pub counts: bool,
+    /// A human-readable explanation.
+    pub explanation: String,
+    /// The author's earlier claims that it replaces, up to about 20.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub replaces: Vec<ReplacedClaim>,
+    /// For a claim with the meta key `decision`: whether a curator signed it. If not, it is an
+    /// ordinary claim.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub by_curator: Option<bool>,
+}
+
+/// A claim that no longer counts.
+#[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct ReplacedClaim {
+    /// The id of the claim.
+    pub id: String,
+    /// Its value, as human-readable text.
+    pub value: String,
+    /// When the claim was made, in milliseconds since the Unix epoch.
+    pub timestamp: u64,
+}
+
+/// A node's signed statement that it has synced a record to disk.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct NodeSignature {
+    /// The public key of the node. Its first 16 digits are the node's id.
+    #[schema(value_type = Hex64)]
+    pub node: String,
+    /// When the record was accepted, according to this node: `<ms>.<counter>`.
+    #[schema(examples("1785000000000.0"))]
+    pub received_at: String,
+    /// The epoch of the placement table that the node used.
+    pub epoch: u64,
+    /// Covers `stemedb-v1-receipt:`, the 32 bytes of the id, and the stamp and the epoch as 8
+    /// big-endian bytes each. The stamp is its milliseconds times 65,536, plus its counter.
+    #[schema(pattern = "^[0-9a-f]{128}$")]
+    pub signature: String,
+}
+
+impl From<StorageProof> for NodeSignature {
+    fn from(proof: StorageProof) -> Self {
+        Self {
+            node: proof.node.to_string(),
+            received_at: proof.received_at.to_string(),
+            epoch: proof.epoch,
+            signature: proof.signature.to_string(),
+        }
+    }
+}
+
+impl Receipt {
+    pub(crate) fn with(self, effect: Option<WriteEffect>, proofs: Vec<StorageProof>) -> Self {
+        Self {
+            effect,
+            signed_by: proofs.into_iter().map(NodeSignature::from).collect(),
+            ..self
+        }
+    }
+}
+
+impl From<database::WriteReceipt> for Receipt {
+    fn from(receipt: database::WriteReceipt) -> Self {
+        let (status, durable) = match receipt.outcome {
+            SubmitOutcome::Created(durable) => ("created", Some(durable)),
+            SubmitOutcome::Exists(durable) => ("exists", Some(durable)),
+            SubmitOutcome::WouldCreate => ("would_create", None),
+        };
+        Self {
+            id: receipt.id.to_string(),
+            status: status.into(),
+            copies: durable.map_or(0, |durable| durable.copies),
+            received_at: durable.map(|durable| durable.received_at.to_string()),
+            target_known: receipt.target_known,
+            effect: None,
+            signed_by: Vec::new(),
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Answers that hold records as they were signed: traces and gold standards.
+
+use super::Word;
+use crate::routes::describe::AnyEnvelope;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use utoipa::ToSchema;
+
+/// A record as it was signed.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct SignedRecord {
+    /// The id of the record: the BLAKE3 hash of the canonical bytes of the envelope without
+    /// `signatures`.
+    pub id: String,
+    /// When a node accepted it: `<ms>.<counter>`. Not signed.
+    pub received_at: String,
+    /// The record, verifiable offline.
+    #[schema(value_type = AnyEnvelope)]
+    pub envelope: Value,
+    /// Never present: see `envelope.signatures`. Earlier versions of this document listed it here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub agent_id: Option<String>,
+    /// Never present: see `envelope.signatures`. Earlier versions of this document listed it here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub signature: Option<String>,
+}
+
+/// A record that refers to another record.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Judgement {
+    /// Whether it counts: an author of the other record, or a curator, signed it.
+    pub counts: bool,
+    /// The record.
+    #[serde(flatten)]
+    pub record: SignedRecord,
+}
+
+/// A source or an epoch that the record names.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Named {
+    /// Its id.
+    pub id: String,
+    /// The record; null if it is not known here.
+    pub record: Option<SignedRecord>,
+    /// For a source, the records that withdraw it; for an epoch, those that supersede it.
+    pub judgements: Vec<Judgement>,
+}
+
+/// A record with everything that it depends on and that refers to it, each as it was signed.
+/// `stemedb record verify --bundle` checks such an answer without a node.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct TraceShape {
+    /// The record.
+    pub record: SignedRecord,
+    /// The claims that it follows, the nearest first.
+    pub ancestry: Vec<SignedRecord>,
+    /// What precedes the last listed ancestor: `nothing`, `unknown` (not known here, or erased) or
+    /// `more` (request its trace).
+    #[schema(value_type = String, examples("nothing"))]
+    pub beyond: Word,
+    /// The id of the record that precedes the last listed ancestor.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub beyond_id: Option<String>,
+    /// The newest votes on it, newest first.
+    pub votes: Vec<SignedRecord>,
+    /// How many votes count: each voter's newest vote on the question.
+    pub votes_in_all: u32,
+    /// The retractions of the record.
+    pub retractions: Vec<Judgement>,
+    /// The source that it rests on.
+    pub source: Option<Named>,
+    /// The epoch that it belongs to.
+    pub epoch: Option<Named>,
+}
+
+/// A page of gold standards.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct GoldStandards {
+    /// The earliest first.
+    pub gold_standards: Vec<SignedRecord>,
+    /// Where the next page begins, if there may be one.
+    pub cursor: Option<String>,
+}
