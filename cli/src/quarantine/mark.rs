@@ -4,6 +4,7 @@ use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
 use crate::keys::NamedKey;
 use crate::read::understood;
+use crate::retry::{self, Attempt, RetryPolicy};
 use crate::signing::signed_retraction;
 use api::answer::Receipt;
 use api::json::submit_path;
@@ -13,7 +14,11 @@ use node::text_input::composed;
 use std::time::Duration;
 
 /// How often a record is sent while nodes are busy or away.
-const ATTEMPTS_MAX: u32 = 10;
+const RETRIES: RetryPolicy = RetryPolicy {
+    attempts_max: 10,
+    wait_min: WAIT,
+    wait_max: Duration::from_secs(30),
+};
 const WAIT: Duration = Duration::from_secs(1);
 /// How often a node is asked whether a record counts.
 const LOOKS: u32 = 3;
@@ -84,19 +89,15 @@ impl Curator<'_> {
     fn post(&self, line: &[u8]) -> Result<NodeReply, CommandFailure> {
         let effect = [("effect", "true".to_owned())];
         let path = submit_path(RecordKind::Retraction);
-        let mut attempt = 1;
-        loop {
-            let reply = self.client.post(path, &effect, "application/json", line);
-            let wait = match &reply {
-                Ok(reply) if reply.is_worth_retrying() => reply.retry_after.unwrap_or(WAIT),
-                Err(CommandFailure::Failed(_)) => WAIT,
-                Ok(_) | Err(_) => return reply,
-            };
-            if attempt == ATTEMPTS_MAX {
-                return reply;
+        RETRIES.run(retry::sleep, || {
+            match self.client.post(path, &effect, "application/json", line) {
+                Ok(reply) if reply.is_worth_retrying() => {
+                    let wait = reply.retry_after.or(Some(WAIT));
+                    Attempt::failed(Ok(reply), wait)
+                }
+                failure @ Err(CommandFailure::Failed(_)) => Attempt::failed(failure, Some(WAIT)),
+                reply => Attempt::Final(reply),
             }
-            attempt += 1;
-            std::thread::park_timeout(wait);
-        }
+        })
     }
 }
