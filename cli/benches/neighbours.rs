@@ -17,8 +17,8 @@ mod noise;
 mod support;
 
 use clap::Parser;
-use cli::access::AccessKey;
 use cli::client::NodeClient;
+use cli::client::access_key::AccessKey;
 use load::claims::{self, LoadQuestion, SignedClaim};
 use load::import;
 use load::open_loop::SteadyRequests;

@@ -6,10 +6,10 @@
 //! second run creates nothing.
 
 use cli::client::NodeClient;
-use cli::console::{CommandConsole, TextTone};
 use cli::import::{ImportCommand, TableOptions};
-use cli::read::{PageOptions, QueryCommand, ReadTerms, SkepticCommand};
-use cli::schemes::SchemeChoice;
+use cli::output::console::{CommandConsole, TextTone};
+use cli::query::{PageOptions, QueryCommand, ReadTerms, SkepticCommand};
+use cli::signing::schemes::SchemeChoice;
 use node::failure::CommandFailure;
 use node::serve::Daemon;
 use node::settings::Settings;

@@ -1,14 +1,16 @@
 //! `stemedb assert`: signs one claim and sends it.
 
 use super::client::NodeClient;
-use super::console::CommandConsole;
 use super::failure::CommandFailure;
 use super::import::sources::words;
-use super::receipt;
-use super::schemes::SchemeChoice;
 use super::signing::{refused, signed_line, sole_author};
-use super::text::parse_moment;
-use super::write::{SigningOptions, object, post_for_effect, record_id, source_class, tell};
+use crate::output::console::CommandConsole;
+use crate::output::text::parse_moment;
+use crate::signing::options::{
+    SigningOptions, object, post_for_effect, record_id, source_class, tell,
+};
+use crate::signing::receipt;
+use crate::signing::schemes::SchemeChoice;
 use model::record::{
     Confidence, Lifecycle, Meta, Predicate, SourceClass, Subject, Validity, Vector,
 };

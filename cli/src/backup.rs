@@ -1,10 +1,10 @@
 //! `stemedb backup`: copies a node's new data to its backups.
 
 use super::client::NodeClient;
-use super::cluster::read;
-use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
-use super::text::grouped;
+use crate::client::admin::read;
+use crate::output::console::{CommandConsole, TextTone};
+use crate::output::text::grouped;
 use api::database::BackupSummary;
 
 /// Copies what is new in a node's log to where its backups are kept, now and not at the next turn.

@@ -3,15 +3,15 @@
 //! A decision is a claim for each value, all of one moment, with the reason in their metadata.
 
 use super::client::NodeClient;
-use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
 use super::import::bulk::send_all;
-use super::keys::NamedKey;
-use super::read::understood;
 use super::signing::{refused, signed_line, signed_retraction, sole_author};
-use super::text::harmless;
-use super::whole_answer::whole_query;
-use super::write::{SigningOptions, object, post_for_effect};
+use crate::client::whole_answer::whole_query;
+use crate::output::console::{CommandConsole, TextTone};
+use crate::output::text::harmless;
+use crate::query::understood;
+use crate::signing::key_folder::NamedKey;
+use crate::signing::options::{SigningOptions, object, post_for_effect};
 use api::answer::{Answer, QueryAnswer, Receipt};
 use model::lens::DECISION_META_KEY;
 use model::record::{

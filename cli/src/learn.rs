@@ -1,9 +1,9 @@
 //! `stemedb learn`: has a node learn which sources to believe, and shows what it found.
 
 use super::client::NodeClient;
-use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
-use super::text::{counted, grouped, harmless, short};
+use crate::output::console::{CommandConsole, TextTone};
+use crate::output::text::{counted, grouped, harmless, short};
 use api::database::{LearningReport, LearningStatus, ReportedAuthor};
 use api::json::LearningRequest;
 use node::text_input::composed;

@@ -3,77 +3,49 @@
 //! [`run`] parses, acts and prints; it holds no rule of the database. Commands that talk to a node
 //! know it only by its HTTP interface.
 
-pub mod access;
+mod agent;
 pub mod arguments;
-pub mod bench;
+mod assert;
+mod backup;
 pub mod client;
 pub mod cluster;
-pub mod console;
-pub mod demo;
-pub mod import;
-pub mod keys;
-mod known_claims;
-mod login;
-mod mcp;
-pub mod text;
-
-mod assert;
-mod audit;
-mod backup;
-mod completions;
-mod config;
+mod contested;
 mod decide;
-mod erase;
-mod escaping;
-mod export;
-mod feed;
-mod feed_stream;
-mod former;
+pub mod demo;
 mod gold;
 mod help;
 mod identity;
-mod init;
+pub mod import;
 mod key;
-mod key_file;
-mod key_terms;
-mod keygen;
 mod learn;
-mod output_file;
-mod own_claims;
+mod mcp;
+mod node;
+pub mod output;
 mod predicate;
 mod quarantine;
-pub mod read;
-mod receipt;
-pub mod record_name;
+pub mod query;
+mod record;
 mod restore;
 mod retract;
-mod retry;
-pub mod schemes;
-mod signing;
-mod sizing;
-mod statements;
-mod time_flags;
-mod tls;
-mod trace;
-mod verify;
-mod vote;
-mod whole_answer;
-mod write;
+mod search;
+mod show;
+pub mod signing;
+mod status;
 
-use access::AccessKey;
+use ::node::serve::VerifyReport;
+use ::node::settings::Settings;
+pub use ::node::{failure, stop};
+use arguments::former::FormerCommand;
 use arguments::{
     AddRecordCommand, AgentRoleCommand, CliArguments, CliCommand, ClusterCommand, IdentityCommand,
     KeyOrLoginCommand, NodeTaskCommand, RecordCommand, ShowCommand,
 };
 use client::NodeClient;
-use console::CommandConsole;
+use client::access_key::AccessKey;
 use failure::CommandFailure;
-use former::FormerCommand;
 use import::ImportAction;
-use login::LoginPlace;
-use node::serve::VerifyReport;
-use node::settings::Settings;
-pub use node::{failure, stop};
+use key::login::LoginPlace;
+use output::console::CommandConsole;
 pub use restore::{NodeRestorer, RestoreCommand};
 use std::ffi::OsString;
 use std::io::{self, Write as _};
@@ -115,7 +87,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>, node: NodeFunctions) -
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             if failure.is_worth_telling() {
-                console::tell(CommandFailure::of("stemedb", &failure));
+                output::console::tell(CommandFailure::of("stemedb", &failure));
             }
             failure.exit_code()
         }
@@ -147,8 +119,9 @@ fn act(
         key_dir,
         command,
     } = arguments;
-    let keys =
-        key_dir.unwrap_or_else(|| keys::KeyFolder::default_path(|name| std::env::var(name).ok()));
+    let keys = key_dir.unwrap_or_else(|| {
+        signing::key_folder::KeyFolder::default_path(|name| std::env::var(name).ok())
+    });
     let reach = |url: &str| {
         let file = at.access_key_file.as_deref();
         let key = match at.acts_for_others {
@@ -175,7 +148,7 @@ fn act(
             it.run(&client()?, &admin()?, &keys, json, console)
         }
         Show(Completions { shell }) | Former(Old::Completions { shell }) => {
-            completions::completions(shell, console)
+            show::completions::completions(shell, console)
         }
         Mcp(it) => it.run(at.clone(), &keys, node),
 
@@ -227,7 +200,7 @@ fn act(
         Agent(Tier(it)) | Former(Old::Tier(it)) => it.run(&admin()?, &keys, json, console),
 
         Demo(it) => it.run(json, console),
-        Serve(flags) => (node.serve)(config::load(&flags)?.settings),
+        Serve(flags) => (node.serve)(node::config::load(&flags)?.settings),
         Status(it) => it.run(&client()?, &admin()?, json, console),
         Node(Init(it)) | Former(Old::Init(it)) => it.run(node.init, node.undo_init, json, console),
         Node(NodeTaskCommand::Config(it)) | Former(Old::Config(it)) => it.run(json, console),

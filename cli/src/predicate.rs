@@ -1,11 +1,11 @@
 //! `stemedb predicate`: the predicates in use, and their definitions by curators.
 
 use super::client::NodeClient;
-use super::console::CommandConsole;
 use super::failure::CommandFailure;
-use super::read::understood;
 use super::signing::{refused, sole_author};
-use super::write::{SigningOptions, send};
+use crate::output::console::CommandConsole;
+use crate::query::understood;
+use crate::signing::options::{SigningOptions, send};
 use api::answer::{PredicateShape, Predicates};
 use model::comparison::{Tolerance, ValueComparison};
 use model::lens::{Cardinality, Lens, PredicatePolicy, Rule};

@@ -1,8 +1,8 @@
 //! `stemedb restore`: restores a node from the backups of a cluster.
 
-use super::console::{CommandConsole, TextTone};
 use super::failure::CommandFailure;
-use super::text::{grouped, harmless};
+use crate::output::console::{CommandConsole, TextTone};
+use crate::output::text::{grouped, harmless};
 use jiff::Timestamp;
 use model::Stamp;
 use node::serve::{RestoreOrder, RestoreReport};
@@ -55,7 +55,7 @@ impl RestoreCommand {
         json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let settings = super::config::load(&self.flags)?.settings;
+        let settings = crate::node::config::load(&self.flags)?.settings;
         let folder = settings.data_dir.display().to_string();
         let key = settings.cluster_key_file.clone();
         let bar = console.progress.then(indicatif::ProgressBar::new_spinner);
@@ -225,7 +225,7 @@ pub(super) fn time(ms: u64) -> String {
 fn moment(text: &str) -> Result<Stamp, String> {
     const EXPECTED: &str = "a time like 2026-12-17T09:30:00Z, a day like 2026-12-17, or a \
                             `received_at` like 1785000000000.0";
-    let Ok(text) = crate::time_flags::for_stamp_parameter(text);
+    let Ok(text) = crate::arguments::time_flags::for_stamp_parameter(text);
     let text = text.as_str();
     let stamp = text.parse().ok().or_else(|| {
         let ms = text.parse::<Timestamp>().ok()?.as_millisecond();
@@ -234,7 +234,7 @@ fn moment(text: &str) -> Result<Stamp, String> {
     let stamp = stamp.or_else(|| {
         // A day includes all of it, as for `as_of`.
         intake::read_day(text, None)?;
-        let begins = crate::text::moment(text).ok()?;
+        let begins = crate::output::text::moment(text).ok()?;
         Some(Stamp::end_of_ms(begins.ms() + 86_399_999))
     });
     let stamp: Stamp = stamp.ok_or_else(|| EXPECTED.to_owned())?;

@@ -1,13 +1,13 @@
 //! `stemedb retract`: retracts a claim, or a source with the claims that cite it.
 
 use super::client::NodeClient;
-use super::console::CommandConsole;
 use super::failure::CommandFailure;
-use super::own_claims::OwnQuestion;
-use super::record_name::RecordName;
 use super::signing::refused;
-use super::statements::state;
-use super::write::{SigningOptions, subject_of};
+use crate::client::record_name::RecordName;
+use crate::output::console::CommandConsole;
+use crate::record::add::state;
+use crate::signing::options::{SigningOptions, subject_of};
+use crate::signing::own_claims::OwnQuestion;
 use model::RecordKind;
 use model::record::{Brief, Retraction, Subject};
 use node::text_input::composed;

@@ -3,8 +3,8 @@
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, key};
 use api::json::envelope_json;
-use cli::access::AccessKey;
 use cli::client::NodeClient;
+use cli::client::access_key::AccessKey;
 use model::Record;
 use node::clock::{NodeClock as _, SystemClock};
 use node::stop::StopRequest;

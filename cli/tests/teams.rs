@@ -4,9 +4,9 @@
 use crate::support::cluster::until;
 use crate::support::{NodeServer, program};
 use api::json::envelope_json;
-use cli::access::AccessKey;
+use cli::client::access_key::AccessKey;
 use cli::client::{NodeClient, NodeReply};
-use cli::keys::NamedKey;
+use cli::signing::key_folder::NamedKey;
 use model::record::{Authors, Brief, Retraction, Subject};
 use model::{Home, RecordId, Timestamp, acceptance};
 use serde_json::Value;

@@ -6,7 +6,7 @@
 use super::claims::{LoadQuestion, SignedClaim};
 use super::now;
 use super::wire::host;
-use cli::bench::{BenchClient, BenchSubscribers, PreparedRequest, RequestBodyKind};
+use cli::cluster::bench::{BenchClient, BenchSubscribers, PreparedRequest, RequestBodyKind};
 use hdrhistogram::Histogram;
 use hyper::StatusCode;
 use node::clock::SystemClock;

@@ -3,7 +3,7 @@
 //! It starts nothing. On request it removes the temporary folder that it made.
 
 use crate::failure::CommandFailure;
-use crate::keys::write_cluster_key;
+use crate::signing::key_folder::write_cluster_key;
 use std::fs::{self, DirBuilder};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};

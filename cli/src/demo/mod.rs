@@ -26,9 +26,9 @@ pub use process::{NodeLaunch, NodeProcess};
 pub use report::{DemoReport, KilledNode};
 pub use writers::write_while;
 
-use super::console::CommandConsole;
-use super::failure::CommandFailure;
-use super::stop::StopRequest;
+use crate::failure::CommandFailure;
+use crate::output::console::CommandConsole;
+use crate::stop::StopRequest;
 use stage::DemoStage;
 use std::path::PathBuf;
 
@@ -49,7 +49,7 @@ pub struct DemoCommand {
         long,
         value_name = "DURATION",
         default_value_t = 3,
-        value_parser = crate::time_flags::seconds(1..=600)
+        value_parser = crate::arguments::time_flags::seconds(1..=600)
     )]
     pub seconds: u32,
     /// Exits after the report instead of leaving the cluster running

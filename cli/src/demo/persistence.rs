@@ -3,7 +3,7 @@
 //!
 //! It sends nothing and waits for nothing itself; both are handed in.
 
-use crate::retry::{Attempt, RetryPolicy};
+use crate::client::retry::{Attempt, RetryPolicy};
 use std::time::Duration;
 
 /// How long an attempt may take.

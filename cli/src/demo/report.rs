@@ -1,7 +1,7 @@
 //! The report of a demo: sentences for a person, JSON for a program.
 
-use crate::console::{CommandConsole, TextTone};
-use crate::text::{grouped, span};
+use crate::output::console::{CommandConsole, TextTone};
+use crate::output::text::{grouped, span};
 use serde_json::{Value, json};
 use std::io;
 use std::time::Duration;

@@ -8,7 +8,7 @@ use super::history::{AcknowledgedClaim, DemoHistory, FailedAttempt};
 use super::persistence::{ATTEMPT_MAX, FailoverClient};
 use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
-use crate::keys::NamedKey;
+use crate::signing::key_folder::NamedKey;
 use crate::signing::{refused, signed_line, sole_author};
 use crate::stop::StopRequest;
 use model::record::{

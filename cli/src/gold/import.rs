@@ -4,17 +4,17 @@
 
 use super::known::{ListedStatement, QuestionName, gold_by_question, rules_by_predicate};
 use crate::client::NodeClient;
-use crate::console::{CommandConsole, TextTone};
 use crate::decide::no_curator;
 use crate::failure::CommandFailure;
 use crate::import::TableOptions;
 use crate::import::bulk::{read_claims, send_envelopes};
 use crate::import::report::RefusedLine;
-use crate::keys::NamedKey;
-use crate::read::understood;
+use crate::output::console::{CommandConsole, TextTone};
+use crate::output::text::{counted, grouped, harmless};
+use crate::query::understood;
+use crate::signing::key_folder::NamedKey;
+use crate::signing::options::{SigningOptions, post_for_effect};
 use crate::signing::{refused, signed_line, sole_author};
-use crate::text::{counted, grouped, harmless};
-use crate::write::{SigningOptions, post_for_effect};
 use api::answer::Receipt;
 use model::lens::ClaimValue;
 use model::record::{Brief, GoldStandard, Predicate, Retraction};

@@ -3,7 +3,7 @@
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
 use crate::predicate::get_for_curator;
-use crate::read::understood;
+use crate::query::understood;
 use api::answer::{ClaimObject, Predicates, SignedRecord};
 use model::comparison::{Tolerance, ValueComparison};
 use model::{AgentId, RecordId, Timestamp};

@@ -2,7 +2,7 @@
 //!
 //! It changes how the command line is shown, never what it accepts.
 
-use super::arguments::CliArguments;
+use crate::arguments::CliArguments;
 use clap::{Arg, Command, CommandFactory as _, FromArgMatches as _};
 use std::ffi::OsString;
 

@@ -5,7 +5,7 @@
 use super::report::ImportSummary;
 use super::{ImportCommand, ImportsCommand};
 use crate::failure::CommandFailure;
-use crate::text::grouped;
+use crate::output::text::grouped;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 
 /// The arguments of `import`.

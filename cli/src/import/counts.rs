@@ -3,9 +3,9 @@
 
 use super::report::RefusedLine;
 use super::sources::KnownSources;
-use crate::console::CommandConsole;
-use crate::keys::as_read;
-use crate::text::{counted, grouped, harmless};
+use crate::output::console::CommandConsole;
+use crate::output::text::{counted, grouped, harmless};
+use crate::signing::key_folder::as_read;
 use model::AgentId;
 use model::record::SourceClass;
 use std::collections::{BTreeMap, BTreeSet};

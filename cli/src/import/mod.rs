@@ -27,13 +27,13 @@ mod stated_questions;
 mod table;
 mod undo;
 
-use super::client::NodeClient;
-use super::console::{CommandConsole, TextTone, tell};
-use super::failure::CommandFailure;
-use super::keys::KeyFolder;
-use super::schemes::SchemeChoice;
-use super::stop::StopRequest;
-use super::text::grouped;
+use crate::client::NodeClient;
+use crate::failure::CommandFailure;
+use crate::output::console::{CommandConsole, TextTone, tell};
+use crate::output::text::grouped;
+use crate::signing::key_folder::KeyFolder;
+use crate::signing::schemes::SchemeChoice;
+use crate::stop::StopRequest;
 pub use action::ImportAction;
 use counts::{RefusalKinds, SharedQuestions, SourceCounts};
 use input::ImportInput;
@@ -69,7 +69,7 @@ pub struct ImportCommand {
     #[arg(long, value_name = "FILE")]
     pub sources: Option<PathBuf>,
     /// The time of claims that have no date
-    #[arg(long, value_name = "TIME", value_parser = super::text::parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = crate::output::text::parse_moment)]
     pub timestamp: Option<Timestamp>,
     /// The class of claims whose line and source name none.
     #[command(flatten)]

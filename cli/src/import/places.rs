@@ -3,10 +3,10 @@
 //! Fetched or unpacked files stay in a folder of their own until the import is done.
 
 use super::input::ImportInput;
+use crate::client::tls::TlsConnector;
 use crate::failure::CommandFailure;
+use crate::output::text::grouped;
 use crate::stop::StopRequest;
-use crate::text::grouped;
-use crate::tls::TlsConnector;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};

@@ -2,7 +2,7 @@
 //! else.
 
 use super::report::ImportSummary;
-use crate::text::{counted, grouped};
+use crate::output::text::{counted, grouped};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// The bar of one import; its length is the input in bytes, where that is known.

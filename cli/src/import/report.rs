@@ -1,6 +1,6 @@
 //! Counts the outcomes of an import's lines, and keeps every refusal until it is printed.
 
-use crate::text::harmless;
+use crate::output::text::harmless;
 use intake::RowRefusal;
 use model::{RecordId, RefusalCode};
 use serde::Serialize;

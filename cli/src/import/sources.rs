@@ -3,7 +3,7 @@
 //! It fills in what a line leaves out; it never overrides a line.
 
 use crate::failure::CommandFailure;
-use crate::keys::as_read;
+use crate::signing::key_folder::as_read;
 use jiff::Timestamp as Moment;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;

@@ -5,7 +5,7 @@
 //! computes the rest from the node's claims: it retracts claims of the same date, and signs anew
 //! those that the file repeats.
 
-use crate::known_claims::{ClaimState, KnownClaim};
+use crate::client::known_claims::{ClaimState, KnownClaim};
 use model::{AgentId, RecordId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 

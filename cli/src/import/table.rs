@@ -2,10 +2,10 @@
 
 use super::input::{ImportInput, InputLine};
 use super::report::RefusedLine;
-use crate::console::{CommandConsole, TextTone};
 use crate::failure::CommandFailure;
-use crate::output_file::OutputFile;
-use crate::text::harmless;
+use crate::output::console::{CommandConsole, TextTone};
+use crate::output::file::OutputFile;
+use crate::output::text::harmless;
 use intake::{ColumnRule, DateOrder, Mapping, Table, TableError, TableLayout, Template};
 use node::text_input;
 use serde_json::{Value, json};
@@ -280,7 +280,7 @@ fn guess_gold(table: &Table, name: &str) -> Mapping {
 
 /// Tells which part of a file is left out.
 fn tell(file: &Path, note: &str) {
-    crate::console::tell(format_args!("{}: {}", file.display(), harmless(note)));
+    crate::output::console::tell(format_args!("{}: {}", file.display(), harmless(note)));
 }
 
 /// Names the columns that there are, and the one that may be meant.

@@ -1,9 +1,9 @@
 //! Answers as agents read them: few lines, with values as JSON, so that a text is told apart from a
 //! number. A value is cut only where the answer would be too long.
 
-use crate::escaping::{harmless, printable};
-use crate::read::{ClaimPlace, certainty, placed};
-use crate::text::{grouped, short};
+use crate::output::escaping::{harmless, printable};
+use crate::output::text::{grouped, short};
+use crate::query::{ClaimPlace, certainty, placed};
 use api::answer::{Answer, Claim, Meta, QueryAnswer};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -232,7 +232,7 @@ impl AgentReply<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::read::samples::completed;
+    use crate::query::samples::completed;
     use serde_json::{Value, json};
 
     fn claim(value: &Value, timestamp: u64) -> Value {

@@ -6,13 +6,13 @@
 mod answers;
 mod tools;
 
-use super::access::{AccessKey, MACHINE_HINT};
-use super::arguments::{CliArguments, NodeArguments};
-use super::console::CommandConsole;
-use super::failure::CommandFailure;
-use super::key_terms::warn;
-use super::keys::KeyFolder;
-use super::{NodeFunctions, act};
+use crate::arguments::{CliArguments, NodeArguments};
+use crate::client::access_key::{AccessKey, MACHINE_HINT};
+use crate::failure::CommandFailure;
+use crate::key::terms::warn;
+use crate::output::console::CommandConsole;
+use crate::signing::key_folder::KeyFolder;
+use crate::{NodeFunctions, act};
 use clap::Parser as _;
 use model::Timestamp;
 use node::clock::{NodeClock as _, SystemClock};
@@ -110,7 +110,7 @@ impl AgentMemory {
         })?;
         let names = || KeyFolder::new(&self.keys, true).names();
         let page = || {
-            let page = crate::read::understood(serde_json::from_slice(&out).unwrap_or_default());
+            let page = crate::query::understood(serde_json::from_slice(&out).unwrap_or_default());
             page.map_err(|failure| failure.to_string())
         };
         Ok(match tool.prints {

@@ -1,10 +1,10 @@
 //! Retractions by which a curator sets claims aside, releases them or takes them back.
 
+use crate::client::retry::{self, Attempt, RetryPolicy};
 use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
-use crate::keys::NamedKey;
-use crate::read::understood;
-use crate::retry::{self, Attempt, RetryPolicy};
+use crate::query::understood;
+use crate::signing::key_folder::NamedKey;
 use crate::signing::signed_retraction;
 use api::answer::Receipt;
 use api::json::submit_path;

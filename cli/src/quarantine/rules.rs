@@ -273,7 +273,7 @@ fn is_noise(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::read::samples::completed;
+    use crate::query::samples::completed;
     use serde_json::json;
 
     const REPORT: &str = "The committee met on Tuesday and found that the new bridge over the \

@@ -19,7 +19,7 @@
 pub mod cluster;
 pub mod fabric;
 
-use cli::bench::text_claim;
+use cli::cluster::bench::text_claim;
 use cli::demo::NodeProcess;
 use ed25519_dalek::SigningKey;
 use model::record::{Assertion, Authors, Confidence, Lifecycle, Subject, SubjectPair, Weight};

@@ -4,8 +4,8 @@
 //! verdict is left out of the score.
 
 use super::scrape::ScrapedMetrics;
-use crate::access::is_here;
-use crate::text::{grouped, span};
+use crate::client::access_key::is_here;
+use crate::output::text::{grouped, span};
 use api::database::{ClusterGlance, NodeReport, ReportedFinding, ReportedSeverity};
 use std::borrow::Cow;
 use std::collections::BTreeSet;

@@ -7,11 +7,11 @@
 mod checks;
 mod scrape;
 
-use super::get;
 use crate::client::NodeClient;
-use crate::console::{CommandConsole, TextTone};
+use crate::client::admin::get;
 use crate::failure::CommandFailure;
-use crate::text::harmless;
+use crate::output::console::{CommandConsole, TextTone};
+use crate::output::text::harmless;
 use api::database::{ClusterGlance, NodeReport, NodeReports, ReportedFinding, StatusReport};
 use checks::{CheckVerdict, DoctorCheck, FiringAlert, score};
 use scrape::ScrapedMetrics;
@@ -283,9 +283,9 @@ fn print(
 
 #[cfg(test)]
 mod tests {
-    use super::super::read;
-    use super::super::tests::{NAMES, cluster, findings, gone, node, shown};
     use super::*;
+    use crate::client::admin::read;
+    use crate::status::tests::{NAMES, cluster, findings, gone, node, shown};
 
     const WELL: &str = "stemedb_ready 1\nstemedb_disk_size_bytes{part=\"log\"} \
                         100\nstemedb_disk_free_bytes{part=\"log\"} \

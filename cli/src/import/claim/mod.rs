@@ -5,8 +5,8 @@
 //! letters composed.
 
 use super::sources::{LineDefaults, words};
+use crate::output::text::moment;
 use crate::signing::sole_author;
-use crate::text::moment;
 use intake::{ReadDay, json_fault};
 use model::id::VisualHash;
 use model::record::{

@@ -1,0 +1,126 @@
+//! Fetches one agent's claims on a question from a node, whether they count or not.
+
+use super::NodeClient;
+use super::whole_answer::whole_query;
+use crate::failure::CommandFailure;
+use api::answer::{Claim, QueryAnswer};
+use model::{AgentId, RecordId, Timestamp};
+use node::text_input::composed;
+
+/// A claim that one agent signed alone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct KnownClaim {
+    pub id: RecordId,
+    pub timestamp: Timestamp,
+    /// Its value as people read it.
+    pub value: String,
+    /// Whether it holds for a part of all time only.
+    pub has_validity: bool,
+    pub state: ClaimState,
+}
+
+/// What became of a claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClaimState {
+    /// It counts.
+    Counts,
+    /// Its author has said something else since, in this claim.
+    Outdated(RecordId),
+    /// This retraction takes it back.
+    Retracted(RecordId),
+    /// It does not count for another reason.
+    Excluded,
+}
+
+/// Whose claims, and on what.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AgentQuestion<'a> {
+    pub agent: AgentId,
+    pub subject: &'a str,
+    pub predicate: &'a str,
+}
+
+impl AgentQuestion<'_> {
+    /// The claims of the agent there, whatever time they hold for.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node refuses or does not answer.
+    pub(crate) fn ask(self, client: &NodeClient) -> Result<Vec<KnownClaim>, CommandFailure> {
+        let parameters = [
+            ("lens", "none".to_owned()),
+            ("subject", composed(self.subject)),
+            ("predicate", composed(self.predicate)),
+            ("agent", self.agent.to_string()),
+            ("valid_at", "any".to_owned()),
+        ];
+        Ok(known_claims(&whole_query(client, &parameters)?))
+    }
+}
+
+fn known_claims(page: &QueryAnswer) -> Vec<KnownClaim> {
+    let mut claims = Vec::new();
+    for answer in &page.result.answers {
+        let counting = answer.candidates().iter();
+        claims.extend(counting.filter_map(|claim| known_claim(claim, ClaimState::Counts)));
+        claims.extend(answer.excluded().iter().filter_map(|excluded| {
+            let by = |id: &Option<String>| RecordId::from_hex(id.as_ref()?);
+            let state = match &*excluded.reason {
+                // Its author has no say in that either.
+                "retracted" | "quarantined" => {
+                    by(&excluded.retracted_by).map(ClaimState::Retracted)
+                }
+                "outdated" => by(&excluded.outdated_by).map(ClaimState::Outdated),
+                _ => None,
+            };
+            known_claim(&excluded.claim, state.unwrap_or(ClaimState::Excluded))
+        }));
+    }
+    claims
+}
+
+/// Nothing for a claim of several authors.
+fn known_claim(claim: &Claim, state: ClaimState) -> Option<KnownClaim> {
+    (claim.authors.len() == 1).then_some(KnownClaim {
+        id: RecordId::from_hex(&claim.id)?,
+        timestamp: Timestamp::from_ms(claim.timestamp)?,
+        value: claim.object.to_string(),
+        has_validity: claim.valid_from.or(claim.valid_to).is_some(),
+        state,
+    })
+}
+
+#[test]
+fn claims_are_read_with_their_states() {
+    let a = "0a".repeat(32);
+    let b = "0b".repeat(32);
+    let c = "0c".repeat(32);
+    let claim = |id: &str, more: &str| {
+        format!(
+            "{{\"id\":\"{id}\",\"authors\":[\"{a}\"],\"timestamp\":5,\
+             \"object\":{{\"type\":\"Number\",\"value\":7}}{more}}}"
+        )
+    };
+    let answer = format!(
+        r#"{{"result":{{"answers":[{{"candidates":[{}],"excluded":[
+            {{"reason":"outdated","outdated_by":"{a}","claim":{}}},
+            {{"reason":"not_valid","claim":{}}}]}}]}}}}"#,
+        claim(&a, ""),
+        claim(&b, ""),
+        claim(&c, r#","valid_to":9"#),
+    );
+    let claims = known_claims(&crate::query::samples::completed(answer.parse().unwrap()));
+    let read: Vec<_> = claims
+        .iter()
+        .map(|claim| (claim.value.as_str(), claim.has_validity, claim.state))
+        .collect();
+    let outdated = ClaimState::Outdated(RecordId::from_hex(&a).unwrap());
+    assert_eq!(
+        read,
+        [
+            ("7", false, ClaimState::Counts),
+            ("7", false, outdated),
+            ("7", true, ClaimState::Excluded)
+        ]
+    );
+}

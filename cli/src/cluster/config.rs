@@ -1,0 +1,85 @@
+//! `stemedb cluster config`: shows and changes the settings of the whole cluster.
+
+use crate::client::NodeClient;
+use crate::client::admin::post;
+use crate::failure::CommandFailure;
+use crate::output::console::CommandConsole;
+use api::json::SettingsChange;
+use serde_json::Value;
+use std::num::NonZeroU8;
+
+/// Shows or changes what holds for the whole cluster; `config` shows the settings of one node
+#[derive(Clone, Debug, clap::Subcommand)]
+pub enum SettingsCommand {
+    /// Shows every setting of the cluster
+    Show,
+    /// Changes settings; the cluster adapts while reads and writes continue
+    #[command(override_usage = "stemedb cluster config set [OPTIONS]")]
+    Set(SetSettings),
+}
+
+/// The settings to change.
+#[derive(Clone, Debug, clap::Args)]
+#[group(required = true, multiple = true)]
+pub struct SetSettings {
+    /// The number of copies of each record, 2 to 7. Before changing it again, wait until `status`
+    /// reports nothing under-replicated
+    #[arg(long, value_name = "COPIES", value_parser = clap::value_parser!(u8).range(2..=7))]
+    pub replication_factor: Option<u8>,
+    /// Whether claims of agents without a granted tier keep their stated tier; if not, they are
+    /// anecdotal
+    #[arg(long, value_name = "TRUE-OR-FALSE")]
+    pub tiers_open: Option<bool>,
+    /// Whether all agents' records count, or only those of agents admitted by `agent add`
+    #[arg(long, value_name = "TRUE-OR-FALSE")]
+    pub agents_open: Option<bool>,
+    /// The default lens from now on: one that picks a winner, such as `evidence` or `authority`.
+    /// Answers as of an earlier time do not change
+    #[arg(long, value_name = "LENS")]
+    pub default_lens: Option<String>,
+}
+
+impl SettingsCommand {
+    /// Asks the admin listener of any node, and shows the settings as they are then.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node refuses, the control plane has no leader, or the node does
+    /// not answer.
+    pub fn run(
+        &self,
+        admin: &NodeClient,
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let settings = match self {
+            Self::Show => {
+                let cluster = admin.get("/v1/admin/cluster", &[])?.taken()?;
+                cluster.get("settings").cloned().unwrap_or_default()
+            }
+            Self::Set(new) => {
+                let request = SettingsChange {
+                    replication_factor: new.replication_factor.and_then(NonZeroU8::new),
+                    tiers_open: new.tiers_open,
+                    agents_open: new.agents_open,
+                    default_lens: new.default_lens.clone(),
+                };
+                post(admin, "/v1/admin/settings", &request)?
+            }
+        };
+        if json {
+            return Ok(console.json(&settings)?);
+        }
+        for (name, value) in settings.as_object().into_iter().flatten() {
+            console.line(format_args!("{name:<18}  {}", plain(value)))?;
+        }
+        Ok(())
+    }
+}
+
+/// A value without the quotes of JSON.
+fn plain(value: &Value) -> String {
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
+}

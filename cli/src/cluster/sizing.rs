@@ -1,0 +1,336 @@
+//! `stemedb cluster sizing`: how much hardware a cluster takes, from the measured costs of its
+//! work.
+//!
+//! [`WorkCosts`] are the measurements, [`needs`] the formulas; docs/sizing.md says how each was
+//! measured and a test keeps both alike. It never guesses what was not measured: it says up to
+//! where the figures go.
+
+use crate::failure::CommandFailure;
+use crate::output::console::{CommandConsole, TextTone};
+use crate::output::text::grouped;
+use comfy_table::{Cell, CellAlignment};
+use serde_json::json;
+
+/// A node is planned to be busy for so much of the time at most: the rest is for bursts, repair and
+/// the loss of another node.
+const BUSY_MAX: f64 = 0.5;
+/// Up to so many records a node was measured.
+const MEASURED_RECORDS_MAX: f64 = 10e6;
+const SECONDS_A_DAY: f64 = 86_400.0;
+const MIB: f64 = 1_048_576.0;
+
+/// What the work of a cluster was measured to cost.
+#[derive(Clone, Copy, Debug)]
+struct WorkCosts {
+    /// Core time of a write besides its copies: taking it in, verifying, sending it on; in
+    /// microseconds.
+    write_us: f64,
+    /// Core time of each copy: receiving, verifying again, log and index.
+    copy_us: f64,
+    /// Core time of a question with few claims.
+    query_us: f64,
+    /// Memory of a node that holds nothing, and of each record, in bytes.
+    memory_base: f64,
+    memory_record: f64,
+    /// What a record takes in the log and in the index besides its canonical bytes.
+    log_record: f64,
+    index_record: f64,
+    /// Log segments and journals that are there before they are full.
+    disk_base: f64,
+    /// What a copy takes on the wire besides its canonical bytes.
+    wire_copy: f64,
+    /// What a question and its answer take on the wire for each claim on it.
+    wire_query: f64,
+}
+
+/// With the index in fjall, two copies and 64 clients.
+const MEASURED: WorkCosts = WorkCosts {
+    write_us: 110.0,
+    copy_us: 105.0,
+    query_us: 115.0,
+    memory_base: 60.0 * MIB,
+    memory_record: 110.0,
+    log_record: 130.0,
+    index_record: 190.0,
+    disk_base: 200.0 * MIB,
+    wire_copy: 150.0,
+    wire_query: 900.0,
+};
+
+/// The workload of the cluster.
+#[derive(Clone, Debug, clap::Args)]
+pub struct SizingCommand {
+    /// How many records there will be
+    #[arg(long, value_name = "NUMBER")]
+    assertions: u64,
+    /// Peak queries per second
+    #[arg(long, value_name = "NUMBER", default_value_t = 100)]
+    query_rate: u32,
+    /// Peak writes per second
+    #[arg(long, value_name = "NUMBER", default_value_t = 10)]
+    ingest_rate: u32,
+    /// Copies of each record
+    #[arg(
+        long,
+        value_name = "COPIES",
+        default_value_t = 2,
+        value_parser = clap::value_parser!(u32).range(1..=5)
+    )]
+    replication: u32,
+    /// How many nodes share the work
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        default_value_t = 3,
+        value_parser = clap::value_parser!(u32).range(1..=1_000)
+    )]
+    nodes: u32,
+    /// The length of a record in bytes, as JSON
+    #[arg(long, value_name = "BYTES", default_value_t = 600)]
+    record_bytes: u32,
+    /// The disk size of each node in GB, to estimate when it fills up
+    #[arg(long, value_name = "GB")]
+    disk: Option<u32>,
+}
+
+/// One figure a node, and how it comes about.
+#[derive(Debug)]
+struct SizingFigure {
+    what: &'static str,
+    value: f64,
+    unit: &'static str,
+    formula: String,
+}
+
+impl SizingCommand {
+    /// Prints what each node needs.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Usage`] if there are fewer nodes than copies.
+    pub fn run(&self, json: bool, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+        if self.nodes < self.replication {
+            return Err(CommandFailure::Usage(format!(
+                "{} copies take as many --nodes at least",
+                self.replication
+            )));
+        }
+        let (needs, records) = self.needs(&MEASURED);
+        if json {
+            let needs = needs.iter().map(|need| {
+                (
+                    need.what.to_owned(),
+                    json!({"value": need.value, "unit": need.unit}),
+                )
+            });
+            return Ok(console.json(&json!({
+                "records_per_node": records,
+                "per_node": needs.collect::<serde_json::Map<_, _>>(),
+            }))?);
+        }
+        let mut table = console.table(&["Each node", "", "", "How it comes about"]);
+        for SizingFigure {
+            what,
+            value,
+            unit,
+            formula,
+        } in &needs
+        {
+            let value = Cell::new(rounded(*value)).set_alignment(CellAlignment::Right);
+            table.add_row([Cell::new(what), value, Cell::new(unit), Cell::new(formula)]);
+        }
+        console.line(table.trim_fmt())?;
+        if records > MEASURED_RECORDS_MAX {
+            let words = "No node was measured with so many records: take more nodes, or measure \
+                         with yours.";
+            console.line(console.paint(TextTone::Warning, words))?;
+        }
+        Ok(())
+    }
+
+    /// The figures, and how many records each node has.
+    fn needs(&self, costs: &WorkCosts) -> (Vec<SizingFigure>, f64) {
+        let copies = f64::from(self.replication);
+        let nodes = f64::from(self.nodes);
+        let writes = f64::from(self.ingest_rate);
+        let queries = f64::from(self.query_rate);
+        let bytes = f64::from(self.record_bytes);
+        #[expect(clippy::cast_precision_loss, reason = "an estimate")]
+        let records = self.assertions as f64 * copies / nodes;
+        let write_us = costs.write_us + copies * costs.copy_us;
+        let on_disk = bytes + costs.log_record + costs.index_record;
+        let mut needs = vec![
+            SizingFigure {
+                what: "cores",
+                value: (writes * write_us + queries * costs.query_us) / 1e6 / nodes / BUSY_MAX,
+                unit: "",
+                formula: format!(
+                    "({writes} writes/s x ({} + {copies} copies x {}) us + {queries} questions/s \
+                     x {} us) / {nodes} nodes, busy {} % of the time",
+                    costs.write_us,
+                    costs.copy_us,
+                    costs.query_us,
+                    BUSY_MAX * 100.0
+                ),
+            },
+            SizingFigure {
+                what: "memory",
+                value: (costs.memory_base + records * costs.memory_record) / MIB,
+                unit: "MiB",
+                formula: format!(
+                    "{} MiB + {} records x {} bytes; as much again lets the system keep the index \
+                     at hand",
+                    costs.memory_base / MIB,
+                    rounded(records),
+                    costs.memory_record
+                ),
+            },
+            SizingFigure {
+                what: "disk",
+                value: (costs.disk_base + records * on_disk) / 1e9,
+                unit: "GB",
+                formula: format!(
+                    "{} MiB + {} records x ({bytes} + {} in the log + {} in the index) bytes",
+                    costs.disk_base / MIB,
+                    rounded(records),
+                    costs.log_record,
+                    costs.index_record
+                ),
+            },
+            SizingFigure {
+                what: "network",
+                value: (writes * (copies + 1.0) * (bytes + costs.wire_copy)
+                    + queries * costs.wire_query)
+                    * 8.0
+                    / 1e6
+                    / nodes,
+                unit: "Mbit/s",
+                formula: format!(
+                    "({writes} writes/s x ({copies} copies + 1) x ({bytes} + {}) + {queries} \
+                     questions/s x {}) bytes / {nodes} nodes",
+                    costs.wire_copy, costs.wire_query
+                ),
+            },
+            SizingFigure {
+                what: "growth",
+                value: writes * copies / nodes * on_disk * SECONDS_A_DAY / 1e9,
+                unit: "GB/day",
+                formula: format!(
+                    "{writes} writes/s x {copies} copies / {nodes} nodes x {on_disk} bytes, if it \
+                     went on all day"
+                ),
+            },
+        ];
+        let value_of = |what| {
+            needs
+                .iter()
+                .find(|need| need.what == what)
+                .map_or(0.0, |need| need.value)
+        };
+        let full = self.disk.map(f64::from).map(|disk| SizingFigure {
+            what: "full after",
+            value: (disk * 0.8 - value_of("disk")).max(0.0) / value_of("growth"),
+            unit: "days",
+            formula: format!(
+                "until 80 % of {disk} GB are taken; `stemedb cluster doctor` tells before"
+            ),
+        });
+        needs.extend(full.filter(|need| need.value.is_finite()));
+        (needs, records)
+    }
+}
+
+/// Three digits that mean something, or all of a whole number.
+fn rounded(value: f64) -> String {
+    #[expect(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "it is not negative, and far below 2^53"
+    )]
+    match value {
+        value if value >= 100.0 => grouped(value.round() as u64),
+        value if value >= 10.0 => format!("{value:.1}"),
+        value => format!("{value:.2}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sizing(assertions: u64, nodes: u32) -> SizingCommand {
+        let disk = Some(100);
+        SizingCommand {
+            assertions,
+            query_rate: 1_000,
+            ingest_rate: 100,
+            replication: 2,
+            nodes,
+            record_bytes: 600,
+            disk,
+        }
+    }
+
+    fn value(sizing: &SizingCommand, what: &str) -> f64 {
+        sizing
+            .needs(&MEASURED)
+            .0
+            .into_iter()
+            .find(|need| need.what == what)
+            .unwrap()
+            .value
+    }
+
+    #[test]
+    fn doubling_the_nodes_halves_cores_network_and_growth_of_each() {
+        let three = sizing(10_000_000, 3);
+        let six = sizing(10_000_000, 6);
+        for what in ["cores", "network", "growth"] {
+            assert!(
+                (value(&three, what) / value(&six, what) - 2.0).abs() < 1e-9,
+                "{what}"
+            );
+        }
+        for what in ["memory", "disk"] {
+            assert!(
+                value(&three, what) > value(&six, what)
+                    && value(&three, what) < 2.0 * value(&six, what),
+                "{what}"
+            );
+        }
+        assert!(value(&six, "full after") > 2.0 * value(&three, "full after"));
+    }
+
+    #[test]
+    fn the_page_shows_the_costs_that_are_reckoned_with() {
+        let page = include_str!("../../../docs/sizing.md");
+        let WorkCosts {
+            write_us,
+            copy_us,
+            query_us,
+            memory_record,
+            log_record,
+            index_record,
+            wire_copy,
+            wire_query,
+            ..
+        } = MEASURED;
+        let bases =
+            [MEASURED.memory_base, MEASURED.disk_base].map(|bytes| format!("{} MiB", bytes / MIB));
+        let bytes = [
+            memory_record,
+            log_record,
+            index_record,
+            wire_copy,
+            wire_query,
+        ]
+        .map(|bytes| format!("{bytes} bytes"));
+        let times = [write_us, copy_us, query_us].map(|us| format!("{us} us"));
+        for cost in bases.iter().chain(&bytes).chain(&times) {
+            assert!(
+                page.contains(&format!("| {cost} |")),
+                "docs/sizing.md lacks {cost}"
+            );
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! `stemedb identity add` and `stemedb cluster keygen`: generate secret keys.
+
+use crate::failure::CommandFailure;
+use crate::output::console::CommandConsole;
+use crate::signing::key_folder::{NamedKey, OWN_KEY, rotate_cluster_key, write_cluster_key};
+use clap::Arg;
+use clap::builder::Resettable;
+use node::cluster_key::{ClusterKeyFile, KeyChangeStep};
+use serde_json::json;
+use std::path::{Path, PathBuf};
+use storage::disk::StdDisk;
+
+/// Makes a secret key.
+#[derive(Clone, Debug, clap::Args)]
+pub struct KeygenCommand {
+    /// The file to write, mode 600 [default: default.key in the key folder, which signs unless
+    /// --key is given]
+    #[arg(long, value_name = "FILE")]
+    pub out: Option<PathBuf>,
+    /// The agent's display name
+    #[arg(long, default_value = "me")]
+    pub name: String,
+    /// Generates a cluster key [default file: cluster.key]
+    #[arg(long, conflicts_with = "name")]
+    pub cluster: bool,
+    /// Generates a key that encrypts backups instead
+    #[arg(long, conflicts_with_all = ["name", "cluster"])]
+    pub backup: bool,
+    /// Takes the next of three steps to rotate the cluster key in this file: add the new key, use
+    /// it, drop the old one
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "cluster",
+        conflicts_with = "out"
+    )]
+    pub rotate: Option<PathBuf>,
+    /// Also changes the secret of the set checksums, if the file leaked. Each node then rebuilds
+    /// its index
+    #[arg(long, requires = "rotate")]
+    pub sets: bool,
+    /// Keeps an existing cluster key and succeeds, for scripts that run again
+    #[arg(long, requires = "cluster", conflicts_with = "rotate")]
+    pub keep: bool,
+}
+
+impl KeygenCommand {
+    /// A flag as `identity add` shows it.
+    pub(crate) fn for_identity(flag: Arg) -> Arg {
+        let is_shown = matches!(flag.get_id().as_str(), "out" | "name");
+        flag.hide(!is_shown)
+    }
+
+    /// A flag as `cluster keygen` takes it, where `--cluster` is implied.
+    pub(crate) fn for_cluster(flag: Arg) -> Arg {
+        match flag.get_id().as_str() {
+            "cluster" | "name" => flag.hide(true),
+            "out" => flag.help("The file to write, mode 600 [default: cluster.key or backup.key]"),
+            "rotate" | "keep" => flag.requires(Resettable::Reset).conflicts_with("backup"),
+            _ => flag,
+        }
+    }
+
+    /// The command for the key of the cluster, unless it is for that of backups.
+    pub(crate) fn of_cluster(self) -> Self {
+        let cluster = !self.backup;
+        Self { cluster, ..self }
+    }
+
+    /// Writes the key and prints the agent's id, or where the cluster's key is; the secret is never
+    /// printed.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`NamedKey::write`].
+    pub fn run(
+        &self,
+        keys: &Path,
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        if self.cluster {
+            return self.run_for_cluster(json, console);
+        }
+        if self.backup {
+            let path = self.out.clone().unwrap_or_else(|| "backup.key".into());
+            crate::signing::key_folder::write_backup_key(&path)?;
+            if json {
+                return Ok(console.json(&json!({"file": path}))?);
+            }
+            return Ok(console.line(format_args!(
+                "{}: give every node a copy, and its path as backup.key_file. Keep one more copy \
+                 elsewhere: no backup can be restored without it",
+                path.display()
+            ))?);
+        }
+        let path = self.out.clone().unwrap_or_else(|| keys.join(OWN_KEY));
+        let key = NamedKey::generate(&self.name)?;
+        key.write(&path)?;
+        if json {
+            return Ok(
+                console.json(&json!({"agent_id": key.agent_id().to_string(), "file": path}))?
+            );
+        }
+        Ok(console.line(key.agent_id())?)
+    }
+
+    fn run_for_cluster(
+        &self,
+        json: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        if let Some(path) = &self.rotate {
+            return rotate(path, self.sets, json, console);
+        }
+        let path = self
+            .out
+            .clone()
+            .unwrap_or_else(|| PathBuf::from("cluster.key"));
+        if self.keep && path.exists() {
+            ClusterKeyFile::read(&StdDisk, &path).map_err(|error| {
+                CommandFailure::of("the existing file is no key to keep", &error)
+            })?;
+        } else {
+            write_cluster_key(&path)?;
+        }
+        if json {
+            return Ok(console.json(&json!({"file": path}))?);
+        }
+        let path = path.display();
+        Ok(console.line(format_args!(
+            "{path}: give every node a copy, and its path as cluster_key_file"
+        ))?)
+    }
+}
+
+/// Takes a step, and says what to do before the next.
+fn rotate(
+    path: &Path,
+    with_sets: bool,
+    json: bool,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let step = rotate_cluster_key(path, with_sets)?;
+    let (word, then) = match step {
+        KeyChangeStep::Added => ("added", "then run this again: the next key will be used"),
+        KeyChangeStep::Used => ("used", "then run this again: the old key will be dropped"),
+        KeyChangeStep::Dropped => ("dropped", "then the change is done"),
+    };
+    if json {
+        return Ok(console.json(&json!({"file": path, "step": word}))?);
+    }
+    let path = path.display();
+    Ok(console.line(format_args!(
+        "{path}: {word}. Give every node a copy and send each SIGHUP; {then}"
+    ))?)
+}

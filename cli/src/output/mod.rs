@@ -1,0 +1,7 @@
+//! How commands print: to a terminal, a pipe or a file.
+
+pub mod console;
+pub(crate) mod escaping;
+pub(crate) mod file;
+pub mod text;
+pub(crate) mod watch;

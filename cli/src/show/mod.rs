@@ -1,0 +1,8 @@
+//! `stemedb show`: names in use, reports, constraints, traces and the feed.
+
+pub(crate) mod completions;
+pub(crate) mod constraints;
+pub(crate) mod feed;
+pub(crate) mod names;
+pub(crate) mod report;
+pub(crate) mod trace;
