@@ -61,6 +61,7 @@ fn a_change_names_its_target_and_nothing_else() {
         missing_field version {"change":"activate"}
         out_of_range version {"change":"activate","version":0}
         out_of_range version {"change":"activate","version":65536}
+        out_of_range version {"change":"pause","version":0}
         unknown_field version {"change":"pause","version":2}
         missing_field node {"change":"join"}
         bad_hex node {"change":"join","node":"1"}

@@ -85,6 +85,9 @@ impl RequestBody for ChangeRequest {
     ];
 
     fn check(mut self) -> Result<Self::Checked, InputRefusal> {
+        if self.version == Some(0) {
+            return Err(Self::refuse(OutOfRange, "version"));
+        }
         let take = |field, text: &mut Option<String>| {
             let text = text
                 .take()
@@ -105,7 +108,6 @@ impl RequestBody for ChangeRequest {
             ChangeKind::Resume => MembershipChange::Resume,
             ChangeKind::Activate => match self.version.take() {
                 None => return Err(Self::refuse(MissingField, "version")),
-                Some(0) => return Err(Self::refuse(OutOfRange, "version")),
                 Some(version) => MembershipChange::Activate(version),
             },
         };
