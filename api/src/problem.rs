@@ -99,7 +99,7 @@ impl From<ReadError> for RequestFault {
 impl From<RecordError> for RequestFault {
     fn from(error: RecordError) -> Self {
         match error {
-            RecordError::NotFound => Self::NotFound("no record of that id is known"),
+            RecordError::NotFound => Self::NotFound("no record with that id is known"),
             RecordError::Erased => Self::Submit(SubmitError::Erased),
             RecordError::Read(error) => Self::Read(error),
         }
@@ -124,7 +124,7 @@ impl From<ChangeError> for RequestFault {
     fn from(error: ChangeError) -> Self {
         match error {
             ChangeError::UnknownNode(node) => Self::Conflict(format!(
-                "node {node} waits for nothing here: start it with `seeds` in this cluster, the \
+                "node {node} is not waiting to join: start it with `seeds` in this cluster, the \
                  cluster's key and an empty data folder"
             )),
             ChangeError::Refused(why) => Self::Conflict(why),
@@ -143,7 +143,7 @@ impl From<LoginError> for RequestFault {
                     false => "login.grants",
                 };
                 Self::Forbidden(format!(
-                    "`{setting}` says nothing of {name}: an operator can add it"
+                    "`{setting}` has no entry for {name}: an operator can add one"
                 ))
             }
             LoginError::Unreachable(why) => Self::Read(ReadError::NotReady {
@@ -157,7 +157,7 @@ impl From<LoginError> for RequestFault {
 impl From<EraseError> for RequestFault {
     fn from(error: EraseError) -> Self {
         match error {
-            EraseError::NotFound => Self::NotFound("no record of that id is known"),
+            EraseError::NotFound => Self::NotFound("no record with that id is known"),
             EraseError::Submit(error) => Self::Submit(error),
         }
     }
@@ -275,17 +275,17 @@ impl Problem {
             QuotaLimit::Requests => format!("at most {most} requests a second"),
             QuotaLimit::Bytes => format!("at most {most} bytes a second"),
             QuotaLimit::TimeMs => {
-                format!("at most {most} ms a second that answers take, all together")
+                format!("at most {most} ms of processing time a second")
             }
-            QuotaLimit::Parallel => format!("at most {most} requests under way at once"),
+            QuotaLimit::Parallel => format!("at most {most} concurrent requests"),
             QuotaLimit::Refused => {
-                format!("the last {most} requests were refused for what they said: mend that first")
+                format!("the last {most} requests were refused as invalid: correct them first")
             }
             QuotaLimit::Records => format!("at most {most} records a second of each agent"),
             QuotaLimit::AgentBytes => format!("at most {most} bytes a second of each agent"),
         };
         let detail = format!("{what}; try again in {wait} s");
-        let title = "More than this client may use";
+        let title = "Rate limit exceeded";
         Self {
             retry_after_s: Some(wait),
             quota: Some(standing),
@@ -301,7 +301,7 @@ impl Problem {
     fn overloaded() -> Self {
         Self::unavailable(
             "overloaded",
-            "Too much is under way",
+            "Overloaded",
             "try again a little later",
             RETRY_AFTER_S,
         )
@@ -311,7 +311,7 @@ impl Problem {
         Self::new(
             StatusCode::INTERNAL_SERVER_ERROR,
             "internal",
-            "A fault of the node",
+            "Internal error",
             "the node's log says more",
         )
     }
@@ -334,12 +334,12 @@ impl From<RequestFault> for Problem {
             RequestFault::Parameter(refusal) => Self::of_refusal(StatusCode::BAD_REQUEST, refusal),
             RequestFault::Cursor => Self {
                 field: Some("cursor".into()),
-                expected: Some("the cursor of the page before, with the same parameters".into()),
+                expected: Some("the cursor of the previous page, with the same parameters".into()),
                 ..Self::new(
                     StatusCode::BAD_REQUEST,
                     "bad_cursor",
                     "Not a cursor of this query",
-                    "cursor: the cursor of the page before, with the same parameters",
+                    "cursor: the cursor of the previous page, with the same parameters",
                 )
             },
             RequestFault::NotFound(detail) => {
@@ -355,13 +355,13 @@ impl From<RequestFault> for Problem {
                 StatusCode::FORBIDDEN,
                 "page_refused",
                 "Not for web pages",
-                "this listener is for operators and their programs: it takes no request that a \
-                 web page sends",
+                "this listener is for operators and their programs: it refuses requests from web \
+                 pages",
             ),
             RequestFault::Host => Self::new(
                 StatusCode::FORBIDDEN,
                 "host_refused",
-                "Not this node's name",
+                "Unknown host name",
                 "the header Host has a name that the setting `http.hosts` does not list",
             ),
             RequestFault::Unauthorized(denied) => Self {
@@ -399,7 +399,7 @@ impl From<RequestFault> for Problem {
             RequestFault::Unpackable => Self::new(
                 StatusCode::BAD_REQUEST,
                 "bad_encoding",
-                "The body cannot be unpacked",
+                "The body cannot be decompressed",
                 "a whole gzip stream, as content-encoding says",
             ),
             RequestFault::Unreadable => Self::new(
@@ -412,13 +412,13 @@ impl From<RequestFault> for Problem {
                 StatusCode::REQUEST_TIMEOUT,
                 "request_timeout",
                 "The request took too long to arrive",
-                "nothing came for too long; sending it again is safe. If all was sent, something \
-                 between stopped passing it on when the answer began: send less at once",
+                "no data arrived for too long; sending it again is safe. If everything was sent, a \
+                 proxy stopped forwarding it when the response began: send less at once",
             ),
             RequestFault::BrokenBody => Self::new(
                 StatusCode::BAD_REQUEST,
                 "broken_body",
-                "The body broke off",
+                "The body is incomplete",
                 "the body ended before its announced end",
             ),
             RequestFault::Late => Self::unavailable(
@@ -432,7 +432,7 @@ impl From<RequestFault> for Problem {
             RequestFault::Conflict(detail) => Self::new(
                 StatusCode::CONFLICT,
                 "conflict",
-                "The cluster as it is does not allow that",
+                "The state of the cluster does not allow that",
                 detail,
             ),
             RequestFault::Unready(parts, findings) => {
@@ -466,17 +466,18 @@ impl From<SubmitError> for Problem {
             SubmitError::StorageExceeded { max } => Self::new(
                 StatusCode::INSUFFICIENT_STORAGE,
                 "storage_exceeded",
-                "The key has stored all that it may",
+                "The key's storage limit is reached",
                 format!(
-                    "at most {max} bytes of records, in all; reads go on, and retractions within \
-                     a bound; an operator can raise the limit with `stemedb key set`"
+                    "at most {max} bytes of records in total; reads still work, and so do a \
+                     limited number of retractions; an operator can raise the limit with `stemedb \
+                     key set`"
                 ),
             ),
             SubmitError::DiskFull => Self::new(
                 StatusCode::INSUFFICIENT_STORAGE,
                 "disk_full",
                 "The disk is full",
-                "reads go on; writes do once the operator has made room",
+                "reads still work; writes resume once an operator frees space",
             ),
             SubmitError::NotReady { what } => {
                 Self::unavailable("not_ready", "Not ready", what, RETRY_AFTER_S)
@@ -510,7 +511,7 @@ impl From<ReadError> for Problem {
             }
             ReadError::Unavailable { who, retry_after_s } => Self::unavailable(
                 "unavailable",
-                "Somebody did not answer",
+                "A part of the cluster did not answer",
                 format!("no answer from {who}"),
                 retry_after_s,
             ),
@@ -609,19 +610,19 @@ fn title_of(code: RefusalCode) -> &'static str {
         RefusalCode::TooDeep => "Nested too deep",
         RefusalCode::TooLarge => "Too large",
         RefusalCode::UnknownField => "Unknown field",
-        RefusalCode::DuplicateKey => "A key stands twice",
+        RefusalCode::DuplicateKey => "Duplicate key",
         RefusalCode::MissingField => "A field is missing",
-        RefusalCode::WrongType => "A value of another type",
+        RefusalCode::WrongType => "Wrong type",
         RefusalCode::OutOfRange => "Out of range",
         RefusalCode::Empty => "Empty",
         RefusalCode::ControlCharacter => "A control character",
         RefusalCode::BadHex => "Not lower-case hex of the right length",
-        RefusalCode::UnknownValue => "Not one of the words listed",
+        RefusalCode::UnknownValue => "Unknown value",
         RefusalCode::NotSorted => "Not sorted, or not distinct",
-        RefusalCode::NotDistinct => "Two fields that must differ do not",
-        RefusalCode::UnknownKind => "Not a kind that is taken here",
+        RefusalCode::NotDistinct => "Two fields must differ",
+        RefusalCode::UnknownKind => "This kind of record is not accepted here",
         RefusalCode::MissingSignature => "An author without a signature",
-        RefusalCode::ExtraSignature => "A signature of somebody who is no author",
+        RefusalCode::ExtraSignature => "A signer who is not an author",
         RefusalCode::UnsortedSignatures => "Signatures out of order",
         RefusalCode::WeakKey => "A weak public key",
         RefusalCode::BadSignature => "A signature that does not verify",

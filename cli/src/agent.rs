@@ -151,7 +151,7 @@ impl CuratorCommand {
             }
             Self::Remove(agent) => (
                 agent.ruling(RulingKind::Dismiss, &keys)?,
-                "is no curator".to_owned(),
+                "is not a curator".to_owned(),
             ),
             Self::List(shown) => {
                 let rulings = ShownRulings(&["appoint", "dismiss"], |all| all.curators);
@@ -257,10 +257,10 @@ impl AgentArgument {
             .collect();
         match named.as_slice() {
             [(agent, _)] => AgentId::from_hex(agent)
-                .ok_or_else(|| CommandFailure::Failed(format!("{agent} is no agent"))),
+                .ok_or_else(|| CommandFailure::Failed(format!("{agent} is not an agent"))),
             [] => Err(CommandFailure::Usage(format!(
-                "{:?} is no agent: give its id, 64 lower-case hex digits, a file with its key, or \
-                 the name of a key in the key folder",
+                "{:?} is not an agent: give its id, 64 lower-case hex digits, a file with its key, \
+                 or the name of a key in the key folder",
                 self.agent
             ))),
             _ => Err(CommandFailure::Usage(format!(

@@ -211,7 +211,7 @@ impl DecideCommand {
         let (tone, note) = match decision {
             _ if decides => (
                 TextTone::Dim,
-                "Decided. `stemedb retract ID` takes it back.",
+                "Decided. `stemedb retract ID` retracts the decision.",
             ),
             Some(_) => (TextTone::Warning, "Recorded, but a newer decision counts."),
             None => (
@@ -228,7 +228,7 @@ impl DecideCommand {
 pub(super) fn no_curator(consequence: &str, key: &NamedKey) -> CommandFailure {
     let agent = key.agent_id();
     CommandFailure::Refused(format!(
-        "{consequence}, since this key is no curator of that subject: name a curator's with \
+        "{consequence}, since this key is not a curator of that subject: name a curator's with \
          --key, or have an operator run `stemedb agent curator add {agent}`, with --prefix for \
          each prefix that it is to curate"
     ))

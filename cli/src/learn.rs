@@ -112,7 +112,7 @@ fn basis(report: &LearningReport) -> String {
         text += &format!(" under {}", harmless(prefix));
     }
     if report.gold_questions > 0 {
-        text += &format!(", {} with known truth", grouped(report.gold_questions));
+        text += &format!(", {} with a gold standard", grouped(report.gold_questions));
     }
     if report.sampled_one_in > 1 {
         let one_in = grouped(report.sampled_one_in);

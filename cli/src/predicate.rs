@@ -188,9 +188,9 @@ fn median_obstacle(definition: &PredicateDefinition) -> Option<(&'static str, &'
     } else if definition.cardinality == Cardinality::Many {
         Some(("many values", "--one"))
     } else if (definition.object_type).is_some_and(|one| one != ObjectType::Number) {
-        Some(("values that are no numbers", "--type Number"))
+        Some(("values that are not numbers", "--type Number"))
     } else if lens.is_some_and(|lens| lens.rule != Rule::Evidence) {
-        Some(("another lens than evidence", "--lens evidence"))
+        Some(("a lens other than evidence", "--lens evidence"))
     } else {
         None
     }

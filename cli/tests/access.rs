@@ -504,7 +504,7 @@ fn a_key_is_made_once_its_file_is_open_and_replaces_none() {
     let key = std::fs::read(folder.path().join("one.key")).unwrap();
     assert!(create("second", "one.key").contains("never overwritten"));
     assert_eq!(std::fs::read(folder.path().join("one.key")).unwrap(), key);
-    assert!(create("first", "two.key").contains("there is a key of that name"));
+    assert!(create("first", "two.key").contains("a key with that name exists"));
     assert!(!admin.get("/v1/admin/cluster", &[]).unwrap().is_success());
 }
 

@@ -138,7 +138,7 @@ fn an_author_can_replace_and_retract_her_claim() {
     assert!(said.contains("it replaces your “2027-01-15”"), "{said}");
     assert_eq!(person.answer("plan://x", "deadline"), ["\"2027-02-01\""]);
     let said = person.run(&["retract", "plan://x", "deadline", "2027-02-01"]);
-    assert!(said.contains("1 of your claims taken back"), "{said}");
+    assert!(said.contains("1 of your claims retracted"), "{said}");
     assert_eq!(
         person.answer("plan://x", "deadline"),
         ["\"2027-01-15\""],
@@ -353,7 +353,10 @@ fn a_vote_says_whether_it_counts() {
     let id = answer["result"]["answers"][0]["winner"]["id"].as_str();
     let vote = || person.run(&["vote", id.unwrap(), "1"]);
     let said = vote();
-    assert!(said.contains("It counts where votes do"), "{said}");
+    assert!(
+        said.contains("It counts under lenses that use votes"),
+        "{said}"
+    );
     let admin = &person.node.admin_url;
     person.run(&["agent", "block", agent.trim(), "--admin-url", admin]);
     let said = vote();
@@ -458,7 +461,7 @@ fn all_claims_of_an_author_on_a_question_are_retracted_however_many() {
         .unwrap();
     let said = person.run(&["retract", "t://scale", "kg", "--key", key.to_str().unwrap()]);
     assert!(
-        said.contains("1,200 of your claims taken back"),
+        said.contains("1,200 of your claims retracted"),
         "{}",
         &said[said.len() - 200..]
     );
@@ -470,7 +473,7 @@ fn a_time_that_is_yet_to_come_is_refused() {
     let person = Person::new();
     person.run(&["keygen"]);
     let said = person.run(&["assert", "t://a", "is", "5", "--timestamp", "2999-01-01"]);
-    assert!(said.contains("a time that has come"), "{said}");
+    assert!(said.contains("a time that is not in the future"), "{said}");
     let file = person.file(
         "claims.ndjson",
         &lines(&["t://a|is|5|S|\"timestamp\":\"2999-01-01\""]),
@@ -478,7 +481,7 @@ fn a_time_that_is_yet_to_come_is_refused() {
     assert!(
         person
             .run(&["import", &file])
-            .contains("a time that has come")
+            .contains("a time that is not in the future")
     );
 }
 

@@ -248,7 +248,7 @@ fn a_retracted_or_withdrawn_claim_wins_nowhere_and_earlier_answers_stay() {
         world
             .cluster
             .refused(0, &["verify", "--bundle", path])
-            .contains("do not hold")
+            .contains("do not verify")
     );
     world.cluster.stop();
 }

@@ -119,7 +119,7 @@ fn a_key_is_changed_and_warned_of_and_a_server_for_agents_lends_only_a_named_one
     assert!(
         shell
             .run("key rotate ops", true)
-            .contains("--expires sets another end")
+            .contains("--expires changes that")
     );
     shell.run("key rotate ops --expires never", true);
     assert!(!status().contains("root key"), "{}", status());

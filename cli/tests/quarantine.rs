@@ -102,7 +102,7 @@ fn a_claim_set_aside_by_a_curator_waits_for_a_person_on_every_node() {
     let refused = review("add", &cluster.key("bob"), &[]);
     let error_text = String::from_utf8(refused.stderr).unwrap();
     assert!(
-        !refused.status.success() && error_text.contains("is no curator"),
+        !refused.status.success() && error_text.contains("is not a curator"),
         "{error_text}"
     );
 

@@ -50,7 +50,10 @@ fn nodes_sign_for_a_claim_on_their_disks_also_while_one_is_down() {
     let forged = format!("{}9{}", &text[..epoch], &text[epoch..]);
     fs::write(&receipt, forged).unwrap();
     let refused = cluster.refused(0, &["verify", "--bundle", &path]);
-    assert!(refused.contains("1 of its proofs do not hold"), "{refused}");
+    assert!(
+        refused.contains("1 of its proofs do not verify"),
+        "{refused}"
+    );
 
     // Where an owner is down, its stand-in signs.
     cluster.kill(2);

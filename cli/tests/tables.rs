@@ -646,7 +646,7 @@ fn tables_and_reports_name_more_sources_than_a_node_does() {
     let part = import.run(&["query", "t://a", "size", "--claims", "10", "--csv"]);
     let error_text = String::from_utf8(part.stderr).unwrap();
     assert!(
-        error_text.contains("--claims-from 10 goes on"),
+        error_text.contains("--claims-from 10 continues"),
         "{error_text}"
     );
 }

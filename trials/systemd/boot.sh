@@ -81,7 +81,7 @@ follow() {
 make_key() { follow "key create operators" docs/access.md "The first key"; }
 use_key() {
     follow "/etc/environment" docs/access.md "The first key"
-    [[ "$(docker exec "$machine" stemedb node list 2>&1)" == *"with a key alone"* ]] ||
+    [[ "$(docker exec "$machine" stemedb node list 2>&1)" == *"requires an access key"* ]] ||
         fail "the node answers without a key"
     on stemedb status | grep "access *by key" || fail "the node is open: $(on stemedb status)"
 }

@@ -101,7 +101,8 @@ impl GuardedDatabase<'_> {
             true => Some(own),
             false => Subject::new(format!("{own}/")).ok(),
         });
-        let why = "a key with prefixes learns for one of them alone: name it with `--prefix`";
+        let why =
+            "a key with prefixes can learn for only one of them at a time: name it with `--prefix`";
         Ok(LearningOrder {
             prefix: Some(below.ok_or_else(|| RequestFault::Forbidden(why.to_owned()))?),
             mode: order.mode,

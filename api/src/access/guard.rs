@@ -31,8 +31,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// one that the key may not see.
 const ABSENCE_EVERY: Duration = Duration::from_millis(50);
 /// Why a node that may have missed the first key serves nothing.
-const MAY_BE_CLOSED: &str = "it serves nothing without a key until it knows that the cluster is \
-                             still open: ask another node, or on its own machine";
+const MAY_BE_CLOSED: &str = "this node refuses requests without a key until it knows that the \
+    cluster is still open: ask another node, or send the request from the node's machine";
 /// A subject that no claim is about: a character that text never has.
 const NOBODY: &str = "\u{10ffff}";
 
@@ -141,7 +141,9 @@ impl<'a> GuardedDatabase<'a> {
     ) -> Vec<Result<WriteReceipt, SubmitError>> {
         // An upload may last for longer than its key.
         if !self.still_holds() {
-            let ended = SubmitError::Forbidden("the key has ended, or lost rights".to_owned());
+            let ended = SubmitError::Forbidden(
+                "the key has expired, was revoked, or lost rights".to_owned(),
+            );
             return vec![Err(ended); batch.len()];
         }
         let Some(grant) = self.access.grant() else {
@@ -453,7 +455,7 @@ impl<'a> GuardedDatabase<'a> {
         let step = ABSENCE_EVERY.as_micros();
         let left = step - passed.as_micros() % step;
         tokio::time::sleep(Duration::from_micros(u64::try_from(left).unwrap_or(0))).await;
-        Err(RequestFault::NotFound("no record of that id is known"))
+        Err(RequestFault::NotFound("no record with that id is known"))
     }
 
     /// Whether the key may read what a record is about.
@@ -500,7 +502,7 @@ impl<'a> GuardedDatabase<'a> {
         self.must_be_current()?;
         if !self.still_holds() {
             return Err(RequestFault::Forbidden(
-                "the key has ended, or lost rights".to_owned(),
+                "the key has expired, was revoked, or lost rights".to_owned(),
             ));
         }
         let scope = self.reads()?;
@@ -560,8 +562,8 @@ impl<'a> GuardedDatabase<'a> {
     fn lacks(self, scope: &str) -> RequestFault {
         RequestFault::Forbidden(match self.key_name() {
             Some(name) => format!("the key `{name}` lacks the scope `{scope}`"),
-            None => "the first key is made on the machine of a node: `stemedb key add NAME \
-                     --root` there"
+            None => "the first key must be created on a node's machine: run `stemedb key add NAME \
+                --root` there"
                 .to_owned(),
         })
     }
@@ -580,8 +582,8 @@ impl<'a> GuardedDatabase<'a> {
             return Ok(());
         }
         Err(RequestFault::Read(ReadError::NotReady {
-            what: "keys: this node hears nothing of the control plane, and the key may have been \
-                   revoked; ask another node, or on its own machine"
+            what: "keys: this node cannot reach the control plane, and the key may have been \
+                revoked; ask another node, or send the request from the node's machine"
                 .to_owned(),
         }))
     }

@@ -125,7 +125,7 @@ pub struct KeyList {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Key)]
 pub struct ListedKey {
-    /// Its id.
+    /// The record's id.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     pub id: String,
     /// The name of the key, for people.

@@ -69,7 +69,7 @@ enum Holder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccessDenied {
     /// Send a key.
-    #[error("this cluster takes requests with a key alone: send `Authorization: Bearer …`")]
+    #[error("this cluster requires an access key: send `Authorization: Bearer …`")]
     Missing,
     /// Ask an operator for another one.
     #[error("there is no such key")]
@@ -78,7 +78,7 @@ pub enum AccessDenied {
     #[error("the key has expired, or was revoked")]
     Ended,
     /// Get another token from the issuer.
-    #[error("the issuer does not vouch for that: {0}")]
+    #[error("the token is not accepted: {0}")]
     NotVouched(&'static str),
 }
 

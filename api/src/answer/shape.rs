@@ -695,7 +695,7 @@ pub struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     pub similarity: Option<Decimal>,
-    /// Its lifecycle state.
+    /// The claim's lifecycle state.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("proposed"))]
     pub lifecycle: Option<Word>,

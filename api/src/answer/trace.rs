@@ -40,7 +40,7 @@ pub struct Judgement {
 /// A source or an epoch that the record names.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Named {
-    /// Its id.
+    /// The record's id.
     pub id: String,
     /// The record; null if it is not known here.
     pub record: Option<SignedRecord>,

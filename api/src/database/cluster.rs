@@ -34,9 +34,9 @@ pub struct Candidate {
     /// The id of the node.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
-    /// Its addresses.
+    /// The node's addresses.
     pub addresses: Addresses,
-    /// Its zone; null if it has none.
+    /// The node's zone; null if it has none.
     pub zone: Option<String>,
     /// The member that had these addresses, if any: a node that lost its disk comes back as a new
     /// node.
@@ -51,7 +51,7 @@ pub struct Member {
     pub node_id: String,
     /// The addresses that it advertises.
     pub addresses: Addresses,
-    /// Its zone; null if it has none.
+    /// The node's zone; null if it has none.
     pub zone: Option<String>,
     /// How many partitions the placement table assigns to it, including the global one.
     #[schema(maximum = 257)]

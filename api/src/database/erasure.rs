@@ -19,7 +19,7 @@ pub struct FileCopies {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Erased)]
 pub struct RecordErasure {
-    /// Its id.
+    /// The record's id.
     pub id: String,
     /// `erased`, `already_erased`, or `under_way` while some nodes may still have it.
     #[schema(examples("erased"))]

@@ -93,9 +93,9 @@ pub struct NodeReport {
     pub is_self: bool,
     /// Whether it leads the control plane.
     pub is_leader: bool,
-    /// Its addresses.
+    /// The node's addresses.
     pub addresses: Addresses,
-    /// Its zone; null if it has none.
+    /// The node's zone; null if it has none.
     pub zone: Option<String>,
     /// How many partitions it owns, including the global one.
     #[schema(maximum = 257)]
@@ -108,7 +108,7 @@ pub struct NodeReport {
     pub speaks: Speaks,
     /// The version of its program.
     pub version: Option<String>,
-    /// Its longest lag behind the other owners of its partitions.
+    /// The node's longest lag behind the other owners of its partitions.
     pub replication_lag_seconds: Option<f64>,
     /// Records that it holds for other nodes until they have them.
     pub hints_pending: Option<u64>,

@@ -486,7 +486,7 @@ fn signed(
     {
         return Err(path.refuse(
             RefusalCode::ExtraSignature,
-            format!("no signature of {stranger}, who is no author"),
+            format!("no signature of {stranger}, who is not an author"),
         ));
     }
     match authors

@@ -288,13 +288,13 @@ impl<'a> JsonReader<'a> {
             Some(b'r') => Ok('\r'),
             Some(b't') => Ok('\t'),
             Some(b'u') => self.unicode(),
-            _ => Err(self.malformed("one of the escapes of JSON")),
+            _ => Err(self.malformed("a JSON escape sequence")),
         }
     }
 
     /// Reads the digits after `\u`, and the other half of a surrogate pair.
     fn unicode(&mut self) -> Result<char, InputRefusal> {
-        let lone = "no surrogate without its other half";
+        let lone = "no unpaired surrogate";
         let first = self.four_digits()?;
         if !(0xd800..0xe000).contains(&first) {
             return char::from_u32(first).ok_or_else(|| self.malformed(lone));

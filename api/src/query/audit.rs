@@ -101,7 +101,7 @@ fn plan(
         before: parameters.get(
             "cursor",
             RefusalCode::UnknownValue,
-            "the `cursor` of the page before",
+            "the `cursor` of the previous page",
             |digits| digits.parse().ok().map(AuditPosition),
         )?,
     })

@@ -31,7 +31,7 @@ pub(crate) fn gold(
     let after = parameters.get(
         "cursor",
         RefusalCode::UnknownValue,
-        "the `cursor` of the page before",
+        "the `cursor` of the previous page",
         time::as_of,
     )?;
     let limit = limit(&parameters, settings)?.get();

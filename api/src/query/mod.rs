@@ -239,7 +239,7 @@ fn selection(parameters: &QueryParameters) -> Result<QuestionSelection, RequestF
         return Err(refuse(
             RefusalCode::MissingField,
             "subject",
-            "a subject whose other names are followed",
+            "a subject whose aliases to follow",
         ));
     }
     if selection.subject.is_some() && selection.prefix.is_some() {
@@ -323,12 +323,12 @@ fn near(parameters: &QueryParameters) -> Result<Option<SimilarityQuery>, Request
         (None, _) if similarity.is_some() => Err(refuse(
             RefusalCode::MissingField,
             "vector",
-            "what claims are to be similar to",
+            "a vector to compare claims with",
         )),
         (_, None) if bits_max.is_some() => Err(refuse(
             RefusalCode::MissingField,
             "visual_hash",
-            "a hash that may differ",
+            "a hash to compare claims with",
         )),
         (Some(vector), None) => {
             let similarity = similarity.map_or(SIMILARITY_DEFAULT, |least| {

@@ -318,7 +318,7 @@ impl BodyLines {
         };
         let active = active.map_or_else(|| "none".to_owned(), |active| active.to_string());
         let expected = format!(
-            "`{}` is taken from version {} on, and version {active} is active",
+            "`{}` needs version {} or later, and version {active} is active",
             kind.word, kind.since
         );
         Err(model::InputRefusal::new(

@@ -142,19 +142,19 @@ fn of_retraction(
         return WriteEffect::of(
             true,
             match sets_aside && !is_by_author {
-                true => "It sets its target aside, until a curator releases it.",
-                false => "It takes its target back.",
+                true => "It quarantines its target until a curator releases it.",
+                false => "It retracts its target.",
             },
         );
     }
     let [subject, _] = target.subjects();
     let subject = subject.filter(|_| target.home() != Home::GLOBAL);
     if retraction.subject.as_ref() != subject {
-        return WriteEffect::none("it names another subject than its target has");
+        return WriteEffect::none("its subject differs from its target's");
     }
     match confined_to(database, signers).filter(|_| target.subjects() == [None, None]) {
         Some(prefixes) => {
-            WriteEffect::of(true, format!("It takes its target back under {prefixes}."))
+            WriteEffect::of(true, format!("It retracts its target under {prefixes}."))
         }
         None => WriteEffect::none("you are neither its author nor a curator"),
     }
@@ -167,7 +167,7 @@ fn of_retraction(
 fn unknown_target(fault: &RequestFault) -> Option<WriteEffect> {
     match fault {
         RequestFault::NotFound(_) => Some(WriteEffect::none(
-            "its target is not known; it counts if that comes later",
+            "its target is not known; it counts if the target arrives later",
         )),
         RequestFault::Submit(SubmitError::Erased) => {
             Some(WriteEffect::none("its target was erased"))
@@ -184,16 +184,16 @@ fn of_vote(vote: &Vote, target: Result<Envelope, RequestFault>) -> Option<WriteE
     let authors = target.body().authors().as_slice();
     let voters = vote.authors.as_slice();
     let Some(claim) = target.body().assertion() else {
-        return Some(WriteEffect::none("its target is no claim"));
+        return Some(WriteEffect::none("its target is not a claim"));
     };
     Some(if claim.subject != vote.subject {
-        WriteEffect::none("it names another subject than its target has")
+        WriteEffect::none("its subject differs from its target's")
     } else if voters.iter().all(|voter| authors.contains(voter)) {
         WriteEffect::none("an author cannot vote on its own claim")
     } else {
         WriteEffect::of(
             true,
-            "It counts where votes do; you have one vote on a question, the newest.",
+            "It counts under lenses that use votes; only your newest vote on a question counts.",
         )
     })
 }
@@ -212,7 +212,7 @@ fn of_claim(id: RecordId, answer: &ResolvedQuestion) -> WriteEffect {
     if let Some(excluded) = why_not {
         return WriteEffect::none(match excluded.reason {
             ExclusionReason::Retracted(_) => "it was retracted",
-            ExclusionReason::Quarantined(_) => "a curator has set it aside to look at it",
+            ExclusionReason::Quarantined(_) => "a curator has quarantined it",
             ExclusionReason::SourceWithdrawn { .. } => "the source that it rests on was withdrawn",
             ExclusionReason::Superseded(_) => "another claim supersedes it",
             ExclusionReason::SupersededEpoch { .. } => "its epoch was superseded",
@@ -221,7 +221,7 @@ fn of_claim(id: RecordId, answer: &ResolvedQuestion) -> WriteEffect {
                     replaces: replaced(id, answer),
                     ..WriteEffect::of(
                         true,
-                        format!("{} holds no longer by your word.", value(own)),
+                        format!("{} no longer holds, according to your claim.", value(own)),
                     )
                 };
             }
@@ -248,7 +248,7 @@ fn of_claim(id: RecordId, answer: &ResolvedQuestion) -> WriteEffect {
     };
     let explanation = match replaces.as_slice() {
         [] if is_beside => format!(
-            "You say {} beside what you say at the same time.",
+            "You say {} alongside your other claims with the same timestamp.",
             value(own)
         ),
         [] => format!("You say {}.", value(own)),

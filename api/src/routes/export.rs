@@ -67,7 +67,7 @@ pub(crate) async fn export(
                     ExportStep::End(0) => return Ok::<_, io::Error>(None),
                     ExportStep::End(damaged) => {
                         return Err(io::Error::other(format!(
-                            "{damaged} damaged stretches are missing"
+                            "{damaged} damaged regions are missing"
                         )));
                     }
                 };

@@ -171,24 +171,24 @@ fn notice_text(notice: FeedNotice) -> (&'static str, String) {
     match notice {
         FeedNotice::Restarted => (
             "restarted",
-            "the cursor was of another cluster, from before a restore perhaps: everything is sent \
+            "the cursor is from another cluster, perhaps from before a restore: everything is sent \
              again"
                 .to_owned(),
         ),
         FeedNotice::Behind => (
             "behind",
-            "records came faster than they were taken; some are sent again from the last cursor on"
+            "records arrived faster than they were read; some are sent again from the last cursor \
+             on"
                 .to_owned(),
         ),
         FeedNotice::Waiting(0) => (
             "waiting",
-            "somebody answers for all of the data again".to_owned(),
+            "all partitions are available again".to_owned(),
         ),
         FeedNotice::Waiting(homes) => (
             "waiting",
             format!(
-                "no owner answers for {homes} of 257 parts of the data; records accepted there \
-                 come later"
+                "no owner answers for {homes} of 257 partitions; records accepted there come later"
             ),
         ),
     }

@@ -55,13 +55,13 @@ pub(crate) async fn create_key(
     let database = app.database()?.keys()?;
     let new = body::order::<NewKeyRequest>(&app, &headers, body).await?;
     if database.key_ring().is_open() && !new.scopes.contains(&KeyScope::Root) {
-        let why = "the first key must have the scope `root`: with it you make the others";
+        let why = "the first key must have the scope `root`: it is needed to create the others";
         return Err(RequestFault::Conflict(why.to_owned()));
     }
     let now = app.wall_ms();
     let is_taken = |key: &ClientKey| key.name == new.name && key.lasts(now);
     if database.keys().iter().any(is_taken) {
-        let why = "there is a key of that name: choose another, or rotate or revoke that one";
+        let why = "a key with that name exists: choose another, or rotate or revoke that one";
         return Err(RequestFault::Conflict(why.to_owned()));
     }
     Ok(Json(database.issue_key(new).await?))
@@ -119,7 +119,7 @@ pub(crate) async fn rotate_key(
     let old = changeable(&before, id, now)?;
     let expires_at = rotation.expires_at.unwrap_or(old.expires_at);
     if expires_at.is_some_and(|end| end <= now) {
-        let why = "the new key would have ended already: name a later end";
+        let why = "the new key would already have expired: give a later expiry";
         return Err(RequestFault::Conflict(why.to_owned()));
     }
     let family = old.family();
@@ -162,17 +162,17 @@ pub(crate) async fn revoke_key(
     Ok(Json(ListedKey::of(ended, &app.meter().storage, now)))
 }
 
-const NO_SUCH_KEY: RequestFault = RequestFault::NotFound("there is no key of that id");
+const NO_SUCH_KEY: RequestFault = RequestFault::NotFound("there is no key with that id");
 
 /// The key of that id, if operators may update or rotate it.
 fn changeable(keys: &[ClientKey], id: KeyId, now_ms: u64) -> Result<&ClientKey, RequestFault> {
     let id = id.to_string();
     let key = keys.iter().find(|key| key.id == id).ok_or(NO_SUCH_KEY)?;
     let why = if key.person.is_some() {
-        "somebody logged in with this key: they log in again for another one, with what \
-         `login.grants` gives them"
+        "this key is from a login: its holder gets a new one by logging in again, with the rights \
+         in `login.grants`"
     } else if !key.lasts(now_ms) {
-        "the key has ended: make a new one"
+        "the key has expired or was revoked: create a new one"
     } else {
         return Ok(key);
     };

@@ -291,7 +291,7 @@ async fn a_change_of_the_cluster_is_planned_made_or_refused_with_the_reason() {
         unknown_node.json()["detail"]
             .as_str()
             .unwrap()
-            .contains("node 00000000000000aa waits for nothing here")
+            .contains("node 00000000000000aa is not waiting to join")
     );
     assert_eq!(
         change(r#"{"change":"drain"}"#).await.problem(),

@@ -36,7 +36,7 @@ pub(crate) fn post(
 pub(crate) fn read<T: DeserializeOwned>(answer: Value) -> Result<T, CommandFailure> {
     serde_json::from_value(answer).map_err(|error| {
         CommandFailure::Failed(format!(
-            "the answer is not that of a node of this release: {error}"
+            "the response is not in the format of this release: {error}"
         ))
     })
 }

@@ -379,9 +379,9 @@ impl NodeClient {
                 format!("{base} is not trusted: {error}. {remedy}")
             }
             ureq::Error::HostNotFound => {
-                format!("there is no host of the name in {base}; name another with --url")
+                format!("cannot resolve the host name in {base}; name another with --url")
             }
-            ureq::Error::BadUri(_) | ureq::Error::Http(_) => format!("{base} is no URL of a node"),
+            ureq::Error::BadUri(_) | ureq::Error::Http(_) => format!("{base} is not a node's URL"),
             error => format!("no answer from {base}: {error}"),
         })
     }

@@ -42,7 +42,7 @@ impl TlsConnector {
         let provider: Arc<CryptoProvider> = Arc::new(ring::default_provider());
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions();
-        let builder = builder.map_err(|error| CommandFailure::of("TLS cannot be had", &error))?;
+        let builder = builder.map_err(|error| CommandFailure::of("cannot set up TLS", &error))?;
         let config = match file {
             Some(file) => {
                 let roots = Arc::new(authorities(file)?);
@@ -55,7 +55,8 @@ impl TlsConnector {
             }
             None => builder.with_platform_verifier().map_err(|error| {
                 CommandFailure::of(
-                    "the system names no authorities for https://: name a file of them with --ca",
+                    "the system has no certificate authorities for https://: name a file of them \
+                     with --ca",
                     &error,
                 )
             })?,

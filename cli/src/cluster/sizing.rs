@@ -111,7 +111,7 @@ impl SizingCommand {
     pub fn run(&self, json: bool, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         if self.nodes < self.replication {
             return Err(CommandFailure::Usage(format!(
-                "{} copies take as many --nodes at least",
+                "{} copies need at least as many --nodes",
                 self.replication
             )));
         }
@@ -128,7 +128,7 @@ impl SizingCommand {
                 "per_node": needs.collect::<serde_json::Map<_, _>>(),
             }))?);
         }
-        let mut table = console.table(&["Each node", "", "", "How it comes about"]);
+        let mut table = console.table(&["Each node", "", "", "Calculation"]);
         for SizingFigure {
             what,
             value,
@@ -178,8 +178,7 @@ impl SizingCommand {
                 value: (costs.memory_base + records * costs.memory_record) / MIB,
                 unit: "MiB",
                 formula: format!(
-                    "{} MiB + {} records x {} bytes; as much again lets the system keep the index \
-                     at hand",
+                    "{} MiB + {} records x {} bytes; as much again lets the system cache the index",
                     costs.memory_base / MIB,
                     rounded(records),
                     costs.memory_record
@@ -232,7 +231,7 @@ impl SizingCommand {
             value: (disk * 0.8 - value_of("disk")).max(0.0) / value_of("growth"),
             unit: "days",
             formula: format!(
-                "until 80 % of {disk} GB are taken; `stemedb cluster doctor` tells before"
+                "until 80 % of {disk} GB are taken; `stemedb cluster doctor` warns earlier"
             ),
         });
         needs.extend(full.filter(|need| need.value.is_finite()));

@@ -79,10 +79,11 @@ impl DemoGround {
     ) -> Result<Self, CommandFailure> {
         let ports = match base_port {
             Some(base) => ports_from(base, nodes).ok_or_else(|| {
-                CommandFailure::Usage(format!("there are no {nodes} nodes' ports from {base} on"))
+                CommandFailure::Usage(format!("not enough ports for {nodes} nodes from {base} on"))
             })?,
-            None => free_ports(nodes)
-                .map_err(|error| CommandFailure::of("the system gives no ports", &error))?,
+            None => free_ports(nodes).map_err(|error| {
+                CommandFailure::of("cannot get free ports from the system", &error)
+            })?,
         };
         let temporary = std::env::temp_dir().join(format!("stemedb-demo-{}", std::process::id()));
         let path = folder.unwrap_or(&temporary);
@@ -173,8 +174,8 @@ fn claim_folder(path: &Path) -> Result<(), CommandFailure> {
     match made {
         Ok(None) => Ok(()),
         Ok(Some(_)) => Err(CommandFailure::Usage(format!(
-            "{} is not empty: a demo begins with nothing; name another folder, or start the nodes \
-             in it with `stemedb serve`",
+            "{} is not empty: a demo needs an empty folder; name another folder, or start the \
+             nodes in it with `stemedb serve`",
             path.display()
         ))),
         Err(error) => Err(CommandFailure::of(

@@ -46,7 +46,10 @@ impl CommandHints {
                     "node list",
                     "the nodes, what they hold and how far they are behind",
                 ),
-                command("status --watch", "the cluster at a glance, again and again"),
+                command(
+                    "status --watch",
+                    "the cluster at a glance, refreshed continuously",
+                ),
             ],
         }
     }

@@ -224,7 +224,7 @@ impl DemoStage<'_, '_> {
             .unwrap_or_default();
         let now = match ended.pid {
             Some(pid) => format!("started again as process {pid}"),
-            None => format!("left alone, for it ends again and again; {log} says why"),
+            None => format!("not restarted, because it keeps exiting; {log} says why"),
         };
         let line = self.console.paint(
             TextTone::Warning,

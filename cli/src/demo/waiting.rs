@@ -70,7 +70,7 @@ pub(super) fn missing_to_be_whole(
     }
     let cluster = match glance(admin) {
         Ok(cluster) => cluster,
-        Err(failure) => return Some(format!("{at} cannot tell of its cluster: {failure}")),
+        Err(failure) => return Some(format!("{at} cannot report on its cluster: {failure}")),
     };
     let count = |name| cluster.get(name).and_then(Value::as_u64);
     let up = count("nodes_up").unwrap_or(0);
@@ -87,7 +87,7 @@ pub(super) fn missing_to_be_whole(
 /// What the cluster still misses to have every copy where it belongs; nothing if nothing.
 pub(super) fn missing_copies(admin: &NodeClient, nodes: usize) -> Option<String> {
     let Ok(cluster) = glance(admin) else {
-        return Some("the cluster cannot tell how it is".to_owned());
+        return Some("the cluster cannot report its state".to_owned());
     };
     let count = |name| {
         cluster

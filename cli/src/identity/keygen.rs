@@ -119,7 +119,7 @@ impl KeygenCommand {
             .unwrap_or_else(|| PathBuf::from("cluster.key"));
         if self.keep && path.exists() {
             ClusterKeyFile::read(&StdDisk, &path).map_err(|error| {
-                CommandFailure::of("the existing file is no key to keep", &error)
+                CommandFailure::of("the existing file is not a valid key", &error)
             })?;
         } else {
             write_cluster_key(&path)?;

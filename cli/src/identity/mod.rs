@@ -176,7 +176,7 @@ pub(super) fn find<'a>(
     match (by_id.next(), by_id.next()) {
         (Some(key), None) => Ok(key),
         (None, _) => Err(CommandFailure::Refused(format!(
-            "there is no key {}: `stemedb identity list` shows those that there are",
+            "there is no key {}: `stemedb identity list` lists them",
             harmless(wanted)
         ))),
         (Some(_), Some(_)) => Err(CommandFailure::Refused(format!(
@@ -201,7 +201,7 @@ fn take(folder: &KeyFolder, stored: &[StoredKey], file: &Path) -> Result<usize, 
         .map_err(|error| CommandFailure::of(format!("cannot read {shown}"), &error))?;
     let parts = NamedKey::parse_all(&text);
     let parts = parts.filter(|parts| !parts.is_empty()).ok_or_else(|| {
-        CommandFailure::Refused(format!("{shown} holds something else than secret keys"))
+        CommandFailure::Refused(format!("{shown} holds something other than secret keys"))
     })?;
     let mut taken = Vec::new();
     for (part, key) in parts {
@@ -215,7 +215,7 @@ fn take(folder: &KeyFolder, stored: &[StoredKey], file: &Path) -> Result<usize, 
         let path = folder.place_of(&key, name);
         if path.exists() {
             return Err(CommandFailure::Refused(format!(
-                "{} has another key here, {}, and none is taken: move it away first",
+                "{} has another key here, {}, so no key is imported: move it away first",
                 harmless(&key.name),
                 path.display()
             )));

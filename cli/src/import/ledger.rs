@@ -201,7 +201,7 @@ fn open_locked(folder: &Path, path: &Path) -> io::Result<File> {
         .open(path)?;
     file.try_lock().map_err(|error| match error {
         fs::TryLockError::WouldBlock => {
-            io::Error::other("another import is using it: wait for its end")
+            io::Error::other("another import is using it: wait until it finishes")
         }
         fs::TryLockError::Error(error) => error,
     })?;

@@ -242,14 +242,12 @@ impl ImportCommand {
         };
         self.print_summary(summary, &progress, json, console)?;
         if let Some(name) = lock(&journal).name().filter(|_| !json) {
-            tell(format_args!(
-                "to take it back: stemedb import --undo {name}"
-            ));
+            tell(format_args!("to undo it: stemedb import --undo {name}"));
         }
         result?;
         if stop.is_asked() {
             return Err(CommandFailure::Failed(
-                "stopped before the end; run the same command again to go on".to_owned(),
+                "stopped before the end; run the same command again to resume".to_owned(),
             ));
         }
         if !self.dry_run {
@@ -297,7 +295,7 @@ impl ImportCommand {
         let overruled = match summary.overruled {
             0 => String::new(),
             count => format!(
-                ", {} without effect: a curator took them back",
+                ", {} without effect: a curator retracted them",
                 grouped(count)
             ),
         };

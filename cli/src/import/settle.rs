@@ -268,7 +268,7 @@ impl FileSettler<'_> {
             .take_refused();
         match refusals.first() {
             Some(refused) => Err(CommandFailure::Refused(format!(
-                "the claims that the file replaces could not be taken back: {}",
+                "the claims that the file replaces could not be retracted: {}",
                 refused.text()
             ))),
             None => Ok(()),

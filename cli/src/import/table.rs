@@ -385,8 +385,8 @@ fn show(
     for refused in refused.take(EXAMPLES) {
         console.line(console.paint(TextTone::Warning, &refused.text()))?;
     }
-    let hint = "\nNothing is stored yet. --yes imports it so; --subject, --source, --column and \
-                others in --help correct it.";
+    let hint = "\nNothing is stored yet. --yes imports it as shown; --subject, --source, --column \
+        and others in --help correct it.";
     Ok(console.line(console.paint(TextTone::Strong, hint))?)
 }
 

@@ -54,7 +54,7 @@ impl ImportsCommand {
         let Some(import) = import else {
             let name = harmless(name);
             return Err(CommandFailure::Refused(format!(
-                "there is no import {name}: `stemedb import --history` shows those that there are"
+                "there is no import {name}: `stemedb import --history` lists them"
             )));
         };
         must_be_known(&import, client)?;
@@ -173,7 +173,7 @@ fn undo(
                 return Err(CommandFailure::Refused(why));
             }
         }
-        let again = "stopped before the end; run the same command again to go on";
+        let again = "stopped before the end; run the same command again to resume";
         Err(CommandFailure::Failed(again.to_owned()))
     })?;
     drop(records);

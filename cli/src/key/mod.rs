@@ -261,7 +261,7 @@ impl RotateKey {
         let issued = post(admin, &format!("{PATH}/rotate"), &request)?;
         if let Some(left) = ends_soon(key, now).filter(|_| self.expires.is_none()) {
             warn(&format!(
-                "the new key ends in {left}, as the old one would have: --expires sets another end"
+                "the new key expires in {left}, as the old one would have: --expires changes that"
             ));
         }
         self.output.write(file, issued, json, console)
@@ -393,8 +393,8 @@ impl KeyOutput {
             console.line(token)?;
             if console.for_person {
                 let hint = format!(
-                    "It cannot be shown again. Commands send what {VARIABLE} has, or a file that \
-                     --access-key names."
+                    "It cannot be shown again. Commands read it from {VARIABLE}, or from the file \
+                     that --access-key names."
                 );
                 console.line(console.paint(TextTone::Dim, &hint))?;
             }
@@ -428,7 +428,7 @@ impl NamedAccessKey {
         match meant.as_slice() {
             [key] => Ok(vec![(*key).clone()]),
             [] => Err(CommandFailure::Usage(format!(
-                "no key that still counts is called {:?}: see `stemedb key list`",
+                "no valid key is named {:?}: see `stemedb key list`",
                 self.key
             ))),
             several => {
@@ -445,10 +445,12 @@ impl NamedAccessKey {
 
 fn print(keys: &[ListedKey], console: &mut CommandConsole<'_>) -> std::io::Result<()> {
     if keys.is_empty() {
-        let open = "no keys: any client may do all that a node offers";
+        let open = "no keys: every client has full access";
         return console.line(console.paint(TextTone::Warning, open));
     }
-    let mut table = console.table(&["Key", "Name", "Allows", "At most", "State", "Made", "Ends"]);
+    let mut table = console.table(&[
+        "Key", "Name", "Allows", "At most", "State", "Created", "Expires",
+    ]);
     for key in keys {
         let ends = key.expires_at.map(day).unwrap_or_default();
         let ends = match ends_soon(key, console.now.ms()) {

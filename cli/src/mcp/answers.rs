@@ -69,7 +69,7 @@ fn page(mut lines: Vec<String>) -> String {
             line.push_str(CUT);
         }
         lines.push(format!(
-            "Lines with {CUT} are cut: ask for that property alone"
+            "Lines with {CUT} are cut: ask for that property only"
         ));
     }
     joined(&lines)
@@ -213,7 +213,10 @@ impl AgentReply<'_> {
         let more =
             cursor.map(|cursor| format!("There is more: ask again with the cursor {cursor}"));
         let warning = |count: usize, what: &str| (count > 0).then(|| what.to_owned());
-        let damaged = warning(meta.damaged.len(), "Some is left out, since it is damaged.");
+        let damaged = warning(
+            meta.damaged.len(),
+            "Some claims are left out because they are damaged.",
+        );
         let abridged = warning(meta.abridged.len(), "Only the newest claims are looked at.");
         let cut = warning(
             meta.more_claims.len(),

@@ -123,8 +123,8 @@ pub(crate) fn must_be_dead(admin: &NodeClient, node: &str) -> Result<(), Command
         return Ok(());
     };
     Err(CommandFailure::Refused(format!(
-        "node {node} is alive, and {} homes have a copy there: `stemedb node drain {node}` has it \
-         hand them over and removes it then. With --force it goes at once, for ever",
+        "node {node} is alive, and {} partitions have a copy there: `stemedb node drain {node}` \
+         hands them over and then removes the node. --force removes it at once, permanently",
         member.homes
     )))
 }
@@ -163,13 +163,13 @@ pub(crate) fn activate(
     let verb = if is_made {
         "is active"
     } else {
-        "would be active, for ever"
+        "would be active, permanently"
     };
     Ok(console.line(format_args!("version {active_version} {verb}"))?)
 }
 
 fn show(changed: &ChangeReceipt, console: &mut CommandConsole<'_>) -> std::io::Result<()> {
-    let mut table = console.table(&["Node", "Homes now", "Homes then"]);
+    let mut table = console.table(&["Node", "Partitions now", "Partitions after"]);
     let number = |homes: u16| Cell::new(homes).set_alignment(CellAlignment::Right);
     for NodeShare {
         node_id,
@@ -190,7 +190,7 @@ fn show(changed: &ChangeReceipt, console: &mut CommandConsole<'_>) -> std::io::R
     } else {
         "would move"
     };
-    console.line(format_args!("{} homes {verb}", changed.homes_to_move))
+    console.line(format_args!("{} partitions {verb}", changed.homes_to_move))
 }
 
 /// Waits until nothing moves any more and no node drains. Interrupted, it stops watching and
@@ -205,7 +205,7 @@ fn watch(
     } else {
         ProgressDrawTarget::hidden()
     };
-    let style = ProgressStyle::with_template("{bar:32.cyan/dim} {pos} of {len} homes  {msg}");
+    let style = ProgressStyle::with_template("{bar:32.cyan/dim} {pos} of {len} partitions  {msg}");
     let style = style
         .unwrap_or_else(|_| ProgressStyle::default_bar())
         .progress_chars("━╸─");
@@ -234,7 +234,7 @@ fn watch(
                 _ => cluster.waiting_for(time_left),
             };
             if looks.is_multiple_of(LOOKS_A_LINE) {
-                console.note(format_args!("{left} homes are to move: {waiting_for}"));
+                console.note(format_args!("{left} partitions are to move: {waiting_for}"));
             }
             bar.set_message(waiting_for);
             looks = looks.wrapping_add(1);
@@ -274,7 +274,7 @@ impl ClusterProgress {
     /// told.
     fn waiting_for(&self, time_left: Option<Duration>) -> String {
         if self.0.moves.is_paused {
-            return "paused: `stemedb node resume` goes on".to_owned();
+            return "paused: `stemedb node resume` continues".to_owned();
         }
         let draining = Some(self.draining()).filter(|draining| !draining.is_empty());
         let draining = draining.map(|draining| format!("draining {}", draining.join(", ")));
@@ -294,11 +294,12 @@ impl ClusterProgress {
     fn left_alone(&self) -> CommandFailure {
         let left = match self.0.moves.homes_left {
             0 => format!("{} is still draining", self.draining().join(", ")),
-            1 => "1 home is still to move".to_owned(),
-            left => format!("{left} homes are still to move"),
+            1 => "1 partition is still to move".to_owned(),
+            left => format!("{left} partitions are still to move"),
         };
         CommandFailure::Failed(format!(
-            "not done: {left}. The cluster goes on by itself; the same command watches it again"
+            "not done: {left}. The cluster continues in the background; run the same command to \
+             watch it again"
         ))
     }
 }
@@ -335,15 +336,18 @@ mod tests {
         );
         assert_eq!(
             message(cluster(7, true, true), Some(9)),
-            "paused: `stemedb node resume` goes on"
+            "paused: `stemedb node resume` continues"
         );
     }
 
     #[test]
     fn a_change_is_not_reported_as_done_when_watching_stops() {
         for (cluster, left) in [
-            (cluster(108, false, true), "108 homes are still to move"),
-            (cluster(1, false, false), "1 home is still to move"),
+            (
+                cluster(108, false, true),
+                "108 partitions are still to move",
+            ),
+            (cluster(1, false, false), "1 partition is still to move"),
             (
                 cluster(0, false, true),
                 "3b6a27bcceb6a42d is still draining",

@@ -17,7 +17,7 @@ pub(crate) fn print(nodes: &[NodeReport], console: &mut CommandConsole<'_>) -> i
         "Address",
         "Zone",
         "Speaks",
-        "Homes",
+        "Partitions",
         "Lag",
         "Hints",
         "Under-replicated",

@@ -119,7 +119,7 @@ fn accept_loss(
         .any(|finding| finding.code == "records_damaged")
     {
         console.line(
-            "Damaged records that an index still names are not given up by this; see \
+            "This does not give up damaged records that an index still lists; see \
              docs/runbooks/restore-from-backup.md.",
         )?;
     }
@@ -189,7 +189,7 @@ fn wait(admin: &NodeClient, console: &CommandConsole<'_>) -> Result<(), CommandF
             looks = looks.wrapping_add(1);
             if !stop.wait(LOOK_EVERY) {
                 return Err(CommandFailure::Failed(
-                    "stopped waiting; repair goes on by itself".to_owned(),
+                    "stopped waiting; repair continues in the background".to_owned(),
                 ));
             }
         }
@@ -204,9 +204,9 @@ fn homes_to_move(admin: &NodeClient) -> Result<RepairWait, CommandFailure> {
     Ok(match moves.homes_left {
         0 => RepairWait::Over(Ok(())),
         left if moves.is_paused => RepairWait::Over(Err(format!(
-            "{left} homes are to move, and moves are paused: `stemedb node resume`"
+            "{left} partitions are to move, and moves are paused: `stemedb node resume`"
         ))),
-        left => RepairWait::For(format!("{left} homes are still to move")),
+        left => RepairWait::For(format!("{left} partitions are still to move")),
     })
 }
 
@@ -252,9 +252,9 @@ fn still_differs(repair: &RepairStatus, waited: Duration, silent: Duration) -> R
         .collect();
     if silent >= SILENT_MAX && !differing.is_empty() {
         let stuck = format!(
-            "it differs from {}, and no records have travelled for {}: repair may be paused \
-             there, which `stemedb node repair` tells at its --admin-url, or records are \
-             refused, which the log of the node that lacks them tells",
+            "it differs from {}, and no records were transferred for {}: repair may be paused \
+             there (see `stemedb node repair` with its --admin-url), or records are refused (see \
+             the log of the node that lacks them)",
             names(differing),
             span(silent.as_secs_f64())
         );
@@ -272,7 +272,7 @@ fn still_differs(repair: &RepairStatus, waited: Duration, silent: Duration) -> R
     }
     let is_down = || {
         format!(
-            "all that live have the same; down, and not compared: {}",
+            "all live nodes are in sync; down, and not compared: {}",
             names(down.clone())
         )
     };
@@ -285,8 +285,7 @@ fn still_differs(repair: &RepairStatus, waited: Duration, silent: Duration) -> R
 
 fn print(repair: &RepairStatus, console: &mut CommandConsole<'_>) -> std::io::Result<()> {
     if repair.is_paused {
-        let line = "! repair is paused on this node: `stemedb node repair --resume` has \
-                    records travel again";
+        let line = "! repair is paused on this node: `stemedb node repair --resume` resumes it";
         console.line(console.paint(TextTone::Warning, line))?;
     }
     if repair.peers.is_empty() {
@@ -313,8 +312,8 @@ fn print(repair: &RepairStatus, console: &mut CommandConsole<'_>) -> std::io::Re
         console.line(console.paint(TextTone::Warning, &line))?;
     }
     let line = format!(
-        "since its start: {} comparisons for {}; {} records came, {} of them needlessly; \
-         limit {}/s",
+        "since its start: {} comparisons for {}; {} records received, {} of them duplicates; limit \
+         {}/s",
         grouped(comparisons),
         HumanBytes(metadata_bytes),
         grouped(bodies),

@@ -122,7 +122,7 @@ impl ReviewedClaims {
     ) -> Result<(), CommandFailure> {
         let (key, timestamp) = self.signing.key_and_time(keys, console.now)?;
         for id in &self.claims {
-            let no_claim = || CommandFailure::Refused(format!("{id} is no claim"));
+            let no_claim = || CommandFailure::Refused(format!("{id} is not a claim"));
             let claim = ReviewedClaim {
                 curator: Curator { client, key: &key },
                 id: *id,
@@ -157,7 +157,7 @@ fn set_aside(claim: &ReviewedClaim<'_>) -> Result<(), CommandFailure> {
     if authors.into_iter().flatten().any(|one| *one == *signer) {
         return Err(CommandFailure::Refused(format!(
             "{id} is your own claim, which only another curator can set aside: name that key with \
-             --key, or take the claim back with `stemedb retract {id}`"
+             --key, or retract the claim with `stemedb retract {id}`"
         )));
     }
     claim.curator.set_aside(&claim.mark())
@@ -181,7 +181,7 @@ fn release(claim: &ReviewedClaim<'_>) -> Result<(), CommandFailure> {
     }
     if let Some(by) = others.first() {
         return Err(CommandFailure::Refused(format!(
-            "{id} was taken back by {by}: the signer of that record can retract it"
+            "{id} was retracted by {by}: the signer of that record can retract it"
         )));
     }
     if marks.is_empty() {

@@ -105,8 +105,8 @@ impl ShowOptions<'_, '_> {
         if meta.freshness_ms.is_some() {
             return Ok(());
         }
-        let warning = "It may be old: the nodes that answered have been away, and no other that \
-                       has it could be reached.";
+        let warning = "This may be stale: the nodes that answered have been away, and no other \
+            owner could be reached.";
         let warning = self.console.paint(TextTone::Warning, warning);
         self.console.line(warning)
     }
@@ -140,7 +140,7 @@ impl ShowOptions<'_, '_> {
         {
             let warning = format!(
                 "{}  {}  not answered: a claim is damaged on the node's disk at {position}; send \
-                 it again to mend it",
+                 it again to repair it",
                 harmless(subject),
                 harmless(predicate)
             );
@@ -464,7 +464,7 @@ pub(crate) fn tier(claim: &Claim) -> String {
 /// The warning for an answer that lists only a part of its claims.
 pub(crate) fn more_claims(more: &MoreClaims) -> String {
     format!(
-        "{}  {}  has more claims than are listed: a query with --claims-from {} goes on",
+        "{}  {}  has more claims than are listed: a query with --claims-from {} continues",
         harmless(&more.subject),
         harmless(&more.predicate),
         more.claims_from

@@ -121,8 +121,8 @@ impl EraseCommand {
         }
         if let learned @ 1.. = answer.learned_records as u64 {
             console.line(format_args!(
-                "{} of learned models held what no other claim says, and went too: run `stemedb \
-                 learn` again",
+                "{} of learned models held data found in no other claim, and were erased too: run \
+                 `stemedb learn` again",
                 counted(learned, "record")
             ))?;
         }
@@ -256,7 +256,9 @@ fn show_preview(
     }
     if let learned @ 1.. = answer.learned_records as u64 {
         let learned = counted(learned, "record");
-        console.line(format_args!("{learned} of learned models would go too"))?;
+        console.line(format_args!(
+            "{learned} of learned models would be erased too"
+        ))?;
     }
     for line in remarks(answer) {
         console.line(line)?;
@@ -265,7 +267,7 @@ fn show_preview(
         "Subjects below it stay, and so do sources and other claims that mention it: `stemedb \
          search` finds them.",
     )?;
-    console.line("Nothing was erased. To erase these records for ever, use --yes.")
+    console.line("Nothing was erased. To erase these records permanently, use --yes.")
 }
 
 /// Where a record may still be, a line each for nodes, their files and their backups.
@@ -285,8 +287,8 @@ fn left_at(answer: &SubjectErasure) -> Vec<String> {
 fn remarks(answer: &SubjectErasure) -> Vec<String> {
     let earlier = listed(&answer.not_purged_at).map(|nodes| {
         format!(
-            "an earlier release keeps words of it in the index and the audit of {nodes}: upgrade, \
-             then erase again"
+            "an earlier release keeps traces of it in the index and the audit log of {nodes}: \
+             upgrade, then erase again"
         )
     });
     let unreadable = listed(&answer.unreadable)

@@ -82,7 +82,7 @@ impl VerifyCommand {
         match found.problems.len() {
             0 => Ok(()),
             count if self.bundle.is_some() => Err(CommandFailure::Refused(format!(
-                "{count} of its proofs do not hold"
+                "{count} of its proofs do not verify"
             ))),
             1 => Err(CommandFailure::Refused(
                 "1 problem: nothing damaged is served; keep the folder".to_owned(),

@@ -45,7 +45,7 @@ impl VoteCommand {
         let key = self.signing.key(keys)?;
         let target = self.target.id(client)?;
         let no_claim =
-            || CommandFailure::Refused(format!("{target} is no claim: it has no subject"));
+            || CommandFailure::Refused(format!("{target} is not a claim: it has no subject"));
         let asked = || subject_of(client, target)?.ok_or_else(no_claim);
         let subject = self
             .subject

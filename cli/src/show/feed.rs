@@ -78,14 +78,14 @@ impl FeedCommand {
                 FeedEvent::Line(line, value) => shown.line((line, value), console)?,
                 FeedEvent::Silence if std::mem::replace(&mut skip_silence_note, true) => {}
                 FeedEvent::Silence => console.note(
-                    "nothing comes: some records may have no owner that answers (`stemedb status` \
-                     says)",
+                    "nothing arrives: some records may have no reachable owner (see `stemedb \
+                     status`)",
                 ),
             }
             Ok(())
         })?;
         if !json && console.for_person {
-            let hint = format!("What comes after this: --from {}", feed.cursor);
+            let hint = format!("To continue: --from {}", feed.cursor);
             console.line(console.paint(TextTone::Dim, &hint))?;
         }
         Ok(())

@@ -60,10 +60,10 @@ impl TraceCommand {
         match bundle.problems.as_slice() {
             [] => Ok(console.line(console.paint(
                 TextTone::Good,
-                &format!("{} signatures hold", bundle.signatures),
+                &format!("{} signatures verify", bundle.signatures),
             ))?),
             problems => Err(CommandFailure::Refused(format!(
-                "the node's proofs do not hold: {}",
+                "the node's proofs do not verify: {}",
                 problems.join("; ")
             ))),
         }
@@ -163,7 +163,7 @@ pub(crate) fn verify(path: &Path) -> Result<(VerifyReport, Vec<String>), Command
     }
     if trace.get("record").is_none() {
         return Err(CommandFailure::Failed(format!(
-            "{} is no trace: `stemedb show trace ID --out FILE` makes one, and `assert \
+            "{} is not a trace: `stemedb show trace ID --out FILE` makes one, and `assert \
              --receipt FILE` a receipt",
             path.display()
         )));
@@ -219,7 +219,7 @@ impl TraceCheck {
                 .vote()
                 .is_some_and(|vote| vote.target == record.id())
                 && vote.home() == record.home();
-            bundle.hold(on_it, &name, "is no vote on the claim");
+            bundle.hold(on_it, &name, "is not a vote on the claim");
         }
         bundle.judgements("retractions", &trace.retractions, |body| {
             retracts(body, record.id())
@@ -267,7 +267,7 @@ impl TraceCheck {
                 self.hold(
                     fits(judgement.body()),
                     name,
-                    "holds a record that says nothing of it",
+                    "holds a record that does not refer to it",
                 );
             }
         }
@@ -285,7 +285,7 @@ impl TraceCheck {
                 self.hold(
                     entry.id == record.id().to_string(),
                     name,
-                    "bears another id than its own",
+                    "has the wrong id",
                 );
                 Some(record)
             }

@@ -46,9 +46,8 @@ impl NamedKey {
     /// [`CommandFailure::Failed`] if the system has none to give.
     pub fn generate(name: &str) -> Result<Self, CommandFailure> {
         let mut seed = [0; 32];
-        getrandom::fill(&mut seed).map_err(|error| {
-            CommandFailure::of("the system gives no randomness for a key", &error)
-        })?;
+        getrandom::fill(&mut seed)
+            .map_err(|error| CommandFailure::of("cannot get random numbers for a key", &error))?;
         Ok(Self {
             name: name.to_owned(),
             secret: SigningKey::from_bytes(&seed),
@@ -187,7 +186,7 @@ pub fn rotate_cluster_key(path: &Path, with_sets: bool) -> Result<KeyChangeStep,
 fn random() -> Result<ClusterKey, CommandFailure> {
     let mut key = ClusterKey([0; 32]);
     getrandom::fill(&mut key.0)
-        .map_err(|error| CommandFailure::of("the system gives no randomness for a key", &error))?;
+        .map_err(|error| CommandFailure::of("cannot get random numbers for a key", &error))?;
     Ok(key)
 }
 

@@ -71,7 +71,8 @@ const AHEAD_MS_MAX: u64 = 24 * 3600 * 1000;
 /// would count.
 pub(super) fn not_ahead(time: Timestamp, now: Timestamp) -> Result<Timestamp, InputRefusal> {
     if time.ms() > now.ms() + AHEAD_MS_MAX {
-        let expected = "a time that has come; `valid_from` says from when on a claim holds";
+        let expected =
+            "a time that is not in the future; use `valid_from` for a claim that holds later";
         return Err(InputRefusal::new(
             RefusalCode::OutOfRange,
             "timestamp",

@@ -73,7 +73,7 @@ impl OwnQuestion<'_> {
                 .value
                 .map_or_else(String::new, |value| format!(" {value}"));
             return Err(CommandFailure::Refused(format!(
-                "you claim nothing like that: {} {}{value}",
+                "you have no such claim: {} {}{value}",
                 self.subject, self.predicate
             )));
         }
@@ -86,7 +86,7 @@ impl OwnQuestion<'_> {
             console.line(format_args!("{id}  {}", harmless(&claim.value)))?;
         }
         let count = grouped(taken.len() as u64);
-        Ok(console.line(format_args!("{count} of your claims taken back"))?)
+        Ok(console.line(format_args!("{count} of your claims retracted"))?)
     }
 
     /// The claims of the signer that are not taken back yet.
@@ -118,7 +118,7 @@ fn refusal(reply: &[u8]) -> Option<String> {
     let is_taken =
         |outcome: &Value| matches!(outcome["status"].as_str(), Some("created" | "exists"));
     let refused = outcomes.find(|outcome| !is_taken(outcome))?;
-    Some(describe(&refused).unwrap_or_else(|| "the node took no retraction".to_owned()))
+    Some(describe(&refused).unwrap_or_else(|| "the node accepted no retraction".to_owned()))
 }
 
 #[test]

@@ -44,7 +44,7 @@ pub(crate) fn verify(receipt: &Value) -> (VerifyReport, Vec<String>) {
     for (place, signed) in list(receipt).iter().enumerate() {
         let proof = proof(signed).filter(|proof| proof.holds(id));
         let Some(proof) = proof else {
-            let problem = format!("{SIGNED_BY}[{place}] does not hold");
+            let problem = format!("{SIGNED_BY}[{place}] does not verify");
             report.problems.push(problem);
             continue;
         };
@@ -110,13 +110,13 @@ mod tests {
         let wrong = [
             (
                 receipt(id, &[signed(3), signed(4)]),
-                "signed_by[1] does not hold",
+                "signed_by[1] does not verify",
             ),
             (
                 receipt(RecordId([8; 32]), &[signed(3)]),
-                "signed_by[0] does not hold",
+                "signed_by[0] does not verify",
             ),
-            (receipt(id, &[json!({})]), "signed_by[0] does not hold"),
+            (receipt(id, &[json!({})]), "signed_by[0] does not verify"),
             (receipt(id, &[]), "no node signed it"),
             (
                 json!({"id": "7", "signed_by": []}),

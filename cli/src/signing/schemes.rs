@@ -29,7 +29,7 @@ impl SchemeChoice {
 }
 
 fn scheme_class(text: &str) -> Result<(String, SourceClass), String> {
-    let (scheme, class) = text.split_once('=').ok_or("expected SCHEME=CLASS")?;
+    let (scheme, class) = text.split_once('=').ok_or("expected SCHEME=TIER")?;
     Ok((scheme.to_owned(), source_class(class)?))
 }
 

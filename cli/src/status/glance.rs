@@ -76,7 +76,7 @@ impl SeenCluster {
             Ok(_) => (TextTone::Good, "✓ all is well"),
             Err(_) => (
                 TextTone::Warning,
-                "✓ this node is well; its cluster was not looked at",
+                "✓ this node is healthy; its cluster was not checked",
             ),
         };
         let line = console.paint(tone, well);
@@ -162,7 +162,7 @@ fn print_cluster(
     } else {
         ""
     };
-    let works = works.map_or_else(|| "not told".to_owned(), service);
+    let works = works.map_or_else(|| "not reported".to_owned(), service);
     let rows = [
         ("works now", works),
         (
@@ -208,7 +208,7 @@ fn service(works: ServedHomes) -> String {
     let share = |homes| match homes {
         0 => "none".to_owned(),
         some if some == works.homes => "all".to_owned(),
-        some => format!("{some} of {} homes", works.homes),
+        some => format!("{some} of {} partitions", works.homes),
     };
     format!(
         "reads {}, writes {}",
@@ -221,8 +221,8 @@ fn service(works: ServedHomes) -> String {
 fn access(cluster: &ClusterGlance) -> &'static str {
     match cluster.is_open {
         Some(false) => "by key",
-        Some(true) => "open: any client may do all that a node offers",
-        None => "open: this release knows no keys",
+        Some(true) => "open: every client has full access",
+        None => "open: this release has no access keys",
     }
 }
 

@@ -239,7 +239,7 @@ fn a_cluster_of_one() {
             copies            1
             under-replicated  0 (exact)
             hints pending     0
-            access            open: this release knows no keys
+            access            open: this release has no access keys
         node  http://127.0.0.1:18181  node_id 3b6a27bcceb6a42d  status healthy  version 0.1.0
           ✓ log      ok
           ✓ index    ok
@@ -264,7 +264,7 @@ fn an_answer_of_another_shape_is_reported_as_such() {
     assert!(
         failure
             .to_string()
-            .starts_with("the answer is not that of a node of this release"),
+            .starts_with("the response is not in the format of this release"),
         "{failure}"
     );
 }

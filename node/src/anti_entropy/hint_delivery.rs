@@ -123,7 +123,7 @@ fn carry_out(
             for some in places.chunks(FORGOTTEN_AT_ONCE) {
                 let began = this.node.clock.monotonic();
                 if let Err(error) = this.node.store.discharge(some.to_vec()).await {
-                    tracing::warn!(%error, "delivered hints could not be forgotten; trying again");
+                    tracing::warn!(%error, "delivered hints could not be dropped; trying again");
                 }
                 this.rest(BackgroundWork::Comparison, began).await;
             }

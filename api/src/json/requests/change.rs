@@ -118,7 +118,7 @@ impl RequestBody for ChangeRequest {
             Some(field) => Err(InputRefusal::new(
                 UnknownField,
                 field,
-                "nothing, with this change",
+                "no such field with this change",
             )),
             None => Ok((change, self.plan)),
         }

@@ -14,7 +14,7 @@ use utoipa::ToSchema;
 #[serde(deny_unknown_fields)]
 #[schema(as = Naming)]
 pub struct ErasureRequest {
-    /// Its id.
+    /// The record's id.
     #[schema(value_type = Hex64)]
     pub id: String,
     /// Whether every node rewrites its backups at once, so that none holds the record. Otherwise

@@ -133,7 +133,7 @@ impl RequestBody for KeyRotation {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = EndingKey)]
 pub struct KeyRevocation {
-    /// Its id.
+    /// The record's id.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     pub id: String,
     /// How long the key remains valid, in milliseconds.

@@ -131,7 +131,7 @@ impl RequestBody for RulingRequest {
             Some(field) => Err(InputRefusal::new(
                 UnknownField,
                 field,
-                "nothing, with this ruling",
+                "no such field with this ruling",
             )),
             None => Ok(ruling),
         }

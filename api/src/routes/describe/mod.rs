@@ -150,7 +150,7 @@ fn problem(status: u16) -> Response {
         415 => "The body is of another media type.",
         422 => "The content of the request breaks a rule.",
         429 => "The client exceeded a limit. `Retry-After` says when to try again.",
-        500 => "A fault of the node.",
+        500 => "Internal error.",
         503 => {
             "Unavailable: not ready, overloaded, or too few copies in time. `Retry-After` says \
              when to try again."

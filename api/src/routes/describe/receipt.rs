@@ -16,7 +16,7 @@ pub(crate) struct EnvelopeLines(String);
 pub(crate) struct TakenLine {
     /// The number of the line, from 1.
     line: u64,
-    /// Its receipt.
+    /// The receipt for the line.
     #[serde(flatten)]
     receipt: Receipt,
 }

@@ -91,7 +91,7 @@ pub(crate) struct AssertionEnvelope {
     /// The tier of the claim's source.
     #[schema(pattern = "^(regulatory|clinical|observational|expert|community|anecdotal)$")]
     source_class: String,
-    /// Its lifecycle state.
+    /// The claim's lifecycle state.
     #[schema(pattern = "^(proposed|under_review|approved|deprecated|rejected)$")]
     lifecycle: String,
     /// The source it cites.
@@ -106,7 +106,7 @@ pub(crate) struct AssertionEnvelope {
     /// The image it is about.
     #[schema(nullable = false, pattern = "^[0-9a-f]{16}$")]
     visual_hash: Option<String>,
-    /// Its embedding: numbers that are exact 32-bit floats.
+    /// The claim's embedding: numbers that are exact 32-bit floats.
     #[schema(nullable = false, min_items = 1, max_items = 4096)]
     vector: Option<Vec<f32>>,
     /// The first moment at which it holds.
@@ -225,7 +225,7 @@ pub(crate) struct SourceEnvelope {
     /// When the authors state it, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
-    /// Its title, at most 1,024 bytes of UTF-8.
+    /// The source's title, at most 1,024 bytes of UTF-8.
     #[schema(max_length = 1024)]
     title: String,
     /// Where it was found, at most 1,024 bytes of UTF-8; may be empty.
@@ -258,7 +258,7 @@ pub(crate) struct EpochEnvelope {
     /// When the authors state it, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
-    /// Its name, at most 1,024 bytes of UTF-8.
+    /// The epoch's name, at most 1,024 bytes of UTF-8.
     #[schema(max_length = 1024)]
     name: String,
     /// The epochs that it supersedes, ascending; left out where there are none.

@@ -232,12 +232,12 @@ fn show(
         let verdict = match verdict {
             None => String::new(),
             Some(AuditVerdict::OtherRules) => {
-                "same claims, by the rules of another release".to_owned()
+                "same claims, under the rules of another release".to_owned()
             }
             Some(AuditVerdict::Same) => console.paint(TextTone::Good, "same answer"),
             Some(AuditVerdict::Different) if question.key.is_some() => console.paint(
                 TextTone::Warning,
-                "another answer, or your key reads others",
+                "another answer, or your key reads other subjects",
             ),
             Some(AuditVerdict::Different) => console.paint(TextTone::Warning, "another answer"),
         };

@@ -156,7 +156,8 @@ pub fn in_parallel<T: Send>(
         let parts = Vec::from_iter(parts.map(|part| scope.spawn(move || make_all(part))));
         parts.into_iter().map(|part| part.join()).collect()
     });
-    let parts = parts.map_err(|_panic| CommandFailure::Failed("signing broke off".to_owned()))?;
+    let parts =
+        parts.map_err(|_panic| CommandFailure::Failed("signing was interrupted".to_owned()))?;
     Ok(parts.into_iter().flatten().collect())
 }
 

@@ -124,7 +124,9 @@ impl BenchClient<'_> {
             let client = scope.spawn(move || runtime.block_on(run.drive(subscribers, begin)));
             run.pace(&begun, watch);
             client.join().unwrap_or_else(|_panic| {
-                Err(CommandFailure::Failed("the client broke off".to_owned()))
+                Err(CommandFailure::Failed(
+                    "the client stopped unexpectedly".to_owned(),
+                ))
             })
         })?;
         Ok(LoadResult { took, core_share })

@@ -67,7 +67,7 @@ impl FromStr for RequestMix {
                 format!("the weight of {name} is a whole number from 1 to {WEIGHT_MAX}")
             })?;
             if mix.iter().any(|(other, _)| *other == kind) {
-                return Err(format!("{kind} is there twice"));
+                return Err(format!("{kind} is listed twice"));
             }
             mix.push((kind, weight));
         }

@@ -177,8 +177,9 @@ impl BenchCommand {
             .map(|url| host(url))
             .collect::<Result<Vec<_>, _>>()?;
         let mut drawn = [0; 8];
-        getrandom::fill(&mut drawn)
-            .map_err(|error| CommandFailure::of("the system gives no randomness", &error))?;
+        getrandom::fill(&mut drawn).map_err(|error| {
+            CommandFailure::of("cannot get random numbers from the system", &error)
+        })?;
         // 53 bits are exact in every JSON reader.
         let seed = self.seed.unwrap_or(u64::from_le_bytes(drawn) >> 11);
         let shape = ClaimShape {
@@ -356,8 +357,8 @@ impl BenchRuns<'_> {
         let bytes = needed.saturating_mul(CLAIM_BYTES + u64::from(self.bench.value_bytes));
         if bytes.max(count.saturating_mul(CLAIM_BYTES)) > CORPUS_BYTES_MAX {
             return Err(CommandFailure::Usage(format!(
-                "{} requests with {} claims are more than can be held ready: take a lower --rate, \
-                 --seconds or --batch",
+                "{} requests with {} claims are too many to prepare in advance: use a lower \
+                 --rate, --seconds or --batch",
                 grouped(count),
                 grouped(needed)
             )));
@@ -410,7 +411,7 @@ impl BenchRuns<'_> {
             }
         };
         path.parse()
-            .map_err(|error| CommandFailure::Failed(format!("{path} is no path: {error}")))
+            .map_err(|error| CommandFailure::Failed(format!("{path} is not a valid path: {error}")))
     }
 }
 
@@ -435,7 +436,7 @@ fn host(url: &str) -> Result<String, CommandFailure> {
     });
     host.ok_or_else(|| {
         CommandFailure::Usage(format!(
-            "{url:?} is no URL of a node, like http://127.0.0.1:18180"
+            "{url:?} is not a node's URL, like http://127.0.0.1:18180"
         ))
     })
 }

@@ -174,7 +174,7 @@ impl BenchReport {
             return Ok(());
         };
         let mut table = console.table(&[
-            "Request", "Answered", "Failed", "p50 ms", "p90", "p99", "p99.9", "Most",
+            "Request", "Answered", "Failed", "p50 ms", "p90", "p99", "p99.9", "Max",
         ]);
         for requests in &run.requests {
             let counts = [requests.answered, requests.failed].map(|count| right(grouped(count)));
@@ -242,7 +242,7 @@ impl BenchReport {
                 right(grouped(failed)),
                 right(format!("{p99:.2}")),
                 Cell::new(if is_highest {
-                    console.paint(TextTone::Good, "the highest that held")
+                    console.paint(TextTone::Good, "the highest sustained")
                 } else {
                     String::new()
                 }),

@@ -133,7 +133,7 @@ fn holds(holds: bool) -> CheckVerdict {
 
 /// Of a node that tells nothing.
 pub(super) fn unreached(address: Option<&str>) -> Vec<DoctorCheck> {
-    let at = address.unwrap_or("any address that is known");
+    let at = address.unwrap_or("any known address");
     vec![DoctorCheck {
         name: "ready".into(),
         points_max: 20,
@@ -188,7 +188,7 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
             verdict: verdict_of(fsync, 0.025, 0.1),
             finding: fsync.map_or_else(
                 || "too few writes yet to tell".to_owned(),
-                |p99| format!("99 in 100 take {} at most", span(p99)),
+                |p99| format!("p99 is at most {}", span(p99)),
             ),
             remedy: "a faster disk, or one that no other program uses: every write waits for it"
                 .into(),
@@ -198,7 +198,7 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
             points_max: 10,
             verdict: verdict_of(clock, 0.1, 1.0),
             finding: clock.map_or_else(
-                || "no other clock was heard".to_owned(),
+                || "no other node has reported its clock".to_owned(),
                 |off| format!("{} off", span(off)),
             ),
             remedy: "run chrony or another NTP client; at 10 s the node refuses writes".into(),
@@ -210,7 +210,7 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
                 at_most(-most, -16_384.0, -4_096.0)
             }),
             finding: files_max.map_or_else(
-                || "not told".to_owned(),
+                || "not reported".to_owned(),
                 |most| format!("{} allowed", whole(most)),
             ),
             remedy: "raise LimitNOFILE (deploy/systemd/stemedb.service) or `ulimit -n` to 16384 \
@@ -223,10 +223,10 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
             verdict: holds(damaged == 0.0),
             finding: match damaged {
                 0.0 => "none damaged".to_owned(),
-                damaged => format!("{} damaged and not healed yet", whole(damaged)),
+                damaged => format!("{} damaged and not repaired yet", whole(damaged)),
             },
-            remedy: "if it lasts, no other node has them whole: \
-                     docs/runbooks/restore-from-backup.md"
+            remedy: "if this persists, no node has an intact copy: \
+                docs/runbooks/restore-from-backup.md"
                 .into(),
         },
         DoctorCheck {
@@ -244,7 +244,7 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
     ];
     for unread in checks.iter_mut().skip(1).filter(|_| node.needs_key) {
         unread.verdict = CheckVerdict::Unknown;
-        unread.finding = "not told without a key".to_owned();
+        unread.finding = "not reported without a key".to_owned();
     }
     checks
 }
@@ -263,7 +263,7 @@ fn disk(node: &ScrapedMetrics) -> (CheckVerdict, String) {
         _ if node.greatest("stemedb_disk_full") == Some(1.0) => {
             (CheckVerdict::Poor, "full: writes are refused".to_owned())
         }
-        None => (CheckVerdict::Unknown, "not told".to_owned()),
+        None => (CheckVerdict::Unknown, "not reported".to_owned()),
         Some(free) => (
             at_most(-free, -0.2, -0.1),
             format!("{} % free", whole(free * 100.0)),
@@ -358,7 +358,7 @@ pub(super) fn of_cluster(
                 missing => format!("{} records lack a copy", grouped(missing)),
             },
             remedy:
-                "`stemedb node repair` shows what travels: docs/runbooks/high-replication-lag.md"
+                "`stemedb node repair` shows the progress: docs/runbooks/high-replication-lag.md"
                     .into(),
         },
         DoctorCheck {
@@ -390,8 +390,8 @@ pub(super) fn of_cluster(
             },
             finding: match cluster.is_open {
                 Some(false) => "by key",
-                Some(true) if is_here_alone => "open to this machine alone",
-                Some(true) | None => "any client may do all that a node offers",
+                Some(true) if is_here_alone => "open to this machine only",
+                Some(true) | None => "every client has full access",
             }
             .to_owned(),
             remedy: "make keys with `stemedb key add`: docs/access.md".into(),
@@ -414,7 +414,7 @@ fn cluster_key(scrapes: &[&ScrapedMetrics]) -> DoctorCheck {
             .len()
     };
     let (verdict, finding) = match ["\"used\"", "\"sets\"", "\"taken\""].map(of) {
-        [0, ..] => (CheckVerdict::Unknown, "a node alone needs none"),
+        [0, ..] => (CheckVerdict::Unknown, "a standalone node needs none"),
         [1, 0 | 1, 0] => (CheckVerdict::Good, "the same on all nodes"),
         _ => (CheckVerdict::Fair, "it is being changed"),
     };
@@ -474,7 +474,7 @@ pub(super) fn of_watchers(
             }),
             finding: match (alerts, expires_in) {
                 (None, _) => unasked,
-                (_, None) => "no probe watches that of the load balancer".to_owned(),
+                (_, None) => "no probe watches the load balancer's certificate".to_owned(),
                 (_, Some(left)) => format!("the first expires in {}", span(left.max(0.0))),
             },
             remedy: "renew it, and reload the load balancer: docs/runbooks/rotate-keys.md".into(),

@@ -74,7 +74,7 @@ impl DoctorCommand {
         }
         match self.min.filter(|min| lowest < *min) {
             Some(min) => Err(CommandFailure::Failed(format!(
-                "the score is {lowest}, and {min} were asked for"
+                "the score is {lowest}, below the required {min}"
             ))),
             None => Ok(()),
         }

@@ -285,7 +285,7 @@ fn vector(raw: &RawValue) -> Result<Vector, InputRefusal> {
 /// What `meta` says, and every field that no body has: texts as they are, other values as their
 /// JSON text.
 fn meta(mut fields: JsonFields<'_>) -> Result<Meta, InputRefusal> {
-    let given = fields.optional("meta", |raw| nested("meta", raw, "an object of texts"))?;
+    let given = fields.optional("meta", |raw| nested("meta", raw, "an object of strings"))?;
     let mut pairs = Vec::new();
     for (name, raw) in given.into_iter().flat_map(|given| given.0) {
         pairs.push((composed(&name), text(&format!("meta.{name}"), raw)?));

@@ -67,7 +67,7 @@ pub(crate) fn log_in(
     ];
     let tokens = issuer.exchange(&grant)?.tokens()?;
     if nonce(&tokens.id_token) != Some(own_nonce) {
-        let what = "the issuer gave the token of another login";
+        let what = "the issuer returned the token of another login";
         return Err(CommandFailure::Refused(what.to_owned()));
     }
     Ok(tokens)
@@ -133,7 +133,7 @@ fn answer(browser: TcpStream, state: &str) -> std::io::Result<Option<BroughtBack
     let (status, text) = match is_ours {
         true if brought.contains_key("code") => (
             "200 OK",
-            "You can close this page and go on in the terminal.",
+            "You can close this page and return to the terminal.",
         ),
         true => ("200 OK", "That did not work. The terminal says why."),
         false => ("404 Not Found", "There is nothing here."),

@@ -64,7 +64,7 @@ impl<'a> IssuerSession<'a> {
         };
         let answer = answer.map_err(|error| at_issuer(issuer, &error))?;
         let about = serde_json::from_value(answer)
-            .map_err(|error| CommandFailure::of(format!("{issuer} is no issuer"), &error))?;
+            .map_err(|error| CommandFailure::of(format!("{issuer} is not an issuer"), &error))?;
         Ok(Self {
             client,
             about,
@@ -183,7 +183,7 @@ impl IssuerAnswer {
 pub(crate) fn random() -> Result<String, CommandFailure> {
     let mut bytes = [0; 32];
     getrandom::fill(&mut bytes)
-        .map_err(|error| CommandFailure::of("the system gives no randomness", &error))?;
+        .map_err(|error| CommandFailure::of("cannot get random numbers from the system", &error))?;
     let mut text = Vec::with_capacity(64);
     hex::push(&bytes, &mut text);
     Ok(String::from_utf8_lossy(&text).into_owned())

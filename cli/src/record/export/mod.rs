@@ -92,9 +92,9 @@ fn to_file(
 }
 
 /// Said when the node did not come to the end.
-const BROKEN_OFF: &str = "the export broke off; the output is not whole. If records are \
-                          damaged on the node's disk (its log and `stemedb record verify` say so), \
-                          --skip-damaged exports the others";
+const BROKEN_OFF: &str = "the export was interrupted; the output is incomplete. If records are \
+    damaged on the node's disk (its log and `stemedb record verify` say so), --skip-damaged \
+    exports the others";
 
 /// Copies, telling a node that breaks off from an output that cannot be written. Returns how many
 /// records there were.
@@ -117,7 +117,7 @@ fn copy(mut envelopes: impl Read, out: &mut dyn Write) -> Result<u64, CommandFai
         return Ok(records);
     }
     Err(CommandFailure::Failed(
-        "the export broke off in the middle of a record; the output is not whole".to_owned(),
+        "the export was interrupted in the middle of a record; the output is incomplete".to_owned(),
     ))
 }
 
@@ -126,7 +126,7 @@ fn a_file_appears_only_when_whole() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("all.ndjson.gz");
     let broken = to_file(&path, |out| copy(&b"{\"v\":1}\n{\"v\""[..], out)).unwrap_err();
-    assert!(broken.to_string().contains("not whole") && !path.exists());
+    assert!(broken.to_string().contains("is incomplete") && !path.exists());
     let whole = to_file(&path, |out| copy(&b"{\"v\":1}\n"[..], out));
     assert_eq!(whole.unwrap(), 1);
     let mut read = String::new();
