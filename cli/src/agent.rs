@@ -4,8 +4,9 @@
 //! An agent is named by its id, by a file with its key, or by the name of its key in the key
 //! folder.
 
+use crate::arguments::time_flags;
 use crate::client::NodeClient;
-use crate::client::admin::{post, read};
+use crate::client::typed::{post, understood};
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::harmless;
@@ -79,7 +80,7 @@ pub struct BlockedAgent {
     pub agent: AgentArgument,
     /// Records that nodes accepted after this time do not count, like 2027-01-15T12:00:00Z
     /// [default: now]
-    #[arg(long, value_name = "TIME", value_parser = crate::arguments::time_flags::for_stamp_parameter)]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub since: Option<String>,
 }
 
@@ -283,7 +284,7 @@ fn rule(
     if json {
         return Ok(console.json(&answer)?);
     }
-    let since = start(&read(answer)?).map(moment);
+    let since = start(&understood(answer)?).map(moment);
     let since = since.map_or_else(String::new, |since| format!(" since {since}"));
     Ok(console.line(format_args!("{} {is}{since}", request.agent_id))?)
 }
@@ -305,7 +306,7 @@ impl HistoryArguments {
         if json {
             return Ok(console.json(&answer)?);
         }
-        let mut answer: CurrentAuthorities = read(answer)?;
+        let mut answer: CurrentAuthorities = understood(answer)?;
         let rulings = if self.history {
             answer
                 .history
@@ -396,7 +397,7 @@ mod tests {
     fn rulings_are_shown_with_the_names_of_agents_and_when_they_began_to_count() {
         let ruled = |ruling: &str, agent: bool, tier: Option<&str>| {
             let agent = agent.then_some(AGENT);
-            read::<DatedRuling>(json!({
+            understood::<DatedRuling>(json!({
                 "since": "1785000000123.4",
                 "ruling": ruling,
                 "agent_id": agent,

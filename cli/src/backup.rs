@@ -2,7 +2,7 @@
 
 use super::client::NodeClient;
 use super::failure::CommandFailure;
-use crate::client::admin::read;
+use crate::client::typed::understood;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::grouped;
 use api::database::BackupSummary;
@@ -29,7 +29,7 @@ impl BackupCommand {
         if json {
             return Ok(console.json(&done)?);
         }
-        let backup: BackupSummary = read(done)?;
+        let backup: BackupSummary = understood(done)?;
         let line = format!(
             "{} records in {}, {} bytes copied",
             grouped(backup.records),

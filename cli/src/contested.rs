@@ -2,13 +2,14 @@
 //! substance first, and of each kind the most contested.
 
 use crate::client::NodeClient;
+use crate::client::typed::understood;
 use crate::client::whole_answer::whole;
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{counted, harmless};
+use crate::query::ComparisonTerms;
 use crate::query::source_titles::{SourceTitles, sources_in};
 use crate::query::tables::ShowOptions;
-use crate::query::{ComparisonTerms, understood};
 use crate::signing::key_folder::KeyFolder;
 use api::answer::{Answer, ClaimObject, Conflict, Contested, Decimal, NamedSource, QueryAnswer};
 use base64::Engine as _;

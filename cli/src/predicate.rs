@@ -3,8 +3,8 @@
 use super::client::NodeClient;
 use super::failure::CommandFailure;
 use super::signing::{refused, sole_author};
+use crate::client::typed::understood;
 use crate::output::console::CommandConsole;
-use crate::query::understood;
 use crate::signing::options::{SigningOptions, send};
 use api::answer::{PredicateShape, Predicates};
 use model::comparison::{Tolerance, ValueComparison};

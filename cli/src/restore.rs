@@ -1,6 +1,7 @@
 //! `stemedb restore`: restores a node from the backups of a cluster.
 
 use super::failure::CommandFailure;
+use crate::arguments::time_flags;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{grouped, harmless};
 use jiff::Timestamp;
@@ -225,7 +226,7 @@ pub(super) fn time(ms: u64) -> String {
 fn moment(text: &str) -> Result<Stamp, String> {
     const EXPECTED: &str = "a time like 2026-12-17T09:30:00Z, a day like 2026-12-17, or a \
                             `received_at` like 1785000000000.0";
-    let Ok(text) = crate::arguments::time_flags::for_stamp_parameter(text);
+    let Ok(text) = time_flags::for_stamp_parameter(text);
     let text = text.as_str();
     let stamp = text.parse().ok().or_else(|| {
         let ms = text.parse::<Timestamp>().ok()?.as_millisecond();

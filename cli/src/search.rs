@@ -1,13 +1,15 @@
 //! `stemedb search`: finds claims by words or by a range of values.
 
+use crate::arguments::time_flags;
 use crate::client::NodeClient;
 use crate::client::record_name::complete_ids;
+use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{harmless, parse_moment};
+use crate::query::ComparisonTerms;
 use crate::query::decided::placed;
 use crate::query::tables::{ShowOptions, alignment, warn_of_loss};
-use crate::query::{ComparisonTerms, understood};
 use crate::signing::key_folder::KeyFolder;
 use api::answer::{Answer, Claim, SearchAnswer, SearchHit};
 use comfy_table::Cell;
@@ -82,7 +84,7 @@ pub struct SearchCommand {
     #[command(flatten)]
     pub comparison: ComparisonTerms,
     /// As known at this time, or at the `as_of` of another answer
-    #[arg(long, value_name = "TIME", value_parser = crate::arguments::time_flags::for_stamp_parameter)]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
     /// The maximum number of questions, up to 100 [default: 10]
     #[arg(long, value_name = "NUMBER")]

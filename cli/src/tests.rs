@@ -2,26 +2,26 @@
 //! node.
 
 use super::*;
+use ::node::serve::RestoreReport;
 use model::Timestamp;
-use node::serve::RestoreReport;
 
 #[test]
 fn the_documented_settings_are_those_of_the_code() {
-    let defaults = node::settings::SettingSources::default().load().unwrap();
+    let defaults = ::node::settings::SettingSources::default().load().unwrap();
     expect_test::expect_file!["../../docs/settings.toml"]
-        .assert_eq(&node::settings::to_toml(&defaults));
+        .assert_eq(&::node::settings::to_toml(&defaults));
 }
 
 #[test]
 fn config_shows_what_was_set_and_where() {
     let flags = vec![("index.cache_bytes", "1024MiB".to_owned())];
-    let changed = node::settings::SettingSources {
+    let changed = ::node::settings::SettingSources {
         flags,
         ..Default::default()
     }
     .load()
     .unwrap();
-    let printed = node::settings::to_toml(&changed);
+    let printed = ::node::settings::to_toml(&changed);
     let expected =
         "# Default: \"64MiB\"; set from the flag --index-cache-bytes.\ncache_bytes = \"1GiB\"\n";
     assert!(printed.contains(expected), "{printed}");
@@ -29,10 +29,10 @@ fn config_shows_what_was_set_and_where() {
 
 #[test]
 fn the_env_file_for_systemd_lists_every_variable() {
-    let env = node::settings::to_env();
+    let env = ::node::settings::to_env();
     expect_test::expect_file!["../../deploy/systemd/stemedb.env.example"].assert_eq(&env);
     assert!(
-        node::settings::ALL
+        ::node::settings::ALL
             .iter()
             .all(|setting| env.contains(&format!("\n#{}=", setting.variable()))),
         "{env}"
@@ -96,7 +96,7 @@ fn the_key_of_a_cluster_is_made_once_for_the_owner_alone() {
     let path = folder.path().join("cluster.key");
     let keygen = || printed_by(&["keygen", "--cluster", "--out", path.to_str().unwrap()]);
     assert!(keygen().unwrap().contains("cluster_key_file"));
-    let key = node::cluster_key::ClusterKeyFile::read(&storage::disk::StdDisk, &path).unwrap();
+    let key = ::node::cluster_key::ClusterKeyFile::read(&storage::disk::StdDisk, &path).unwrap();
     assert_ne!(key.keys().key.0, [0; 32]);
     assert_eq!(
         std::fs::metadata(&path).unwrap().permissions().mode() & 0o777,
@@ -125,7 +125,8 @@ fn the_key_of_a_cluster_changes_in_steps_that_say_what_comes_next() {
     let missing = printed_by(&["keygen", "--cluster", "--rotate", file]);
     assert!(matches!(missing, Err(CommandFailure::Failed(why)) if why.contains("does not exist")));
     printed_by(&["keygen", "--cluster", "--out", file]).unwrap();
-    let read = || node::cluster_key::ClusterKeyFile::read(&storage::disk::StdDisk, &path).unwrap();
+    let read =
+        || ::node::cluster_key::ClusterKeyFile::read(&storage::disk::StdDisk, &path).unwrap();
     let before = read();
     for (word, holds_two) in [("added", true), ("used", true), ("dropped", false)] {
         let said = printed_by(&["keygen", "--cluster", "--rotate", file]).unwrap();

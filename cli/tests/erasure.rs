@@ -59,7 +59,8 @@ fn a_record_is_erased_on_every_node_also_on_one_that_was_down() {
         (0..3).filter(has).collect::<Vec<_>>()
     };
     let before = holders(&cluster);
-    assert_eq!(before.len(), 2, "two copies: {before:?}");
+    // The third node has a hint if an owner was slow.
+    assert!(before.len() >= 2, "two copies: {before:?}");
     let away = before[0];
     let asked = (away + 1) % 3;
     cluster.terminate(away);

@@ -5,12 +5,12 @@
 //! repeat.
 
 pub mod access_key;
-pub(crate) mod admin;
 pub(crate) mod feed_stream;
 pub(crate) mod known_claims;
 pub mod record_name;
 pub(crate) mod retry;
 pub(crate) mod tls;
+pub(crate) mod typed;
 pub(crate) mod whole_answer;
 
 use crate::client::access_key::{AccessKey, MACHINE_HINT};

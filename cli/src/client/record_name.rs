@@ -1,9 +1,9 @@
 //! Records as people name them: by their whole ids, or by how these begin.
 
 use super::NodeClient;
+use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::output::text::short;
-use crate::query::understood;
 use api::answer::{SearchAnswer, Terms};
 use model::RecordId;
 

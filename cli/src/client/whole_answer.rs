@@ -3,9 +3,9 @@
 //! A node may list only the strongest claims of a long answer, and names in `meta.more_claims`
 //! where its lists go on. This asks for the other parts, and joins them.
 
+use crate::client::typed::understood;
 use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
-use crate::query::understood;
 use api::answer::QueryAnswer;
 use serde_json::Value;
 

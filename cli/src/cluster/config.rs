@@ -1,7 +1,7 @@
 //! `stemedb cluster config`: shows and changes the settings of the whole cluster.
 
 use crate::client::NodeClient;
-use crate::client::admin::post;
+use crate::client::typed::post;
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use api::json::SettingsChange;

@@ -26,6 +26,7 @@ pub use process::{NodeLaunch, NodeProcess};
 pub use report::{DemoReport, KilledNode};
 pub use writers::write_while;
 
+use crate::arguments::time_flags;
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::stop::StopRequest;
@@ -49,7 +50,7 @@ pub struct DemoCommand {
         long,
         value_name = "DURATION",
         default_value_t = 3,
-        value_parser = crate::arguments::time_flags::seconds(1..=600)
+        value_parser = time_flags::seconds(1..=600)
     )]
     pub seconds: u32,
     /// Exits after the report instead of leaving the cluster running

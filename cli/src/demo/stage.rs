@@ -273,13 +273,9 @@ impl<'a, 'c> DemoStage<'a, 'c> {
     /// The node to kill: the leader, or the last one.
     fn choose(&self) -> Result<KilledNode, CommandFailure> {
         let (clients, admins) = self.nodes.clients()?;
-        let leader = admins.iter().find_map(|admin| {
-            waiting::glance(admin)
-                .ok()?
-                .get("leader")?
-                .as_str()
-                .map(str::to_owned)
-        });
+        let leader = admins
+            .iter()
+            .find_map(|admin| waiting::glance(admin).ok()?.leader);
         let names: Vec<_> = clients.iter().map(name_of).collect::<Result<_, _>>()?;
         let led = names.iter().position(|name| Some(name) == leader.as_ref());
         let node = led.unwrap_or(names.len().saturating_sub(1));

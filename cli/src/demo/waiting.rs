@@ -1,11 +1,12 @@
 //! Waits for a cluster to reach a state, and shows progress meanwhile.
 
 use crate::client::NodeClient;
+use crate::client::typed::get;
 use crate::failure::CommandFailure;
 use crate::stop::StopRequest;
+use api::database::{ClusterGlance, Shortfall, StatusReport};
 use indicatif::ProgressBar;
 use node::clock::NodeClock;
-use serde_json::Value;
 use std::time::Duration;
 
 /// The pause between two polls. Each has every node ask the others for their status.
@@ -72,15 +73,13 @@ pub(super) fn missing_to_be_whole(
         Ok(cluster) => cluster,
         Err(failure) => return Some(format!("{at} cannot report on its cluster: {failure}")),
     };
-    let count = |name| cluster.get(name).and_then(Value::as_u64);
-    let up = count("nodes_up").unwrap_or(0);
-    let all = u64::try_from(nodes).unwrap_or(u64::MAX);
-    if up < all {
+    let up = cluster.nodes_up;
+    if up < nodes {
         return Some(format!("{at} sees {up} of {nodes} nodes"));
     }
     cluster
-        .get("leader")
-        .is_none_or(Value::is_null)
+        .leader
+        .is_none()
         .then(|| format!("{at} knows no leader"))
 }
 
@@ -89,23 +88,9 @@ pub(super) fn missing_copies(admin: &NodeClient, nodes: usize) -> Option<String>
     let Ok(cluster) = glance(admin) else {
         return Some("the cluster cannot report its state".to_owned());
     };
-    let count = |name| {
-        cluster
-            .get(name)
-            .and_then(Value::as_u64)
-            .unwrap_or(u64::MAX)
-    };
-    let shortfall = cluster.get("under_replicated");
-    let records = shortfall
-        .and_then(|shortfall| shortfall.get("records")?.as_u64())
-        .unwrap_or(u64::MAX);
-    let is_exact = shortfall
-        .and_then(|shortfall| shortfall.get("is_exact")?.as_bool())
-        .unwrap_or(false);
-    let up = count("nodes_up");
-    let hints = count("hints_pending");
-    let is_whole =
-        up == u64::try_from(nodes).unwrap_or(u64::MAX) && records == 0 && is_exact && hints == 0;
+    let Shortfall { records, is_exact } = cluster.under_replicated;
+    let (up, hints) = (cluster.nodes_up, cluster.hints_pending);
+    let is_whole = up == nodes && records == 0 && is_exact && hints == 0;
     let about = if is_exact { "" } else { "at least " };
     (!is_whole).then(|| {
         format!(
@@ -116,11 +101,7 @@ pub(super) fn missing_copies(admin: &NodeClient, nodes: usize) -> Option<String>
 }
 
 /// The cluster at a glance, as the admin listener has it.
-pub(super) fn glance(admin: &NodeClient) -> Result<Value, CommandFailure> {
-    let status = admin.get("/v1/admin/status", &[])?.taken()?;
-    let cluster = status
-        .get("cluster")
-        .filter(|cluster| !cluster.is_null())
-        .cloned();
+pub(super) fn glance(admin: &NodeClient) -> Result<ClusterGlance, CommandFailure> {
+    let StatusReport { cluster, .. } = get(admin, "/v1/admin/status")?;
     cluster.ok_or_else(|| CommandFailure::Failed("it does not say".to_owned()))
 }

@@ -4,6 +4,7 @@
 
 use super::known::{ListedStatement, QuestionName, gold_by_question, rules_by_predicate};
 use crate::client::NodeClient;
+use crate::client::typed::understood;
 use crate::decide::no_curator;
 use crate::failure::CommandFailure;
 use crate::import::TableOptions;
@@ -11,7 +12,6 @@ use crate::import::bulk::{read_claims, send_envelopes};
 use crate::import::report::RefusedLine;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{counted, grouped, harmless};
-use crate::query::understood;
 use crate::signing::key_folder::NamedKey;
 use crate::signing::options::{SigningOptions, post_for_effect};
 use crate::signing::{refused, signed_line, sole_author};

@@ -1,9 +1,9 @@
 //! The gold standards and definitions that a node has.
 
 use crate::client::NodeClient;
+use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::predicate::get_for_curator;
-use crate::query::understood;
 use api::answer::{ClaimObject, Predicates, SignedRecord};
 use model::comparison::{Tolerance, ValueComparison};
 use model::{AgentId, RecordId, Timestamp};

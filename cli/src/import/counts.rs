@@ -111,7 +111,7 @@ impl SourceCounts {
     pub(super) fn table(&self, console: &CommandConsole<'_>) -> Option<String> {
         let mut sources: Vec<_> = self.0.values().collect();
         sources.sort_by(|a, b| b.claims.cmp(&a.claims).then_with(|| a.name.cmp(&b.name)));
-        let mut table = console.table(&["source", "class", "claims"]);
+        let mut table = console.table(&["source", "tier", "claims"]);
         for source in sources.iter().take(SOURCES_SHOWN) {
             let classes: Vec<_> = source.classes.iter().copied().collect();
             let cells = [

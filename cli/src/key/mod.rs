@@ -7,7 +7,7 @@ pub(crate) mod terms;
 use crate::arguments::time_flags::duration_ms;
 use crate::client::NodeClient;
 use crate::client::access_key::{MACHINE_HINT, VARIABLE};
-use crate::client::admin::{get, post, read};
+use crate::client::typed::{get, post, understood};
 use crate::failure::CommandFailure;
 use crate::key::file::{KeyPlace, ShowKey, close_to_others};
 use crate::key::terms::{KeyTerms, warn};
@@ -173,7 +173,7 @@ impl KeyCommand {
                 if json {
                     return Ok(console.json(&keys)?);
                 }
-                Ok(print(&read::<KeyList>(keys)?.keys, console)?)
+                Ok(print(&understood::<KeyList>(keys)?.keys, console)?)
             }
             Self::Update(update) => update.run(admin, json, console),
             Self::Rotate(rotate) => rotate.run(admin, json, console),
@@ -234,7 +234,7 @@ impl UpdateKey {
         if json {
             return Ok(console.json(&updated)?);
         }
-        Ok(print(&[read(updated)?], console)?)
+        Ok(print(&[understood(updated)?], console)?)
     }
 }
 
@@ -385,7 +385,7 @@ impl KeyOutput {
     ) -> Result<(), CommandFailure> {
         let IssuedKey {
             id, name, token, ..
-        } = read(issued.clone())?;
+        } = understood(issued.clone())?;
         let Some((path, mut file)) = self.out.as_ref().zip(file) else {
             if json {
                 return Ok(console.json(&issued)?);

@@ -1,5 +1,6 @@
 //! The rights and limits of a key as flags, for `stemedb key add` and `stemedb key set`.
 
+use crate::arguments::time_flags;
 use crate::failure::CommandFailure;
 use api::access::{KeyLimits, KeyScope, LimitKind, SubjectPrefix, SubjectScope};
 use model::AgentId;
@@ -50,7 +51,7 @@ pub struct KeyTerms {
     #[arg(long, value_name = "NUMBER")]
     pub bytes: Option<u64>,
     /// Maximum time per second spent on its requests, like 200ms
-    #[arg(long, value_name = "DURATION", value_parser = crate::arguments::time_flags::milliseconds)]
+    #[arg(long, value_name = "DURATION", value_parser = time_flags::milliseconds)]
     pub time: Option<u64>,
     /// Maximum concurrent requests per node, including feeds
     #[arg(long, value_name = "NUMBER")]

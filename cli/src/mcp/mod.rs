@@ -110,7 +110,8 @@ impl AgentMemory {
         })?;
         let names = || KeyFolder::new(&self.keys, true).names();
         let page = || {
-            let page = crate::query::understood(serde_json::from_slice(&out).unwrap_or_default());
+            let page =
+                crate::client::typed::understood(serde_json::from_slice(&out).unwrap_or_default());
             page.map_err(|failure| failure.to_string())
         };
         Ok(match tool.prints {

@@ -6,7 +6,7 @@
 
 use super::list::versions;
 use crate::client::NodeClient;
-use crate::client::admin::{get, post, read};
+use crate::client::typed::{get, post, understood};
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{harmless, span};
@@ -94,7 +94,7 @@ pub(crate) fn make(
 ) -> Result<(), CommandFailure> {
     request.plan = how.plan;
     let answer = post(admin, PATH, &request)?;
-    let changed: ChangeReceipt = read(answer.clone())?;
+    let changed: ChangeReceipt = understood(answer.clone())?;
     if json_output {
         console.json(&answer)?;
     } else {
@@ -148,7 +148,7 @@ pub(crate) fn activate(
         active_version,
         nodes,
         ..
-    } = read(answer.clone())?;
+    } = understood(answer.clone())?;
     if json_output {
         return Ok(console.json(&answer)?);
     }

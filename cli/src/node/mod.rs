@@ -7,7 +7,7 @@ pub(crate) mod list;
 pub(crate) mod repair;
 
 use crate::client::NodeClient;
-use crate::client::admin::{get, read};
+use crate::client::typed::{get, understood};
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::output::watch::WatchOptions;
@@ -101,7 +101,10 @@ impl NodeCommand {
 
 /// The name of the one node that begins so, of members and of those that wait to be one. A prefix
 /// that matches no name is left as it is: the node that is asked says what is wrong with it.
-fn whole_name(beginning: &str, cluster: &ClusterReport) -> Result<String, CommandFailure> {
+pub(crate) fn whole_name(
+    beginning: &str,
+    cluster: &ClusterReport,
+) -> Result<String, CommandFailure> {
     let wanted = beginning.trim_end_matches('…').to_ascii_lowercase();
     let members = cluster.members.iter().map(|member| &member.node_id);
     let candidates = cluster.candidates.iter().map(|node| &node.node_id);
@@ -147,10 +150,10 @@ fn list(
         }
         return Ok(console.json(&nodes)?);
     }
-    let nodes = read::<NodeReports>(nodes)?.nodes;
+    let nodes = understood::<NodeReports>(nodes)?.nodes;
     list::print(&nodes, console)?;
     Ok(list::print_candidates(
-        &read::<Vec<Candidate>>(candidates)?,
+        &understood::<Vec<Candidate>>(candidates)?,
         &nodes,
         console,
     )?)

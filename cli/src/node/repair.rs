@@ -2,7 +2,7 @@
 //! forces its repair.
 
 use crate::client::NodeClient;
-use crate::client::admin::{get, post, read};
+use crate::client::typed::{get, post, understood};
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{counted, grouped, harmless, span};
@@ -100,7 +100,7 @@ fn accept_loss(
     if json {
         return Ok(console.json(&answer)?);
     }
-    let AcceptedLosses { accepted } = read(answer)?;
+    let AcceptedLosses { accepted } = understood(answer)?;
     for AcceptedLoss { node_id, records } in &accepted {
         console.line(format_args!(
             "Accepted: node {} lost at least {}.",
@@ -135,7 +135,7 @@ fn show(
     if json {
         return Ok(console.json(&answer)?);
     }
-    Ok(print(&read(answer)?, console)?)
+    Ok(print(&understood(answer)?, console)?)
 }
 
 /// Waits until this node and each other one have the same, up to now at least.
@@ -403,7 +403,7 @@ mod tests {
             "needless_bodies": 0,
             "damaged_records": 0,
         });
-        read(json!({
+        understood(json!({
             "is_paused": is_paused,
             "bytes_per_second": 16 << 20,
             "peers": peers,

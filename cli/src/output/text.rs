@@ -3,6 +3,7 @@
 //! Pure functions; the clock is an argument.
 
 pub use super::escaping::harmless;
+use crate::arguments::time_flags;
 use intake::ReadDay;
 use jiff::tz::TimeZone;
 use model::Timestamp;
@@ -17,7 +18,7 @@ const SHORT_ID: usize = 8;
 /// What would be expected.
 pub fn parse_moment(text: &str) -> Result<Timestamp, String> {
     moment(text).or_else(|expected| {
-        crate::arguments::time_flags::stamp_time(text).ok_or_else(|| format!("expected {expected}"))
+        time_flags::stamp_time(text).ok_or_else(|| format!("expected {expected}"))
     })
 }
 

@@ -4,6 +4,7 @@
 //! comes back.
 
 use super::console::{CommandConsole, TextTone};
+use crate::arguments::time_flags;
 use crate::failure::CommandFailure;
 use crate::stop::StopRequest;
 use std::time::Duration;
@@ -19,7 +20,7 @@ const CLEAR_ALL: &str = "\u{1b}[2J";
 pub struct WatchOptions {
     /// Refreshes at this interval, 2s if none is given, until Ctrl-C
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "2")]
-    #[arg(value_parser = crate::arguments::time_flags::seconds(1..=3600))]
+    #[arg(value_parser = time_flags::seconds(1..=3600))]
     pub watch: Option<u32>,
 }
 

@@ -1,9 +1,9 @@
 //! Retractions by which a curator sets claims aside, releases them or takes them back.
 
 use crate::client::retry::{self, Attempt, RetryPolicy};
+use crate::client::typed::understood;
 use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
-use crate::query::understood;
 use crate::signing::key_folder::NamedKey;
 use crate::signing::signed_retraction;
 use api::answer::Receipt;

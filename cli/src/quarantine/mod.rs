@@ -6,11 +6,11 @@ mod rules;
 mod watch;
 
 use crate::client::NodeClient;
+use crate::client::typed::understood;
 use crate::client::whole_answer::whole;
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::output::text::{harmless, short};
-use crate::query::understood;
 use crate::signing::key_folder::KeyFolder;
 use crate::signing::options::{SigningOptions, record_id, subject_of};
 use api::answer::{Judgement, TraceShape};

@@ -17,14 +17,14 @@ pub(crate) use decided::{ClaimPlace, certainty, placed};
 pub use pages::PageOptions;
 pub(crate) use tables::INCOMPLETE;
 
+use crate::arguments::time_flags;
+use crate::client::typed::understood;
 use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::signing::key_folder::KeyFolder;
 use model::lens::Lens;
 use node::text_input::composed;
-use serde::de::DeserializeOwned;
-use serde_json::Value;
 use std::path::Path;
 use tables::{ReadableAnswer, ShowOptions};
 use url::form_urlencoded;
@@ -106,13 +106,13 @@ pub struct ReadTerms {
     #[arg(long, value_name = "NUMBER", requires = "visual_hash")]
     pub bits: Option<String>,
     /// As known at this time, or at the `as_of` of another answer
-    #[arg(long, value_name = "TIME", value_parser = crate::arguments::time_flags::for_stamp_parameter)]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
     /// Only claims valid at this time, or `any` [default: --as-of]
-    #[arg(long, value_name = "TIME", value_parser = crate::arguments::time_flags::for_time_parameter)]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
     pub valid_at: Option<String>,
     /// How fast claims lose weight: `class` (by tier), or like 90d
-    #[arg(long, value_name = "DURATION", value_parser = crate::arguments::time_flags::for_half_life)]
+    #[arg(long, value_name = "DURATION", value_parser = time_flags::for_half_life)]
     pub half_life: Option<String>,
     /// Which values agree.
     #[command(flatten)]
@@ -335,15 +335,6 @@ pub(crate) fn ask<A: ReadableAnswer>(
     let answer: A = understood(answer)?;
     let names = KeyFolder::new(keys, true).names();
     Ok(answer.show(&mut ShowOptions::new(console, names))?)
-}
-
-/// An answer as its type in `api`. Fields of later releases are ignored.
-pub(crate) fn understood<A: DeserializeOwned>(answer: Value) -> Result<A, CommandFailure> {
-    serde_json::from_value(answer).map_err(|error| {
-        CommandFailure::Failed(format!(
-            "the node's answer is not understood ({error}): is it of another release? Try --json"
-        ))
-    })
 }
 
 #[cfg(test)]

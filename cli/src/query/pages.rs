@@ -1,12 +1,13 @@
 //! Answers that go on over pages, and the forms in which they are printed.
 
+use super::reply;
 use super::row_writer::RowWriter;
 use super::rows::ClaimRows;
 use super::source_titles::SourceTitles;
 use super::tables::{ReadableAnswer as _, ShowOptions};
-use super::{reply, understood};
 use crate::client::NodeClient;
 use crate::client::record_name::complete_ids;
+use crate::client::typed::understood;
 use crate::client::whole_answer::whole;
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;

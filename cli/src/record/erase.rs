@@ -2,7 +2,7 @@
 //! file holds anything of it.
 
 use crate::client::NodeClient;
-use crate::client::admin::read;
+use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::output::text::{counted, grouped, harmless};
@@ -156,12 +156,12 @@ struct ErasureAnswer {
 impl ErasureAnswer {
     fn read(json: Value, is_subject: bool) -> Result<Self, CommandFailure> {
         let (status, report) = if is_subject {
-            let report: SubjectErasure = read(json.clone())?;
+            let report: SubjectErasure = understood(json.clone())?;
             let is_under_way = report.status == SubjectErasureStatus::UnderWay;
             let status = if is_under_way { "under_way" } else { "erased" };
             (status.to_owned(), report)
         } else {
-            let record: RecordErasure = read(json.clone())?;
+            let record: RecordErasure = understood(json.clone())?;
             let report = SubjectErasure {
                 learned_records: record.learned_records.unwrap_or(0),
                 still_at: record.still_at,

@@ -1,6 +1,7 @@
 //! `constraints`: the rules for an agent that is about to act, with the things it must and must not
 //! use.
 
+use crate::arguments::time_flags;
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
@@ -20,10 +21,10 @@ pub struct ConstraintsCommand {
     #[arg(long)]
     pub aliases: bool,
     /// As known at this time, or at the `as_of` of another answer
-    #[arg(long, value_name = "TIME", value_parser = crate::arguments::time_flags::for_stamp_parameter)]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
     /// Only rules valid at this time, or `any` [default: --as-of]
-    #[arg(long, value_name = "TIME", value_parser = crate::arguments::time_flags::for_time_parameter)]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
     pub valid_at: Option<String>,
     /// How many replicas must answer: one or all
     #[arg(long)]

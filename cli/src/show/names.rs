@@ -2,11 +2,11 @@
 
 use crate::client::NodeClient;
 use crate::client::record_name::complete_ids;
+use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{grouped, harmless};
 use crate::query::tables::warn_of_loss;
-use crate::query::understood;
 use crate::search::ClaimTerms;
 use crate::signing::key_folder::KeyFolder;
 use api::answer::{CountedTerm, Terms};
@@ -101,7 +101,7 @@ impl ListCommand {
             terms.sort_by_key(|term| Reverse(term.claims));
         }
         let names = KeyFolder::new(keys, true).names();
-        let mut table = console.table(&["Claims", by, "Called", "Class", "Address"]);
+        let mut table = console.table(&["Claims", by, "Name", "Tier", "Address"]);
         for term in &terms {
             let text = |text: Option<&str>| harmless(text.unwrap_or_default());
             let name = names.get(&term.name).map(|name| harmless(name));
@@ -118,11 +118,8 @@ impl ListCommand {
         }
         let is_named = |term: &CountedTerm| term.title.is_some() || names.contains_key(&term.name);
         let shown = [
-            ("Called", terms.iter().any(is_named)),
-            (
-                "Class",
-                terms.iter().any(|term| term.source_class.is_some()),
-            ),
+            ("Name", terms.iter().any(is_named)),
+            ("Tier", terms.iter().any(|term| term.source_class.is_some())),
             ("Address", terms.iter().any(|term| term.url.is_some())),
         ];
         for (column, is_shown) in shown {

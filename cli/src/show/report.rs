@@ -1,16 +1,18 @@
 //! `report`: writes the claims on a subject, with their sources, as a page for others.
 
+use crate::arguments::time_flags;
 use crate::client::NodeClient;
+use crate::client::typed::understood;
 use crate::client::whole_answer::{whole, whole_query};
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::output::escaping::{html_text, markdown_text, web_address};
 use crate::output::file::OutputFile;
 use crate::output::text::{date, millionths, percent};
+use crate::query::ComparisonTerms;
 use crate::query::decided::{ClaimPlace, placed};
 use crate::query::source_titles::SourceTitles;
 use crate::query::tables::ShowOptions;
-use crate::query::{ComparisonTerms, understood};
 use crate::signing::key_folder::KeyFolder;
 use api::answer::{Answer, Claim, Contested, Decided, NamedSource, QueryAnswer};
 use model::Timestamp;
@@ -42,7 +44,7 @@ pub struct ReportCommand {
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
     /// As known at this time
-    #[arg(long, value_name = "TIME", value_parser = crate::arguments::time_flags::for_stamp_parameter)]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
     /// How to resolve conflicts, as in `query`
     #[arg(long)]

@@ -6,10 +6,10 @@
 
 use crate::client::NodeClient;
 use crate::client::record_name::RecordName;
+use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{date, harmless, short};
-use crate::query::understood;
 use crate::signing::receipt;
 use api::answer::{Judgement, SignedRecord, TraceShape};
 use model::{Home, Record, RecordBody, RecordId, acceptance};

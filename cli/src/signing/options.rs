@@ -3,12 +3,12 @@
 use super::key_folder::{KeyFolder, NamedKey, OWN_KEY};
 use super::{not_ahead, refused, signed_line};
 use crate::client::NodeClient;
+use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::identity;
 use crate::import::sources::words;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{harmless, parse_moment};
-use crate::query::understood;
 use api::answer::Receipt;
 use api::json::submit_path;
 use model::record::{Object, SourceClass, Subject, Text};
@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 /// The signing key and the time.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct SigningOptions {
-    /// The secret key to sign with [default: default.key in the key folder]
+    /// The key file or identity to sign with [default: default.key in the key folder]
     #[arg(long, value_name = "FILE", env = "STEMEDB_KEY", hide_env_values = true)]
     pub key: Option<PathBuf>,
     /// The time to sign [default: now]

@@ -1,6 +1,6 @@
 //! A cluster and a node at a glance, problems first.
 
-use crate::client::admin::ReadyAnswer;
+use crate::client::typed::ReadyAnswer;
 use crate::failure::CommandFailure;
 use crate::node::list;
 use crate::node::list::shortfall;

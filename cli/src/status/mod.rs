@@ -5,7 +5,7 @@ mod glance;
 pub(crate) mod tests;
 
 use crate::client::NodeClient;
-use crate::client::admin::{ReadyAnswer, read};
+use crate::client::typed::{ReadyAnswer, understood};
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::output::watch::WatchOptions;
@@ -157,12 +157,12 @@ impl NodeAnswers {
         Ok(SeenCluster {
             url: self.url,
             health: self.health,
-            ready: read::<ReadyAnswer>(self.parts)?,
+            ready: understood::<ReadyAnswer>(self.parts)?,
             own: self.figures.as_ref().ok().cloned().unwrap_or_default(),
-            figures: self.figures.and_then(read),
+            figures: self.figures.and_then(understood),
             nodes: self
                 .nodes
-                .and_then(read::<NodeReports>)
+                .and_then(understood::<NodeReports>)
                 .map(|nodes| nodes.nodes)
                 .unwrap_or_default(),
         })

@@ -1,6 +1,8 @@
 //! The output that an operator sees for four clusters: healthy, a node down, no leader, one node.
 
-use crate::cluster::*;
+use super::*;
+use crate::node::{list, whole_name};
+use api::database::{Candidate, ClusterReport};
 use api::database::{Member, NodeStatus, ReportedFinding};
 use model::Timestamp;
 
@@ -49,7 +51,7 @@ pub(crate) fn member(name: &str, is_draining: bool) -> Member {
     let mut member = node(0);
     member["node_id"] = name.into();
     member["is_draining"] = is_draining.into();
-    read(member).unwrap()
+    understood(member).unwrap()
 }
 
 /// A node that is gone: the fields that only it can report are missing.
@@ -97,7 +99,7 @@ pub(crate) fn findings(nodes: &[Value]) -> Vec<ReportedFinding> {
                 &format!("node {name} is down"),
             )
         });
-    read(down.collect::<Vec<_>>().into()).unwrap()
+    understood(down.collect::<Vec<_>>().into()).unwrap()
 }
 
 fn finding(code: &str, severity: &str, node: Option<&str>, what: &str) -> Value {
@@ -112,7 +114,7 @@ fn finding(code: &str, severity: &str, node: Option<&str>, what: &str) -> Value 
 }
 
 fn list(nodes: &[Value]) -> String {
-    let nodes: NodeReports = read(json!({"nodes": nodes})).unwrap();
+    let nodes: NodeReports = understood(json!({"nodes": nodes})).unwrap();
     shown(|console| list::print(&nodes.nodes, console))
 }
 
@@ -144,10 +146,12 @@ fn glance(cluster: &Value, nodes: &[Value], findings: &[Value], is_ready: bool) 
     let seen = SeenCluster {
         url: "http://127.0.0.1:18181".to_owned(),
         health: json!({"node_id": NAMES[0], "status": "healthy", "version": "0.1.0"}),
-        ready: read(parts).unwrap(),
-        figures: read(whole),
+        ready: understood(parts).unwrap(),
+        figures: understood(whole),
         own: figures,
-        nodes: read::<NodeReports>(json!({"nodes": nodes})).unwrap().nodes,
+        nodes: understood::<NodeReports>(json!({"nodes": nodes}))
+            .unwrap()
+            .nodes,
     };
     shown(|console| seen.print(console))
 }
@@ -260,7 +264,7 @@ fn a_name_cannot_move_the_cursor() {
 
 #[test]
 fn an_answer_of_another_shape_is_reported_as_such() {
-    let failure = read::<NodeReports>(json!({"nodes": 7})).unwrap_err();
+    let failure = understood::<NodeReports>(json!({"nodes": 7})).unwrap_err();
     assert!(
         failure
             .to_string()
@@ -275,7 +279,7 @@ fn a_node_is_named_by_as_much_of_its_name_as_only_it_has() {
         let members = [NAMES[0], NAMES[1], "3b7000000000000f"];
         let cluster = ClusterReport {
             members: members.map(|name| member(name, false)).into(),
-            candidates: vec![read(node(2)).unwrap()],
+            candidates: vec![understood(node(2)).unwrap()],
             ..ClusterReport::default()
         };
         whole_name(beginning, &cluster)
@@ -301,8 +305,8 @@ fn while_a_node_is_down_another_may_wait_to_take_its_place() {
         ])
     };
     let output = |other: Value, old: Value| {
-        let NodeReports { nodes } = read(json!({"nodes": [node(0), other]})).unwrap();
-        let candidates: Vec<Candidate> = read(waiting(old)).unwrap();
+        let NodeReports { nodes } = understood(json!({"nodes": [node(0), other]})).unwrap();
+        let candidates: Vec<Candidate> = understood(waiting(old)).unwrap();
         shown(|console| list::print_candidates(&candidates, &nodes, console))
     };
     let join =

@@ -3,6 +3,7 @@
 
 mod check;
 
+use crate::arguments::time_flags;
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
@@ -35,10 +36,10 @@ pub struct AuditCommand {
     #[arg(long, value_name = "ID")]
     pub id: Option<String>,
     /// Only questions asked at that time or later
-    #[arg(long, value_name = "TIME", value_parser = crate::arguments::time_flags::for_time_parameter)]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
     pub since: Option<String>,
     /// Only questions asked before that time
-    #[arg(long, value_name = "TIME", value_parser = crate::arguments::time_flags::for_time_parameter)]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
     pub until: Option<String>,
     /// The maximum number of questions
     #[arg(long, default_value_t = 20, value_name = "NUMBER")]

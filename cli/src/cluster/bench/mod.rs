@@ -18,6 +18,7 @@ pub use corpus::{hex_noise, in_parallel, text_claim};
 pub use load::{BenchClient, LoadResult, PreparedRequest, RequestBodyKind};
 pub use subscribers::BenchSubscribers;
 
+use crate::arguments::time_flags;
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
@@ -74,7 +75,7 @@ pub struct BenchCommand {
         long,
         value_name = "DURATION",
         default_value_t = 10,
-        value_parser = crate::arguments::time_flags::seconds(1..=86_400)
+        value_parser = time_flags::seconds(1..=86_400)
     )]
     seconds: u32,
     /// Finds the highest rate at which the 99th percentile of latency stays within this, like 50ms
@@ -146,7 +147,7 @@ struct BenchRuns<'a> {
 }
 
 fn latency_ms(text: &str) -> Result<u32, String> {
-    let ms = u32::try_from(crate::arguments::time_flags::milliseconds(text)?).ok();
+    let ms = u32::try_from(time_flags::milliseconds(text)?).ok();
     ms.filter(|ms| *ms > 0)
         .ok_or_else(|| "expected a latency such as 50ms".to_owned())
 }

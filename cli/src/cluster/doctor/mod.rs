@@ -8,7 +8,7 @@ mod checks;
 mod scrape;
 
 use crate::client::NodeClient;
-use crate::client::admin::get;
+use crate::client::typed::get;
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::harmless;
@@ -284,7 +284,7 @@ fn print(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::admin::read;
+    use crate::client::typed::understood;
     use crate::status::tests::{NAMES, cluster, findings, gone, node, shown};
 
     const WELL: &str = "stemedb_ready 1\nstemedb_disk_size_bytes{part=\"log\"} \
@@ -307,7 +307,7 @@ mod tests {
         let findings = findings(nodes);
         let nodes: Vec<NodeReport> = nodes
             .iter()
-            .map(|node| read(node.clone()).unwrap())
+            .map(|node| understood(node.clone()).unwrap())
             .collect();
         let scrapes: Vec<_> = metrics
             .iter()
@@ -317,7 +317,7 @@ mod tests {
             })
             .collect();
         let subjects = judged(
-            (&read(cluster).unwrap(), &findings),
+            (&understood(cluster).unwrap(), &findings),
             &nodes,
             &scrapes,
             (alerts, alerts.map(|_| 9e6)),

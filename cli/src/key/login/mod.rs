@@ -10,7 +10,7 @@ mod issuer;
 
 use crate::client::NodeClient;
 use crate::client::access_key::{AccessKey, is_here};
-use crate::client::admin::{get, post, read};
+use crate::client::typed::{get, post, understood};
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::signing::key_folder::write_synced;
@@ -93,7 +93,7 @@ impl LoginCommand {
                 }
             }
         };
-        let issued: IssuedKey = read(buy_key(place.client, tokens)?)?;
+        let issued: IssuedKey = understood(buy_key(place.client, tokens)?)?;
         let kept = KeptLogin {
             token: issued.token,
             expires_at: issued.expires_at.unwrap_or(u64::MAX),

@@ -1,4 +1,4 @@
-//! Sends requests to the admin listener and reads its answers, as the types of `api`.
+//! Sends requests and reads answers as the types of `api`.
 
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
@@ -18,7 +18,7 @@ pub(crate) struct ReadyAnswer {
 
 /// Gets an answer and reads it.
 pub(crate) fn get<T: DeserializeOwned>(node: &NodeClient, path: &str) -> Result<T, CommandFailure> {
-    read(node.get(path, &[])?.taken()?)
+    understood(node.get(path, &[])?.taken()?)
 }
 
 /// Sends a request. The answer is whole, with the fields of later releases, for `--json`.
@@ -33,10 +33,10 @@ pub(crate) fn post(
 }
 
 /// Reads the fields of an answer that this release knows.
-pub(crate) fn read<T: DeserializeOwned>(answer: Value) -> Result<T, CommandFailure> {
+pub(crate) fn understood<T: DeserializeOwned>(answer: Value) -> Result<T, CommandFailure> {
     serde_json::from_value(answer).map_err(|error| {
         CommandFailure::Failed(format!(
-            "the response is not in the format of this release: {error}"
+            "the node's answer is not understood ({error}): is it of another release? Try --json"
         ))
     })
 }
