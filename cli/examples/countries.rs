@@ -74,7 +74,7 @@ fn ask(url: &str, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), C
         dry_run: false,
         table: TableOptions::default(),
     };
-    import.run(&client, keys, false, console)?;
+    import.run(&client, keys, console)?;
 
     say(
         console,
@@ -85,14 +85,14 @@ fn ask(url: &str, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), C
         lens: None,
         pages: PageOptions::default(),
     };
-    query.run(&client, keys, false, console)?;
+    query.run(&client, keys, console)?;
 
     say(console, "\nHow contested is the population of France?\n")?;
     let skeptic = SkepticCommand {
         terms: ReadTerms::on("geo://country/FR", "population"),
         pages: PageOptions::default(),
     };
-    skeptic.run(&client, keys, false, console)
+    skeptic.run(&client, keys, console)
 }
 
 fn say(console: &mut CommandConsole<'_>, text: &str) -> Result<(), CommandFailure> {

@@ -135,7 +135,6 @@ impl CuratorCommand {
         &self,
         admin: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let keys = KeyFolder::new(keys, true);
@@ -156,10 +155,10 @@ impl CuratorCommand {
             ),
             Self::List(shown) => {
                 let rulings = ShownRulings(&["appoint", "dismiss"], |all| all.curators);
-                return shown.list(admin, &rulings, &keys, json, console);
+                return shown.list(admin, &rulings, &keys, console);
             }
         };
-        rule(admin, &request, &is, json, console)
+        rule(admin, &request, &is, console)
     }
 }
 
@@ -173,7 +172,6 @@ impl AgentCommand {
         &self,
         admin: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let keys = KeyFolder::new(keys, true);
@@ -184,7 +182,7 @@ impl AgentCommand {
             Self::Block(BlockedAgent { agent, since }) => {
                 let mut request = agent.ruling(RulingKind::Block, &keys)?;
                 request.since.clone_from(since);
-                return rule(admin, &request, "is blocked", json, console);
+                return rule(admin, &request, "is blocked", console);
             }
             Self::List(shown) => {
                 let words = [
@@ -196,10 +194,10 @@ impl AgentCommand {
                     "close_agents",
                 ];
                 let rulings = ShownRulings(&words, |all| all.agents);
-                return shown.list(admin, &rulings, &keys, json, console);
+                return shown.list(admin, &rulings, &keys, console);
             }
         };
-        rule(admin, &agent.ruling(ruling, &keys)?, is, json, console)
+        rule(admin, &agent.ruling(ruling, &keys)?, is, console)
     }
 }
 
@@ -213,7 +211,6 @@ impl TierCommand {
         &self,
         admin: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let keys = KeyFolder::new(keys, true);
@@ -222,16 +219,16 @@ impl TierCommand {
                 let mut request = agent.ruling(RulingKind::Grant, &keys)?;
                 request.tier = Some(tier.as_str().to_owned());
                 let is = format!("is granted {}", tier.as_str());
-                rule(admin, &request, &is, json, console)
+                rule(admin, &request, &is, console)
             }
             Self::Revoke(agent) => {
                 let request = agent.ruling(RulingKind::Revoke, &keys)?;
-                rule(admin, &request, "is granted no tier", json, console)
+                rule(admin, &request, "is granted no tier", console)
             }
             Self::List(shown) => {
                 let words = ["grant", "revoke", "open_tiers", "close_tiers"];
                 let rulings = ShownRulings(&words, |all| all.tiers);
-                shown.list(admin, &rulings, &keys, json, console)
+                shown.list(admin, &rulings, &keys, console)
             }
         }
     }
@@ -277,11 +274,10 @@ fn rule(
     admin: &NodeClient,
     request: &RulingRequest,
     is: &str,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let answer = post(admin, PATH, request)?;
-    if json {
+    if console.is_json {
         return Ok(console.json(&answer)?);
     }
     let since = start(&understood(answer)?).map(moment);
@@ -299,11 +295,10 @@ impl HistoryArguments {
         admin: &NodeClient,
         ShownRulings(words, present): &ShownRulings<'_>,
         keys: &KeyFolder,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let answer = admin.get(PATH, &[])?.taken()?;
-        if json {
+        if console.is_json {
             return Ok(console.json(&answer)?);
         }
         let mut answer: CurrentAuthorities = understood(answer)?;

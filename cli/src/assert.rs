@@ -104,7 +104,6 @@ impl AssertCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let key = self.signing.key(keys)?;
@@ -116,7 +115,7 @@ impl AssertCommand {
             signed_line(assertion.into(), &key).map_err(|refusal| refused(&refusal))?;
         let is_signed = self.receipt.is_some();
         let answer = post_for_effect(client, RecordKind::Assertion, &line, is_signed)?;
-        tell(id, &answer, json, console)?;
+        tell(id, &answer, console)?;
         match &self.receipt {
             Some(path) => receipt::keep(&answer, path),
             None => Ok(()),

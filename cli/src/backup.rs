@@ -20,13 +20,12 @@ impl BackupCommand {
     pub fn run(
         self,
         admin: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let done = admin
             .post("/v1/admin/backup", &[], "application/json", b"")?
             .taken()?;
-        if json {
+        if console.is_json {
             return Ok(console.json(&done)?);
         }
         let backup: BackupSummary = understood(done)?;

@@ -197,7 +197,6 @@ impl ContestedCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let names = KeyFolder::new(keys, true).names();
@@ -209,7 +208,7 @@ impl ContestedCommand {
             agents,
             may_be_incomplete,
         } = self.page(client, &names)?;
-        if json {
+        if console.is_json {
             let answers: Vec<_> = top.into_iter().map(|question| question.json).collect();
             let mut found = json!({"answers": answers, "contested": count, "cursor": cursor});
             if let Some(found) = found.as_object_mut().filter(|_| may_be_incomplete) {

@@ -60,7 +60,6 @@ impl DecideCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let (key, time) = self.signing.key_and_time(keys, console.now)?;
@@ -95,7 +94,7 @@ impl DecideCommand {
         let earlier = self.earlier_decisions(client, &key, time)?;
         let earlier: Vec<_> = earlier.iter().map(|decision| decision.id).collect();
         self.retract(client, (&key, time), &earlier, "decided anew")?;
-        self.show(client, (&ids, &replaced), json, console)
+        self.show(client, (&ids, &replaced), console)
     }
 
     fn signed(
@@ -176,7 +175,6 @@ impl DecideCommand {
         &self,
         client: &NodeClient,
         (ids, replaced): (&[RecordId], &[EarlierDecision]),
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let ids: Vec<_> = ids.iter().map(RecordId::to_string).collect();
@@ -184,7 +182,7 @@ impl DecideCommand {
         let answers = understood::<QueryAnswer>(answer)?.result.answers;
         let decision = answers.first().and_then(Answer::decision);
         let decides = decision.is_some_and(|decision| ids.contains(&decision.id));
-        if json {
+        if console.is_json {
             let replaced = replaced.iter();
             let replaced =
                 replaced.map(|one| json!({"id": one.id.to_string(), "value": one.value}));

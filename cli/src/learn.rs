@@ -38,7 +38,6 @@ impl LearnCommand {
     pub fn run(
         &self,
         admin: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let order = json!(LearningRequest {
@@ -52,7 +51,7 @@ impl LearnCommand {
         let answer = reply?.taken()?;
         let report: LearningReport = serde_json::from_value(answer.clone())
             .map_err(|error| CommandFailure::of("the node's report cannot be read", &error))?;
-        if json {
+        if console.is_json {
             console.json(&answer)?;
         } else {
             print(&report, console)?;

@@ -119,6 +119,7 @@ fn act(
         key_dir,
         command,
     } = arguments;
+    console.is_json = json;
     let keys = key_dir.unwrap_or_else(|| {
         signing::key_folder::KeyFolder::default_path(|name| std::env::var(name).ok())
     });
@@ -133,89 +134,80 @@ fn act(
     let client = || reach(&at.url);
     let admin = || reach(&at.admin_url);
     match command {
-        Query(it) => it.run(&client()?, &keys, json, console),
-        Former(Old::Skeptic(it)) => it.run(&client()?, &keys, json, console),
-        Former(Old::Layered(it)) => it.run(&client()?, &keys, json, console),
-        Search(it) => it.run(&client()?, &keys, json, console),
-        Contested(it) => it.run(&client()?, &keys, json, console),
-        Show(Names(it)) | Former(Old::List(it)) => it.run(&client()?, &keys, json, console),
+        Query(it) => it.run(&client()?, &keys, console),
+        Former(Old::Skeptic(it)) => it.run(&client()?, &keys, console),
+        Former(Old::Layered(it)) => it.run(&client()?, &keys, console),
+        Search(it) => it.run(&client()?, &keys, console),
+        Contested(it) => it.run(&client()?, &keys, console),
+        Show(Names(it)) | Former(Old::List(it)) => it.run(&client()?, &keys, console),
         Show(Report(it)) | Former(Old::Report(it)) => it.run(&client()?, &keys, console),
-        Show(Constraints(it)) | Former(Old::Constraints(it)) => {
-            it.run(&client()?, &keys, json, console)
-        }
-        Show(Trace(it)) | Former(Old::Trace(it)) => it.run(&client()?, json, console),
-        Show(Feed(it)) | Former(Old::Feed(it)) => {
-            it.run(&client()?, &admin()?, &keys, json, console)
-        }
+        Show(Constraints(it)) | Former(Old::Constraints(it)) => it.run(&client()?, &keys, console),
+        Show(Trace(it)) | Former(Old::Trace(it)) => it.run(&client()?, console),
+        Show(Feed(it)) | Former(Old::Feed(it)) => it.run(&client()?, &admin()?, &keys, console),
         Show(Completions { shell }) | Former(Old::Completions { shell }) => {
             show::completions::completions(shell, console)
         }
         Mcp(it) => it.run(at.clone(), &keys, node),
 
-        Assert(it) => it.run(&client()?, &keys, json, console),
-        Retract(it) => it.run(&client()?, &keys, json, console),
-        Import(ImportAction::File(it)) => it.run(&client()?, &keys, json, console)?.verdict(),
+        Assert(it) => it.run(&client()?, &keys, console),
+        Retract(it) => it.run(&client()?, &keys, console),
+        Import(ImportAction::File(it)) => it.run(&client()?, &keys, console)?.verdict(),
         Import(ImportAction::Past(it)) | Former(Old::Imports(it)) => {
-            it.run(&client()?, &keys, json, console)
+            it.run(&client()?, &keys, console)
         }
-        Record(Add(Vote(it))) | Former(Old::Vote(it)) => it.run(&client()?, &keys, json, console),
-        Record(Add(Source(it))) | Former(Old::Source(it)) => {
-            it.run(&client()?, &keys, json, console)
-        }
-        Record(Add(Epoch(it))) | Former(Old::Epoch(it)) => it.run(&client()?, &keys, json, console),
-        Record(Add(Alias(it))) | Former(Old::Alias(it)) => it.run(&client()?, &keys, json, console),
+        Record(Add(Vote(it))) | Former(Old::Vote(it)) => it.run(&client()?, &keys, console),
+        Record(Add(Source(it))) | Former(Old::Source(it)) => it.run(&client()?, &keys, console),
+        Record(Add(Epoch(it))) | Former(Old::Epoch(it)) => it.run(&client()?, &keys, console),
+        Record(Add(Alias(it))) | Former(Old::Alias(it)) => it.run(&client()?, &keys, console),
         Record(Export(it)) | Former(Old::Export(it)) => it.run(&client()?, console),
         Record(Verify(it)) | Former(Old::Verify(it)) => {
-            it.run(node.verify, node.verify_backup, json, console)
+            it.run(node.verify, node.verify_backup, console)
         }
-        Record(Erase(it)) | Former(Old::Erase(it)) => it.run(&admin()?, json, console),
+        Record(Erase(it)) | Former(Old::Erase(it)) => it.run(&admin()?, console),
 
-        Decide(it) => it.run(&client()?, &keys, json, console),
-        Learn(it) => it.run(&admin()?, json, console),
-        Predicate(it) => it.run(&client()?, &keys, json, console),
-        Gold(it) => it.run(&client()?, &keys, json, console),
-        Quarantine(it) => it.run((&client()?, &admin()?), &keys, json, console),
+        Decide(it) => it.run(&client()?, &keys, console),
+        Learn(it) => it.run(&admin()?, console),
+        Predicate(it) => it.run(&client()?, &keys, console),
+        Gold(it) => it.run(&client()?, &keys, console),
+        Quarantine(it) => it.run((&client()?, &admin()?), &keys, console),
 
-        Key(KeyOrLoginCommand::Manage(it)) => it.run(&admin()?, json, console),
+        Key(KeyOrLoginCommand::Manage(it)) => it.run(&admin()?, console),
         Key(Login(it)) | Former(Old::Login(it)) => {
             let (client, admin) = (client()?, admin()?);
             it.run(
                 LoginPlace::new(&client, &admin, &keys),
                 at.ca.as_deref(),
-                json,
                 console,
             )
         }
         Key(Logout) | Former(Old::Logout) => {
             LoginPlace::new(&client()?, &admin()?, &keys).log_out(console)
         }
-        Identity(IdentityCommand::Add(it)) | Former(Old::Keygen(it)) => {
-            it.run(&keys, json, console)
-        }
+        Identity(IdentityCommand::Add(it)) | Former(Old::Keygen(it)) => it.run(&keys, console),
         Identity(IdentityCommand::Manage(it)) | Former(Old::Keys(it)) => {
-            it.run(client, &keys, json, console)
+            it.run(client, &keys, console)
         }
-        Agent(Admission(it)) => it.run(&admin()?, &keys, json, console),
-        Agent(Curator(it)) | Former(Old::Curator(it)) => it.run(&admin()?, &keys, json, console),
-        Agent(Tier(it)) | Former(Old::Tier(it)) => it.run(&admin()?, &keys, json, console),
+        Agent(Admission(it)) => it.run(&admin()?, &keys, console),
+        Agent(Curator(it)) | Former(Old::Curator(it)) => it.run(&admin()?, &keys, console),
+        Agent(Tier(it)) | Former(Old::Tier(it)) => it.run(&admin()?, &keys, console),
 
-        Demo(it) => it.run(json, console),
+        Demo(it) => it.run(console),
         Serve(flags) => (node.serve)(node::config::load(&flags)?.settings),
-        Status(it) => it.run(&client()?, &admin()?, json, console),
-        Node(Init(it)) | Former(Old::Init(it)) => it.run(node.init, node.undo_init, json, console),
-        Node(NodeTaskCommand::Config(it)) | Former(Old::Config(it)) => it.run(json, console),
-        Node(Membership(it)) => it.run(&admin()?, json, console),
-        Node(Repair(it)) | Former(Old::Repair(it)) => it.run(&admin()?, json, console),
+        Status(it) => it.run(&client()?, &admin()?, console),
+        Node(Init(it)) | Former(Old::Init(it)) => it.run(node.init, node.undo_init, console),
+        Node(NodeTaskCommand::Config(it)) | Former(Old::Config(it)) => it.run(console),
+        Node(Membership(it)) => it.run(&admin()?, console),
+        Node(Repair(it)) | Former(Old::Repair(it)) => it.run(&admin()?, console),
         Cluster(ClusterCommand::Config(it)) | Former(Old::Settings(it)) => {
-            it.run(&admin()?, json, console)
+            it.run(&admin()?, console)
         }
-        Cluster(Keygen(it)) => it.of_cluster().run(&keys, json, console),
-        Cluster(Doctor(it)) | Former(Old::Doctor(it)) => it.run(&admin()?, json, console),
-        Cluster(Audit(it)) | Former(Old::Audit(it)) => it.run(&client()?, &admin()?, json, console),
-        Cluster(Bench(it)) | Former(Old::Bench(it)) => it.run(&client()?, json, console),
-        Cluster(Sizing(it)) | Former(Old::Sizing(it)) => it.run(json, console),
-        Backup(it) => it.run(&admin()?, json, console),
-        Restore(it) => it.run(node.restore, json, console),
+        Cluster(Keygen(it)) => it.of_cluster().run(&keys, console),
+        Cluster(Doctor(it)) | Former(Old::Doctor(it)) => it.run(&admin()?, console),
+        Cluster(Audit(it)) | Former(Old::Audit(it)) => it.run(&client()?, &admin()?, console),
+        Cluster(Bench(it)) | Former(Old::Bench(it)) => it.run(&client()?, console),
+        Cluster(Sizing(it)) | Former(Old::Sizing(it)) => it.run(console),
+        Backup(it) => it.run(&admin()?, console),
+        Restore(it) => it.run(node.restore, console),
     }
 }
 

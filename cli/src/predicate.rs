@@ -77,12 +77,11 @@ impl PredicateCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         match self {
-            Self::Set(set) => set.run(client, keys, json, console),
-            Self::List { prefix } => list(client, prefix.as_deref(), json, console),
+            Self::Set(set) => set.run(client, keys, console),
+            Self::List { prefix } => list(client, prefix.as_deref(), console),
         }
     }
 }
@@ -92,7 +91,6 @@ impl SetPredicate {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let key = self.signing.key(keys)?;
@@ -134,7 +132,7 @@ impl SetPredicate {
             )));
         }
         let body = RecordBody::Opaque(Box::new(definition.into_opaque()));
-        send(client, RecordKind::Predicate, body, &key, json, console)
+        send(client, RecordKind::Predicate, body, &key, console)
     }
 
     /// The policy that was given, with the rest as it was `before`.
@@ -210,12 +208,11 @@ fn tolerance(word: &str) -> Result<String, &'static str> {
 fn list(
     client: &NodeClient,
     prefix: Option<&str>,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let terms = Vec::from_iter(prefix.map(|prefix| ("prefix", composed(prefix))));
     let answer = client.get("/v1/predicates", &terms)?.taken()?;
-    if json {
+    if console.is_json {
         return Ok(console.json(&answer)?);
     }
     let Predicates { predicates } = understood(answer)?;

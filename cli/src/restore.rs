@@ -53,7 +53,6 @@ impl RestoreCommand {
     pub fn run(
         &self,
         restore: NodeRestorer,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let settings = crate::node::config::load(&self.flags)?.settings;
@@ -93,7 +92,7 @@ impl RestoreCommand {
         backups.sort_by_key(|(_, taken_at_ms)| *taken_at_ms);
         let nodes = backups.len();
         let taken_at_ms = complete_until(&backups, &removed);
-        if json {
+        if console.is_json {
             let backups = backups
                 .iter()
                 .map(|(node, taken_at_ms)| json!({"node_id": node, "taken_at_ms": taken_at_ms}));

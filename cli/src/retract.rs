@@ -43,7 +43,6 @@ impl RetractCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         if let Some(predicate) = &self.predicate {
@@ -57,7 +56,7 @@ impl RetractCommand {
                 .signing
                 .time(console.now)
                 .map_err(|refusal| refused(&refusal))?;
-            return question.take_back(client, (&key, timestamp, &self.reason), json, console);
+            return question.take_back(client, (&key, timestamp, &self.reason), console);
         }
         let target = RecordName::parse(&self.target).map_err(|expected| {
             CommandFailure::Usage(format!("ID: {expected}, or a subject and a predicate"))
@@ -80,7 +79,6 @@ impl RetractCommand {
             body,
             &self.signing,
             (client, keys),
-            json,
             console,
         )
     }

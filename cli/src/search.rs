@@ -104,7 +104,6 @@ impl SearchCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let mut parameters = self.claims.parameters(&self.words);
@@ -119,7 +118,7 @@ impl SearchCommand {
         let given = others.into_iter();
         parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
         let answer = client.get_with_names("/v1/search", &parameters)?.taken()?;
-        if json {
+        if console.is_json {
             return Ok(console.json(&answer)?);
         }
         let SearchAnswer { result, meta } = understood(answer)?;

@@ -48,6 +48,7 @@ fn printed_by(arguments: &[&str]) -> Result<String, CommandFailure> {
     let mut out = Vec::new();
     let mut console = CommandConsole {
         out: &mut out,
+        is_json: false,
         for_person: false,
         color: false,
         columns: 100,

@@ -49,7 +49,6 @@ impl SettingsCommand {
     pub fn run(
         &self,
         admin: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let settings = match self {
@@ -67,7 +66,7 @@ impl SettingsCommand {
                 post(admin, "/v1/admin/settings", &request)?
             }
         };
-        if json {
+        if console.is_json {
             return Ok(console.json(&settings)?);
         }
         for (name, value) in settings.as_object().into_iter().flatten() {

@@ -108,7 +108,7 @@ impl SizingCommand {
     /// # Errors
     ///
     /// [`CommandFailure::Usage`] if there are fewer nodes than copies.
-    pub fn run(&self, json: bool, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+    pub fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         if self.nodes < self.replication {
             return Err(CommandFailure::Usage(format!(
                 "{} copies need at least as many --nodes",
@@ -116,7 +116,7 @@ impl SizingCommand {
             )));
         }
         let (needs, records) = self.needs(&MEASURED);
-        if json {
+        if console.is_json {
             let needs = needs.iter().map(|need| {
                 (
                     need.what.to_owned(),

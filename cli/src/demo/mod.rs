@@ -66,7 +66,7 @@ impl DemoCommand {
     /// [`CommandFailure::Failed`] if a node does not start, the cluster does not come together or
     /// does not recover in time, if an acknowledged claim is lost, or if none was acknowledged
     /// after the kill; [`CommandFailure::Usage`] if folder or ports cannot be used.
-    pub fn run(&self, json: bool, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+    pub fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         let program = std::env::current_exe()
             .map_err(|error| CommandFailure::of("this program cannot be found", &error))?;
         let ground = DemoGround::prepare(self.data_dir.as_deref(), self.base_port, NODES)?;
@@ -74,7 +74,7 @@ impl DemoCommand {
         let stop = StopRequest::default();
         let result = stop.on_interrupt(|| {
             let nodes = DemoNodes::start(&program, ground)?;
-            let mut stage = DemoStage::new(nodes, &stop, json, console);
+            let mut stage = DemoStage::new(nodes, &stop, console);
             let played = stage.play(self.seconds, self.exit, &program);
             let stopped = stage.end();
             if played.is_ok() || stop.is_asked() {

@@ -254,6 +254,7 @@ mod tests {
         let mut out = Vec::new();
         let mut console = CommandConsole {
             out: &mut out,
+            is_json: false,
             for_person: true,
             color: false,
             columns: 100,

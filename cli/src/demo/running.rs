@@ -35,7 +35,7 @@ impl DemoStage<'_, '_> {
         program: &Path,
     ) -> Result<(), CommandFailure> {
         let hints = self.hints(program);
-        if self.json {
+        if self.console.is_json {
             let mut output = report.json();
             if let Some(object) = output.as_object_mut() {
                 object.insert("answer".to_owned(), answer);
@@ -206,7 +206,7 @@ impl DemoStage<'_, '_> {
     fn print_ended(&mut self, ended: &EndedNode) -> Result<(), CommandFailure> {
         let number = ended.node + 1;
         let status = ended.status;
-        if self.json {
+        if self.console.is_json {
             let event = json!({
                 "event": "ended",
                 "number": number,
@@ -237,7 +237,7 @@ impl DemoStage<'_, '_> {
     fn print_return(&mut self, one: &ReturningNode) -> Result<(), CommandFailure> {
         let number = one.node + 1;
         let took = self.clock.monotonic().saturating_sub(one.begun);
-        if self.json {
+        if self.console.is_json {
             self.console
                 .json(&json!({"event": "ready", "number": number}))?;
             return Ok(self.console.out.flush()?);

@@ -43,7 +43,6 @@ pub(super) struct DemoStage<'a, 'c> {
     pub(super) nodes: DemoNodes,
     pub(super) clock: SystemClock,
     pub(super) stop: &'a StopRequest,
-    pub(super) json: bool,
     pub(super) console: &'a mut CommandConsole<'c>,
 }
 
@@ -66,14 +65,12 @@ impl<'a, 'c> DemoStage<'a, 'c> {
     pub(super) fn new(
         nodes: DemoNodes,
         stop: &'a StopRequest,
-        json: bool,
         console: &'a mut CommandConsole<'c>,
     ) -> Self {
         Self {
             nodes,
             clock: SystemClock::start(),
             stop,
-            json,
             console,
         }
     }
@@ -186,7 +183,8 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         let keys = folder.join("keys");
         let mut discarded = Vec::new();
         let quiet = &mut self.console.onto(&mut discarded);
-        let summary = import.run(&client, &keys, true, quiet)?;
+        quiet.is_json = true;
+        let summary = import.run(&client, &keys, quiet)?;
         let took = self.clock.monotonic().saturating_sub(begun);
         let lines = summary.created + summary.existing;
         self.done(&format!(
@@ -211,12 +209,12 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         };
         let client = self.first_client()?;
         let keys = self.nodes.folder().join("keys");
-        if !self.json {
-            query.run(&client, &keys, false, self.console)?;
+        if !self.console.is_json {
+            query.run(&client, &keys, self.console)?;
             return Ok(Value::Null);
         }
         let mut answer = Vec::new();
-        query.run(&client, &keys, true, &mut self.console.onto(&mut answer))?;
+        query.run(&client, &keys, &mut self.console.onto(&mut answer))?;
         Ok(serde_json::from_slice(&answer).unwrap_or_default())
     }
 
@@ -321,7 +319,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
             self.done(&format!(
                 "{written} written and {imported} imported claims are there"
             ))?;
-        } else if !self.json {
+        } else if !self.console.is_json {
             let trouble = self.console.paint(
                 TextTone::Bad,
                 &format!("  ✗ {lost} claims were not read back"),
@@ -373,7 +371,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
 
     /// A sentence before something happens, unless a program reads.
     pub(super) fn say(&mut self, text: &str) -> Result<(), CommandFailure> {
-        if self.json {
+        if self.console.is_json {
             return Ok(());
         }
         let text = self.console.paint(TextTone::Strong, text);
@@ -383,7 +381,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
 
     /// What came of it.
     pub(super) fn done(&mut self, text: &str) -> Result<(), CommandFailure> {
-        if self.json {
+        if self.console.is_json {
             return Ok(());
         }
         let mark = self.console.paint(TextTone::Good, "✓");

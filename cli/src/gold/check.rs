@@ -50,7 +50,6 @@ impl CheckGold {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let key = self.sign.then(|| self.signing.key(keys)).transpose()?;
@@ -67,7 +66,7 @@ impl CheckGold {
             let signed = |one| self.outcome(one, &key).map_err(|refusal| refused(&refusal));
             send_all(client, counting.map(signed))?;
         }
-        show(&measured, self.sign, json, console)
+        show(&measured, self.sign, console)
     }
 
     fn outcome(&self, measured: &MeasuredClaim, key: &NamedKey) -> Result<Vec<u8>, InputRefusal> {
@@ -160,10 +159,9 @@ fn measure(
 fn show(
     measured: &[MeasuredClaim],
     signed: bool,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    if json {
+    if console.is_json {
         let outcomes = measured.iter().map(|one| {
             json!({
                 "agent": one.agent.to_string(),

@@ -70,7 +70,6 @@ impl ImportGold {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let (key, time) = self.signing.key_and_time(keys, console.now)?;
@@ -83,7 +82,7 @@ impl ImportGold {
         let mut unread = Vec::new();
         let mut values = 0;
         let mut empty = 0;
-        let is_read = read_claims(&self.file, &table, (json, &mut *console), |row| {
+        let is_read = read_claims(&self.file, &table, console, |row| {
             values += 1;
             if values > VALUES_MAX {
                 let why = format!("more than {} values: split the table", grouped(VALUES_MAX));
@@ -113,7 +112,7 @@ impl ImportGold {
             return Ok(());
         }
         // A list without one of its values would make true claims wrong.
-        report_refusals(&unread, "nothing is stored", json, console)?;
+        report_refusals(&unread, "nothing is stored", console)?;
         let changes = self.changes(client, &key, questions)?;
         let retraction = |target| {
             Ok::<_, InputRefusal>(RecordBody::from(Retraction {
@@ -130,13 +129,13 @@ impl ImportGold {
         let created = changes.created.iter();
         let created = created.map(|(line, gold)| signed(*line, Ok(gold.clone().into()), &key));
         let refusals = send_envelopes(client, self.dry_run, created)?;
-        report_refusals(&refusals, "nothing is replaced", json, console)?;
+        report_refusals(&refusals, "nothing is replaced", console)?;
         let replaced = changes.replaced.iter();
         let replaced = replaced.map(|(line, id)| signed(*line, retraction(*id), &key));
         let refusals = send_envelopes(client, self.dry_run, replaced)?;
-        report_refusals(&refusals, "their earlier values stay", json, console)?;
+        report_refusals(&refusals, "their earlier values stay", console)?;
         empty += table.rows_without_value.load(Ordering::Relaxed);
-        self.show(&changes, empty, json, console)
+        self.show(&changes, empty, console)
     }
 
     /// How the table differs from the gold standards that the key has signed.
@@ -194,12 +193,11 @@ impl ImportGold {
         &self,
         changes: &GoldChanges,
         empty: u64,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let created = changes.created.len() as u64;
         let replaced = changes.replaced.len() as u64;
-        if json {
+        if console.is_json {
             let differing = changes.differing.iter().map(|((subject, predicate), lines)| {
                 json!({"subject": subject, "predicate": predicate, "lines": lines})
             });
@@ -309,11 +307,10 @@ fn require_curator(
 fn report_refusals(
     refusals: &[RefusedLine],
     consequence: &str,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     for refusal in refusals {
-        if json {
+        if console.is_json {
             console.json(&refusal.json())?;
         } else {
             console.line(refusal.text())?;

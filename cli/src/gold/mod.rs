@@ -68,14 +68,13 @@ impl GoldCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         match self {
-            Self::Add(add) => add.run(client, keys, json, console),
-            Self::Import(import) => import.run(client, keys, json, console),
-            Self::List => list(client, json, console),
-            Self::Check(check) => check.run(client, keys, json, console),
+            Self::Add(add) => add.run(client, keys, console),
+            Self::Import(import) => import.run(client, keys, console),
+            Self::List => list(client, console),
+            Self::Check(check) => check.run(client, keys, console),
         }
     }
 }
@@ -85,7 +84,6 @@ impl AddGold {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let key = self.signing.key(keys)?;
@@ -99,14 +97,7 @@ impl AddGold {
             })
         };
         let gold: GoldStandard = body().map_err(|refusal: InputRefusal| refused(&refusal))?;
-        send(
-            client,
-            RecordKind::GoldStandard,
-            gold.into(),
-            &key,
-            json,
-            console,
-        )
+        send(client, RecordKind::GoldStandard, gold.into(), &key, console)
     }
 }
 
@@ -135,13 +126,9 @@ fn all(client: &NodeClient, judge: Option<model::AgentId>) -> Result<Vec<Value>,
     }
 }
 
-fn list(
-    client: &NodeClient,
-    json: bool,
-    console: &mut CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
+fn list(client: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
     let all = all(client, None)?;
-    if json {
+    if console.is_json {
         return Ok(console.json(&json!({ "gold_standards": all }))?);
     }
     if all.is_empty() {

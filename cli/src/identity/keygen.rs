@@ -73,19 +73,14 @@ impl KeygenCommand {
     /// # Errors
     ///
     /// Those of [`NamedKey::write`].
-    pub fn run(
-        &self,
-        keys: &Path,
-        json: bool,
-        console: &mut CommandConsole<'_>,
-    ) -> Result<(), CommandFailure> {
+    pub fn run(&self, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         if self.cluster {
-            return self.run_for_cluster(json, console);
+            return self.run_for_cluster(console);
         }
         if self.backup {
             let path = self.out.clone().unwrap_or_else(|| "backup.key".into());
             crate::signing::key_folder::write_backup_key(&path)?;
-            if json {
+            if console.is_json {
                 return Ok(console.json(&json!({"file": path}))?);
             }
             return Ok(console.line(format_args!(
@@ -97,7 +92,7 @@ impl KeygenCommand {
         let path = self.out.clone().unwrap_or_else(|| keys.join(OWN_KEY));
         let key = NamedKey::generate(&self.name)?;
         key.write(&path)?;
-        if json {
+        if console.is_json {
             return Ok(
                 console.json(&json!({"agent_id": key.agent_id().to_string(), "file": path}))?
             );
@@ -105,13 +100,9 @@ impl KeygenCommand {
         Ok(console.line(key.agent_id())?)
     }
 
-    fn run_for_cluster(
-        &self,
-        json: bool,
-        console: &mut CommandConsole<'_>,
-    ) -> Result<(), CommandFailure> {
+    fn run_for_cluster(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         if let Some(path) = &self.rotate {
-            return rotate(path, self.sets, json, console);
+            return rotate(path, self.sets, console);
         }
         let path = self
             .out
@@ -124,7 +115,7 @@ impl KeygenCommand {
         } else {
             write_cluster_key(&path)?;
         }
-        if json {
+        if console.is_json {
             return Ok(console.json(&json!({"file": path}))?);
         }
         let path = path.display();
@@ -138,7 +129,6 @@ impl KeygenCommand {
 fn rotate(
     path: &Path,
     with_sets: bool,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let step = rotate_cluster_key(path, with_sets)?;
@@ -147,7 +137,7 @@ fn rotate(
         KeyChangeStep::Used => ("used", "then run this again: the old key will be dropped"),
         KeyChangeStep::Dropped => ("dropped", "then the change is done"),
     };
-    if json {
+    if console.is_json {
         return Ok(console.json(&json!({"file": path, "step": word}))?);
     }
     let path = path.display();

@@ -67,16 +67,15 @@ impl KeysCommand {
         &self,
         client: impl FnOnce() -> Result<NodeClient, CommandFailure>,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let folder = KeyFolder::new(keys, false);
         let stored = folder.stored();
         match self {
-            Self::List => list(&stored, json, console),
+            Self::List => list(&stored, console),
             Self::Show { key } => {
                 let found = find(&stored, key)?;
-                if json {
+                if console.is_json {
                     return Ok(console.json(&as_json(found))?);
                 }
                 let since = found.key.source_since.map(date);
@@ -95,7 +94,7 @@ impl KeysCommand {
                 let subject = format!("agent://{}", key.agent_id());
                 let mut named = AssertCommand::text(subject, "name", &key.name);
                 named.signing.key = Some(path.clone());
-                named.run(&client()?, keys, json, console)
+                named.run(&client()?, keys, console)
             }
             Self::Export { keys, out } => {
                 let named: Result<Vec<_>, _> = keys.iter().map(|key| find(&stored, key)).collect();
@@ -106,11 +105,11 @@ impl KeysCommand {
                 export(&chosen, out).map_err(|error| {
                     CommandFailure::of(format!("cannot write {}", out.display()), &error)
                 })?;
-                print_count(chosen.len(), "exported", json, console)
+                print_count(chosen.len(), "exported", console)
             }
             Self::Take { file } => {
                 let taken = take(&folder, &stored, file)?;
-                print_count(taken, "taken", json, console)
+                print_count(taken, "taken", console)
             }
         }
     }
@@ -119,22 +118,17 @@ impl KeysCommand {
 fn print_count(
     count: usize,
     what: &str,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    if json {
+    if console.is_json {
         return Ok(console.json(&json!({ what: count }))?);
     }
     let keys = if count == 1 { "key" } else { "keys" };
     Ok(console.line(format_args!("{} {keys} {what}", grouped(count as u64)))?)
 }
 
-fn list(
-    stored: &[StoredKey],
-    json: bool,
-    console: &mut CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
-    if json {
+fn list(stored: &[StoredKey], console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+    if console.is_json {
         let keys: Vec<_> = stored.iter().map(as_json).collect();
         return Ok(console.json(&json!({ "keys": keys }))?);
     }
@@ -237,6 +231,7 @@ mod tests {
         let mut out = Vec::new();
         let mut console = CommandConsole {
             out: &mut out,
+            is_json: false,
             for_person: false,
             color: false,
             columns: 100,
@@ -244,7 +239,7 @@ mod tests {
             now: model::Timestamp::EPOCH,
         };
         let no_node = || unreachable!("no node is asked");
-        command.run(no_node, folder, false, &mut console)?;
+        command.run(no_node, folder, &mut console)?;
         Ok(String::from_utf8(out).unwrap())
     }
 

@@ -24,14 +24,14 @@ use std::sync::{Arc, Mutex};
 pub(crate) fn read_claims(
     place: &Path,
     table: &TableOptions,
-    (json, console): (bool, &mut CommandConsole<'_>),
+    console: &mut CommandConsole<'_>,
     mut take: impl FnMut(Result<(u64, UnsignedClaim), RefusedLine>) -> Result<(), CommandFailure>,
 ) -> Result<bool, CommandFailure> {
     let mut found = ImportFiles::of(place, &Arc::new(StopRequest::default()))?;
     for file in &found.files {
         let stream = found.stream.take();
         let input = stream.map_or_else(|| ImportInput::open(&file.path), Ok)?;
-        let Some(mut input) = table.open(input, &file.name, json, console)? else {
+        let Some(mut input) = table.open(input, &file.name, console)? else {
             return Ok(false);
         };
         let name = file.name.display();

@@ -104,7 +104,6 @@ impl ImportCommand {
         &self,
         client: &NodeClient,
         keys: &std::path::Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<ImportSummary, CommandFailure> {
         let stop = Arc::new(StopRequest::default());
@@ -112,14 +111,14 @@ impl ImportCommand {
         // Tables without a given mapping are only shown, which takes neither a node nor keys.
         let mut files = found.files.iter();
         while let Some(file) = files.next() {
-            if let Some(input) = self.open(file, found.stream.take(), json, console)? {
+            if let Some(input) = self.open(file, found.stream.take(), console)? {
                 let inputs = ImportInputs {
                     first: (file, input),
                     others: files.as_slice(),
                     fingerprint: resume::fingerprint(self, &found.files, client.url()),
                     stop,
                 };
-                return self.import(inputs, client, keys, json, console);
+                return self.import(inputs, client, keys, console);
             }
         }
         Ok(ImportSummary::default())
@@ -130,11 +129,10 @@ impl ImportCommand {
         &self,
         file: &ImportFile,
         stream: Option<ImportInput>,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<Option<ImportInput>, CommandFailure> {
         let input = stream.map_or_else(|| ImportInput::open(&file.path), Ok)?;
-        self.table.open(input, &file.name, json, console)
+        self.table.open(input, &file.name, console)
     }
 
     fn signer(
@@ -176,7 +174,6 @@ impl ImportCommand {
         inputs: ImportInputs<'_>,
         client: &NodeClient,
         keys: &std::path::Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<ImportSummary, CommandFailure> {
         client.get("/v1/health", &[])?.taken()?;
@@ -212,14 +209,13 @@ impl ImportCommand {
             sender: &sender,
             lines: 0,
             kinds: RefusalKinds::default(),
-            json,
             console,
         };
         let result = stop.on_interrupt(|| {
             let (file, input) = inputs.first;
             run.send(input, (!is_one_file).then_some(&file.name))?;
             for file in inputs.others.iter().take_while(|_| !stop.is_asked()) {
-                if let Some(input) = self.open(file, None, json, run.console)? {
+                if let Some(input) = self.open(file, None, run.console)? {
                     run.send(input, Some(&file.name))?;
                 }
             }
@@ -227,21 +223,21 @@ impl ImportCommand {
         });
         progress.finish();
         run.print_refused()?;
-        if !json {
+        if !run.console.is_json {
             run.print_notes();
         }
         let hint = run.signer.shared_questions.hint();
         let is_empty = run.lines == run.signer.without_value;
         if self.dry_run {
-            print_replaced(&lock(&report), json, run.console)?;
+            print_replaced(&lock(&report), run.console)?;
         }
         let without_value = run.signer.without_value;
         let summary = ImportSummary {
             without_value,
             ..lock(&report).summary
         };
-        self.print_summary(summary, &progress, json, console)?;
-        if let Some(name) = lock(&journal).name().filter(|_| !json) {
+        self.print_summary(summary, &progress, console)?;
+        if let Some(name) = lock(&journal).name().filter(|_| !console.is_json) {
             tell(format_args!("to undo it: stemedb import --undo {name}"));
         }
         result?;
@@ -253,7 +249,7 @@ impl ImportCommand {
         if !self.dry_run {
             resume::forget(keys)?;
         }
-        if let Some(hint) = hint.filter(|_| !json && !self.dry_run) {
+        if let Some(hint) = hint.filter(|_| !console.is_json && !self.dry_run) {
             tell(hint);
         }
         if is_empty {
@@ -269,10 +265,9 @@ impl ImportCommand {
         &self,
         summary: ImportSummary,
         progress: &ImportProgress,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        if json {
+        if console.is_json {
             return Ok(console.json(&summary.json())?);
         }
         let created = if self.dry_run {
@@ -313,11 +308,10 @@ impl ImportCommand {
 
 fn print_replaced(
     report: &ImportReport,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     for replaced in report.replaced() {
-        if json {
+        if console.is_json {
             console.line(replaced.json())?;
         } else {
             console.line(replaced.text())?;
@@ -327,7 +321,7 @@ fn print_replaced(
         .summary
         .replaced
         .saturating_sub(report.replaced().len() as u64);
-    if more > 0 && !json {
+    if more > 0 && !console.is_json {
         console.line(format_args!("and {} more", grouped(more)))?;
     }
     Ok(())

@@ -31,7 +31,6 @@ pub(super) struct ImportRun<'a, 'c> {
     /// How many lines there were.
     pub(super) lines: u64,
     pub(super) kinds: RefusalKinds,
-    pub(super) json: bool,
     pub(super) console: &'a mut CommandConsole<'c>,
 }
 
@@ -203,7 +202,6 @@ impl ImportRun<'_, '_> {
         }
         let Self {
             console,
-            json,
             progress,
             kinds,
             file,
@@ -211,7 +209,7 @@ impl ImportRun<'_, '_> {
         } = self;
         progress.aside(|| {
             for refused in refused {
-                if *json {
+                if console.is_json {
                     let mut output = refused.json();
                     if let (Some(file), Some(fields)) = (file.as_deref(), output.as_object_mut()) {
                         fields.insert("file".to_owned(), file.into());

@@ -128,7 +128,6 @@ impl TableOptions {
         &self,
         mut input: ImportInput,
         path: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<Option<ImportInput>, CommandFailure> {
         let file = path.display();
@@ -184,10 +183,10 @@ impl TableOptions {
         mapping.read_conventions(&table);
         let is_clear = self.yes || (self.is_gold && mapping.value.is_some());
         if !is_clear && !self.is_mapped() && !table.has_claims() {
-            if !json {
+            if !console.is_json {
                 console.line(console.paint(TextTone::Strong, &harmless(&file.to_string())))?;
             }
-            show(&table, &mapping, json, console)?;
+            show(&table, &mapping, console)?;
             return Ok(None);
         }
         if let Some(why) = why_silent(&table, &mapping) {
@@ -329,7 +328,6 @@ fn lines(
 fn show(
     table: &Table,
     mapping: &Mapping,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let claims = table
@@ -342,7 +340,7 @@ fn show(
         let refusal = mapping.claims(row).err()?;
         Some(RefusedLine::of_row(row.place, refusal))
     });
-    if json {
+    if console.is_json {
         let columns: Vec<_> = table.columns.iter().map(|column| &**column).collect();
         let refused: Vec<_> = refused.collect();
         let shown = json!({

@@ -75,13 +75,14 @@ impl FakeNode {
         let mut out = Vec::new();
         let mut console = CommandConsole {
             out: &mut out,
+            is_json: true,
             for_person: false,
             color: false,
             columns: 100,
             progress: false,
             now: Timestamp::from_ms(now).unwrap(),
         };
-        let result = import.run(&self.client, &folder.join("keys"), true, &mut console);
+        let result = import.run(&self.client, &folder.join("keys"), &mut console);
         (result, String::from_utf8(out).unwrap())
     }
 

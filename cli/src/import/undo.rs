@@ -43,12 +43,11 @@ impl ImportsCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let Self::Undo { name } = self else {
             let imports = PastImport::all(keys).map_err(|error| unreadable(&error))?;
-            return list(&imports, json, console);
+            return list(&imports, console);
         };
         let import = PastImport::find(keys, name).map_err(|error| unreadable(&error))?;
         let Some(import) = import else {
@@ -60,7 +59,7 @@ impl ImportsCommand {
         must_be_known(&import, client)?;
         super::resume::forget(keys)?;
         let retracted = undo(import, client, keys, console.now)?;
-        if json {
+        if console.is_json {
             return Ok(console.json(&json!({"import": name, "retracted": retracted}))?);
         }
         Ok(console.line(format_args!("{} retracted", grouped(retracted)))?)
@@ -92,12 +91,8 @@ fn unreadable(error: &io::Error) -> CommandFailure {
     CommandFailure::of("cannot use the journal of imports", error)
 }
 
-fn list(
-    imports: &[PastImport],
-    json: bool,
-    console: &mut CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
-    if json {
+fn list(imports: &[PastImport], console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+    if console.is_json {
         let imports: Vec<_> = imports.iter().map(as_json).collect();
         return Ok(console.json(&json!({ "imports": imports }))?);
     }

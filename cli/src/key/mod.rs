@@ -145,7 +145,6 @@ impl KeyCommand {
     pub fn run(
         &self,
         admin: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         match self {
@@ -162,21 +161,21 @@ impl KeyCommand {
                 };
                 let create = || post(admin, PATH, &request).inspect(|_| warn_of_open_nodes(admin));
                 if let Some(path) = &new.fill {
-                    return new.fill(path, create, admin, json, console);
+                    return new.fill(path, create, admin, console);
                 }
                 let file = new.output.open()?;
-                new.output.write(file, create()?, json, console)
+                new.output.write(file, create()?, console)
             }
             Self::Show(shown) => shown.run(console),
             Self::List => {
                 let keys = admin.get(PATH, &[])?.taken()?;
-                if json {
+                if console.is_json {
                     return Ok(console.json(&keys)?);
                 }
                 Ok(print(&understood::<KeyList>(keys)?.keys, console)?)
             }
-            Self::Update(update) => update.run(admin, json, console),
-            Self::Rotate(rotate) => rotate.run(admin, json, console),
+            Self::Update(update) => update.run(admin, console),
+            Self::Rotate(rotate) => rotate.run(admin, console),
             Self::Revoke(key) => {
                 let keys = active(admin)?;
                 let meant = key.among(&keys)?;
@@ -186,7 +185,7 @@ impl KeyCommand {
                         grace_ms: None,
                     };
                     let revoked = post(admin, &format!("{PATH}/revoke"), &request)?;
-                    if json {
+                    if console.is_json {
                         console.json(&revoked)?;
                     } else {
                         console.line(format_args!("{id} is revoked"))?;
@@ -203,7 +202,6 @@ impl UpdateKey {
     fn run(
         &self,
         admin: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let keys = active(admin)?;
@@ -231,7 +229,7 @@ impl UpdateKey {
         if !scopes.iter().any(|scope| scope == "root") {
             warn_if_last_root(&keys, &meant);
         }
-        if json {
+        if console.is_json {
             return Ok(console.json(&updated)?);
         }
         Ok(print(&[understood(updated)?], console)?)
@@ -242,7 +240,6 @@ impl RotateKey {
     fn run(
         &self,
         admin: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let meant = self.key.among(&active(admin)?)?;
@@ -264,7 +261,7 @@ impl RotateKey {
                 "the new key expires in {left}, as the old one would have: --expires changes that"
             ));
         }
-        self.output.write(file, issued, json, console)
+        self.output.write(file, issued, console)
     }
 }
 
@@ -334,14 +331,13 @@ impl CreateKey {
         path: &Path,
         make: impl FnOnce() -> Result<Value, CommandFailure>,
         admin: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let place = KeyPlace::of(path)?;
         // With a key in the file no node has to answer.
         let is_open = place != KeyPlace::Filled && get::<KeyList>(admin, PATH)?.keys.is_empty();
         if let Some(why) = place.needs_none(is_open, self.terms.root) {
-            if json {
+            if console.is_json {
                 return Ok(console.json(&json!({"file": path, "made": false}))?);
             }
             return Ok(console.line(format_args!("{} {why}", path.display()))?);
@@ -354,7 +350,7 @@ impl CreateKey {
             CommandFailure::of(format!("cannot write {}", path.display()), &error)
         })?;
         let out = Some(path.to_owned());
-        KeyOutput { out }.write(Some(file), make()?, json, console)
+        KeyOutput { out }.write(Some(file), make()?, console)
     }
 }
 
@@ -380,14 +376,13 @@ impl KeyOutput {
         &self,
         file: Option<OutputFile>,
         issued: Value,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let IssuedKey {
             id, name, token, ..
         } = understood(issued.clone())?;
         let Some((path, mut file)) = self.out.as_ref().zip(file) else {
-            if json {
+            if console.is_json {
                 return Ok(console.json(&issued)?);
             }
             console.line(token)?;
@@ -408,7 +403,7 @@ impl KeyOutput {
                 path.display()
             ))
         })?;
-        if json {
+        if console.is_json {
             return Ok(console.json(&json!({"id": id, "name": name, "file": path}))?);
         }
         Ok(console.line(format_args!("{id}  {}", path.display()))?)

@@ -94,6 +94,7 @@ impl AgentMemory {
         let mut out = Vec::new();
         let mut console = CommandConsole {
             out: &mut out,
+            is_json: false,
             for_person: true,
             color: false,
             columns: COLUMNS,

@@ -89,13 +89,12 @@ pub(crate) fn make(
     admin: &NodeClient,
     mut request: ChangeRequest,
     how: ChangeOptions,
-    json_output: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     request.plan = how.plan;
     let answer = post(admin, PATH, &request)?;
     let changed: ChangeReceipt = understood(answer.clone())?;
-    if json_output {
+    if console.is_json {
         console.json(&answer)?;
     } else {
         show(&changed, console)?;
@@ -105,7 +104,7 @@ pub(crate) fn make(
     }
     console.out.flush()?; // it is read while the homes move
     watch(admin, changed.homes_to_move.into(), console)?;
-    if json_output {
+    if console.is_json {
         Ok(())
     } else {
         Ok(console.line(console.paint(TextTone::Good, "✓ done"))?)
@@ -134,7 +133,6 @@ pub(crate) fn activate(
     admin: &NodeClient,
     version: u16,
     how: ChangeOptions,
-    json_output: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let request = ChangeRequest {
@@ -149,7 +147,7 @@ pub(crate) fn activate(
         nodes,
         ..
     } = understood(answer.clone())?;
-    if json_output {
+    if console.is_json {
         return Ok(console.json(&answer)?);
     }
     let mut table = console.table(&["Node", "Speaks"]);

@@ -40,9 +40,9 @@ impl ConfigCommand {
     /// # Errors
     ///
     /// [`CommandFailure::Usage`] if the settings are wrong.
-    pub fn run(&self, json: bool, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+    pub fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         let loaded = load(&self.flags)?;
-        match (self.env, json) {
+        match (self.env, console.is_json) {
             (true, _) => write!(console.out, "{}", to_env())?,
             (false, true) => console.json(&to_json(&loaded))?,
             (false, false) => write!(console.out, "{}", to_toml(&loaded))?,

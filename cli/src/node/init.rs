@@ -28,13 +28,12 @@ impl InitCommand {
         &self,
         init: impl FnOnce(Settings) -> Result<String, CommandFailure>,
         undo: impl FnOnce(Settings) -> Result<String, CommandFailure>,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let settings = super::config::load(&self.flags)?.settings;
         if self.undo {
             let name = undo(settings)?;
-            if json {
+            if console.is_json {
                 return Ok(console.json(&json!({"undone": name}))?);
             }
             let next = "set its seeds and cluster_key_file, then start it: it is a new node that \
@@ -48,7 +47,7 @@ impl InitCommand {
             return Err(CommandFailure::Usage(why.to_owned()));
         }
         let name = init(settings)?;
-        if json {
+        if console.is_json {
             return Ok(console.json(&json!({"node_id": name}))?);
         }
         Ok(console.line(format_args!(

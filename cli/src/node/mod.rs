@@ -57,7 +57,6 @@ impl NodeCommand {
     pub fn run(
         &self,
         admin: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let at_once = ChangeOptions {
@@ -68,7 +67,7 @@ impl NodeCommand {
         let of_one = |kind, node| ChangeRequest::new(kind, Some(node));
         let (request, how) = match self {
             Self::List(ListNodes { watch }) => {
-                return watch.run(console, |console| list(admin, json, console));
+                return watch.run(console, |console| list(admin, console));
             }
             Self::Join(OneNode { node, how }) => (of_one(ChangeKind::Join, named(node)?), *how),
             Self::Drain(OneNode { node, how }) => (of_one(ChangeKind::Drain, named(node)?), *how),
@@ -92,10 +91,10 @@ impl NodeCommand {
                     plan: *plan,
                     ..at_once
                 };
-                return change::activate(admin, *version, how, json, console);
+                return change::activate(admin, *version, how, console);
             }
         };
-        change::make(admin, request, how, json, console)
+        change::make(admin, request, how, console)
     }
 }
 
@@ -133,18 +132,14 @@ pub(crate) fn whole_name(
 }
 
 /// Every node, including those that wait to join.
-fn list(
-    admin: &NodeClient,
-    json: bool,
-    console: &mut CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
+fn list(admin: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
     let mut nodes = admin.get("/v1/admin/nodes", &[])?.taken()?;
     let mut cluster = admin.get("/v1/admin/cluster", &[])?.taken()?;
     let candidates = cluster
         .get_mut("candidates")
         .map(Value::take)
         .unwrap_or_else(|| json!([]));
-    if json {
+    if console.is_json {
         if let Some(fields) = nodes.as_object_mut() {
             fields.insert("candidates".to_owned(), candidates);
         }

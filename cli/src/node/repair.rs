@@ -65,11 +65,10 @@ impl RepairCommand {
     pub fn run(
         &self,
         admin: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         if self.accept_loss {
-            return accept_loss(admin, json, console);
+            return accept_loss(admin, console);
         }
         let steering = RepairSteering {
             paused: (self.pause || self.resume).then_some(self.pause),
@@ -84,20 +83,15 @@ impl RepairCommand {
         } else {
             Ok(())
         };
-        self.watch
-            .run(console, |console| show(admin, json, console))?;
+        self.watch.run(console, |console| show(admin, console))?;
         waited
     }
 }
 
-fn accept_loss(
-    admin: &NodeClient,
-    json: bool,
-    console: &mut CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
+fn accept_loss(admin: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
     let path = "/v1/admin/repair/accept-loss";
     let answer = admin.post(path, &[], "application/json", b"")?.taken()?;
-    if json {
+    if console.is_json {
         return Ok(console.json(&answer)?);
     }
     let AcceptedLosses { accepted } = understood(answer)?;
@@ -126,13 +120,9 @@ fn accept_loss(
     Ok(())
 }
 
-fn show(
-    admin: &NodeClient,
-    json: bool,
-    console: &mut CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
+fn show(admin: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
     let answer = admin.get(PATH, &[])?.taken()?;
-    if json {
+    if console.is_json {
         return Ok(console.json(&answer)?);
     }
     Ok(print(&understood(answer)?, console)?)

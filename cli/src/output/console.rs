@@ -14,6 +14,8 @@ use std::io::{self, IsTerminal as _, Write};
 pub struct CommandConsole<'a> {
     /// Where results go.
     pub out: &'a mut dyn Write,
+    /// Whether results are printed as JSON: `--json`.
+    pub is_json: bool,
     /// Whether a person reads them: then tables fit the screen and may be coloured.
     pub for_person: bool,
     /// Whether to colour.
@@ -56,6 +58,7 @@ impl<'a> CommandConsole<'a> {
         let columns = variable("COLUMNS").and_then(|columns| columns.parse().ok());
         Self {
             out,
+            is_json: false,
             for_person,
             color: for_person && variable("NO_COLOR").is_none(),
             columns: columns
@@ -71,21 +74,14 @@ impl<'a> CommandConsole<'a> {
 impl CommandConsole<'_> {
     /// The same console with another output.
     pub fn onto<'o>(&self, out: &'o mut dyn Write) -> CommandConsole<'o> {
-        let Self {
-            for_person,
-            color,
-            columns,
-            progress,
-            now,
-            ..
-        } = *self;
         CommandConsole {
             out,
-            for_person,
-            color,
-            columns,
-            progress,
-            now,
+            is_json: self.is_json,
+            for_person: self.for_person,
+            color: self.color,
+            columns: self.columns,
+            progress: self.progress,
+            now: self.now,
         }
     }
 

@@ -91,6 +91,7 @@ mod tests {
         let mut out = Vec::new();
         let mut console = CommandConsole {
             out: &mut out,
+            is_json: false,
             for_person,
             color: false,
             columns: 80,

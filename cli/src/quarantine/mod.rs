@@ -74,19 +74,16 @@ impl QuarantineCommand {
         &self,
         (client, admin): (&NodeClient, &NodeClient),
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         match self {
-            Self::List(list) => list.run(client, keys, json, console),
-            Self::Watch(watch) => watch.run((client, admin), keys, json, console),
-            Self::Add(claims) => claims.each(client, keys, ("set aside", json), console, set_aside),
-            Self::Reject(claims) => claims.each(client, keys, ("rejected", json), console, |one| {
+            Self::List(list) => list.run(client, keys, console),
+            Self::Watch(watch) => watch.run((client, admin), keys, console),
+            Self::Add(claims) => claims.each(client, keys, "set aside", console, set_aside),
+            Self::Reject(claims) => claims.each(client, keys, "rejected", console, |one| {
                 one.curator.take_back(&one.mark())
             }),
-            Self::Release(claims) => {
-                claims.each(client, keys, ("released", json), console, release)
-            }
+            Self::Release(claims) => claims.each(client, keys, "released", console, release),
         }
     }
 }
@@ -116,7 +113,7 @@ impl ReviewedClaims {
         &self,
         client: &NodeClient,
         keys: &Path,
-        (done, json): (&str, bool),
+        done: &str,
         console: &mut CommandConsole<'_>,
         act: impl Fn(&ReviewedClaim<'_>) -> Result<(), CommandFailure>,
     ) -> Result<(), CommandFailure> {
@@ -131,11 +128,11 @@ impl ReviewedClaims {
                 timestamp,
             };
             act(&claim)?;
-            if !json {
+            if !console.is_json {
                 console.line(format_args!("{id}  {done}"))?;
             }
         }
-        if json {
+        if console.is_json {
             let ids: Vec<_> = self.claims.iter().map(ToString::to_string).collect();
             console.json(&json!({ done: ids }))?;
         }
@@ -201,11 +198,10 @@ impl ListArguments {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let all = self.all(client)?;
-        if json {
+        if console.is_json {
             return Ok(console.json(&json!({ "quarantined": all }))?);
         }
         if all.is_empty() {

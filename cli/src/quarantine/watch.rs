@@ -52,7 +52,6 @@ impl WatchCommand {
         &self,
         (client, admin): (&NodeClient, &NodeClient),
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let signing = SigningOptions {
@@ -114,11 +113,11 @@ impl WatchCommand {
                     })?;
                 }
                 set_aside += 1;
-                show(&claim, odd, json, console)?;
+                show(&claim, odd, console)?;
             }
             Ok(())
         })?;
-        if json {
+        if console.is_json {
             return Ok(());
         }
         let looked_at = counted(looked_at, "claim");
@@ -154,12 +153,11 @@ fn stands_alone(client: &NodeClient, claim: &FedClaim) -> Result<bool, CommandFa
 fn show(
     claim: &FedClaim,
     odd: OddClaim,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let id = claim.id.to_string();
     let why = odd.as_str();
-    if json {
+    if console.is_json {
         let subject = &claim.subject;
         let predicate = &claim.predicate;
         console.line(json!({"id": id, "subject": subject, "predicate": predicate, "why": why}))?;

@@ -213,13 +213,12 @@ impl QueryCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let mut parameters = self.terms.parameters();
         parameters.extend(self.lens.clone().map(|lens| ("lens", lens)));
         self.pages
-            .ask(client, "/v1/query", parameters, keys, json, console)
+            .ask(client, "/v1/query", parameters, keys, console)
     }
 }
 
@@ -244,12 +243,11 @@ impl SkepticCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let parameters = self.terms.parameters();
         self.pages
-            .ask(client, "/v1/skeptic", parameters, keys, json, console)
+            .ask(client, "/v1/skeptic", parameters, keys, console)
     }
 }
 
@@ -274,12 +272,11 @@ impl LayeredCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let parameters = self.terms.parameters();
         self.pages
-            .ask(client, "/v1/layered", parameters, keys, json, console)
+            .ask(client, "/v1/layered", parameters, keys, console)
     }
 }
 
@@ -324,11 +321,10 @@ pub(crate) fn ask<A: ReadableAnswer>(
     path: &str,
     parameters: &[(&str, String)],
     keys: &Path,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let mut answer = reply(client, path, parameters)?.taken()?;
-    if json {
+    if console.is_json {
         return Ok(console.json(&answer)?);
     }
     source_titles::SourceTitles::default().complete(client, &mut answer)?;

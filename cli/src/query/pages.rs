@@ -57,7 +57,6 @@ impl PageOptions {
         path: &str,
         mut parameters: Vec<(&str, String)>,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         complete_ids(client, &mut parameters)?;
@@ -65,13 +64,13 @@ impl PageOptions {
             (None, false, false) => None,
             form => Some(form),
         };
-        if !self.all && rows.is_none() && json {
+        if !self.all && rows.is_none() && console.is_json {
             return Ok(console.json(&reply(client, path, &parameters)?.taken()?)?);
         }
         let lists_claims = |(name, value): &(&str, String)| *name == "lens" && value == "none";
         let is_by_value = !self.by_claim && !parameters.iter().any(lists_claims);
         let names = KeyFolder::new(keys, true).names();
-        let mut printer = match (rows, json) {
+        let mut printer = match (rows, console.is_json) {
             (Some((Some(path), ..)), _) => {
                 let unwritable =
                     |error| CommandFailure::of(format!("cannot write {}", path.display()), &error);
@@ -104,7 +103,7 @@ impl PageOptions {
                 true => whole(client, (path, &parameters), first)?,
                 false => first.taken()?,
             };
-            if rows.is_some() || !json {
+            if !matches!(printer, PagePrinter::Json(_)) {
                 titles.complete(client, &mut answer)?;
             }
             let next = answer.pointer("/meta/cursor").and_then(Value::as_str);

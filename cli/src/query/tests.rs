@@ -16,6 +16,7 @@ fn printed_so<A: ReadableAnswer>(answer: &str, for_person: bool, is_by_value: bo
     let mut out = Vec::new();
     let mut console = CommandConsole {
         out: &mut out,
+        is_json: false,
         for_person,
         color: false,
         columns: 100,

@@ -82,7 +82,6 @@ impl SourceCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let read = |path: &PathBuf| {
@@ -116,7 +115,6 @@ impl SourceCommand {
             body,
             &self.signing,
             (client, keys),
-            json,
             console,
         )
     }
@@ -132,7 +130,6 @@ impl EpochCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let mut superseded = self.supersedes.clone();
@@ -155,7 +152,6 @@ impl EpochCommand {
             body,
             &self.signing,
             (client, keys),
-            json,
             console,
         )
     }
@@ -171,7 +167,6 @@ impl AliasCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let body = |authors, timestamp| {
@@ -191,7 +186,6 @@ impl AliasCommand {
             body,
             &self.signing,
             (client, keys),
-            json,
             console,
         )
     }
@@ -203,13 +197,12 @@ pub(crate) fn state(
     body: impl FnOnce(Authors, Timestamp) -> Result<RecordBody, InputRefusal>,
     signing: &SigningOptions,
     (client, keys): (&NodeClient, &Path),
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let (key, time) = signing.key_and_time(keys, console.now)?;
     let authors = sole_author(key.agent_id()).map_err(|refusal| refused(&refusal))?;
     let body = body(authors, time).map_err(|refusal| refused(&refusal))?;
-    send(client, kind, body, &key, json, console)
+    send(client, kind, body, &key, console)
 }
 
 fn supersession(word: &str) -> Result<Supersession, String> {

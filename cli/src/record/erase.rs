@@ -60,7 +60,6 @@ impl EraseCommand {
     pub fn run(
         &self,
         client: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let is_preview = self.subject.is_some() && (self.dry_run || !self.yes);
@@ -97,7 +96,7 @@ impl EraseCommand {
             true => ask()?,
             false => ErasureAnswer::read(until_done(ask, console)?, self.subject.is_some())?,
         };
-        match (json, is_preview) {
+        match (console.is_json, is_preview) {
             (true, _) => console.json(&answer.json)?,
             (false, true) => show_preview(&name, &answer.report, console)?,
             (false, false) => self.show(&name, &answer, console)?,

@@ -37,7 +37,6 @@ impl VerifyCommand {
         &self,
         check: impl FnOnce(Settings) -> Result<VerifyReport, CommandFailure>,
         check_backup: impl FnOnce(&str, Option<&Path>) -> Result<VerifyReport, CommandFailure>,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let (found, signers) = match (&self.backup, &self.bundle) {
@@ -53,7 +52,7 @@ impl VerifyCommand {
                 (check(settings)?, Vec::new())
             }
         };
-        if json {
+        if console.is_json {
             let counts: serde_json::Map<_, _> = found
                 .counts
                 .iter()

@@ -39,7 +39,6 @@ impl VoteCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let key = self.signing.key(keys)?;
@@ -62,6 +61,6 @@ impl VoteCommand {
             })
         };
         let vote = vote().map_err(|refusal: InputRefusal| refused(&refusal))?;
-        send(client, RecordKind::Vote, vote.into(), &key, json, console)
+        send(client, RecordKind::Vote, vote.into(), &key, console)
     }
 }

@@ -41,7 +41,6 @@ impl ConstraintsCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let terms = [
@@ -62,7 +61,6 @@ impl ConstraintsCommand {
             "/v1/constraints",
             &parameters,
             keys,
-            json,
             console,
         )
     }

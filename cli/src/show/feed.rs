@@ -62,14 +62,12 @@ impl FeedCommand {
         client: &NodeClient,
         admin: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let from = self.from.clone();
         let from = from.unwrap_or_else(|| if self.follow { "now" } else { "start" }.to_owned());
         let shown = ShownRecords {
             names: KeyFolder::new(keys, true).names(),
-            json,
         };
         let mut feed = FeedStream::new((client, admin), self.filters(), from, self.follow);
         let mut skip_silence_note = self.follow;
@@ -84,7 +82,7 @@ impl FeedCommand {
             }
             Ok(())
         })?;
-        if !json && console.for_person {
+        if !console.is_json && console.for_person {
             let hint = format!("To continue: --from {}", feed.cursor);
             console.line(console.paint(TextTone::Dim, &hint))?;
         }
@@ -116,7 +114,6 @@ impl FeedCommand {
 struct ShownRecords {
     /// What agents are called here.
     names: BTreeMap<String, String>,
-    json: bool,
 }
 
 impl ShownRecords {
@@ -126,7 +123,7 @@ impl ShownRecords {
         (line, value): (&str, &Value),
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        if self.json {
+        if console.is_json {
             console.line(line)?;
         } else if let Some(text) = self.text(value, console) {
             console.line(text)?;
@@ -274,7 +271,6 @@ mod tests {
         let mut out = Vec::new();
         let shown = ShownRecords {
             names: [(key.clone(), "Ann".to_owned())].into(),
-            json: false,
         };
         let nobody = NodeClient::new("http://127.0.0.1:1").unwrap();
         let mut feed = FeedStream::new((&nobody, &nobody), Vec::new(), "start".to_owned(), false);
@@ -285,6 +281,7 @@ mod tests {
             let progress = false;
             let mut console = CommandConsole {
                 out: &mut out,
+                is_json: false,
                 for_person,
                 color,
                 columns: 100,

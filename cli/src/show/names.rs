@@ -60,7 +60,6 @@ impl ListCommand {
         &self,
         client: &NodeClient,
         keys: &Path,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let by = match self.names {
@@ -80,18 +79,18 @@ impl ListCommand {
             parameters.retain(|(name, _)| *name != "after");
             parameters.extend(after.take().map(|after| ("after", after)));
             let answer = client.get("/v1/terms", &parameters)?.taken()?;
-            if json {
+            if console.is_json {
                 console.line(&answer)?;
             }
             let page: Terms = understood(answer)?;
             terms.extend(page.terms);
             if !self.all || page.cursor.is_none() {
-                warn_of_loss(console, page.may_be_incomplete && !json)?;
+                warn_of_loss(console, page.may_be_incomplete && !console.is_json)?;
                 break page.cursor;
             }
             after = page.cursor;
         };
-        if json {
+        if console.is_json {
             return Ok(());
         }
         if terms.is_empty() {

@@ -40,7 +40,6 @@ impl TraceCommand {
     pub fn run(
         &self,
         client: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let trace = client
@@ -51,7 +50,7 @@ impl TraceCommand {
                 |error| CommandFailure::of(format!("cannot write {}", path.display()), &error);
             fs::write(path, format!("{trace:#}\n")).map_err(write)?;
         }
-        if json {
+        if console.is_json {
             return Ok(console.json(&trace)?);
         }
         let trace = understood(trace)?;

@@ -105,22 +105,20 @@ pub(crate) fn send(
     kind: RecordKind,
     body: RecordBody,
     key: &NamedKey,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let (id, line) = signed_line(body, key).map_err(|refusal| refused(&refusal))?;
     let answer = post_for_effect(client, kind, &line, false)?;
-    tell(id, &answer, json, console)
+    tell(id, &answer, console)
 }
 
 /// Tells what became of a record.
 pub(crate) fn tell(
     id: RecordId,
     answer: &Value,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    if json {
+    if console.is_json {
         return Ok(console.json(answer)?);
     }
     let Receipt {

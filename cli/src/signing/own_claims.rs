@@ -35,7 +35,6 @@ impl OwnQuestion<'_> {
         self,
         client: &NodeClient,
         (key, timestamp, reason): (&NamedKey, Timestamp, &str),
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let mut taken = Vec::<KnownClaim>::new();
@@ -77,7 +76,7 @@ impl OwnQuestion<'_> {
                 self.subject, self.predicate
             )));
         }
-        if json {
+        if console.is_json {
             let ids: Vec<_> = taken.iter().map(|claim| claim.id.to_string()).collect();
             return Ok(console.json(&json!({ "retracted": ids }))?);
         }

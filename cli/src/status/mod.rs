@@ -39,25 +39,20 @@ impl StatusCommand {
         &self,
         client: &NodeClient,
         admin: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         if self.ready {
-            return ready(client, json, console);
+            return ready(client, console);
         }
         self.watch
-            .run(console, |console| status(client, admin, json, console))
+            .run(console, |console| status(client, admin, console))
     }
 }
 
 /// Says whether a node is ready, and which part of it is not.
-fn ready(
-    client: &NodeClient,
-    json: bool,
-    console: &mut CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
+fn ready(client: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
     let answer = client.get("/v1/ready", &[])?.taken()?;
-    if json {
+    if console.is_json {
         return Ok(console.json(&answer)?);
     }
     Ok(console.line("ready")?)
@@ -66,7 +61,6 @@ fn ready(
 fn status(
     client: &NodeClient,
     admin: &NodeClient,
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let NodeAnswers {
@@ -77,7 +71,7 @@ fn status(
         figures,
         nodes,
     } = NodeAnswers::of(client, admin)?;
-    if json {
+    if console.is_json {
         let status = figures.unwrap_or_default();
         let nodes = nodes.ok();
         let nodes = nodes.and_then(|mut answer| Some(answer.get_mut("nodes")?.take()));

@@ -10,6 +10,7 @@ pub(crate) fn shown(print: impl FnOnce(&mut CommandConsole<'_>) -> std::io::Resu
     let mut out = Vec::new();
     let mut console = CommandConsole {
         out: &mut out,
+        is_json: false,
         for_person: true,
         color: false,
         columns: 120,

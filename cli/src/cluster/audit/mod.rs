@@ -59,7 +59,6 @@ impl AuditCommand {
         &self,
         client: &NodeClient,
         admin: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let others = admin
@@ -71,7 +70,7 @@ impl AuditCommand {
             let at = |request: &AuditedRequest| request.at;
             let open = |page: AuditedRequests| (page.requests, page.cursor);
             let requests = self.entries(&nodes, "/v1/audit/requests", open, at)?;
-            return Ok(show_requests(&requests, json, console)?);
+            return Ok(show_requests(&requests, console)?);
         }
         let open = |page: AuditedQuestions| (page.questions, page.cursor);
         let questions = self.entries(&nodes, "/v1/audit", open, |question| question.at)?;
@@ -83,7 +82,7 @@ impl AuditCommand {
             };
             shown.push((question, verdict));
         }
-        if json {
+        if console.is_json {
             Ok(print(&shown, console)?)
         } else {
             Ok(show(&shown, console)?)
@@ -171,10 +170,9 @@ fn print(
 
 fn show_requests(
     requests: &[AuditedRequest],
-    json: bool,
     console: &mut CommandConsole<'_>,
 ) -> std::io::Result<()> {
-    if json {
+    if console.is_json {
         return requests
             .iter()
             .try_for_each(|request| console.line(serde_json::to_value(request)?));

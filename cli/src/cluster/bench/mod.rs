@@ -162,7 +162,6 @@ impl BenchCommand {
     pub fn run(
         &self,
         client: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let urls = if self.nodes.is_empty() {
@@ -238,7 +237,7 @@ impl BenchCommand {
         if let (Some(path), Some(run)) = (&self.plot, last) {
             plot::draw(run, path)?;
         }
-        if json {
+        if console.is_json {
             console.json(&serde_json::to_value(&report).unwrap_or_default())?;
         } else {
             report.show(console)?;

@@ -57,7 +57,6 @@ impl DoctorCommand {
     pub fn run(
         &self,
         admin: &NodeClient,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let subjects = self.examine(admin)?;
@@ -66,7 +65,7 @@ impl DoctorCommand {
             .map(|subject| score(&subject.checks))
             .min()
             .unwrap_or(0);
-        if json {
+        if console.is_json {
             let subjects: Vec<_> = subjects.iter().map(CheckedSubject::to_json).collect();
             console.json(&json!({"score": lowest, "subjects": subjects}))?;
         } else {

@@ -71,7 +71,6 @@ impl LoginCommand {
         &self,
         place: LoginPlace<'_>,
         authorities: Option<&Path>,
-        json: bool,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let tokens = match &self.token {
@@ -104,7 +103,7 @@ impl LoginCommand {
                 CommandFailure::of(format!("cannot write {}", file.display()), &error)
             })?;
         }
-        if json {
+        if console.is_json {
             let name = issued.name;
             let expires_at = kept.expires_at;
             return Ok(console.json(&json!({"name": name, "expires_at": expires_at}))?);
