@@ -166,12 +166,12 @@ fn let_join(cluster: &mut ProcessCluster, node: usize) {
     let name = run_to_join(cluster, node);
     let plan = cluster.done(0, &["node", "join", &name, "--plan"]);
     assert!(
-        plan.contains("homes would move") && plan.contains(&name),
+        plan.contains("partitions would move") && plan.contains(&name),
         "{plan}"
     );
     assert!(change(cluster, 0, &["node", "join", &name]).contains("done"));
     assert!(
-        change(cluster, 0, &["node", "join", &name]).contains("0 homes to move"),
+        change(cluster, 0, &["node", "join", &name]).contains("0 partitions to move"),
         "asked again"
     );
     until("it is ready", || cluster.ready(node));

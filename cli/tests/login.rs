@@ -156,7 +156,7 @@ fn a_login_has_its_grants_on_every_node_until_the_logout() {
 
     let nothing = ann.login("8").unwrap_err();
     assert!(
-        nothing.contains("`login.grants` says nothing of login:bob@example.com"),
+        nothing.contains("`login.grants` has no entry for login:bob@example.com"),
         "{nothing}"
     );
     let root = ann

@@ -35,9 +35,11 @@ impl FakeNode {
         let played = Arc::new(Mutex::new(played));
         let shared = Arc::clone(&played);
         let records = post(async move |body: String| answer(&mut lock(&shared), &body));
+        let nothing: serde_json::Value =
+            crate::query::samples::completed(serde_json::json!({"result": {"answers": []}}));
         let app = Router::new()
             .route("/v1/records", records)
-            .route("/v1/query", get("{}"))
+            .route("/v1/query", get(nothing.to_string()))
             .route("/v1/health", get("{}"));
         let listener = runtime
             .block_on(tokio::net::TcpListener::bind("127.0.0.1:0"))

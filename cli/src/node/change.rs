@@ -232,7 +232,9 @@ fn watch(
                 _ => cluster.waiting_for(time_left),
             };
             if looks.is_multiple_of(LOOKS_A_LINE) {
-                console.note(format_args!("{left} partitions are to move: {waiting_for}"));
+                console.note(format_args!(
+                    "{left} partitions are still to move: {waiting_for}"
+                ));
             }
             bar.set_message(waiting_for);
             looks = looks.wrapping_add(1);

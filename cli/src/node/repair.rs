@@ -194,7 +194,7 @@ fn homes_to_move(admin: &NodeClient) -> Result<RepairWait, CommandFailure> {
     Ok(match moves.homes_left {
         0 => RepairWait::Over(Ok(())),
         left if moves.is_paused => RepairWait::Over(Err(format!(
-            "{left} partitions are to move, and moves are paused: `stemedb node resume`"
+            "{left} partitions are still to move, and moves are paused: `stemedb node resume`"
         ))),
         left => RepairWait::For(format!("{left} partitions are still to move")),
     })

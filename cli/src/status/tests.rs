@@ -269,7 +269,7 @@ fn an_answer_of_another_shape_is_reported_as_such() {
     assert!(
         failure
             .to_string()
-            .starts_with("the response is not in the format of this release"),
+            .starts_with("the node's answer is not understood"),
         "{failure}"
     );
 }
