@@ -277,7 +277,7 @@ def test_letters_that_end_a_line_elsewhere_are_letters(ann: Memory, subject: str
 
 @pytest.mark.parametrize("value", [{"colour": "red"}, b"ab", None, object()])
 def test_what_is_no_value_is_refused(ann: Memory, value: object) -> None:
-    with pytest.raises(TypeError, match="a claim has a text"):
+    with pytest.raises(TypeError, match="a value is a string"):
         ann.say("test://x", "is", value)  # type: ignore[arg-type]
 
 
