@@ -63,7 +63,7 @@ def key_states(cluster: Cluster, name: str) -> list[str]:
 def check_logins(page: Page, cluster: Cluster) -> None:
     problem, summary = page.locator("#problem"), page.locator("#summary")
     log_in(page, "eve")
-    expect(problem).to_contain_text("says nothing of login:eve@example.com")
+    expect(problem).to_contain_text("has no entry for login:eve@example.com")
     log_in(page, "bob")
     expect(page.locator("#person")).to_have_text("bob@example.com")
     expect(problem).to_contain_text("operate")
@@ -75,7 +75,7 @@ def check_logins(page: Page, cluster: Cluster) -> None:
     page.get_by_role("button", name="Log out").click()
     expect(page.locator("#person")).to_be_empty()
     page.goto(f"{page.url}?state=other&code=a")
-    expect(problem).to_contain_text("not begun in this tab")
+    expect(problem).to_contain_text("not started in this tab")
 
     log_in(page, "ann")
     expect(summary).to_contain_text("3 of 3 nodes are up")
