@@ -1,7 +1,7 @@
 //! Tables whose cells are parted by commas, semicolons, tabs or bars.
 
 use crate::header::{CellLine, headed};
-use crate::lines::LINE_BYTES_MAX;
+use crate::lines::{CountedLines, LINE_BYTES_MAX};
 use crate::table::{Table, TableError, TableLayout};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -29,18 +29,22 @@ pub(crate) fn table(
             TableError::Malformed(what.to_owned())
         })?;
     let text = text.chain(&b"\n"[..]).chain(END.as_bytes());
-    let mut reader = reader(separator).from_reader(text.take(LINE_BYTES_MAX));
+    let text = CountedLines::new(text).take(LINE_BYTES_MAX);
+    let mut reader = reader(separator).from_reader(text);
     let lines = std::iter::from_fn(move || next_line(&mut reader).transpose());
     let mut table = headed(lines, layout.header)?;
     table.separator = Some(separator);
     Ok(table)
 }
 
-fn next_line(reader: &mut csv::Reader<Take<impl Read>>) -> Result<Option<CellLine>, TableError> {
+fn next_line(
+    reader: &mut csv::Reader<Take<CountedLines<impl Read>>>,
+) -> Result<Option<CellLine>, TableError> {
     let mut line = csv::StringRecord::new();
     reader.get_mut().set_limit(LINE_BYTES_MAX);
     let read = reader.read_record(&mut line);
-    let place = line.position().map_or(0, csv::Position::line);
+    // The library's own count is behind after a blank line, and in all of a file with CRLF.
+    let place = reader.get_mut().get_mut().take_first_line();
     if reader.get_ref().limit() == 0 {
         return Err(TableError::LongLine(place));
     }

@@ -1,7 +1,7 @@
 //! The lines of a text of any length, one at a time.
 
 use crate::table::TableError;
-use std::io::{BufRead as _, BufReader, Read};
+use std::io::{self, BufRead as _, BufReader, Read};
 
 /// The longest line of a text that is not read as a whole, or row of a table, in bytes.
 pub(crate) const LINE_BYTES_MAX: u64 = 16 << 20;
@@ -21,4 +21,46 @@ pub(crate) fn numbered(text: impl Read) -> impl Iterator<Item = Result<(u64, Str
         text = None;
         Some(Err(error))
     })
+}
+
+/// Hands out a text at most one line at a time, and so knows which lines its reader has seen. A
+/// line ends with LF, CRLF or CR.
+pub(crate) struct CountedLines<R> {
+    text: BufReader<R>,
+    line: u64,
+    is_after_cr: bool,
+    first_line: Option<u64>,
+}
+
+impl<R: Read> CountedLines<R> {
+    pub(crate) fn new(text: R) -> Self {
+        Self {
+            text: BufReader::new(text),
+            line: 1,
+            is_after_cr: false,
+            first_line: None,
+        }
+    }
+
+    /// The number of the first line that was read since the last call and is not empty.
+    pub(crate) fn take_first_line(&mut self) -> u64 {
+        self.first_line.take().unwrap_or(self.line)
+    }
+}
+
+impl<R: Read> Read for CountedLines<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let is_break = |byte: &u8| matches!(byte, b'\n' | b'\r');
+        let mut lines = self.text.fill_buf()?.split_inclusive(is_break);
+        let bytes = lines.next().unwrap_or_default().read(buffer)?;
+        self.text.consume(bytes);
+        let piece = buffer.get(..bytes).unwrap_or_default();
+        if piece.first().is_some_and(|byte| !is_break(byte)) {
+            self.first_line.get_or_insert(self.line);
+        }
+        let completes_crlf = self.is_after_cr && piece == b"\n";
+        self.line += u64::from(piece.last().is_some_and(is_break) && !completes_crlf);
+        self.is_after_cr = piece.ends_with(b"\r");
+        Ok(bytes)
+    }
 }

@@ -723,3 +723,13 @@ fn a_markdown_table_copied_from_a_terminal_keeps_its_names() {
     let file = "\x1b[1;32m| name | size |\x1b[0m\n|---|---|\n| a | \x1b[31m5\x1b[0m |\n";
     assert_eq!(claims("t", file), ["t://a size 5 t"]);
 }
+
+#[test]
+fn a_row_has_the_number_of_its_first_line() {
+    for end in ["\n", "\r\n", "\r"] {
+        let lines = ["", "Name,Note", "a,1", "", "", "b,\"two", "lines\"", "c,3"];
+        let table = read(Cursor::new(lines.join(end))).unwrap();
+        let places: Vec<_> = table.rows().map(|row| row.unwrap().place).collect();
+        assert_eq!(places, [3, 6, 8], "{end:?}");
+    }
+}
