@@ -8,7 +8,7 @@ use super::import::bulk::send_all;
 use super::signing::{refused, signed_line, signed_retraction, sole_author};
 use crate::client::typed::understood;
 use crate::client::whole_answer::whole_query;
-use crate::output::console::{CommandConsole, TextTone};
+use crate::output::console::{CommandConsole, TextTone, tell};
 use crate::output::text::harmless;
 use crate::signing::key_folder::NamedKey;
 use crate::signing::options::{SigningOptions, object, post_for_effect};
@@ -70,6 +70,7 @@ impl DecideCommand {
         let claims: Result<Vec<_>, _> = claims.collect();
         let claims = claims.map_err(|refusal| refused(&refusal))?;
         let replaced = self.earlier_decisions(client, &key, time)?;
+        let slip = self.likely_slip(client)?;
         for (id, envelope) in &claims {
             let receipt = post_for_effect(client, RecordKind::Assertion, envelope, false)?;
             let Some(effect) = understood::<Receipt>(receipt)?.effect else {
@@ -94,6 +95,9 @@ impl DecideCommand {
         let earlier = self.earlier_decisions(client, &key, time)?;
         let earlier: Vec<_> = earlier.iter().map(|decision| decision.id).collect();
         self.retract(client, (&key, time), &earlier, "decided anew")?;
+        if let Some(warning) = slip {
+            tell(warning);
+        }
         self.show(client, (&ids, &replaced), console)
     }
 
@@ -129,6 +133,19 @@ impl DecideCommand {
             ("subject", composed(&self.subject)),
             ("predicate", composed(&self.predicate)),
         ]
+    }
+
+    /// A warning if nobody has claimed anything on the question, which suggests a typing error.
+    fn likely_slip(&self, client: &NodeClient) -> Result<Option<String>, CommandFailure> {
+        let answer = client.get_in_turn("/v1/query", &self.question())?.taken()?;
+        let answers = understood::<QueryAnswer>(answer)?.result.answers;
+        Ok(answers.is_empty().then(|| {
+            format!(
+                "{} {} had no claims before this decision: check the spelling",
+                harmless(&self.subject),
+                harmless(&self.predicate)
+            )
+        }))
     }
 
     /// The key's decisions from before `time` that still count. Where a predicate has many values,
@@ -226,9 +243,9 @@ impl DecideCommand {
 pub(super) fn no_curator(consequence: &str, key: &NamedKey) -> CommandFailure {
     let agent = key.agent_id();
     CommandFailure::Refused(format!(
-        "{consequence}, since this key is not a curator of that subject: name a curator's with \
-         --key, or have an operator run `stemedb agent curator add {agent}`, with --prefix for \
-         each prefix that it is to curate"
+        "{consequence}: this key is not a curator of that subject. Sign with a curator's key \
+         (--key), or ask an operator to run `stemedb agent curator add {agent}`; --prefix there \
+         limits the role to some subjects"
     ))
 }
 

@@ -124,6 +124,19 @@ fn a_decision_wins_with_its_reason_until_it_is_taken_back() {
 }
 
 #[test]
+fn a_decision_on_a_question_without_claims_brings_a_warning() {
+    let node = CuratedNode::start();
+    node.claim("A,geo://BO,capital,LaPaz\n");
+    let warning = |predicate: &str| {
+        let output = node.run_plain(&format!("decide geo://BO {predicate} Sucre --reason law"));
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    };
+    assert!(warning("captial").contains("geo://BO captial had no claims"));
+    assert_eq!(warning("capital"), "");
+}
+
+#[test]
 fn a_decision_on_a_list_replaces_the_one_before() {
     let node = CuratedNode::start();
     node.says("predicate set author --many");

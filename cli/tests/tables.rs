@@ -218,6 +218,8 @@ fn a_mistake_in_a_table_is_reported_with_its_line_or_column() {
         "{rows}"
     );
     assert_eq!(import.answer("a://y", "size"), 2);
+    let bare = refused(&["--subject", "a://{Name}", "--date", "Seen"]);
+    assert!(bare.contains("write --date '{Seen}'"), "{bare}");
     let claims = import.file(
         "c.ndjson",
         br#"{"subject":"s","predicate":"p","object":{}}"#,

@@ -14,9 +14,9 @@ use storage::disk::StdDisk;
 /// The variable with the key itself.
 pub(crate) const VARIABLE: &str = "STEMEDB_ACCESS_KEY";
 /// How operators get in who have no key any more.
-pub(crate) const MACHINE_HINT: &str = "On a node's own machine none is needed: unset \
-                                       STEMEDB_ACCESS_KEY and STEMEDB_ACCESS_KEY_FILE there, and \
-                                       name the node's data folder in STEMEDB_DATA_DIR";
+pub(crate) const MACHINE_HINT: &str = "An operator on a node's machine needs no key: set \
+                                       STEMEDB_DATA_DIR to the node's data folder, and unset \
+                                       STEMEDB_ACCESS_KEY and STEMEDB_ACCESS_KEY_FILE";
 /// The longest file with a key that is read, in bytes.
 const FILE_BYTES_MAX: u64 = 4096;
 

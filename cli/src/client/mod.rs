@@ -461,7 +461,11 @@ pub fn describe(problem: &Value) -> Option<String> {
             member("expected"),
             member("detail").or(member("title")),
         ) {
-            (Some(field), Some(expected), _) => format!("{field}: expected {expected} ({code})"),
+            (Some(field), Some(expected), _) => {
+                // Commands do the encoding for the user.
+                let expected = expected.replace(", percent-encoded", "");
+                format!("{field}: expected {expected} ({code})")
+            }
             (_, _, Some(detail)) => format!("{detail} ({code})"),
             _ => code.to_owned(),
         },

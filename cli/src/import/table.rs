@@ -222,6 +222,7 @@ impl TableOptions {
             None if self.is_gold => guess_gold(table, name),
             None => Mapping::guess(table, name),
         };
+        self.warn_of_missing_braces(table, file);
         let Self {
             subject,
             predicate,
@@ -261,6 +262,30 @@ impl TableOptions {
         }
         Ok(mapping)
     }
+
+    /// Warns of a column name without its braces. It is not refused: a column may be named after
+    /// its source or its year.
+    fn warn_of_missing_braces(&self, table: &Table, file: &Path) {
+        let mistake = |flag: &str, template: &Option<Template>| {
+            let text = template.as_ref()?.as_str();
+            let column = table.columns.iter().find(|name| ***name == *text)?;
+            let column = harmless(column);
+            Some(format!(
+                "{flag} gives every row the text {column}; for the column, write {flag} \
+                 '{{{column}}}'"
+            ))
+        };
+        let templates = [
+            ("--subject", &self.subject),
+            ("--source", &self.source),
+            ("--date", &self.date),
+        ];
+        for (flag, template) in templates {
+            if let Some(why) = mistake(flag, template) {
+                tell(file, &why);
+            }
+        }
+    }
 }
 
 /// What a table of known truth seems to mean. Its subjects are those of claims from other files, so
@@ -277,7 +302,7 @@ fn guess_gold(table: &Table, name: &str) -> Mapping {
     mapping
 }
 
-/// Tells which part of a file is left out.
+/// Warns about a file, for example that a part of it is left out.
 fn tell(file: &Path, note: &str) {
     crate::output::console::tell(format_args!("{}: {}", file.display(), harmless(note)));
 }
@@ -380,7 +405,11 @@ fn show(
         shown.add_row(fields.map(|field| claim.pointer(field).map(text).unwrap_or_default()));
     }
     console.line(shown)?;
-    for refused in refused.take(EXAMPLES) {
+    let mut refused = refused.take(EXAMPLES).peekable();
+    if refused.peek().is_some() {
+        console.line("\nThese lines would be refused:")?;
+    }
+    for refused in refused {
         console.line(console.paint(TextTone::Warning, &refused.text()))?;
     }
     let hint = "\nNothing is stored yet. --yes imports it as shown; --subject, --source, --column \

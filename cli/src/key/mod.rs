@@ -444,7 +444,7 @@ fn print(keys: &[ListedKey], console: &mut CommandConsole<'_>) -> std::io::Resul
         return console.line(console.paint(TextTone::Warning, open));
     }
     let mut table = console.table(&[
-        "Key", "Name", "Allows", "At most", "State", "Created", "Expires",
+        "Key", "Name", "Allows", "Limits", "State", "Created", "Expires",
     ]);
     for key in keys {
         let ends = key.expires_at.map(day).unwrap_or_default();

@@ -4,7 +4,7 @@
 //! unless there is room, and a program that reads a pipe gets them whole, like long texts.
 
 use super::decided::{ClaimPlace, difference, ruling, track_record};
-use crate::output::console::{CommandConsole, TextTone};
+use crate::output::console::{CommandConsole, TextTone, tell};
 use crate::output::text::{
     ago, bar, date, fraction, grouped, harmless, millionths, number, percent, short,
 };
@@ -54,7 +54,9 @@ impl ReadableAnswer for QueryAnswer {
         show.agents.clone_from(&meta.agents);
         show.age(meta)?;
         if result.answers.is_empty() && meta.damaged.is_empty() && meta.cursor.is_none() {
-            return show.console.line("There are no claims on that.");
+            show.console.line("There are no claims on that.")?;
+            tell("Names must match exactly; `stemedb search WORDS` finds similar ones.");
+            return Ok(());
         }
         for (position, answer) in result.answers.iter().enumerate() {
             if position > 0 {
