@@ -20,6 +20,8 @@ pub struct Row {
     pub cells: Vec<(Arc<str>, Value)>,
     /// If the line is no row and has no cells: what a person is told of it.
     pub left_out: Option<String>,
+    /// Whether its file tells texts from numbers, so that a text is never read as anything else.
+    pub(crate) is_typed: bool,
     /// Why it cannot be read. The rows around it can.
     pub(crate) fault: Option<RowRefusal>,
     /// The whole of it, if it is a claim already.
@@ -33,6 +35,7 @@ impl Row {
             place,
             cells,
             left_out: None,
+            is_typed: false,
             fault: None,
             claim: None,
         }
