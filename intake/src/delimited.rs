@@ -2,7 +2,7 @@
 
 use crate::header::{CellLine, headed};
 use crate::lines::{CountedLines, LINE_BYTES_MAX};
-use crate::table::{Table, TableError, TableLayout};
+use crate::table::{COLUMNS_MAX, Table, TableError, TableLayout};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::{Read, Take};
@@ -54,6 +54,10 @@ fn next_line(
     }
     if line.as_slice().ends_with(END) {
         let why = format!("line {place}: a quotation mark is not closed");
+        return Err(TableError::Malformed(why));
+    }
+    if line.len() > COLUMNS_MAX {
+        let why = format!("line {place} has more than {COLUMNS_MAX} cells");
         return Err(TableError::Malformed(why));
     }
     let cells = line.iter().map(|cell| Value::from(cell.trim()));

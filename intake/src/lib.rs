@@ -5,6 +5,7 @@
 //! row. Nothing here signs, sends or knows a node.
 
 mod columnar;
+mod contained;
 mod conventions;
 mod delimited;
 mod document;
@@ -14,6 +15,7 @@ mod json_fault;
 mod lines;
 mod mapping;
 mod markdown;
+mod moment;
 mod rdf;
 mod sheet;
 mod table;
@@ -22,6 +24,7 @@ mod text;
 mod value;
 mod wikidata;
 
+pub use columnar::read_parquet;
 pub use dates::{DateOrder, ReadDay, day as read_day};
 pub use json_fault::json_fault;
 pub use mapping::{ColumnRule, MappedClaim, Mapping, RowRefusal};
@@ -44,7 +47,7 @@ const HEAD_BYTES: u64 = 64 * 1024;
 pub fn read(mut file: impl Read + 'static, layout: &TableLayout) -> Result<Table, TableError> {
     let head = head(&mut file)?;
     let file = Cursor::new(head.clone()).chain(file);
-    if head.starts_with(b"PK\x03\x04") {
+    if sheet::is_workbook(&head) {
         return sheet::table(whole(file)?, layout);
     }
     if columnar::is_parquet(&head) {

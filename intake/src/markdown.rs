@@ -2,9 +2,11 @@
 
 use crate::header::headed;
 use crate::lines::numbered;
-use crate::table::{Table, TableError};
+use crate::table::{Row, Table, TableError};
 use serde_json::Value;
+use std::cell::Cell;
 use std::io::Read;
+use std::rc::Rc;
 
 /// How a terminal's code begins.
 const COLOUR: &str = "\x1b[";
@@ -35,21 +37,36 @@ fn uncoloured(mut line: String) -> String {
     line
 }
 
-/// Reads the first table.
+/// Reads the first table, or the one whose names are on the line `header`.
 pub(crate) fn table(text: impl Read + 'static, header: Option<u64>) -> Result<Table, TableError> {
-    let is_prose = |line: &Result<(u64, String), TableError>| {
-        matches!(
-            line,
-            Ok((_, line)) if !line.trim_start().starts_with('|')
-        )
-    };
-    let rows = numbered(text)
+    let is_row = |line: &str| line.trim_start().starts_with('|');
+    let mut lines = numbered(text)
         .map(|line| line.map(|(place, line)| (place, uncoloured(line))))
-        .skip_while(is_prose)
-        .take_while(move |line| !is_prose(line))
+        .skip_while(
+            move |line| matches!(line, Ok((place, line)) if !is_row(line) || Some(*place) < header),
+        );
+    let next_table = Rc::new(Cell::new(None));
+    let found = Rc::clone(&next_table);
+    let rows = std::iter::from_fn(move || match lines.next()? {
+        Ok((_, line)) if !is_row(&line) => {
+            let mut rest = lines.by_ref().map_while(Result::ok);
+            found.set(rest.find(|(_, line)| is_row(line)));
+            None
+        }
+        line => Some(line),
+    });
+    let rows = rows
+        .fuse()
         .filter(|line| !matches!(line, Ok((_, line)) if is_rule(line.trim().as_bytes())))
         .map(|line| line.map(|(place, line)| (place, cells(&line))));
-    headed(rows, header)
+    let table = headed(rows, header)?;
+    Ok(table.with_last_note(move || {
+        let (place, _) = next_table.take()?;
+        let note = format!(
+            "line {place} begins another table, which is left out; --header {place} reads it"
+        );
+        Some(Row::of_note(place, note))
+    }))
 }
 
 /// Whether a line parts the names from the rows.

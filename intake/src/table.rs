@@ -9,6 +9,10 @@ use std::sync::Arc;
 
 /// How many rows tell where a table begins, and what its columns mean.
 pub(crate) const SAMPLE_ROWS: usize = 100;
+/// Fewer rows have to do if they take this much memory.
+const SAMPLE_BYTES_MAX: usize = 64 << 20;
+/// The most columns of a table.
+pub(crate) const COLUMNS_MAX: usize = 100_000;
 
 /// A row of a table.
 #[derive(Clone, Debug, PartialEq)]
@@ -54,6 +58,14 @@ impl Row {
         }
     }
 
+    /// One that stands for a note to the user.
+    pub(crate) fn of_note(place: u64, note: String) -> Self {
+        Self {
+            left_out: Some(note),
+            ..Self::of_cells(place, Vec::new())
+        }
+    }
+
     /// One that is not what the format expects.
     pub(crate) fn broken(place: u64, expected: &'static str, found: String) -> Self {
         Self {
@@ -70,7 +82,7 @@ impl Row {
 /// Where a table is in its file, as far as a person says so. The rest is found out.
 #[derive(Clone, Debug, Default)]
 pub struct TableLayout {
-    /// The sheet of a workbook; without it the first with content. Or the path to a list in a JSON
+    /// The sheet of a workbook; without it the first visible table. Or the path to a list in a JSON
     /// document; without it the longest.
     pub sheet: Option<String>,
     /// The line with the names of the columns, from 1.
@@ -92,6 +104,10 @@ pub enum TableError {
     Malformed(String),
     /// It has, or unpacks to, more bytes than this.
     TooLarge(u64),
+    /// It has more cells than this.
+    TooManyCells(u64),
+    /// It has too many columns.
+    TooWide,
     /// The line of this number is too long.
     LongLine(u64),
     /// There is no such sheet or list; those that there are.
@@ -111,6 +127,13 @@ impl std::fmt::Display for TableError {
                  it may have any length",
                 bytes >> 20
             ),
+            Self::TooManyCells(cells) => write!(
+                f,
+                "its rows and columns span more than {} million cells; as CSV or Parquet it may \
+                 have any length",
+                cells / 1_000_000
+            ),
+            Self::TooWide => write!(f, "it has more than {COLUMNS_MAX} columns"),
             Self::LongLine(line) => write!(
                 f,
                 "line {line} has more than {} MiB; is a quotation mark not closed?",
@@ -128,6 +151,13 @@ impl std::fmt::Display for TableError {
 }
 
 impl std::error::Error for TableError {}
+
+impl TableError {
+    /// For a file that breaks the rules of its format.
+    pub(crate) fn damaged(why: impl std::fmt::Display) -> Self {
+        Self::Malformed(format!("it is damaged: {why}"))
+    }
+}
 
 impl From<io::Error> for TableError {
     fn from(error: io::Error) -> Self {
@@ -162,10 +192,8 @@ impl std::fmt::Debug for Table {
 impl Table {
     /// Reads the first of these rows.
     pub(crate) fn of(mut rows: Rows) -> Result<Self, TableError> {
-        let mut first = rows
-            .by_ref()
-            .take(SAMPLE_ROWS)
-            .collect::<Result<Vec<_>, _>>()?;
+        let bytes = |row: &Row| row.cells.iter().map(|(_, cell)| cell_bytes(cell)).sum();
+        let mut first = take_sample(&mut rows, bytes)?;
         let notes = first.extract_if(.., |row| row.left_out.is_some());
         let left_out = notes.filter_map(|row| row.left_out).collect();
         if first.is_empty() {
@@ -178,6 +206,9 @@ impl Table {
                 columns.push(Arc::clone(name));
             }
         }
+        if columns.len() > COLUMNS_MAX {
+            return Err(TableError::TooWide);
+        }
         Ok(Self {
             columns,
             first,
@@ -185,6 +216,13 @@ impl Table {
             separator: None,
             rest: rows,
         })
+    }
+
+    /// Adds a note that `take` has once all rows are read, and gives only once.
+    pub(crate) fn with_last_note(mut self, take: impl Fn() -> Option<Row> + 'static) -> Self {
+        self.left_out.extend(take().and_then(|note| note.left_out));
+        self.rest = Box::new(self.rest.chain(std::iter::from_fn(take).map(Ok)));
+        self
     }
 
     /// Whether its rows are claims already, and need no mapping.
@@ -201,6 +239,38 @@ impl Table {
     pub fn rows(self) -> impl Iterator<Item = Result<Row, TableError>> {
         self.first.into_iter().map(Ok).chain(self.rest)
     }
+}
+
+/// The first rows or lines, of which `bytes` tells the size.
+pub(crate) fn take_sample<T>(
+    rows: impl Iterator<Item = Result<T, TableError>>,
+    bytes: impl Fn(&T) -> usize,
+) -> Result<Vec<T>, TableError> {
+    let mut sample = Vec::new();
+    let mut held_bytes = 0;
+    for row in rows.take(SAMPLE_ROWS) {
+        let row = row?;
+        held_bytes += bytes(&row);
+        sample.push(row);
+        if held_bytes > SAMPLE_BYTES_MAX {
+            break;
+        }
+    }
+    Ok(sample)
+}
+
+/// About what a cell takes in memory, with its place in a row.
+pub(crate) fn cell_bytes(cell: &Value) -> usize {
+    let inside = match cell {
+        Value::String(text) => text.len(),
+        Value::Array(all) => all.iter().map(cell_bytes).sum(),
+        Value::Object(all) => all
+            .iter()
+            .map(|(key, one)| key.len() + cell_bytes(one))
+            .sum(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+    };
+    size_of::<(u32, Value)>() + inside
 }
 
 /// Whether a cell was left empty.

@@ -546,7 +546,7 @@ fn long_numbers_keep_all_their_digits() {
 fn input_that_is_too_deep_or_too_large_is_refused() {
     let deep = read(Cursor::new("[".repeat(200))).unwrap_err();
     assert!(deep.to_string().contains("recursion limit"), "{deep}");
-    let endless = std::io::Read::chain(&b"PAR1"[..], std::io::repeat(0));
+    let endless = std::io::Read::chain(&b"PK\x03\x04"[..], std::io::repeat(0));
     assert!(matches!(read(endless), Err(TableError::TooLarge(_))));
     for begin in ["a,b\n1,2\n3,", "{\"a\":1}\n{\"a\":2}\n"] {
         let endless = std::io::Read::chain(begin.as_bytes(), std::io::repeat(b'x'));

@@ -1,0 +1,180 @@
+//! Makes a table of lines: a header names the columns, and titles and notes are left out.
+
+mod names;
+mod position;
+mod units;
+
+use self::position::HeaderSearch;
+use crate::table::{Row, Table, TableError, cell_bytes, is_empty, take_sample};
+use serde_json::Value;
+use std::cmp::Ordering;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+/// How many notes of a table are reported one by one, and how much of each.
+const NOTES_REPORTED: u64 = 5;
+const NOTE_CHARS_MAX: usize = 60;
+
+/// The number of a line, and its cells.
+pub(crate) type CellLine = (u64, Vec<Value>);
+
+/// What a sheet knows of its lines, and a text does not.
+#[derive(Default)]
+pub(crate) struct SheetFacts {
+    /// The number of each column, from 1: empty ones are not in the lines.
+    pub(crate) column_numbers: Vec<usize>,
+    /// Each cell of these has the value of its area.
+    pub(crate) merged: Vec<MergedArea>,
+}
+
+pub(crate) struct MergedArea {
+    pub(crate) lines: RangeInclusive<u64>,
+    /// Whether it has several columns.
+    pub(crate) is_wide: bool,
+}
+
+/// The table in some lines. `header` is the number of the line with the names, if that is known.
+pub(crate) fn headed(
+    lines: impl Iterator<Item = Result<CellLine, TableError>> + 'static,
+    header: Option<u64>,
+) -> Result<Table, TableError> {
+    table(Box::new(lines), header, &SheetFacts::default(), false)
+}
+
+/// The same for the lines of a sheet, whose cells have types.
+pub(crate) fn headed_sheet(
+    lines: impl Iterator<Item = Result<CellLine, TableError>> + 'static,
+    header: Option<u64>,
+    facts: &SheetFacts,
+) -> Result<Table, TableError> {
+    table(Box::new(lines), header, facts, true)
+}
+
+fn table(
+    lines: Box<dyn Iterator<Item = Result<CellLine, TableError>>>,
+    header: Option<u64>,
+    facts: &SheetFacts,
+    is_typed: bool,
+) -> Result<Table, TableError> {
+    let lines = lines.filter(|line| !matches!(line, Ok((_, cells)) if filled(cells) == 0));
+    let mut lines = lines.peekable();
+    let mut unit = None;
+    let is_above = |line: &Result<CellLine, _>| matches!(line, Ok((at, _)) if Some(*at) < header);
+    while let Some(title) = lines.next_if(is_above) {
+        unit = units::note(&title?).or(unit);
+    }
+    let bytes = |(_, cells): &CellLine| cells.iter().map(cell_bytes).sum();
+    let mut first = take_sample(&mut lines, bytes)?;
+    let search = HeaderSearch::new(&first, &facts.merged);
+    let found = match header {
+        Some(_) => search.at_first_line(),
+        None => search.find(),
+    };
+    let rows = first.split_off(found.end.min(first.len()));
+    let head = first.split_off(found.start);
+    let unit = first.iter().rev().find_map(units::note).or(unit);
+    let (Some((top, _)), Some((bottom, _))) = (head.first(), head.last()) else {
+        return Err(TableError::Empty);
+    };
+    let bottom = *bottom;
+    let position = position_note(*top, bottom, !first.is_empty());
+    let is_merged = |area: &MergedArea| *area.lines.end() > bottom;
+    let merged = facts.merged.iter().any(is_merged);
+    let merged = merged.then(|| "a merged cell holds for each row and column that it spans".into());
+    let names = names::of_header(&head, facts);
+    let mut notes = 0;
+    let mut has_repeated = false;
+    let rest = rows.into_iter().map(Ok).chain(lines);
+    let rest = rest.filter_map(move |line| match line {
+        // Files that were joined, and printed pages, repeat the names.
+        Ok((place, cells)) if head.iter().any(|(_, names)| *names == cells) => {
+            let note = || format!("line {place} repeats the header; such lines are left out");
+            let is_first = !std::mem::replace(&mut has_repeated, true);
+            is_first.then(|| Ok(Row::of_note(place, note())))
+        }
+        Ok((place, cells)) if is_note(&cells, names.len()) => {
+            notes += 1;
+            note(place, &cells, notes).map(Ok)
+        }
+        line => Some(line.map(|line| Row {
+            is_typed,
+            ..row(&names, line)
+        })),
+    });
+    let mut table = match Table::of(Box::new(rest)) {
+        Err(TableError::Empty) => return Err(TableError::NoRows(bottom)),
+        table => table?,
+    };
+    table
+        .left_out
+        .extend([position, unit, merged].into_iter().flatten());
+    Ok(table)
+}
+
+/// Says where the header is, unless it is just the first line.
+fn position_note(top: u64, bottom: u64, has_titles: bool) -> Option<String> {
+    let left_out = "are left out; --header corrects that";
+    Some(match (top == bottom, has_titles) {
+        (true, false) => return None,
+        (true, true) => format!("line {top} names the columns, and the lines above it {left_out}"),
+        (false, false) => format!("lines {top} to {bottom} name the columns together"),
+        (false, true) => format!(
+            "lines {top} to {bottom} name the columns together, and the lines above them {left_out}"
+        ),
+    })
+}
+
+fn row(names: &[Arc<str>], (place, cells): CellLine) -> Row {
+    let mut beyond = cells.iter().skip(names.len());
+    // Its other cells may have slipped.
+    if let Some(surplus) = beyond.find(|cell| !is_empty(cell)) {
+        let expected = "nothing after the last column (a cell with a separator needs quotes)";
+        return Row::broken(place, expected, surplus.to_string());
+    }
+    Row::of_cells(place, names.iter().cloned().zip(cells).collect())
+}
+
+/// What stands for the note of that number, unless enough were reported.
+fn note(place: u64, cells: &[Value], number: u64) -> Option<Row> {
+    let first = cells.first().and_then(Value::as_str).unwrap_or_default();
+    let first: String = first.chars().take(NOTE_CHARS_MAX).collect();
+    let message = match number.cmp(&(NOTES_REPORTED + 1)) {
+        Ordering::Less => format!("line {place} is a note, and is left out: {first}"),
+        Ordering::Equal => {
+            format!("line {place} is a note, too; further notes are left out silently")
+        }
+        Ordering::Greater => return None,
+    };
+    Some(Row::of_note(place, message))
+}
+
+/// Whether a line is a note below a table, like `Source: WHO, 2024`. A comma may cut a note in two;
+/// a line that fills more columns, and all of them, is a row.
+fn is_note(cells: &[Value], columns: usize) -> bool {
+    if columns > 2 && filled(cells) == columns {
+        return false;
+    }
+    let first = cells.first().and_then(Value::as_str).unwrap_or_default();
+    first.split_once(": ").is_some_and(|(lead, _)| {
+        let leads = ["source", "sources", "note", "notes"];
+        leads.iter().any(|word| lead.eq_ignore_ascii_case(word))
+    })
+}
+
+fn filled(cells: &[Value]) -> usize {
+    cells.iter().filter(|cell| !is_empty(cell)).count()
+}
+
+/// The cell in a column, if it is filled.
+fn cell_in((_, cells): &CellLine, column: usize) -> Option<&Value> {
+    cells.get(column).filter(|cell| !is_empty(cell))
+}
+
+/// Whether merged cells of a line span columns and end in it. Its gaps then belong to no name.
+fn has_merged_groups(merged: &[MergedArea], (place, _): &CellLine) -> bool {
+    let mut areas = merged.iter();
+    areas.any(|area| area.is_wide && area.lines.end() == place)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,182 @@
+//! The filled cells of a sheet. Empty rows and columns between them cost nothing.
+
+use crate::header::{MergedArea, SheetFacts, headed_sheet};
+use crate::table::{COLUMNS_MAX, Table, TableError, cell_bytes, is_empty};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What the cells of a sheet may take in memory.
+const GRID_BYTES_MAX: u64 = 1 << 30;
+/// The most rows times columns, of those that are not empty.
+const AREA_CELLS_MAX: u64 = 200_000_000;
+/// Below it every whole number has a double of its own.
+const EXACT_BELOW: f64 = 9_007_199_254_740_992.0;
+
+/// A row and a column, from 0.
+pub(super) type CellPosition = (u32, u32);
+
+#[derive(Default)]
+pub(super) struct SheetGrid {
+    /// The cells of each row are in the order of their columns.
+    rows: BTreeMap<u32, Vec<(u32, Value)>>,
+    columns: BTreeSet<u32>,
+    /// The first and the last cell of each merged area.
+    merged: Vec<(CellPosition, CellPosition)>,
+    /// The first formula without a saved result, and how many there are.
+    uncalculated: Option<(CellPosition, u64)>,
+    bytes: u64,
+}
+
+impl SheetGrid {
+    /// Fills a cell, unless it is filled already.
+    pub(super) fn set(
+        &mut self,
+        (row, column): CellPosition,
+        cell: Value,
+    ) -> Result<(), TableError> {
+        if is_empty(&cell) {
+            return Ok(());
+        }
+        self.bytes = self.with_room_for(1, &cell)?;
+        if self.columns.insert(column) && self.columns.len() > COLUMNS_MAX {
+            return Err(TableError::TooWide);
+        }
+        let cells = self.rows.entry(row).or_default();
+        if let Err(place) = cells.binary_search_by_key(&column, |(column, _)| *column) {
+            cells.insert(place, (column, cell));
+        }
+        Ok(())
+    }
+
+    /// What the sheet would take with `count` more such cells, if that is within the limit.
+    pub(super) fn with_room_for(&self, count: u64, cell: &Value) -> Result<u64, TableError> {
+        let bytes = count.saturating_mul(cell_bytes(cell) as u64);
+        let bytes = bytes.saturating_add(self.bytes);
+        if bytes > GRID_BYTES_MAX {
+            return Err(TableError::TooLarge(GRID_BYTES_MAX));
+        }
+        Ok(bytes)
+    }
+
+    pub(super) fn merge(
+        &mut self,
+        first: CellPosition,
+        last: CellPosition,
+    ) -> Result<(), TableError> {
+        self.bytes = self.with_room_for(1, &Value::Null)?;
+        if first != last && first.0 <= last.0 && first.1 <= last.1 {
+            self.merged.push((first, last));
+        }
+        Ok(())
+    }
+
+    /// Notes `count` formulas without a saved result, of which the first is at `position`.
+    pub(super) fn lacks_results(&mut self, position: CellPosition, count: u64) {
+        let (_, all) = self.uncalculated.get_or_insert((position, 0));
+        *all = all.saturating_add(count);
+    }
+
+    pub(super) fn into_table(mut self, header: Option<u64>) -> Result<Table, TableError> {
+        if self.rows.len() as u64 * self.columns.len() as u64 > AREA_CELLS_MAX {
+            return Err(TableError::TooManyCells(AREA_CELLS_MAX));
+        }
+        let columns: Vec<_> = self.columns.iter().copied().collect();
+        let merged = self.fill_merged(&columns)?;
+        let left = columns.first().copied().unwrap_or(0);
+        let numbers = columns.iter().map(|column| (column - left) as usize + 1);
+        let facts = SheetFacts {
+            column_numbers: numbers.collect(),
+            merged,
+        };
+        let formulas = self.uncalculated.map(|(position, count)| {
+            let first = address(position);
+            let which = match count {
+                1 => format!("the formula in {first} has no saved result, and is left out"),
+                _ => format!(
+                    "{count} formulas from {first} on have no saved result, and are left out"
+                ),
+            };
+            which + "; recalculate and save the workbook in a spreadsheet program"
+        });
+        let lines = self.rows.into_iter().map(move |(row, cells)| {
+            let mut cells = cells.into_iter().peekable();
+            let mut cell = |column: &u32| cells.next_if(|(filled, _)| filled == column);
+            let line = columns
+                .iter()
+                .map(|column| cell(column).unwrap_or_default().1);
+            Ok((u64::from(row) + 1, line.collect()))
+        });
+        match (headed_sheet(lines, header, &facts), formulas) {
+            (Err(TableError::Empty | TableError::NoRows(_)), Some(why)) => {
+                Err(TableError::Malformed(why))
+            }
+            (table, formulas) => table.map(|mut table| {
+                table.left_out.extend(formulas);
+                table
+            }),
+        }
+    }
+
+    /// Gives the value of each merged area to all its cells in rows and columns that are in use.
+    fn fill_merged(&mut self, columns: &[u32]) -> Result<Vec<MergedArea>, TableError> {
+        let mut merged = std::mem::take(&mut self.merged);
+        // Those within one column come first: a row that they reach into is no title.
+        merged.sort_by_key(|(first, last)| first.1 != last.1);
+        let mut filled = Vec::new();
+        for ((top, left), (bottom, right)) in merged {
+            let cells = self.rows.get(&top).map(Vec::as_slice).unwrap_or_default();
+            let first = cells.binary_search_by_key(&left, |(column, _)| *column);
+            let Some((_, value)) = first.ok().and_then(|place| cells.get(place)) else {
+                continue;
+            };
+            let is_title = left != right && cells.len() == 1;
+            if is_title {
+                continue;
+            }
+            let value = value.clone();
+            let inside = columns.partition_point(|column| *column < left)
+                ..columns.partition_point(|column| *column <= right);
+            let inside = columns.get(inside).unwrap_or_default();
+            let rows: Vec<_> = self.rows.range(top..=bottom).map(|(row, _)| *row).collect();
+            self.with_room_for(rows.len() as u64 * inside.len() as u64, &value)?;
+            for row in rows {
+                for column in inside {
+                    self.set((row, *column), value.clone())?;
+                }
+            }
+            filled.push(MergedArea {
+                lines: u64::from(top) + 1..=u64::from(bottom) + 1,
+                is_wide: inside.len() > 1,
+            });
+        }
+        Ok(filled)
+    }
+}
+
+/// A sheet has one kind of numbers; whole ones are written without a fraction.
+pub(super) fn number(number: f64) -> Value {
+    #[expect(clippy::cast_possible_truncation, reason = "it is whole, and in range")]
+    match number.fract() == 0.0 && number.abs() < EXACT_BELOW {
+        true => (number as i64).into(),
+        false if number.is_finite() => number.into(),
+        false => number.to_string().into(),
+    }
+}
+
+/// As in B7.
+fn address((row, column): CellPosition) -> String {
+    let places = std::iter::successors(Some(column), |place| (place / 26).checked_sub(1));
+    let mut letters: Vec<_> = places.map(|place| b'A' + (place % 26) as u8).collect();
+    letters.reverse();
+    format!(
+        "{}{}",
+        String::from_utf8_lossy(&letters),
+        u64::from(row) + 1
+    )
+}
+
+#[test]
+fn a_cell_has_the_address_that_spreadsheets_show() {
+    let addresses = [(0, 0), (6, 25), (0, 26), (9, 16_383)].map(address);
+    assert_eq!(addresses, ["A1", "Z7", "AA1", "XFD10"]);
+}
