@@ -206,7 +206,7 @@ fn a_file_that_cannot_be_read_is_refused_with_the_cause() {
     assert!(why(&file[..file.len() - 1]).contains("cut short"));
     assert!(why(b"PARE\x15\0\x15\x18\0\0\0\0PARE").contains("encrypted"));
     // The first page says that it unpacks to 2 GiB.
-    let mut large = file.clone();
+    let mut large = file;
     large[7..14].copy_from_slice(b"\xfe\xff\xff\xff\x0f\x15\x02");
     assert!(why(&large).contains("more than 1024 MiB"));
     assert_eq!(

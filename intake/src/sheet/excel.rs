@@ -114,13 +114,14 @@ fn read_xlsx(
     };
     while let Some(next) = cells.next_cell_with_formula_metadata().transpose() {
         let next = next.map_err(TableError::damaged)?;
-        match next.value {
-            DataRef::Empty if next.formula.is_some() => grid.lacks_results(next.pos, 1),
-            DataRef::Float(0.0) if next.formula.is_some() => zeros.push(next.pos),
-            value => {
-                are_placeholders &= next.formula.is_none();
-                grid.set(next.pos, cell(&value.into()))?;
-            }
+        let is_formula = next.formula.is_some();
+        if is_formula && next.value == DataRef::Empty {
+            grid.lacks_results(next.pos, 1);
+        } else if is_formula && next.value == DataRef::Float(0.0) {
+            zeros.push(next.pos);
+        } else {
+            are_placeholders &= !is_formula;
+            grid.set(next.pos, cell(&next.value.into()))?;
         }
     }
     drop(cells);
