@@ -71,6 +71,7 @@ fn ask(url: &str, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), C
         timestamp: None,
         schemes: SchemeChoice::default(),
         add: false,
+        prune: None,
         dry_run: false,
         table: TableOptions::default(),
     };

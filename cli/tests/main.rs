@@ -21,6 +21,7 @@ mod commands;
 mod crash;
 mod decisions;
 mod demo;
+mod editions;
 mod erased_bytes;
 mod erasure;
 mod evidence;

@@ -3,9 +3,13 @@
 use super::NodeClient;
 use super::whole_answer::whole_query;
 use crate::failure::CommandFailure;
-use api::answer::{Claim, QueryAnswer};
+use api::answer::{Answer, Claim, QueryAnswer};
 use model::{AgentId, RecordId, Timestamp};
 use node::text_input::composed;
+use std::collections::BTreeMap;
+
+/// Where a claim from a table names its period.
+pub(crate) const PERIOD_META_KEY: &str = "period";
 
 /// A claim that one agent signed alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,6 +20,8 @@ pub(crate) struct KnownClaim {
     pub value: String,
     /// Whether it holds for a part of all time only.
     pub has_validity: bool,
+    /// The period of a table that it is about, like `2019`.
+    pub period: Option<String>,
     pub state: ClaimState,
 }
 
@@ -59,35 +65,64 @@ impl AgentQuestion<'_> {
 }
 
 fn known_claims(page: &QueryAnswer) -> Vec<KnownClaim> {
-    let mut claims = Vec::new();
-    for answer in &page.result.answers {
-        let counting = answer.candidates().iter();
-        claims.extend(counting.filter_map(|claim| known_claim(claim, ClaimState::Counts)));
-        claims.extend(answer.excluded().iter().filter_map(|excluded| {
-            let by = |id: &Option<String>| RecordId::from_hex(id.as_ref()?);
-            let state = match &*excluded.reason {
-                // Its author has no say in that either.
-                "retracted" | "quarantined" => {
-                    by(&excluded.retracted_by).map(ClaimState::Retracted)
-                }
-                "outdated" => by(&excluded.outdated_by).map(ClaimState::Outdated),
-                _ => None,
-            };
-            known_claim(&excluded.claim, state.unwrap_or(ClaimState::Excluded))
-        }));
-    }
+    let answers = page.result.answers.iter();
+    let claims = answers.flat_map(claims_by_author);
+    claims.map(|(_, claim)| claim).collect()
+}
+
+/// The claims in an answer of the lens `none` at any time, each with its only author.
+pub(crate) fn claims_by_author(answer: &Answer) -> Vec<(AgentId, KnownClaim)> {
+    let counting = answer.candidates().iter();
+    let counting = counting.filter_map(|claim| known_claim(claim, ClaimState::Counts));
+    let excluded = answer.excluded().iter().filter_map(|excluded| {
+        let by = |id: &Option<String>| RecordId::from_hex(id.as_ref()?);
+        let state = match &*excluded.reason {
+            // Its author has no say in that either.
+            "retracted" | "quarantined" => by(&excluded.retracted_by).map(ClaimState::Retracted),
+            "outdated" => by(&excluded.outdated_by).map(ClaimState::Outdated),
+            _ => None,
+        };
+        known_claim(&excluded.claim, state.unwrap_or(ClaimState::Excluded))
+    });
+    let mut claims: Vec<_> = counting.chain(excluded).collect();
+    outdate_within_periods(&mut claims);
     claims
 }
 
+/// Asked for any time, a node lets a newer claim outdate those on other periods. At no single time
+/// it does.
+fn outdate_within_periods(claims: &mut [(AgentId, KnownClaim)]) {
+    let mut periods = BTreeMap::<_, Vec<_>>::new();
+    for (agent, claim) in claims {
+        if let Some(period) = claim.period.clone()
+            && matches!(claim.state, ClaimState::Counts | ClaimState::Outdated(_))
+        {
+            periods.entry((*agent, period)).or_default().push(claim);
+        }
+    }
+    for claims in periods.into_values() {
+        let newest = claims.iter().map(|claim| (claim.timestamp, claim.id)).max();
+        for claim in claims {
+            let newer = newest.filter(|(time, _)| *time > claim.timestamp);
+            claim.state = newer.map_or(ClaimState::Counts, |(_, id)| ClaimState::Outdated(id));
+        }
+    }
+}
+
 /// Nothing for a claim of several authors.
-fn known_claim(claim: &Claim, state: ClaimState) -> Option<KnownClaim> {
-    (claim.authors.len() == 1).then_some(KnownClaim {
+fn known_claim(claim: &Claim, state: ClaimState) -> Option<(AgentId, KnownClaim)> {
+    let [author] = claim.authors.as_slice() else {
+        return None;
+    };
+    let known = KnownClaim {
         id: RecordId::from_hex(&claim.id)?,
         timestamp: Timestamp::from_ms(claim.timestamp)?,
         value: claim.object.to_string(),
         has_validity: claim.valid_from.or(claim.valid_to).is_some(),
+        period: claim.meta.get(PERIOD_META_KEY).cloned(),
         state,
-    })
+    };
+    Some((AgentId::from_hex(author)?, known))
 }
 
 #[test]

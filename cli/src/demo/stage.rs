@@ -176,6 +176,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
             timestamp: None,
             schemes: SchemeChoice::default(),
             add: false,
+            prune: None,
             dry_run: false,
             table: TableOptions::default(),
         };

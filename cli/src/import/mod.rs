@@ -8,6 +8,7 @@ mod action;
 pub(crate) mod bulk;
 pub mod claim;
 mod counts;
+mod edition;
 pub mod input;
 mod journal;
 pub mod ledger;
@@ -36,6 +37,8 @@ use crate::signing::schemes::SchemeChoice;
 use crate::stop::StopRequest;
 pub use action::ImportAction;
 use counts::{RefusalKinds, SharedQuestions, SourceCounts};
+use edition::DroppedSummary;
+pub use edition::PruneScope;
 use input::ImportInput;
 use journal::ImportJournal;
 use ledger::ImportLedger;
@@ -77,6 +80,15 @@ pub struct ImportCommand {
     /// Keeps the sources' earlier claims on the file's questions, which are otherwise replaced
     #[arg(long)]
     pub add: bool,
+    /// Retracts what a new edition no longer has; `all`: on other predicates and periods too
+    #[arg(
+        long,
+        value_name = "SCOPE",
+        conflicts_with = "add",
+        hide_possible_values = true
+    )]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "cells")]
+    pub prune: Option<PruneScope>,
     /// Checks the input and shows what would be replaced; stores nothing and creates no key
     #[arg(long)]
     pub dry_run: bool,
@@ -209,6 +221,7 @@ impl ImportCommand {
             sender: &sender,
             lines: 0,
             kinds: RefusalKinds::default(),
+            dropped: DroppedSummary::default(),
             console,
         };
         let result = stop.on_interrupt(|| {
@@ -219,7 +232,7 @@ impl ImportCommand {
                     run.send(input, Some(&file.name))?;
                 }
             }
-            run.settle(self.add)
+            run.settle(self.add, self.prune)
         });
         progress.finish();
         run.print_refused()?;
@@ -236,7 +249,8 @@ impl ImportCommand {
             without_value,
             ..lock(&report).summary
         };
-        self.print_summary(summary, &progress, console)?;
+        let dropped = std::mem::take(&mut run.dropped);
+        self.print_summary((summary, &dropped), &progress, console)?;
         if let Some(name) = lock(&journal).name().filter(|_| !console.is_json) {
             tell(format_args!("to undo it: stemedb import --undo {name}"));
         }
@@ -263,13 +277,24 @@ impl ImportCommand {
 
     fn print_summary(
         &self,
-        summary: ImportSummary,
+        (summary, dropped): (ImportSummary, &DroppedSummary),
         progress: &ImportProgress,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         if console.is_json {
-            return Ok(console.json(&summary.json())?);
+            let mut output = summary.json();
+            if let Some(fields) = output.as_object_mut().filter(|_| dropped.claims > 0) {
+                let is_retracted = self.prune.is_some() && !self.dry_run;
+                fields.insert("dropped".to_owned(), dropped.json(is_retracted));
+            }
+            return Ok(console.json(&output)?);
         }
+        dropped.notes(self.prune.is_some()).iter().for_each(tell);
+        let pruned = match (self.prune.map(|_| grouped(dropped.claims)), self.dry_run) {
+            (None, _) => String::new(),
+            (Some(count), false) => format!(", {count} pruned"),
+            (Some(count), true) => format!(", {count} would be pruned"),
+        };
         let created = if self.dry_run {
             "would be created"
         } else {
@@ -299,7 +324,8 @@ impl ImportCommand {
             count => format!(", {} left out without a value", grouped(count)),
         };
         Ok(console.line(format_args!(
-            "{} {created}, {} existing, {refused}{replaced}{overruled}{without_value}  {rate}",
+            "{} {created}, {} existing, {refused}{replaced}{pruned}{overruled}{without_value}  \
+             {rate}",
             grouped(summary.created),
             grouped(summary.existing),
         ))?)

@@ -1,6 +1,7 @@
 //! An import under way: one thread reads lines, and others sign and send them in batches.
 
 use super::counts::RefusalKinds;
+use super::edition::{DroppedSummary, EditionComparison, PruneScope};
 use super::input::{self, ImportInput, InputLine};
 use super::progress::ImportProgress;
 use super::report::RefusedLine;
@@ -31,6 +32,8 @@ pub(super) struct ImportRun<'a, 'c> {
     /// How many lines there were.
     pub(super) lines: u64,
     pub(super) kinds: RefusalKinds,
+    /// What the file no longer has, if it is a new edition.
+    pub(super) dropped: DroppedSummary,
     pub(super) console: &'a mut CommandConsole<'c>,
 }
 
@@ -61,7 +64,11 @@ impl ImportRun<'_, '_> {
     }
 
     /// Has the file's word count against what its sources said before.
-    pub(super) fn settle(&mut self, add: bool) -> Result<(), CommandFailure> {
+    pub(super) fn settle(
+        &mut self,
+        add: bool,
+        prune: Option<PruneScope>,
+    ) -> Result<(), CommandFailure> {
         // The node would take the retractions of earlier claims, and not the claims that replace
         // them. The same import settles them once there is room.
         if lock(self.sender.report).is_out_of_storage {
@@ -75,7 +82,27 @@ impl ImportRun<'_, '_> {
             add,
             now: self.signer.now,
         };
-        settler.settle(questions)
+        let edition = settler.settle(questions)?;
+        // The claims of a refused row would look as if the file no longer had them.
+        let is_whole = lock(self.sender.report).summary.refused == 0;
+        if !is_whole && prune.is_some() {
+            tell("nothing is pruned, since lines were refused");
+        }
+        if !is_whole || self.sender.stop.is_asked() {
+            return Ok(());
+        }
+        match edition.compare(self.sender.client, prune)? {
+            EditionComparison::NoEdition => {}
+            EditionComparison::TooLong => tell(
+                "the file was not compared with all earlier claims of its sources; `--prune \
+                 --dry-run` shows what it no longer has",
+            ),
+            EditionComparison::Compared(mut dropped) => {
+                settler.drop_claims(&mut dropped, prune.is_some() && !self.sender.dry_run)?;
+                self.dropped = dropped.summary;
+            }
+        }
+        Ok(())
     }
 
     fn read_all(

@@ -1,6 +1,8 @@
 //! Makes a file's claims count once all are sent. Asks the node for its claims on each question,
 //! and sends the corrections that [`StatedAnswer`] computes.
 
+use super::BATCH_LINES_MAX;
+use super::edition::{DroppedClaims, FileEdition};
 use super::journal::OwnRecord;
 use super::ledger::ImportLedger;
 use super::report::{ImportReport, ReplacedClaim};
@@ -46,12 +48,16 @@ struct OpenQuestion {
 }
 
 impl FileSettler<'_> {
-    /// Settles all questions; in a dry run says what would be replaced.
+    /// Settles all questions; in a dry run says what would be replaced. Returns the file's cells.
     ///
     /// # Errors
     ///
     /// [`CommandFailure`] if the node refuses, keeps failing or does not answer.
-    pub(super) fn settle(&mut self, questions: StatedQuestions) -> Result<(), CommandFailure> {
+    pub(super) fn settle(
+        &mut self,
+        questions: StatedQuestions,
+    ) -> Result<FileEdition, CommandFailure> {
+        let mut edition = FileEdition::default();
         let mut questions = questions.sorted()?;
         while !self.sender.stop.is_asked() {
             let part = questions.take(QUESTIONS_AT_ONCE)?;
@@ -67,11 +73,14 @@ impl FileSettler<'_> {
                     known: Vec::new(),
                 })
                 .collect();
-            for _ in 0..ROUNDS_MAX {
+            for round in 0..ROUNDS_MAX {
                 ask_all(self.sender.client, &mut open)?;
                 for question in open.iter().filter(|_| !self.add) {
                     let stated = &question.stated;
                     let known = &question.known;
+                    if round == 0 {
+                        edition.note(&question.question, stated, known)?;
+                    }
                     if self.sender.dry_run {
                         self.report_replaced(question, stated.would_replace(known));
                     } else if stated.claims.iter().any(|claim| claim.is_new) {
@@ -87,7 +96,27 @@ impl FileSettler<'_> {
                 }
             }
         }
-        Ok(())
+        Ok(edition)
+    }
+
+    /// Counts the claims that the file no longer has, and retracts them if `prunes`.
+    pub(super) fn drop_claims(
+        &self,
+        dropped: &mut DroppedClaims,
+        prunes: bool,
+    ) -> Result<(), CommandFailure> {
+        let mut lines = Vec::new();
+        while !self.sender.stop.is_asked()
+            && let Some((question, id)) = dropped.next()?
+        {
+            if let Some(key) = self.keys.get(&question.agent).filter(|_| prunes) {
+                lines.push(self.retraction(&question, id, key)?);
+            }
+            if lines.len() == BATCH_LINES_MAX {
+                self.send(std::mem::take(&mut lines))?;
+            }
+        }
+        self.send(lines)
     }
 
     /// Notes which claims on a question the file replaces; each counts once.

@@ -7,6 +7,7 @@ use super::ledger::ImportLedger;
 use super::send::{ImportedClaim, SendPayload};
 use super::sources::KnownSources;
 use super::stated::{Saying, SourceQuestion, StatedClaim};
+use crate::client::known_claims::PERIOD_META_KEY;
 use crate::failure::CommandFailure;
 use crate::signing::key_folder::{KeyFolder, NamedKey};
 use crate::signing::schemes::SchemeChoice;
@@ -147,6 +148,7 @@ fn stated(
         predicate: claim.predicate.as_str().into(),
     };
     let value = value_text(&claim.object);
+    let period = claim.meta.pairs().find(|(key, _)| *key == PERIOD_META_KEY);
     let claim = StatedClaim {
         id: RecordId([0; 32]), // known once it is signed
         timestamp: claim.timestamp,
@@ -154,6 +156,7 @@ fn stated(
         saying,
         is_new: true,
         value,
+        period: period.map(|(_, period)| period.to_owned()),
     };
     (question, claim)
 }

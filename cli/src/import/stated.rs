@@ -35,6 +35,8 @@ pub(super) struct StatedClaim {
     pub is_new: bool,
     /// The beginning of its value, for people.
     pub value: String,
+    /// The period of a table that it is about.
+    pub period: Option<String>,
 }
 
 /// All that a file says on one question by one source.
@@ -143,17 +145,29 @@ impl StatedAnswer {
         Some(claim.saying)
     }
 
+    /// The periods of its claims.
+    pub(super) fn periods(&self) -> BTreeSet<&Option<String>> {
+        self.claims.iter().map(|claim| &claim.period).collect()
+    }
+
+    /// Whether the source had answered the question before this import.
+    pub(super) fn had_claims_before(&self, known: &[KnownClaim]) -> bool {
+        self.claims.iter().any(|claim| !claim.is_new) || self.others(known).next().is_some()
+    }
+
     fn ids(&self) -> BTreeSet<RecordId> {
         self.claims.iter().map(|claim| claim.id).collect()
     }
 
-    /// The claims that the file does not have.
+    /// The claims that the file does not have, except on periods of which it says nothing.
     fn others<'k>(&self, known: &'k [KnownClaim]) -> impl Iterator<Item = &'k KnownClaim> {
         let mut all_but = self.ids();
         all_but.extend(&self.former);
+        let periods: BTreeSet<_> = self.periods().into_iter().cloned().collect();
         known
             .iter()
             .filter(move |claim| !all_but.contains(&claim.id))
+            .filter(move |claim| claim.period.is_none() || periods.contains(&claim.period))
     }
 
     /// The claims of the file that do not count, though nothing in it is newer, with those of the
@@ -233,6 +247,7 @@ mod tests {
             saying: [*name; 32],
             is_new: true,
             value: String::new(),
+            period: None,
         };
         StatedAnswer {
             claims: claims.iter().map(claim).collect(),
@@ -246,6 +261,7 @@ mod tests {
             timestamp: at(time),
             value: name.to_string(),
             has_validity: false,
+            period: None,
             state,
         }
     }

@@ -7,7 +7,15 @@ use model::{AgentId, RecordId, Timestamp};
 use std::io;
 
 /// The fields of a [`StatedClaim`], as they are kept.
-type PackedClaim = ([u8; 32], u64, Option<u64>, Saying, bool, String);
+type PackedClaim = (
+    [u8; 32],
+    u64,
+    Option<u64>,
+    Saying,
+    bool,
+    String,
+    Option<String>,
+);
 
 /// The claims of a file. An entry has the agent; the subject and the predicate, each ended by a
 /// zero, which neither may hold; the number of the claim; and the claim.
@@ -39,11 +47,11 @@ impl StatedQuestions {
             &pack(claim),
         ];
         let pushed = self.claims.push(entry.concat());
-        pushed.map_err(|error| failed(&error))
+        pushed.map_err(no_temporary_file)
     }
 
     pub(super) fn sorted(self) -> Result<SortedQuestions, CommandFailure> {
-        let sorted = self.claims.sorted().map_err(|error| failed(&error))?;
+        let sorted = self.claims.sorted().map_err(no_temporary_file)?;
         Ok(SortedQuestions(sorted))
     }
 }
@@ -56,7 +64,7 @@ impl SortedQuestions {
     ) -> Result<Vec<(SourceQuestion, StatedAnswer)>, CommandFailure> {
         let mut taken: Vec<(SourceQuestion, StatedAnswer)> = Vec::new();
         while let Some(entry) = self.0.peek() {
-            let damaged = || failed(&io::ErrorKind::InvalidData.into());
+            let damaged = || no_temporary_file(io::ErrorKind::InvalidData.into());
             let (question, claim) = parse_entry(entry).ok_or_else(damaged)?;
             if taken.last().is_none_or(|(last, _)| *last != question) {
                 if taken.len() == max {
@@ -67,19 +75,21 @@ impl SortedQuestions {
             if let Some((_, answer)) = taken.last_mut() {
                 answer.claims.push(claim);
             }
-            self.0.pop().map_err(|error| failed(&error))?;
+            self.0.pop().map_err(no_temporary_file)?;
         }
         Ok(taken)
     }
 }
 
-fn failed(error: &io::Error) -> CommandFailure {
+/// The failure of a sorter.
+#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
+pub(super) fn no_temporary_file(error: io::Error) -> CommandFailure {
     let folder = std::env::temp_dir();
     let what = format!(
         "cannot keep a file in {} (TMPDIR names another folder)",
         folder.display()
     );
-    CommandFailure::of(what, error)
+    CommandFailure::of(what, &error)
 }
 
 fn parse_entry(entry: &[u8]) -> Option<(SourceQuestion, StatedClaim)> {
@@ -102,13 +112,14 @@ fn pack(claim: StatedClaim) -> Vec<u8> {
         claim.saying,
         claim.is_new,
         claim.value,
+        claim.period,
     );
     postcard::to_allocvec(&packed)
         .unwrap_or_else(|error| unreachable!("it is plain values: {error}"))
 }
 
 fn unpack(bytes: &[u8]) -> Option<StatedClaim> {
-    let (id, timestamp, date, saying, is_new, value): PackedClaim =
+    let (id, timestamp, date, saying, is_new, value, period): PackedClaim =
         postcard::from_bytes(bytes).ok()?;
     Some(StatedClaim {
         id: RecordId(id),
@@ -117,6 +128,7 @@ fn unpack(bytes: &[u8]) -> Option<StatedClaim> {
         saying,
         is_new,
         value,
+        period,
     })
 }
 
@@ -134,6 +146,7 @@ fn claims_come_back_by_question_and_no_question_is_cut() {
         saying: [7; 32],
         is_new: true,
         value: "Sucre".to_owned(),
+        period: Some("2019".to_owned()),
     };
     let [first, second, third] = [question("a", "bc"), question("a", "c"), question("ab", "c")];
     let mut stated = StatedQuestions::default();
