@@ -112,22 +112,34 @@ fn nothing_is_pruned_after_a_refused_row() {
 }
 
 #[test]
-fn a_table_replaces_only_the_periods_that_it_has() {
+fn a_file_replaces_only_the_periods_that_it_has() {
     let office = Publisher::start();
     let in_year = |year: u16| office.winner(&format!("t://Ash people --valid-at {year}-07-01"));
-    office.import("Town,Year,People\nAsh,2018,10\nAsh,2019,11\n", "");
-    let later = "Town,Year,People\nAsh,2019,12\nAsh,2020,13\n";
-    office.import(later, "--prune");
+    let import = |years: &[(u16, u8)], flags: &str| {
+        let lines = years.iter().map(|(year, people)| {
+            let claim = json!({
+                "subject": "t://Ash",
+                "predicate": "people",
+                "object": {"type": "Number", "value": people},
+                "source": "Office",
+                "valid_from": format!("{year}-01-01T00:00:00Z"),
+                "valid_to": format!("{}-01-01T00:00:00Z", year + 1),
+                "meta": {"period": year.to_string()},
+            });
+            claim.to_string() + "\n"
+        });
+        let file = office.folder.path().join("years.ndjson");
+        std::fs::write(file, lines.collect::<String>()).unwrap();
+        office.run(&format!("import years.ndjson {flags}"));
+    };
+    import(&[(2018, 10), (2019, 11)], "");
+    import(&[(2019, 12), (2020, 13)], "--prune");
     assert_eq!([2018, 2019, 2020].map(in_year), [10, 12, 13]);
     // One more year writes one more claim.
-    let told = office.import(&format!("{later}Ash,2021,14\n"), "");
-    assert!(
-        told.starts_with("1 created, 2 existing, 0 refused "),
-        "{told}"
-    );
+    import(&[(2019, 12), (2020, 13), (2021, 14)], "");
     let history: Value = serde_json::from_str(&office.run("import --history --json")).unwrap();
     assert_eq!(history["imports"][0]["records"], 1);
     // A value that was replaced counts again if a later file has it.
-    office.import("Town,Year,People\nAsh,2019,11\n", "");
+    import(&[(2019, 11)], "");
     assert_eq!([2018, 2019, 2020, 2021].map(in_year), [10, 11, 13, 14]);
 }

@@ -189,7 +189,7 @@ impl Mapping {
                 (name, Value::from(plain(cell)))
             });
             let notes: Map<_, _> = notes.collect();
-            let values = self.objects((value, &predicate), cell)?.into_iter();
+            let values = self.objects(row, (value, &predicate), cell)?.into_iter();
             return Ok(values
                 .map(|object| (predicate.clone(), notes.clone(), object))
                 .collect());
@@ -199,7 +199,7 @@ impl Mapping {
             let (predicate, unit) = property(name);
             let predicate = self.renamed(name).unwrap_or(predicate);
             let notes = Map::from_iter(unit.map(|unit| ("unit".to_owned(), unit.into())));
-            for object in self.objects((name, &predicate), cell)? {
+            for object in self.objects(row, (name, &predicate), cell)? {
                 said.push((predicate.clone(), notes.clone(), object));
             }
         }
@@ -227,6 +227,7 @@ impl Mapping {
     /// The values of a cell in a column, which stands for a property.
     fn objects(
         &self,
+        row: &Row,
         (column, predicate): (&str, &str),
         cell: &Value,
     ) -> Result<Vec<Value>, RowRefusal> {
@@ -234,6 +235,7 @@ impl Mapping {
             is_name: holds_names(column) || holds_names(predicate),
             decimal_comma: self.decimal_comma,
             order: self.date_order,
+            is_typed: row.is_typed,
         };
         let separator = self
             .columns

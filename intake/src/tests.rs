@@ -203,6 +203,7 @@ fn numbers_mean_what_was_typed() {
             decimal_comma: Some(comma),
             order: None,
             is_name: true,
+            is_typed: false,
         };
         crate::value::object(&Value::from(text), style)
             .unwrap()
@@ -732,4 +733,19 @@ fn a_row_has_the_number_of_its_first_line() {
         let places: Vec<_> = table.rows().map(|row| row.unwrap().place).collect();
         assert_eq!(places, [3, 6, 8], "{end:?}");
     }
+}
+
+#[test]
+fn a_text_of_a_file_with_types_stays_a_text() {
+    let table = read(Cursor::new("Name,Size\na,3.0\n")).unwrap();
+    let mapping = guess(&table, "sizes");
+    let value = |is_typed| {
+        let row = crate::Row {
+            is_typed,
+            ..table.first[0].clone()
+        };
+        mapping.claims(&row).unwrap()[0]["object"]["value"].clone()
+    };
+    assert_eq!(value(false), 3);
+    assert_eq!(value(true), "3.0");
 }

@@ -22,6 +22,8 @@ pub(crate) struct CellStyle {
     pub(crate) order: Option<DateOrder>,
     /// Whether a text that looks like a number may be a name, like the version 1.10.
     pub(crate) is_name: bool,
+    /// Whether the file has types, so that a text is nothing else.
+    pub(crate) is_typed: bool,
 }
 
 impl CellStyle {
@@ -112,6 +114,9 @@ pub(crate) fn object(cell: &Value, style: CellStyle) -> Result<Option<Value>, Am
 fn typed(text: &str, style: CellStyle) -> Result<Value, AmbiguousCell> {
     if NOTHING.contains(&text) {
         return Ok(Value::Null);
+    }
+    if style.is_typed {
+        return Ok(text.into());
     }
     match text {
         "true" | "True" | "TRUE" => return Ok(true.into()),

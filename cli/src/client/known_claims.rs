@@ -8,7 +8,7 @@ use model::{AgentId, RecordId, Timestamp};
 use node::text_input::composed;
 use std::collections::BTreeMap;
 
-/// Where a claim from a table names its period.
+/// Where a claim with a validity names its period.
 pub(crate) const PERIOD_META_KEY: &str = "period";
 
 /// A claim that one agent signed alone.
@@ -114,12 +114,17 @@ fn known_claim(claim: &Claim, state: ClaimState) -> Option<(AgentId, KnownClaim)
     let [author] = claim.authors.as_slice() else {
         return None;
     };
+    let has_validity = claim.valid_from.or(claim.valid_to).is_some();
     let known = KnownClaim {
         id: RecordId::from_hex(&claim.id)?,
         timestamp: Timestamp::from_ms(claim.timestamp)?,
         value: claim.object.to_string(),
-        has_validity: claim.valid_from.or(claim.valid_to).is_some(),
-        period: claim.meta.get(PERIOD_META_KEY).cloned(),
+        has_validity,
+        period: claim
+            .meta
+            .get(PERIOD_META_KEY)
+            .filter(|_| has_validity)
+            .cloned(),
         state,
     };
     Some((AgentId::from_hex(author)?, known))

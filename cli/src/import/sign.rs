@@ -12,7 +12,7 @@ use crate::failure::CommandFailure;
 use crate::signing::key_folder::{KeyFolder, NamedKey};
 use crate::signing::schemes::SchemeChoice;
 use crate::signing::{not_ahead, signed_line};
-use model::record::{Object, SourceClass};
+use model::record::{Object, SourceClass, Validity};
 use model::{AgentId, Assertion, InputRefusal, RecordBody, RecordId, Timestamp, canonical};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -148,7 +148,11 @@ fn stated(
         predicate: claim.predicate.as_str().into(),
     };
     let value = value_text(&claim.object);
-    let period = claim.meta.pairs().find(|(key, _)| *key == PERIOD_META_KEY);
+    let has_validity = claim.validity != Validity::default();
+    let period = claim
+        .meta
+        .pairs()
+        .find(|(key, _)| has_validity && *key == PERIOD_META_KEY);
     let claim = StatedClaim {
         id: RecordId([0; 32]), // known once it is signed
         timestamp: claim.timestamp,

@@ -76,7 +76,7 @@ fn a_unit_in_a_title_is_reported() {
     let note = |title: &str, header| {
         let table = read(format!("{title}\nname,a,b\nx,1,2\ny,3,4\n"), header).unwrap();
         let mut notes = table.left_out.into_iter();
-        notes.find(|note| note.contains("--unit"))
+        notes.find(|note| note.contains("states a unit"))
     };
     for title in [
         "People (thousands)",
@@ -84,8 +84,7 @@ fn a_unit_in_a_title_is_reported() {
         "Unit: head",
         "GDP in US$",
     ] {
-        let expected =
-            format!("line 1 states a unit, which the values get only from --unit: {title}");
+        let expected = format!("line 1 states a unit, which is not applied to the values: {title}");
         assert_eq!(note(title, None).as_ref(), Some(&expected));
         assert_eq!(note(title, Some(2)), Some(expected));
     }
