@@ -83,6 +83,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
                 authors,
                 timestamp: view.assertion.timestamp,
                 value: ClaimValue::from(&view.assertion.object),
+                unit: "",
                 confidence: view.assertion.confidence.millionths().unsigned_abs(),
                 source_class: view.assertion.source_class,
                 lifecycle: view.assertion.lifecycle,

@@ -55,5 +55,6 @@ mod supervisor;
 mod support;
 mod tables;
 mod teams;
+mod units;
 #[cfg(feature = "next")]
 mod upgrade;

@@ -42,6 +42,7 @@ fn the_example_comes_out_as_the_page_says() {
             authors,
             timestamp: Timestamp::from_ms(0).unwrap(),
             value: ClaimValue::Text(row[1]),
+            unit: "",
             confidence: millionths(row[2]),
             source_class: SourceClass::Community,
             lifecycle: Lifecycle::Approved,

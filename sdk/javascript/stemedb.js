@@ -230,7 +230,7 @@ export class Memory {
   /**
    * What holds, who says so, why it won, and what it overruled. Nothing if there is no claim.
    * Each of its `runners_up` has a `stance`: `supporting` or `opposing`. Its `confidence` is a
-   * probability only if `confidence_kind` says so.
+   * probability only if `confidence_kind` says so. A claim of a number may have a `unit`.
    * An answer that lists only its strongest claims has the `claims_from` that goes on.
    *
    * @param {string} subject
@@ -426,6 +426,7 @@ const KINDS = {
     "tolerance?": BRIEF,
     "aggregate?": word("median"),
   },
+  predicate_alias: { from: PREDICATE, to: PREDICATE },
   learned_part: { data: checkModelData },
   learned_run: {
     method: BRIEF,
@@ -472,6 +473,12 @@ function wellFormed(envelope, expectedKind) {
     "not_distinct",
     "to",
     "another subject than `from`",
+  );
+  must(
+    kind !== "predicate_alias" || body.from !== body.to,
+    "not_distinct",
+    "to",
+    "another predicate than `from`",
   );
   must(!body.supersedes || body.supersession, "missing_field", "supersession", "how it supersedes");
   must(

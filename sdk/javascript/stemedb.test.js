@@ -137,13 +137,14 @@ test("a runner-up has a stance, also from a node that names none", async (contex
   assert.deepEqual(stances, ["supporting", "opposing", "supporting"]);
 });
 
-test("records of learning have a node's ids", { skip: !process.env.STEMEDB_URL }, async () => {
+test("opaque records have a node's ids", { skip: !process.env.STEMEDB_URL }, async () => {
   const key = await AgentKey.create();
   const part = await sign({ kind: "learned_part", data: "01f3" }, key);
   const counts = { memory_bytes_max: 1, sampled_one_in: 1, questions: 2, claims: 5 };
   const terms = { method: "mine", as_of: "17.0", gold_questions: 0, timestamp: 18 };
   const run = { kind: "learned_run", parts: [await verify(part)], ...counts, ...terms };
-  for (const envelope of [part, await sign(run, key)]) {
+  const alias = { kind: "predicate_alias", from: "colour", to: "color", timestamp: 18 };
+  for (const envelope of [part, await sign(run, key), await sign(alias, key)]) {
     const body = JSON.stringify(envelope);
     const headers = { "content-type": "application/x-ndjson" };
     await fetch(`${process.env.STEMEDB_URL}/v1/records`, { method: "POST", headers, body });

@@ -5,6 +5,7 @@ use super::shape::{
 };
 use super::{explain, values};
 use crate::database::{AnswerDetail, ClaimView, ClaimWindow, ResolvedQuestion};
+use model::comparison::{UNIT_META_KEY, unit_in_force};
 use model::lens::{self, ClaimAppraisal, Rule, ValueSummary, VotePoll, WinnerSupport, clamped};
 use model::{AgentId, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,6 +63,17 @@ impl<'a> NumberedClaims<'a> {
 
     pub(super) fn conflict_kind(&self) -> Option<Word> {
         self.summary?.kind.map(|kind| kind.as_str().into())
+    }
+
+    /// The unit of a claim's number. Answers under version 4 name none.
+    pub(super) fn unit(&self, view: &'a ClaimView) -> Option<&'a str> {
+        let defined = &self.summary?.unit;
+        let model::record::Object::Number(_) = view.assertion.object else {
+            return None;
+        };
+        let stated = (view.assertion.meta.pairs()).find(|(key, _)| *key == UNIT_META_KEY);
+        let unit = unit_in_force(stated.map_or("", |(_, unit)| unit), defined);
+        (!unit.is_empty()).then_some(unit)
     }
 
     /// The most entries of a list.
@@ -156,7 +168,7 @@ impl<'a> NumberedClaims<'a> {
             verdict: conflict.verdict.as_str().into(),
             kind: None,
             score: conflict.score.map(Decimal::of_millionths),
-            explanation: explain::conflict(conflict),
+            explanation: explain::conflict(conflict, *self),
             values: conflict
                 .values
                 .iter()
@@ -169,6 +181,7 @@ impl<'a> NumberedClaims<'a> {
         let (first, _) = self.get(*position.claims.first()?)?;
         Some(Position {
             object: object(&first.assertion.object),
+            unit: self.unit(first).map(str::to_owned),
             variants: self.variants(&position.claims),
             share: position.share.map(Decimal::of_millionths),
             weight: Decimal::of_millionths(position.weight),
@@ -199,6 +212,7 @@ impl<'a> NumberedClaims<'a> {
         let (first, appraisal) = self.strongest(constraint)?;
         Some(Constraint {
             object: object(&first.assertion.object),
+            unit: self.unit(first).map(str::to_owned),
             tier: appraisal.tier.as_str().into(),
             explanation: explain::constraint(constraint, appraisal.tier),
             authors: constraint.authors.iter().map(ToString::to_string).collect(),
@@ -234,6 +248,7 @@ impl<'a> NumberedClaims<'a> {
         Some(Claim {
             id: view.id.to_string(),
             object: object(&assertion.object),
+            unit: self.unit(view).map(str::to_owned),
             confidence: Decimal(assertion.confidence.get()),
             source_class: Some(assertion.source_class.as_str().into()),
             source_tier: appraisal.source_tier.map(|tier| tier.as_str().into()),

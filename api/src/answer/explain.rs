@@ -6,6 +6,7 @@ use super::claims::NumberedClaims;
 use super::shape::Decimal;
 use super::values;
 use model::RecordId;
+use model::comparison::unit_key;
 use model::lens::{
     ClaimValue, ConflictVerdict, DecidingReason, ExclusionReason, LensConflict, RankedClaim, Rule,
     RuleValue, WinnerSupport, WinningClaim, clamped,
@@ -15,12 +16,44 @@ use std::collections::BTreeMap;
 
 /// The most characters of a value that a sentence quotes.
 const QUOTED_CHARS_MAX: usize = 60;
+/// The most units that a sentence lists.
+const UNITS_NAMED_MAX: usize = 5;
 
 /// Why this claim won.
 pub(super) fn decision(decision: Option<&WinningClaim>, claims: NumberedClaims<'_>) -> String {
     let Some(decision) = decision else {
         return "Nothing won, because there was no candidate.".into();
     };
+    let ranked = [&decision.winner].into_iter().chain(&decision.beside);
+    let ranked = ranked.chain(&decision.runners_up).map(|one| one.claim);
+    why_it_won(decision, claims) + &unlike_units(ranked, claims)
+}
+
+/// A further sentence, if the numbers of these claims have different units.
+fn unlike_units(among: impl Iterator<Item = usize>, claims: NumberedClaims<'_>) -> String {
+    if !claims.summary().is_some_and(|one| one.has_unlike_units) {
+        return String::new();
+    }
+    let views = among.filter_map(|claim| Some(claims.get(claim)?.0));
+    let numbers = views.filter(|view| matches!(view.assertion.object, Object::Number(_)));
+    let units = numbers.map(|view| claims.unit(view).unwrap_or_default());
+    let units: BTreeMap<_, _> = units.map(|unit| (unit_key(unit), unit)).collect();
+    if units.len() < 2 {
+        return String::new();
+    }
+    let named = units
+        .values()
+        .take(UNITS_NAMED_MAX)
+        .map(|unit| match *unit {
+            "" => "no unit".to_owned(),
+            unit => shortened(unit),
+        });
+    let more = (units.len() > UNITS_NAMED_MAX).then(|| "…".to_owned());
+    let named = named.chain(more).collect::<Vec<_>>().join(", ");
+    format!(" Numbers in different units are not compared: {named}.")
+}
+
+fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
     if let Some(support) = claims.support().filter(|_| claims.rule == Rule::Evidence) {
         return evidence(decision, support, claims);
     }
@@ -270,7 +303,13 @@ pub(super) fn constraint(constraint: &RuleValue, tier: SourceClass) -> String {
 }
 
 /// How contested it is.
-pub(super) fn conflict(conflict: &LensConflict) -> String {
+pub(super) fn conflict(conflict: &LensConflict, claims: NumberedClaims<'_>) -> String {
+    let rows = conflict.values.iter();
+    let firsts = rows.filter_map(|row| row.claims.first().copied());
+    verdict(conflict) + &unlike_units(firsts, claims)
+}
+
+fn verdict(conflict: &LensConflict) -> String {
     let values = conflict.values.len();
     let score = conflict.score.map_or_else(
         || "unknown".into(),
@@ -396,10 +435,16 @@ fn quoted(ranked: &RankedClaim, claims: NumberedClaims<'_>) -> String {
 }
 
 fn quoted_claim(claim: usize, claims: NumberedClaims<'_>) -> String {
-    let text = match claims.get(claim).map(|(view, _)| &view.assertion.object) {
+    let view = claims.get(claim).map(|(view, _)| view);
+    let text = match view.map(|view| &view.assertion.object) {
         Some(Object::Text(text)) => text.as_str().to_owned(),
         Some(Object::Reference(subject)) => subject.as_str().to_owned(),
-        Some(Object::Number(number)) => return number.get().to_string(),
+        Some(Object::Number(number)) => {
+            return match view.and_then(|view| claims.unit(view)) {
+                Some(unit) => format!("{} {}", number.get(), shortened(unit)),
+                None => number.get().to_string(),
+            };
+        }
         Some(Object::Boolean(boolean)) => return boolean.to_string(),
         None => return "It".into(),
     };

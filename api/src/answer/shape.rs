@@ -490,6 +490,10 @@ pub struct Unbinding {
 pub struct Constraint {
     /// The value.
     pub object: ClaimObject,
+    /// The unit of a number: that of its claim, else that of the predicate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, examples("kg"))]
+    pub unit: Option<String>,
     /// The strongest tier that states it.
     #[schema(value_type = String, examples("regulatory"))]
     pub tier: Word,
@@ -526,6 +530,10 @@ pub struct Conflict {
 pub struct Position {
     /// The value.
     pub object: ClaimObject,
+    /// The unit of a number: that of its claim, else that of the predicate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, examples("kg"))]
+    pub unit: Option<String>,
     /// Its other spellings, or the numbers within the tolerance.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variants: Vec<ClaimObject>,
@@ -635,14 +643,18 @@ impl fmt::Display for ClaimObject {
 
 /// A claim as answers show it. Its signatures and its vector, if any, are at `/v1/records/{id}`.
 ///
-/// With `detail=brief`, a claim that did not win has only its id, object, confidence, effective
-/// tier, weight, authors and timestamp.
+/// With `detail=brief`, a claim that did not win has only its id, object, unit, confidence,
+/// effective tier, weight, authors and timestamp.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Claim {
     /// The id of the claim.
     pub id: String,
     /// What it says.
     pub object: ClaimObject,
+    /// The unit of a number: `meta.unit`, else that of the predicate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, examples("kg"))]
+    pub unit: Option<String>,
     /// The confidence of its authors, 0 to 1.
     #[schema(value_type = f64)]
     pub confidence: Decimal,
@@ -746,6 +758,7 @@ impl Claim {
         let Self {
             id,
             object,
+            unit,
             confidence,
             effective_tier,
             weight,
@@ -760,6 +773,7 @@ impl Claim {
         Self {
             id,
             object,
+            unit,
             confidence,
             source_class: None,
             source_tier: None,

@@ -53,6 +53,10 @@ pub struct AnswerSupport {
 pub struct SupportedValue {
     /// The value, as its best claim states it.
     pub object: ClaimObject,
+    /// The unit of a number: that of its claim, else that of the predicate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, examples("kg"))]
+    pub unit: Option<String>,
     /// `winner`, `beside` or `opposed`.
     #[schema(value_type = String, examples("winner"))]
     pub stance: Word,
@@ -198,6 +202,7 @@ fn value((place, row): (usize, &ValueRow), claims: NumberedClaims<'_>) -> Option
     let variants = row.variants.iter().take(claims.listed_max());
     Some(SupportedValue {
         object: stated(&row.claim)?,
+        unit: claims.unit(claims.get(row.claim)?.0).map(str::to_owned),
         stance: match (place, row.stands) {
             (0, _) => "winner".into(),
             (_, true) => "beside".into(),

@@ -153,8 +153,7 @@ impl FeedPlan {
             RecordBody::Outcome(_) | RecordBody::Opaque(_) => (None, None, None),
         };
         let rests_on = body.assertion().and_then(|claim| claim.source_hash);
-        self.kind
-            .is_none_or(|kind| body.kind().map(model::RecordKind::as_str) == Some(kind))
+        self.kind.is_none_or(|kind| body.kind_word() == Some(kind))
             && agent.is_none_or(|agent| body.authors().as_slice().contains(&agent))
             && source_class.is_none_or(|wanted| class == Some(wanted))
             && lifecycle.is_none_or(|wanted| state == Some(wanted))

@@ -14,8 +14,9 @@ use model::id::VisualHash;
 use model::record::Note;
 use model::record::{
     Authors, Brief, Confidence, Content, Epoch, EpochSuccession, FiniteNumber, GoldStandard,
-    Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateDefinition, Retraction,
-    Source, SourceClass, Subject, SubjectPair, Supersession, Text, Validity, Vector, Weight,
+    Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateAlias,
+    PredicateDefinition, Retraction, Source, SourceClass, Subject, SubjectPair, Supersession, Text,
+    Validity, Vector, Weight,
 };
 use model::{
     AgentId, Alias, Assertion, Envelope, InputRefusal, RecordBody, RecordId, RecordKind,
@@ -35,7 +36,9 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
         RecordKind::GoldStandard => "/v1/gold",
         RecordKind::Outcome => "/v1/outcomes",
         RecordKind::Predicate => "/v1/predicates",
-        RecordKind::LearnedPart | RecordKind::LearnedRun => "/v1/records",
+        RecordKind::LearnedPart | RecordKind::LearnedRun | RecordKind::PredicateAlias => {
+            "/v1/records"
+        }
         #[cfg(feature = "next")]
         RecordKind::Note => "/v1/records",
     }
@@ -83,6 +86,9 @@ pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope
         RecordKind::Predicate => RecordBody::Opaque(Box::new(
             fields.predicate_definition(authors)?.into_opaque(),
         )),
+        RecordKind::PredicateAlias => {
+            RecordBody::Opaque(Box::new(fields.predicate_alias(authors)?.into_opaque()))
+        }
         #[cfg(feature = "next")]
         RecordKind::Note => RecordBody::Opaque(Box::new(fields.note(authors)?.into_opaque())),
     };
@@ -242,13 +248,14 @@ impl EnvelopeFields {
     /// Refuses a field of another kind.
     fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
         use RecordKind::{
-            Alias, Assertion, Epoch, GoldStandard, Outcome, Predicate, Retraction, Source, Vote,
+            Alias, Assertion, Epoch, GoldStandard, Outcome, Predicate, PredicateAlias, Retraction,
+            Source, Vote,
         };
         let fields: [(&'static str, bool, &[RecordKind]); 29] = [
             ("target", self.target.is_some(), &[Vote, Retraction]),
             ("weight", self.weight.is_some(), &[Vote]),
-            ("from", self.from.is_some(), &[Alias]),
-            ("to", self.to.is_some(), &[Alias]),
+            ("from", self.from.is_some(), &[Alias, PredicateAlias]),
+            ("to", self.to.is_some(), &[Alias, PredicateAlias]),
             ("reason", self.reason.is_some(), &[Retraction]),
             ("title", self.title.is_some(), &[Source]),
             ("url", self.url.is_some(), &[Source]),
@@ -356,6 +363,24 @@ impl EnvelopeFields {
         })
     }
 
+    fn predicate_alias(self, authors: Authors) -> Result<PredicateAlias, InputRefusal> {
+        let predicate = |name: Option<Subject>, field| {
+            Predicate::new(required(name, field, "a predicate")?.as_str())
+                .map_err(|refusal| JsonPath::Field(field).relocate(refusal))
+        };
+        let alias = PredicateAlias {
+            authors,
+            timestamp: required(self.timestamp, "timestamp", TIME)?,
+            from: predicate(self.from, "from")?,
+            to: predicate(self.to, "to")?,
+        };
+        if alias.from == alias.to {
+            let expected = "another predicate than `from`";
+            return Err(InputRefusal::new(RefusalCode::NotDistinct, "to", expected));
+        }
+        Ok(alias)
+    }
+
     fn retraction(self, authors: Authors) -> Result<Retraction, InputRefusal> {
         Ok(Retraction {
             authors,
@@ -425,7 +450,8 @@ impl EnvelopeFields {
 }
 
 const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`, `epoch`, \
-                     `gold_standard`, `outcome`, `predicate`, `learned_part`, `learned_run`";
+                     `gold_standard`, `outcome`, `predicate`, `learned_part`, `learned_run`, \
+                     `predicate_alias`";
 const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";

@@ -375,3 +375,24 @@ proptest! {
         prop_assert!(parse_envelope(&printed, None).is_err());
     }
 }
+
+#[test]
+fn a_predicate_alias_names_two_different_predicates() {
+    let read = |from: &str, to: &str| {
+        let signature =
+            serde_json::json!({"agent_id": "0a".repeat(32), "signature": "0b".repeat(64)});
+        let text = serde_json::json!({
+            "kind": "predicate_alias", "from": from, "to": to, "timestamp": 1,
+            "signatures": [signature],
+        });
+        parse_envelope(text.to_string().as_bytes(), None)
+    };
+    let envelope = read("colour", "color").unwrap();
+    assert_eq!(envelope.body().kind_word(), Some("predicate_alias"));
+    assert_eq!(
+        parse_envelope(&envelope_json(&envelope), None),
+        Ok(envelope)
+    );
+    assert_eq!(read("color", "color").unwrap_err().field, "to");
+    assert_eq!(read(&"a".repeat(257), "color").unwrap_err().field, "from");
+}

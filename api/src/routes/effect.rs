@@ -10,7 +10,7 @@ use crate::database::{ClaimView, QueryPlan, RecordTrace, ResolvedQuestion, Submi
 use crate::problem::RequestFault;
 use model::lens::{DECISION_META_KEY, ExclusionReason, LensOutcome, Rule};
 use model::record::{Object, Retraction};
-use model::{AgentId, Envelope, Home, Question, RecordBody, RecordId, Vote};
+use model::{AgentId, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Vote};
 
 /// The most claims that are listed as replaced.
 const REPLACED_MAX: usize = 20;
@@ -95,6 +95,10 @@ fn is_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> bool {
     reaches.any(|reach| reach.takes(body))
 }
 
+fn is_predicate_alias(body: &RecordBody) -> bool {
+    body.kind_word() == Some(RecordKind::PredicateAlias.as_str())
+}
+
 /// The prefixes under which a record about no subject counts, if it is so by curators who have
 /// prefixes alone.
 fn confined_to(database: GuardedDatabase<'_>, signers: &[AgentId]) -> Option<String> {
@@ -108,8 +112,14 @@ fn confined_to(database: GuardedDatabase<'_>, signers: &[AgentId]) -> Option<Str
 /// What came of a record of a kind that counts only if a curator signed it.
 fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteEffect> {
     let signers = body.authors().as_slice();
+    if is_predicate_alias(body) && confined_to(database, signers).is_some() {
+        return Some(WriteEffect::none(
+            "an alias of a predicate counts only if a curator of all subjects signs it",
+        ));
+    }
     if !is_curated(database, body) {
         let prefixes = database.writes().prefixes().unwrap_or_default().iter();
+        let prefixes = prefixes.filter(|_| !is_predicate_alias(body));
         let flags: Vec<_> = prefixes.map(|one| format!(" --prefix {one}")).collect();
         return Some(WriteEffect::none(format_args!(
             "only a curator's record of this kind counts. Sign it with a curator's key, or have an \
@@ -152,7 +162,8 @@ fn of_retraction(
     if retraction.subject.as_ref() != subject {
         return WriteEffect::none("its subject differs from its target's");
     }
-    match confined_to(database, signers).filter(|_| target.subjects() == [None, None]) {
+    let is_divisible = target.subjects() == [None, None] && !is_predicate_alias(target);
+    match confined_to(database, signers).filter(|_| is_divisible) {
         Some(prefixes) => {
             WriteEffect::of(true, format!("It retracts its target under {prefixes}."))
         }

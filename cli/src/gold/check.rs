@@ -1,7 +1,9 @@
 //! `stemedb gold check`: judges each claim once, by all gold standards of its question.
 
 use super::PAGE;
-use super::known::{ListedStatement, QuestionName, gold_by_question, rules_by_predicate};
+use super::known::{
+    ListedStatement, QuestionName, ValueRules, gold_by_question, rules_by_predicate,
+};
 use crate::client::NodeClient;
 use crate::client::whole_answer::whole_query;
 use crate::failure::CommandFailure;
@@ -12,7 +14,7 @@ use crate::signing::key_folder::NamedKey;
 use crate::signing::options::SigningOptions;
 use crate::signing::{refused, signed_line, sole_author};
 use api::answer::Answer;
-use model::comparison::ValueComparison;
+use model::comparison::{unit_key, unit_of_truth};
 use model::record::Outcome;
 use model::{AgentId, InputRefusal, RecordId, Timestamp};
 use serde_json::json;
@@ -57,9 +59,9 @@ impl CheckGold {
         let rules = rules_by_predicate(client, judge)?;
         let mut measured = Vec::new();
         for (question, gold) in gold_by_question(client, judge)? {
-            let rules = rules.get(&question.1).copied().unwrap_or_default();
+            let rules = rules.get(&question.1).cloned().unwrap_or_default();
             let claims = claims_on(client, &question)?;
-            measured.extend(measure(&question, &claims, &gold, rules.comparison));
+            measured.extend(measure(&question, &claims, &gold, &rules));
         }
         if let Some(key) = key {
             let counting = measured.iter().filter(|one| one.counts);
@@ -97,12 +99,11 @@ fn claims_on(
     let claims = answers.iter().flat_map(Answer::candidates);
     claims
         .map(|claim| {
-            ListedStatement::new(
-                &claim.id,
-                &claim.authors,
-                claim.timestamp,
-                claim.object.clone(),
-            )
+            let object = claim.object.clone();
+            Ok(ListedStatement {
+                unit: claim.unit.clone().unwrap_or_default(),
+                ..ListedStatement::new(&claim.id, &claim.authors, claim.timestamp, object)?
+            })
         })
         .collect()
 }
@@ -116,13 +117,20 @@ fn measure(
     (subject, predicate): &QuestionName,
     claims: &[ListedStatement],
     gold: &[ListedStatement],
-    comparison: ValueComparison,
+    rules: &ValueRules,
 ) -> Vec<MeasuredClaim> {
+    let numbers = claims
+        .iter()
+        .filter(|claim| claim.object.number().is_some());
+    let unit = unit_of_truth(&rules.unit, numbers.map(|claim| unit_key(&claim.unit)));
     let mut judged = Vec::new();
     for claim in claims {
+        // Nodes name no unit under lens version 4.
+        let is_comparable = claim.unit.is_empty() || unit_key(&claim.unit) == unit;
         let agreeing = gold.iter().find(|truth| {
             let values = truth.object.compared().zip(claim.object.compared());
-            values.is_some_and(|(truth, value)| comparison.agree(truth, value))
+            is_comparable
+                && values.is_some_and(|(truth, value)| rules.comparison.agree(truth, value))
         });
         judged.extend(claim.authors.iter().map(|agent| (*agent, claim, agreeing)));
     }
@@ -146,7 +154,10 @@ fn measure(
                 claim: claim.id,
                 gold: truth.id,
                 question: format!("{subject} {predicate}"),
-                says: claim.object.to_string(),
+                says: match claim.unit.as_str() {
+                    "" => claim.object.to_string(),
+                    unit => format!("{} {unit}", claim.object),
+                },
                 correct: agreeing.is_some(),
                 counts: taken.insert(truth.id),
                 timestamp: claim.timestamp.max(truth.timestamp),

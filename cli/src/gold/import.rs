@@ -9,16 +9,19 @@ use crate::decide::no_curator;
 use crate::failure::CommandFailure;
 use crate::import::TableOptions;
 use crate::import::bulk::{read_claims, send_envelopes};
+use crate::import::claim::UnsignedClaim;
 use crate::import::report::RefusedLine;
-use crate::output::console::{CommandConsole, TextTone};
+use crate::import::units::UnitConverter;
+use crate::output::console::{CommandConsole, TextTone, tell};
 use crate::output::text::{counted, grouped, harmless};
 use crate::signing::key_folder::NamedKey;
 use crate::signing::options::{SigningOptions, post_for_effect};
 use crate::signing::{refused, signed_line, sole_author};
 use api::answer::Receipt;
+use model::comparison::UNIT_META_KEY;
 use model::lens::ClaimValue;
 use model::record::{Brief, GoldStandard, Predicate, Retraction};
-use model::{InputRefusal, RecordBody, RecordId, RecordKind};
+use model::{InputRefusal, RecordBody, RecordId, RecordKind, RefusalCode};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -82,6 +85,7 @@ impl ImportGold {
         let mut unread = Vec::new();
         let mut values = 0;
         let mut empty = 0;
+        let mut units = UnitConverter::new(client);
         let is_read = read_claims(&self.file, &table, console, |row| {
             values += 1;
             if values > VALUES_MAX {
@@ -91,7 +95,10 @@ impl ImportGold {
             match row {
                 Err(refusal) => unread.push(refusal),
                 Ok((_, claim)) if claim.has_no_value() => empty += 1,
-                Ok((line, claim)) => {
+                Ok((line, mut claim)) => {
+                    if !units.convert(&mut claim)? {
+                        unread.push(unlike_unit(line, &claim));
+                    }
                     let question = (
                         claim.subject.as_str().into(),
                         claim.predicate.as_str().into(),
@@ -110,6 +117,13 @@ impl ImportGold {
         })?;
         if !is_read {
             return Ok(());
+        }
+        if !console.is_json {
+            units
+                .notes()
+                .into_iter()
+                .chain(units.undefined_notes())
+                .for_each(tell);
         }
         // A list without one of its values would make true claims wrong.
         report_refusals(&unread, "nothing is stored", console)?;
@@ -135,7 +149,7 @@ impl ImportGold {
         let refusals = send_envelopes(client, self.dry_run, replaced)?;
         report_refusals(&refusals, "their earlier values stay", console)?;
         empty += table.rows_without_value.load(Ordering::Relaxed);
-        self.show(&changes, empty, console)
+        self.show(&changes, (empty, &units), console)
     }
 
     /// How the table differs from the gold standards that the key has signed.
@@ -149,7 +163,7 @@ impl ImportGold {
         let mut known = gold_by_question(client, None)?;
         let mut changes = GoldChanges::default();
         for (question, mut rows) in questions {
-            let rules = rules.get(&question.1).copied().unwrap_or_default();
+            let rules = rules.get(&question.1).cloned().unwrap_or_default();
             let differs = |row: &GoldRow| {
                 let first = rows.first().map(value_of);
                 first.is_some_and(|first| !rules.comparison.agree(first, value_of(row)))
@@ -192,7 +206,7 @@ impl ImportGold {
     fn show(
         &self,
         changes: &GoldChanges,
-        empty: u64,
+        (empty, units): (u64, &UnitConverter),
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let created = changes.created.len() as u64;
@@ -201,14 +215,14 @@ impl ImportGold {
             let differing = changes.differing.iter().map(|((subject, predicate), lines)| {
                 json!({"subject": subject, "predicate": predicate, "lines": lines})
             });
-            return Ok(console.json(&json!({
+            return Ok(console.json(&units.add_to(json!({
                 "created": created,
                 "existing": changes.existing,
                 "replaced": replaced,
                 "empty": empty,
                 "differing": differing.collect::<Vec<_>>(),
                 "dry_run": self.dry_run,
-            }))?);
+            })))?);
         }
         let [created, existing, replaced] = [created, changes.existing, replaced].map(grouped);
         console.line(format_args!(
@@ -253,6 +267,18 @@ fn differing_warnings(differing: &[(QuestionName, BTreeSet<u64>)]) -> Vec<String
         )
     });
     shown.chain(advice).collect()
+}
+
+/// A gold standard has no unit of its own, so such a row would state another quantity.
+fn unlike_unit(line: u64, claim: &UnsignedClaim) -> RefusedLine {
+    let unit = claim.meta.pairs().find(|(key, _)| *key == UNIT_META_KEY);
+    RefusedLine {
+        line,
+        code: RefusalCode::UnknownValue.as_str().to_owned(),
+        field: UNIT_META_KEY.to_owned(),
+        expected: "a unit that converts to that of the predicate".to_owned(),
+        found: unit.map(|(_, unit)| unit.to_owned()),
+    }
 }
 
 fn value_of((_, gold): &GoldRow) -> ClaimValue<'_> {

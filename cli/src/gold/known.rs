@@ -19,6 +19,8 @@ pub(super) struct ListedStatement {
     pub authors: Vec<AgentId>,
     pub timestamp: Timestamp,
     pub object: ClaimObject,
+    /// The unit of a claim's number; else empty.
+    pub unit: String,
 }
 
 /// The fields of a gold standard's envelope that claims are judged by.
@@ -45,14 +47,16 @@ impl ListedStatement {
             authors: authors.collect::<Option<_>>().ok_or_else(strange)?,
             timestamp: Timestamp::from_ms(timestamp).ok_or_else(strange)?,
             object,
+            unit: String::new(),
         })
     }
 }
 
 /// What a predicate's definition says of its values.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Default)]
 pub(super) struct ValueRules {
     pub many: bool,
+    pub unit: String,
     pub comparison: ValueComparison,
 }
 
@@ -82,6 +86,7 @@ pub(super) fn rules_by_predicate(
     let rules = predicates.into_iter().map(|definition| {
         let rules = ValueRules {
             many: definition.cardinality == "many",
+            unit: definition.unit,
             comparison: ValueComparison {
                 exact: definition.compare.as_deref() == Some("exact"),
                 tolerance: definition

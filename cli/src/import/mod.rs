@@ -27,6 +27,7 @@ mod stated;
 mod stated_questions;
 mod table;
 mod undo;
+pub(crate) mod units;
 
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
@@ -56,6 +57,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub use table::TableOptions;
 pub use undo::ImportsCommand;
+use units::UnitConverter;
 
 /// A batch is sent once it has this many lines.
 const BATCH_LINES_MAX: usize = 1024;
@@ -149,6 +151,7 @@ impl ImportCommand {
 
     fn signer(
         &self,
+        client: &NodeClient,
         keys: &std::path::Path,
         fingerprint: Option<String>,
         now: Timestamp,
@@ -174,6 +177,7 @@ impl ImportCommand {
             unread: BTreeSet::new(),
             ledger,
             schemes: self.schemes.clone(),
+            units: UnitConverter::new(client),
             timestamp: self.timestamp,
             now,
             resumed,
@@ -191,7 +195,7 @@ impl ImportCommand {
         client.get("/v1/health", &[])?.taken()?;
         let stop = inputs.stop;
         let progress = ImportProgress::new(console.progress);
-        let signer = self.signer(keys, inputs.fingerprint, console.now)?;
+        let signer = self.signer(client, keys, inputs.fingerprint, console.now)?;
         let is_one_file = inputs.others.is_empty();
         let name = if is_one_file {
             &inputs.first.0.name
@@ -250,7 +254,8 @@ impl ImportCommand {
             ..lock(&report).summary
         };
         let dropped = std::mem::take(&mut run.dropped);
-        self.print_summary((summary, &dropped), &progress, console)?;
+        let units = run.signer.units;
+        self.print_summary((summary, &dropped), &units, &progress, console)?;
         if let Some(name) = lock(&journal).name().filter(|_| !console.is_json) {
             tell(format_args!("to undo it: stemedb import --undo {name}"));
         }
@@ -278,11 +283,12 @@ impl ImportCommand {
     fn print_summary(
         &self,
         (summary, dropped): (ImportSummary, &DroppedSummary),
+        units: &UnitConverter,
         progress: &ImportProgress,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         if console.is_json {
-            let mut output = summary.json();
+            let mut output = units.add_to(summary.json());
             if let Some(fields) = output.as_object_mut().filter(|_| dropped.claims > 0) {
                 let is_retracted = self.prune.is_some() && !self.dry_run;
                 fields.insert("dropped".to_owned(), dropped.json(is_retracted));

@@ -215,6 +215,7 @@ impl ImportRun<'_, '_> {
             .kinds
             .rest()
             .chain(unread)
+            .chain(self.signer.units.notes())
             .chain(sources)
             .chain(misspelt)
         {

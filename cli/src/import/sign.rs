@@ -7,6 +7,7 @@ use super::ledger::ImportLedger;
 use super::send::{ImportedClaim, SendPayload};
 use super::sources::KnownSources;
 use super::stated::{Saying, SourceQuestion, StatedClaim};
+use super::units::UnitConverter;
 use crate::client::known_claims::PERIOD_META_KEY;
 use crate::failure::CommandFailure;
 use crate::signing::key_folder::{KeyFolder, NamedKey};
@@ -29,6 +30,7 @@ pub(super) struct LineSigner {
     pub(super) keys: KeyFolder,
     pub(super) ledger: ImportLedger,
     pub(super) schemes: SchemeChoice,
+    pub(super) units: UnitConverter,
     pub(super) timestamp: Option<Timestamp>,
     pub(super) now: Timestamp,
     /// When this import first began, if it was interrupted.
@@ -53,7 +55,7 @@ pub(super) enum UnsentReason {
 impl LineSigner {
     /// What is sent for a line, the claim last. A line that is sent as it stands is taken out.
     pub(super) fn prepare(&mut self, line: &mut Vec<u8>) -> Result<Vec<SendPayload>, UnsentReason> {
-        let claim = match claim::parse(line).map_err(UnsentReason::Refused)? {
+        let mut claim = match claim::parse(line).map_err(UnsentReason::Refused)? {
             ImportLine::Envelope => return Ok(vec![SendPayload::Envelope(std::mem::take(line))]),
             ImportLine::Fed(envelope) => return Ok(vec![SendPayload::Envelope(envelope)]),
             ImportLine::Nothing => return Ok(Vec::new()),
@@ -63,6 +65,9 @@ impl LineSigner {
             }
             ImportLine::Unsigned(claim) => claim,
         };
+        self.units
+            .convert(&mut claim)
+            .map_err(UnsentReason::Failed)?;
         let key = self
             .keys
             .key_of(&claim.source)

@@ -211,6 +211,7 @@ fn said(record: &Value, console: &CommandConsole<'_>) -> String {
         "source" => format!("source  {}  {}", strong(&text("title")), text("url")),
         "epoch" => format!("epoch  {}", strong(&text("name"))),
         "alias" => format!("alias  {} is {}", text("from"), text("to")),
+        "predicate_alias" => format!("predicate alias  {} is {}", text("from"), text("to")),
         "gold_standard" => format!(
             "gold standard  {}  {}  {}",
             text("subject"),

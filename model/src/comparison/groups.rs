@@ -112,6 +112,35 @@ impl ValueGroups {
             kind: Some(kind),
         }
     }
+
+    /// Groups values that have several units, each given with its [key](super::unit_key). Only
+    /// those of one unit can agree. Groups and variants are numbered unit by unit.
+    pub fn by_unit(values: &[(&str, ClaimValue<'_>)], comparison: ValueComparison) -> Self {
+        let mut group_of = vec![0; values.len()];
+        let mut variant_of = vec![0; values.len()];
+        let places = group_of.iter_mut().zip(&mut variant_of);
+        let mut sorted: Vec<_> = values.iter().zip(places).collect();
+        sorted.sort_unstable_by_key(|((unit, _), _)| *unit);
+        let mut groups = 0;
+        let mut variants = 0;
+        for alike in sorted.chunk_by_mut(|((one, _), _), ((other, _), _)| one == other) {
+            let values: Vec<_> = alike.iter().map(|((_, value), _)| *value).collect();
+            let found = Self::of(&values, comparison);
+            let numbers = found.group_of.iter().zip(&found.variant_of);
+            for ((_, (group, variant)), numbers) in alike.iter_mut().zip(numbers) {
+                **group = groups + numbers.0;
+                **variant = variants + numbers.1;
+            }
+            groups += found.groups;
+            variants += found.variant_of.iter().max().map_or(0, |last| last + 1);
+        }
+        Self {
+            group_of,
+            variant_of,
+            groups,
+            kind: Some(ConflictKind::Substance),
+        }
+    }
 }
 
 /// One of the distinct values.

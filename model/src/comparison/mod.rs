@@ -1,8 +1,8 @@
 //! Whether two values say the same, as people would judge it.
 //!
 //! Texts agree if they differ only in spelling, and numbers if they lie within a [`Tolerance`].
-//! Values of different types never agree, and where in doubt values stay apart: a false conflict
-//! is shown to somebody, a false agreement is not.
+//! Values of different types or units never agree, and where in doubt values stay apart: a false
+//! conflict is shown to somebody, a false agreement is not.
 
 mod groups;
 mod instant;
@@ -10,9 +10,11 @@ mod spelling;
 #[cfg(test)]
 mod tests;
 mod tolerance;
+mod unit;
 
 pub use groups::{ConflictKind, ValueGroups};
 pub use tolerance::Tolerance;
+pub use unit::{UNIT_META_KEY, unit_in_force, unit_key, unit_of_truth};
 
 use crate::lens::ClaimValue;
 use icu_normalizer::ComposingNormalizerBorrowed;

@@ -16,7 +16,11 @@ use super::context::signed_by_any;
 use super::order::{OrderedClaim, newest_first};
 use super::resolution::{ExcludedClaim, ExclusionReason};
 use super::statements::replacements;
-use super::{AuthorStanding, ClaimAppraisal, ClaimRetraction, LensContext, LensTerms, StoredClaim};
+use super::{
+    AuthorStanding, ClaimAppraisal, ClaimRetraction, LensContext, LensTerms, LensVersion,
+    StoredClaim,
+};
+use crate::comparison::{unit_in_force, unit_key};
 use crate::id::RecordId;
 use crate::record::Lifecycle;
 
@@ -40,6 +44,7 @@ pub(super) struct QuestionClaims<'c, 'a> {
     pub context: &'c LensContext,
     /// Whether claims of superseded epochs are excluded.
     pub epoch_aware: bool,
+    pub version: LensVersion,
 }
 
 impl<'c, 'a> QuestionClaims<'c, 'a> {
@@ -107,14 +112,20 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
     /// The claims that were there at `as_of`.
     fn accepted(&self) -> impl Iterator<Item = OrderedClaim<'c, 'a>> {
         let as_of = self.terms.as_of;
+        let defined = self.context.unit.as_str();
+        let has_units = self.version >= LensVersion::V5;
         let appraised = self.claims.iter().zip(self.appraisals).enumerate();
         appraised
             .filter(move |(_, (claim, _))| claim.received_at <= as_of)
-            .map(|(at, (claim, appraisal))| OrderedClaim {
+            .map(move |(at, (claim, appraisal))| OrderedClaim {
                 at,
                 claim,
                 appraisal,
                 clamped: claim.clamped_timestamp(),
+                unit: match has_units && claim.value.is_number() {
+                    true => unit_key(unit_in_force(claim.unit, defined)),
+                    false => "",
+                },
                 group: 0,
                 variant: 0,
                 voices: 0,

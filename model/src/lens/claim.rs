@@ -3,6 +3,7 @@
 //! A [`StoredClaim`] borrows from the archive: texts and authors stay where they are, and only
 //! words of fixed size are read out. It never decodes a record and never checks one again.
 
+use crate::comparison::UNIT_META_KEY;
 use crate::id::RecordId;
 use crate::record::{
     ArchivedObject, ArchivedStoredBody, Assertion, Confidence, Lifecycle, Object, SourceClass,
@@ -40,6 +41,11 @@ pub enum ClaimValue<'a> {
 }
 
 impl<'a> ClaimValue<'a> {
+    /// Whether it is a number. No other value has a unit.
+    pub fn is_number(&self) -> bool {
+        matches!(self, Self::Number(_))
+    }
+
     /// Whether it is ordered by [`Self::key`] among others that are.
     pub(crate) fn is_plain(&self) -> bool {
         let (.., text) = self.key();
@@ -142,6 +148,8 @@ pub struct StoredClaim<'a> {
     pub timestamp: Timestamp,
     /// What they say.
     pub value: ClaimValue<'a>,
+    /// The unit that its `meta` names, if the value is a number; else empty.
+    pub unit: &'a str,
     /// How sure they are, 0 to 1,000,000.
     pub confidence: u32,
     /// The class that the claim gives itself.
@@ -162,20 +170,24 @@ impl<'a> StoredClaim<'a> {
     /// The view of a stored assertion whose name is `id` and which a node accepted at
     /// `received_at`.
     ///
-    /// Cost: a few loads, no allocation; the same for every length of text and every number of
-    /// authors.
+    /// Cost: a few loads, and for a number a pass over the keys of `meta`. No allocation; the same
+    /// for every length of text and every number of authors.
     pub fn of(
         id: RecordId,
         received_at: Stamp,
         archived: &'a ArchivedStoredBody<Assertion>,
     ) -> Self {
         let assertion = &archived.body;
+        let value = ClaimValue::from(&assertion.object);
+        let mut meta = assertion.meta.pairs();
+        let unit = (value.is_number()).then(|| meta.find(|(key, _)| *key == UNIT_META_KEY));
         Self {
             id,
             received_at,
             authors: assertion.authors.as_slice(),
             timestamp: Timestamp::from(&assertion.timestamp),
-            value: ClaimValue::from(&assertion.object),
+            value,
+            unit: unit.flatten().map_or("", |(_, unit)| unit),
             confidence: Confidence::from(&assertion.confidence)
                 .millionths()
                 .unsigned_abs(),

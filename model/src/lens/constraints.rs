@@ -16,12 +16,12 @@ pub(super) fn rows(candidates: &[OrderedClaim<'_, '_>], decay: WeightDecay) -> V
     let strongest_first = strongest_first(candidates, decay);
     let mut members: Vec<_> = strongest_first.iter().enumerate().collect();
     members.sort_unstable_by(|(a, first), (b, second)| {
-        let [first, second] = [first, second].map(|scored| &scored.candidate.claim.value);
-        first.cmp(second).then(a.cmp(b))
+        let [first, second] = [first, second].map(|scored| scored.candidate.quantity());
+        first.cmp(&second).then(a.cmp(b))
     });
     let same_value = |(_, a): &StrongestClaim<'_, '_, '_, '_>,
                       (_, b): &StrongestClaim<'_, '_, '_, '_>| {
-        a.candidate.claim.value == b.candidate.claim.value
+        a.candidate.quantity() == b.candidate.quantity()
     };
     let mut groups: Vec<_> = members.chunk_by(same_value).collect();
     groups.sort_unstable_by_key(|group| group.first().map(|(rank, _)| *rank));

@@ -20,6 +20,8 @@ pub struct LensContext {
     pub predicate: String,
     /// What its definition says about lenses.
     pub policy: PredicatePolicy,
+    /// The unit that its definition names; may be empty.
+    pub unit: String,
     /// The claims that call themselves decisions. One counts as such if a curator signed it.
     pub decisions: BTreeSet<RecordId>,
     /// The curators' gold standards on the question. A resolution numbers them after the claims.

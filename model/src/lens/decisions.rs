@@ -4,10 +4,10 @@
 //! curator's gold standard. The newest counts, with the values that its authors state at the same
 //! moment; where a predicate has many values, all count. Nothing here weighs a claim.
 
-use super::order::OrderedClaim;
+use super::order::{OrderedClaim, number_units};
 use super::summary::CuratorDecision;
 use super::{Cardinality, ClaimValue, LensContext, clamped};
-use crate::comparison::ValueComparison;
+use crate::comparison::{ValueComparison, unit_of_truth};
 use crate::id::{AgentId, RecordId};
 use crate::record::GoldStandard;
 use crate::time::{Stamp, Timestamp};
@@ -51,6 +51,7 @@ struct CuratorStatement<'s> {
     timestamp: Timestamp,
     authors: Vec<AgentId>,
     value: ClaimValue<'s>,
+    unit: &'s str,
     stated_by: DecidedValue,
 }
 
@@ -58,6 +59,22 @@ struct CuratorStatement<'s> {
 pub(super) fn is_decision(candidate: &OrderedClaim<'_, '_>, context: &LensContext) -> bool {
     context.decisions.contains(&candidate.claim.id)
         && context.standing.has_curator(candidate.claim.authors)
+}
+
+/// Where the predicate has no unit, gives decisions without one the unit that all other numbers
+/// have: a curator decides between the claims as they stand.
+pub(super) fn imply_units(candidates: &mut [OrderedClaim<'_, '_>], context: &LensContext) {
+    if context.decisions.is_empty() || !context.unit.trim().is_empty() {
+        return;
+    }
+    let lacks_unit = |one: &OrderedClaim<'_, '_>| {
+        one.claim.value.is_number() && one.claim.unit.trim().is_empty() && is_decision(one, context)
+    };
+    let others = candidates.iter().filter(|one| !lacks_unit(one));
+    let unit = unit_of_truth("", number_units(others));
+    for decision in candidates.iter_mut().filter(|one| lacks_unit(one)) {
+        decision.unit = unit;
+    }
 }
 
 /// The decision among the candidates, whose values are grouped, and the gold of the context.
@@ -68,17 +85,19 @@ pub(super) fn find(
 ) -> Option<DecidedQuestion> {
     let counting = counting(candidates, context);
     let newest = counting.first()?;
-    let agrees = |statement: &CuratorStatement<'_>, value| comparison.agree(statement.value, value);
+    let agree = |one: &CuratorStatement<'_>, other: &CuratorStatement<'_>| {
+        one.unit == other.unit && comparison.agree(one.value, other.value)
+    };
     let mut values = Vec::new();
     let mut groups = Vec::new();
     for (place, statement) in counting.iter().enumerate() {
         let mut earlier = counting.iter().take(place);
-        if earlier.any(|other| agrees(other, statement.value)) {
+        if earlier.any(|other| agree(other, statement)) {
             continue;
         }
         let stating = |agrees: &dyn Fn(ClaimValue<'_>) -> bool| {
-            let mut values = candidates.iter().map(|candidate| candidate.claim.value);
-            values.position(agrees)
+            let mut values = candidates.iter().map(OrderedClaim::quantity);
+            values.position(|(value, unit)| unit == statement.unit && agrees(value))
         };
         let rank = match statement.stated_by {
             DecidedValue::Claimed(rank) => Some(rank),
@@ -113,14 +132,17 @@ fn counting<'s>(
         .iter()
         .enumerate()
         .filter(|(_, candidate)| is_decision(candidate, context))
-        .map(|(rank, OrderedClaim { claim, .. })| CuratorStatement {
-            id: claim.id,
-            received_at: claim.received_at,
-            timestamp: claim.timestamp,
-            authors: claim.authors.iter().map(AgentId::from).collect(),
-            value: claim.value,
-            stated_by: DecidedValue::Claimed(rank),
-        });
+        .map(
+            |(rank, OrderedClaim { claim, unit, .. })| CuratorStatement {
+                id: claim.id,
+                received_at: claim.received_at,
+                timestamp: claim.timestamp,
+                authors: claim.authors.iter().map(AgentId::from).collect(),
+                value: claim.value,
+                unit,
+                stated_by: DecidedValue::Claimed(rank),
+            },
+        );
     let gold = context.gold.iter().enumerate();
     let gold = gold.map(|(place, gold)| CuratorStatement {
         id: gold.id,
@@ -128,6 +150,10 @@ fn counting<'s>(
         timestamp: gold.standard.timestamp,
         authors: gold.standard.authors.as_slice().to_vec(),
         value: ClaimValue::from(&gold.standard.object),
+        unit: match ClaimValue::from(&gold.standard.object).is_number() {
+            true => unit_of_truth(&context.unit, number_units(candidates.iter())),
+            false => "",
+        },
         stated_by: DecidedValue::Unclaimed(place),
     });
     let mut statements: Vec<_> = decisions.chain(gold).collect();

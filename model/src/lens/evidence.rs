@@ -16,8 +16,10 @@ use super::summary::{ConfidenceKind, ValueWeight};
 use super::testimony::{HeardQuestion, hear};
 use super::voices::{HeldClaim, held_among};
 use super::{Cardinality, ClaimValue, LensContext, Millionths, RankedClaim, WHOLE};
+use crate::comparison::unit_key;
 use crate::learning::{WeighedValues, add_at, stands, weigh};
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 /// The decision of the lens, and the numbers behind it.
 pub(super) struct WeighedEvidence {
@@ -88,7 +90,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
             return self.by_decision(decided, claims);
         }
         let takes_median = context.policy.takes_median && context.cardinality == Cardinality::One;
-        let median = takes_median.then(|| self.by_median()).flatten();
+        let median = takes_median.then(|| self.by_median(context)).flatten();
         median.or_else(|| self.by_support(best, context.cardinality))
     }
 
@@ -194,8 +196,26 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         (weights.into_iter().map(|sum| sum.is_some_and(is_enough))).collect()
     }
 
-    fn by_median(&self) -> Option<WeighedEvidence> {
-        let numbers = self.testimonies().filter_map(|(held, weight)| {
+    /// The unit whose numbers a median is taken of: that of the predicate if a number has it, else
+    /// the one with the most weight.
+    fn median_unit(&self, context: &LensContext) -> Option<&'c str> {
+        let mut weights = BTreeMap::<&str, Millionths>::new();
+        for (held, weight) in self.testimonies() {
+            if held.candidate.claim.value.is_number() {
+                *weights.entry(held.candidate.unit).or_default() += weight;
+            }
+        }
+        let defined = context.unit.trim();
+        let is_defined = |unit| !defined.is_empty() && unit == unit_key(defined);
+        let ranked = weights.into_iter();
+        let (unit, _) = ranked.max_by_key(|(unit, weight)| (is_defined(*unit), *weight))?;
+        Some(unit)
+    }
+
+    fn by_median(&self, context: &LensContext) -> Option<WeighedEvidence> {
+        let unit = self.median_unit(context)?;
+        let alike = (self.testimonies()).filter(|(held, _)| held.candidate.unit == unit);
+        let numbers = alike.filter_map(|(held, weight)| {
             let ClaimValue::Number(number) = held.candidate.claim.value else {
                 return None;
             };

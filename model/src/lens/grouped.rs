@@ -4,7 +4,7 @@ use super::consensus::SupportRule;
 use super::decay::WeightDecay;
 use super::decisions::{self, DecidedQuestion, DecidedValue};
 use super::evidence::EvidenceScale;
-use super::order::OrderedClaim;
+use super::order::{OrderedClaim, number_units};
 use super::summary::{ConfidenceKind, ValueSummary, ValueWeight, WinnerSupport, rows};
 use super::testimony::hear;
 use super::voices::{VoiceCounts, held};
@@ -26,6 +26,7 @@ pub(super) struct GroupedCandidates<'c, 'a> {
     claims: usize,
     groups: usize,
     kind: Option<ConflictKind>,
+    has_unlike_units: bool,
     version: LensVersion,
     comparison: ValueComparison,
     decay: WeightDecay,
@@ -44,8 +45,18 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
             LensVersion::V4 => ValueComparison::EXACT,
             LensVersion::V5 => terms.comparison.over(context.policy.comparison),
         };
-        let values: Vec<_> = candidates.iter().map(|one| one.claim.value).collect();
-        let groups = ValueGroups::of(&values, comparison);
+        decisions::imply_units(&mut candidates, context);
+        let has_unlike_units = {
+            let mut units = number_units(candidates.iter());
+            (units.next()).is_some_and(|first| units.any(|other| other != first))
+        };
+        let groups = if has_unlike_units {
+            let values = candidates.iter().map(|one| (one.unit, one.claim.value));
+            ValueGroups::by_unit(&values.collect::<Vec<_>>(), comparison)
+        } else {
+            let values: Vec<_> = candidates.iter().map(|one| one.claim.value).collect();
+            ValueGroups::of(&values, comparison)
+        };
         let places = groups.group_of.iter().zip(&groups.variant_of);
         for (candidate, (group, variant)) in candidates.iter_mut().zip(places) {
             candidate.group = *group;
@@ -56,6 +67,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
             claims,
             groups: groups.groups,
             kind: groups.kind,
+            has_unlike_units,
             version,
             comparison,
             decay: WeightDecay::new(terms),
@@ -85,6 +97,8 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         }
         let summary = ValueSummary {
             kind: self.kind,
+            unit: self.context.unit.clone(),
+            has_unlike_units: self.has_unlike_units,
             decision: decided.map(|decided| decided.decision),
             variants,
             support,

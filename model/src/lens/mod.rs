@@ -107,6 +107,12 @@ pub fn resolve_chosen(
     context: &LensContext,
     chosen: &dyn Fn(&StoredClaim<'_>) -> bool,
 ) -> Resolution {
+    // Earlier releases refuse these requests, so no answer of theirs has to be matched.
+    let is_new = lens.rule == Rule::Evidence || terms.comparison != RequestedComparison::default();
+    let version = match is_new {
+        true => LensVersion::NEWEST,
+        false => context.standing.lenses.version,
+    };
     let mut appraisals = appraise(claims, context);
     let SiftedClaims {
         candidates,
@@ -117,14 +123,9 @@ pub fn resolve_chosen(
         terms,
         context,
         epoch_aware: lens.epoch_aware,
+        version,
     }
     .sift(chosen);
-    // Earlier releases refuse these requests, so no answer of theirs has to be matched.
-    let is_new = lens.rule == Rule::Evidence || terms.comparison != RequestedComparison::default();
-    let version = match is_new {
-        true => LensVersion::NEWEST,
-        false => context.standing.lenses.version,
-    };
     let grouped = GroupedCandidates::new((candidates, claims.len()), version, terms, context);
     let (outcome, summary) = grouped.resolve(lens.rule);
     if lens.rule == Rule::Evidence {
@@ -177,6 +178,7 @@ pub fn observe<'a>(
         terms,
         context,
         epoch_aware: false,
+        version: LensVersion::NEWEST,
     };
     let candidates = (question.sift(&|_| true).candidates, claims.len());
     GroupedCandidates::new(candidates, LensVersion::NEWEST, terms, context)

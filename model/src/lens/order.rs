@@ -5,7 +5,7 @@
 //! them stably by what it compares, so ties end the same way everywhere.
 
 use super::resolution::DecidingReason;
-use super::{ClaimAppraisal, Millionths, RankedClaim, StoredClaim};
+use super::{ClaimAppraisal, ClaimValue, Millionths, RankedClaim, StoredClaim};
 use crate::record::SourceClass;
 use crate::time::Timestamp;
 use std::cmp::Ordering;
@@ -21,6 +21,8 @@ pub(super) struct OrderedClaim<'c, 'a> {
     pub appraisal: &'c ClaimAppraisal,
     /// Its clamped timestamp.
     pub clamped: Timestamp,
+    /// The [key](crate::comparison::unit_key) of its number's unit; empty under version 4.
+    pub unit: &'c str,
     /// The number of the values that agree with its own, once the candidates are grouped.
     pub group: usize,
     /// The number of its exact value, from then on.
@@ -36,6 +38,11 @@ impl OrderedClaim<'_, '_> {
         (self.clamped, self.claim.timestamp)
     }
 
+    /// What it says: equal only for equal values in one unit.
+    pub(super) fn quantity(&self) -> (ClaimValue<'_>, &str) {
+        (self.claim.value, self.unit)
+    }
+
     /// The tier that counts.
     pub(super) fn tier(&self) -> SourceClass {
         self.appraisal.tier
@@ -48,6 +55,14 @@ impl OrderedClaim<'_, '_> {
             weight,
         }
     }
+}
+
+/// The units of those candidates that state numbers.
+pub(super) fn number_units<'s, 'c: 's, 'a: 'c>(
+    candidates: impl Iterator<Item = &'s OrderedClaim<'c, 'a>>,
+) -> impl Iterator<Item = &'c str> {
+    let numbers = candidates.filter(|candidate| candidate.claim.value.is_number());
+    numbers.map(|candidate| candidate.unit)
 }
 
 /// Newer first, then the smaller id: total, as ids are distinct.

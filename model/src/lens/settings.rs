@@ -12,8 +12,8 @@ use super::{Lens, Rule};
 pub enum LensVersion {
     /// Values are compared exactly, and a tie goes to the newer claim, then to the smaller id.
     V4,
-    /// Spellings of a value agree, the number of authors breaks a tie before the id does, and
-    /// answers group their claims by value.
+    /// Spellings of a value agree and numbers in different units do not, the number of authors
+    /// breaks a tie before the id does, and answers group their claims by value.
     V5,
 }
 

@@ -118,8 +118,8 @@ impl<'s, 'c, 'a> LastWordsByAuthor<'s, 'c, 'a> {
             {
                 of_anything.push((*author, LastWords::of(active)));
             }
-            words.sort_by(|(.., a), (.., b)| a.claim.value.cmp(&b.claim.value));
-            for same in words.chunk_by(|(.., a), (.., b)| a.claim.value == b.claim.value) {
+            words.sort_by(|(.., a), (.., b)| a.quantity().cmp(&b.quantity()));
+            for same in words.chunk_by(|(.., a), (.., b)| a.quantity() == b.quantity()) {
                 let last = LastWords::of(same.iter().map(|(.., claim)| *claim));
                 if last.before.is_some() {
                     of_the_same.extend(

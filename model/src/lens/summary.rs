@@ -13,6 +13,10 @@ use crate::learning::AuthorRecord;
 pub struct ValueSummary {
     /// How the candidates differ; none if they state the very same.
     pub kind: Option<ConflictKind>,
+    /// The unit of the numbers that name none: that of the predicate. May be empty.
+    pub unit: String,
+    /// Whether the candidates state numbers in several units, which are not compared.
+    pub has_unlike_units: bool,
     /// The curators' decision, under `evidence` and `skeptic`.
     pub decision: Option<CuratorDecision>,
     /// For each claim, the number of its exact value; none if it is no candidate.

@@ -2,7 +2,7 @@
 
 #[cfg(feature = "next")]
 use super::Note;
-use super::{LearnedPart, LearnedRun, OpaqueKind as _, PredicateDefinition};
+use super::{LearnedPart, LearnedRun, OpaqueKind as _, PredicateAlias, PredicateDefinition};
 
 /// The kinds of records that this release knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +29,8 @@ pub enum RecordKind {
     LearnedPart,
     /// A run of learning, which names the pieces of its model.
     LearnedRun,
+    /// Two predicates that name one property.
+    PredicateAlias,
     /// A text about a subject: what the next version brings.
     #[cfg(feature = "next")]
     Note,
@@ -61,6 +63,7 @@ impl RecordKind {
             Self::Predicate => PredicateDefinition::KIND,
             Self::LearnedPart => LearnedPart::KIND,
             Self::LearnedRun => LearnedRun::KIND,
+            Self::PredicateAlias => PredicateAlias::KIND,
             #[cfg(feature = "next")]
             Self::Note => Note::KIND,
         }
@@ -74,7 +77,12 @@ impl RecordKind {
         }
         Self::ALL
             .into_iter()
-            .chain([Self::Predicate, Self::LearnedPart, Self::LearnedRun])
+            .chain([
+                Self::Predicate,
+                Self::LearnedPart,
+                Self::LearnedRun,
+                Self::PredicateAlias,
+            ])
             .find(|kind| kind.as_str() == word)
     }
 }

@@ -20,6 +20,7 @@ mod learned;
 mod note;
 mod opaque_kind;
 mod outcome;
+mod predicate_alias;
 mod predicate_definition;
 mod retraction;
 mod source;
@@ -41,6 +42,7 @@ pub use learned::{LearnedPart, LearnedRun};
 pub use note::Note;
 pub use opaque_kind::{KnownKind, OpaqueKind, OpaqueTopic};
 pub use outcome::{ArchivedOutcome, Outcome};
+pub use predicate_alias::PredicateAlias;
 pub use predicate_definition::{ObjectType, PredicateDefinition};
 pub use retraction::{ArchivedRetraction, Retraction};
 pub use source::{ArchivedSource, Source};
@@ -64,6 +66,7 @@ const OPAQUE_KINDS: &[KnownKind] = &[
     KnownKind::of::<PredicateDefinition>(),
     KnownKind::of::<LearnedPart>(),
     KnownKind::of::<LearnedRun>(),
+    KnownKind::of::<PredicateAlias>(),
     #[cfg(feature = "next")]
     KnownKind::of::<Note>(),
 ];
@@ -167,6 +170,14 @@ impl RecordBody {
             Self::Outcome(_) => Some(RecordKind::Outcome),
             Self::Opaque(_) => None,
         }
+    }
+
+    /// The word that stands in `kind`, if this release knows the kind; also of an opaque body.
+    pub fn kind_word(&self) -> Option<&'static str> {
+        if let Self::Opaque(opaque) = self {
+            return KnownKind::read(&opaque.canonical).map(|(kind, _)| kind.word);
+        }
+        self.kind().map(RecordKind::as_str)
     }
 }
 

@@ -9,12 +9,12 @@ use crate::read::error::to_client_error;
 use crate::read::gold::gold_on;
 use crate::read::judgements::under_their_targets;
 use crate::read::learned::{LearnedLookup, LearnedView};
-use crate::read::predicates::defined;
+use crate::read::predicates::{PredicateRules, defined};
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
 use api::database::ReadError;
 use model::lens::{
-    AuthorStanding, Cardinality, ClaimRetraction, DECISION_META_KEY, KnownSource, LensContext,
-    Millionths, PredicatePolicy, SourceIdentity, StoredClaim, VoteCount, VotePoll,
+    AuthorStanding, ClaimRetraction, DECISION_META_KEY, KnownSource, LensContext, Millionths,
+    SourceIdentity, StoredClaim, VoteCount, VotePoll,
 };
 use model::record::{Predicate, Retraction, SourceClass};
 use model::{AgentId, Assertion, Home, Question, RecordId, Stamp};
@@ -38,8 +38,8 @@ pub(crate) struct ClaimContext<'a> {
     epochs: BTreeMap<RecordId, Option<RecordId>>,
     /// The titles of the sources that have one, with their authors.
     titles: BTreeMap<RecordId, (String, Vec<AgentId>)>,
-    /// By predicate, how many values an author may hold, and how lenses resolve it.
-    definitions: BTreeMap<Predicate, (Cardinality, PredicatePolicy)>,
+    /// What the definition of each predicate says.
+    definitions: BTreeMap<Predicate, PredicateRules>,
     /// Of agents whose trust is not that of everybody at the start.
     trust: BTreeMap<AgentId, Option<Millionths>>,
     learned: LearnedLookup,
@@ -132,10 +132,11 @@ impl<'a> ClaimContext<'a> {
         let standing = AuthorStanding::clone(&self.standing);
         let polls = self.polls(found, &judgements);
         let question = &found.question;
-        let (cardinality, policy) = self.defined(&question.predicate)?;
+        let (cardinality, policy, unit) = self.defined(&question.predicate)?;
         Ok(LensContext {
             predicate: question.predicate.to_string(),
             policy,
+            unit,
             decisions,
             gold: Vec::new(),
             reliability: None,
@@ -191,15 +192,12 @@ impl<'a> ClaimContext<'a> {
         }
     }
 
-    fn defined(
-        &mut self,
-        predicate: &Predicate,
-    ) -> Result<(Cardinality, PredicatePolicy), ContextError> {
+    fn defined(&mut self, predicate: &Predicate) -> Result<PredicateRules, ContextError> {
         if let Some(known) = self.definitions.get(predicate) {
-            return Ok(*known);
+            return Ok(known.clone());
         }
         let defined = defined((self.reader, &self.standing), predicate, self.as_of)?;
-        self.definitions.insert(predicate.clone(), defined);
+        self.definitions.insert(predicate.clone(), defined.clone());
         Ok(defined)
     }
 

@@ -18,13 +18,16 @@ use storage::stored::StoredRecord;
 const DEFINITIONS_MAX: usize = 10_000;
 const ALL_DEFINITIONS: ReferenceAnchor = ReferenceAnchor::list(PredicateDefinition::LIST.unwrap());
 
-/// How many values an author may hold of a predicate as of a time, and how lenses resolve it: what
-/// curators said last. Rules for agents stand side by side unless a curator says otherwise.
+/// How many values an author may hold of a predicate, how lenses resolve it, and its unit.
+pub(crate) type PredicateRules = (Cardinality, PredicatePolicy, String);
+
+/// The rules of a predicate as of a time: what curators said last.
+/// Rules for agents stand side by side unless a curator says otherwise.
 pub(crate) fn defined(
     (reader, standing): (&StoreReader, &AuthorStanding),
     predicate: &Predicate,
     as_of: Stamp,
-) -> Result<(Cardinality, PredicatePolicy), store::ReadError> {
+) -> Result<PredicateRules, store::ReadError> {
     let about = (ReferenceAnchor::predicate(predicate), ReferenceKind::Opaque);
     let times = (Stamp::ZERO, as_of);
     let said = said_by(
@@ -34,7 +37,7 @@ pub(crate) fn defined(
         times,
         DEFINITIONS_MAX,
     )?;
-    let mut newest: Option<(Rank, (Cardinality, PredicatePolicy))> = None;
+    let mut newest: Option<(Rank, PredicateRules)> = None;
     for record in &said.records {
         let Some(definition) = record.view::<PredicateDefinition>() else {
             continue;
@@ -48,10 +51,17 @@ pub(crate) fn defined(
         let rank = rank(record, definition.timestamp);
         let is_newest = newest.as_ref().is_none_or(|(before, _)| rank > *before);
         if is_newest && !is_taken_back(reader, record, standing, as_of)? {
-            newest = Some((rank, (definition.cardinality, definition.policy)));
+            let unit = definition.unit.to_string();
+            newest = Some((rank, (definition.cardinality, definition.policy, unit)));
         }
     }
-    let undefined = || (by_itself(predicate), PredicatePolicy::default());
+    let undefined = || {
+        (
+            by_itself(predicate),
+            PredicatePolicy::default(),
+            String::new(),
+        )
+    };
     Ok(newest.map_or_else(undefined, |(_, defined)| defined))
 }
 

@@ -92,6 +92,15 @@ def test_equal_values_of_an_earlier_release_support_the_winner() -> None:
     assert [claim.id for claim in answer.overruled] == ["1"]
 
 
+def test_a_number_has_its_unit() -> None:
+    number = {"object": to_object(70), "unit": "kg"}
+    winner = number | {"id": "0", "authors": [], "timestamp": 0, "confidence": 1}
+    told = {"subject": "a", "predicate": "b", "explanation": "", "beside": [], "runners_up": []}
+    answer = Reader({}).answer(told | {"winner": winner, "values": [number]})
+    assert (answer.unit, answer.positions[0].unit) == ("kg", "kg")
+    assert "holds: 70 kg (" in str(answer)
+
+
 def test_values_are_those_of_python(ann: Memory, subject: str) -> None:
     moment = datetime(2026, 12, 22, 10, tzinfo=timezone(timedelta(hours=1)))
     for value, expected in [

@@ -54,7 +54,8 @@ pub struct UnsignedClaim {
     visual_hash: Option<VisualHash>,
     vector: Vector,
     validity: Validity,
-    meta: Meta,
+    /// Its notes, among them the unit of its number.
+    pub meta: Meta,
     /// The names of fields that no body has: they are kept in `meta`.
     pub unread: Vec<String>,
 }

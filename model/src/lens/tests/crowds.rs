@@ -124,6 +124,7 @@ fn claims(crowd: &[([ArchivedAgentId; 1], String)]) -> Vec<StoredClaim<'_>> {
         authors,
         timestamp: Timestamp::from_ms(0).unwrap(),
         value: ClaimValue::Text(value),
+        unit: "",
         confidence: 500_000,
         source_class: SourceClass::Expert,
         lifecycle: Lifecycle::Approved,

@@ -53,6 +53,7 @@ fn owned() -> impl Strategy<Value = OwnedClaim> {
                 timestamp: timestamp * 100_000,
                 received_at: received_at * 100_000,
                 value: value.to_owned(),
+                unit: String::new(),
                 confidence,
                 source_class,
                 lifecycle,

@@ -9,3 +9,4 @@ mod laws;
 mod scene;
 mod sifting;
 mod statements;
+mod units;

@@ -8,7 +8,8 @@
 //! Lines about other things begin with what they are: `retraction r of a by ann`,
 //! `quarantine q of a by cat`,
 //! `source s is expert`, `source s is expert at who.int`, `source s is expert withdrawn by r`,
-//! `many values`, `epoch e superseded by f`,
+//! `many values`, `unit kg` (that of the predicate; `unit=kg` is that of a claim),
+//! `epoch e superseded by f`,
 //! `curator cat`, `tier of ann is expert`, `tiers closed`, `trust in ann is 0.9`,
 //! `votes on a are -1.5 of 3`.
 
@@ -34,6 +35,7 @@ pub(super) struct OwnedClaim {
     pub timestamp: u64,
     pub received_at: u64,
     pub value: String,
+    pub unit: String,
     pub confidence: u32,
     pub source_class: SourceClass,
     pub lifecycle: Lifecycle,
@@ -70,6 +72,7 @@ impl OwnedClaim {
             timestamp: time.parse().unwrap(),
             received_at: time.parse().unwrap(),
             value: (*value).to_owned(),
+            unit: String::new(),
             confidence: Confidence::new(confidence.parse().unwrap())
                 .unwrap()
                 .millionths()
@@ -87,6 +90,7 @@ impl OwnedClaim {
 
     fn option(&mut self, option: &str) {
         match option.split_once('=') {
+            Some(("unit", unit)) => unit.clone_into(&mut self.unit),
             Some(("parent", name)) => self.parent = name.chars().next(),
             Some(("source", name)) => self.source = name.chars().next(),
             Some(("epoch", name)) => self.epoch = name.chars().next(),
@@ -117,6 +121,7 @@ impl OwnedClaim {
                     (None, Err(_)) => ClaimValue::Text(text),
                 },
             },
+            unit: &self.unit,
             confidence: self.confidence,
             source_class: self.source_class,
             lifecycle: self.lifecycle,
@@ -182,6 +187,7 @@ impl LensScene {
                 };
                 context.sources.insert(named(name), source);
             }
+            ["unit", unit] => unit.clone_into(&mut context.unit),
             ["many", "values"] => context.cardinality = Cardinality::Many,
             ["epoch", name, "superseded", "by", by] => {
                 context.superseded_epochs.insert(named(name), named(by));

@@ -26,6 +26,10 @@ def _line(text: str) -> str:
     return _ACTING.sub(lambda found: ascii(found[0])[1:-1], text)
 
 
+def _quantity(stated: Claim | Position) -> str:
+    return f"{stated.value} {stated.unit}" if stated.unit else f"{stated.value}"
+
+
 @dataclass(frozen=True, slots=True)
 class Claim:
     """What an agent says, or several who signed it together."""
@@ -53,10 +57,12 @@ class Claim:
     """The same as a sentence."""
     record: tuple[int, int] | None = None
     """If the cluster has learned it: its author was right so often, of so many questions."""
+    unit: str = ""
+    """The unit of a number: its own, else that of its predicate."""
 
     def __str__(self) -> str:
         """Return the value, who says so and when."""
-        said = f"{self.value} ({self.who}, {self.said_at:%Y-%m-%d %H:%M} UTC)"
+        said = f"{_quantity(self)} ({self.who}, {self.said_at:%Y-%m-%d %H:%M} UTC)"
         return _line(f"{said}: {self.why_not}" if self.why_not else said)
 
 
@@ -122,6 +128,11 @@ class Answer:
         return self.winner.value if self.winner else None
 
     @property
+    def unit(self) -> str:
+        """The unit of the value that holds, if it has one."""
+        return self.winner.unit if self.winner else ""
+
+    @property
     def values(self) -> list[Value]:
         """All values that hold side by side."""
         return [claim.value for claim in self._held]
@@ -169,6 +180,8 @@ class Position:
     claims: tuple[Claim, ...]
     variants: tuple[Value, ...] = ()
     """Other spellings and near numbers that count as this value."""
+    unit: str = ""
+    """The unit of a number."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -186,7 +199,7 @@ class Conflict:
 
     def __str__(self) -> str:
         """Return the values with their shares."""
-        values = ", ".join(f"{one.value} ({one.share:.0%})" for one in self.positions)
+        values = ", ".join(f"{_quantity(one)} ({one.share:.0%})" for one in self.positions)
         return _line(f"{self.subject} {self.predicate}: {values}")
 
 
@@ -276,6 +289,7 @@ class Reader:
             state=why_not["reason"],
             why_not=why_not["explanation"],
             record=(record["right"], record["of"]) if record else None,
+            unit=claim.get("unit", ""),
         )
 
     def answer(self, answer: Mapping[str, Any]) -> Answer:
@@ -363,4 +377,5 @@ def _position(value: Mapping[str, Any], claims: list[Claim]) -> Position:
         share=value.get("share") or 0.0,
         claims=tuple(claims),
         variants=tuple(map(from_object, value.get("variants", ()))),
+        unit=value.get("unit", ""),
     )

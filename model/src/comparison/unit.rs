@@ -1,0 +1,43 @@
+//! The units of numbers, as lenses compare them.
+//!
+//! Units are compared as they are written. Nothing here converts a number: an import does.
+
+/// The meta key under which a claim names the unit of its number.
+pub const UNIT_META_KEY: &str = "unit";
+
+/// Units which say only that a number is a count.
+const COUNTS: [&str; 7] = [
+    "1",
+    "count",
+    "inhabitants",
+    "number",
+    "people",
+    "person",
+    "persons",
+];
+
+/// The unit of a number: the one that its claim states, else that of its predicate. Empty if
+/// neither names one.
+pub fn unit_in_force<'a>(stated: &'a str, defined: &'a str) -> &'a str {
+    match stated.trim() {
+        "" => defined.trim(),
+        stated => stated,
+    }
+}
+
+/// A text that is equal for the units whose numbers may agree. A count is a plain number.
+pub fn unit_key(unit: &str) -> &str {
+    let is_count = COUNTS.iter().any(|count| count.eq_ignore_ascii_case(unit));
+    if is_count { "" } else { unit }
+}
+
+/// The unit of a true value that names none, like a gold standard: that of its predicate, else the
+/// one that all numbers on its question have. These are given, and it is returned, as keys.
+pub fn unit_of_truth<'a>(defined: &'a str, mut claimed: impl Iterator<Item = &'a str>) -> &'a str {
+    match defined.trim() {
+        "" => (claimed.next())
+            .filter(|first| claimed.all(|other| other == *first))
+            .unwrap_or_default(),
+        defined => unit_key(defined),
+    }
+}

@@ -1,0 +1,120 @@
+//! A curator's statement that two predicates name one property.
+//!
+//! It is stored and sent as an [`OpaqueBody`], which every release keeps and forwards.
+
+use super::field::{Authors, Predicate};
+use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
+use crate::canonical::{CanonicalReader, JsonObject, hex_array, integer, string};
+use crate::home::Home;
+use crate::id::AgentId;
+use crate::time::Timestamp;
+
+/// An alias of a predicate. Not signed.
+///
+/// It counts if a curator of all subjects signed it, until it is retracted. It lives in the global
+/// home. Bytes in which `from` equals `to` are not read as one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PredicateAlias {
+    /// Who states it.
+    pub authors: Authors,
+    /// When they do.
+    pub timestamp: Timestamp,
+    /// Another name of `to`.
+    pub from: Predicate,
+    /// The preferred name.
+    pub to: Predicate,
+}
+
+impl OpaqueKind for PredicateAlias {
+    const KIND: &str = "predicate_alias";
+    const SINCE: u16 = 1;
+    const LIST: Option<u8> = Some(5);
+
+    fn into_opaque(self) -> OpaqueBody {
+        let canonical = self.canonical();
+        OpaqueBody {
+            home: Home::GLOBAL,
+            authors: self.authors,
+            canonical,
+        }
+    }
+
+    fn from_canonical(canonical: &[u8]) -> Option<Self> {
+        let mut reader = CanonicalReader::new(canonical);
+        let authors = reader.strings("authors")?;
+        let authors = authors.iter().map(|author| AgentId::from_hex(author));
+        let authors = Authors::new(authors.collect::<Option<_>>()?).ok()?;
+        let from = Predicate::new(reader.string("from")?).ok()?;
+        if reader.string("kind")? != Self::KIND {
+            return None;
+        }
+        let timestamp = Timestamp::from_ms(reader.integer("timestamp")?)?;
+        let to = Predicate::new(reader.string("to")?).ok()?;
+        let alias = Self {
+            authors,
+            timestamp,
+            from,
+            to,
+        };
+        // There is one spelling, so bytes that encode back differently are not ours.
+        (alias.from != alias.to && alias.canonical() == canonical).then_some(alias)
+    }
+
+    /// Neither predicate: aliases are read as a list, and must not crowd out definitions.
+    fn topic(self) -> OpaqueTopic {
+        OpaqueTopic {
+            subject: None,
+            predicate: None,
+        }
+    }
+}
+
+impl PredicateAlias {
+    fn canonical(&self) -> Vec<u8> {
+        let mut out = Vec::with_capacity(256);
+        let mut body = JsonObject::open(&mut out);
+        hex_array(self.authors.as_slice(), body.key("authors"));
+        string(self.from.as_str(), body.key("from"));
+        string(Self::KIND, body.key("kind"));
+        integer(self.timestamp.ms(), body.key("timestamp"));
+        string(self.to.as_str(), body.key("to"));
+        integer(BODY_VERSION, body.key("v"));
+        body.close();
+        out
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::KnownKind;
+
+    fn alias(from: &str, to: &str) -> PredicateAlias {
+        PredicateAlias {
+            authors: Authors::new(vec![AgentId([10; 32])]).unwrap(),
+            timestamp: Timestamp::from_ms(17).unwrap(),
+            from: Predicate::new(from).unwrap(),
+            to: Predicate::new(to).unwrap(),
+        }
+    }
+
+    #[test]
+    fn a_predicate_alias_reads_back_from_its_canonical_bytes() {
+        let alias = alias("cou\"leur é", "colour");
+        let canonical = alias.clone().into_opaque().canonical;
+        let json: serde_json::Value = serde_json::from_slice(&canonical).unwrap();
+        assert_eq!(serde_jcs::to_vec(&json).unwrap(), canonical);
+        let (kind, _) = KnownKind::read(&canonical).unwrap();
+        assert_eq!(kind.word, "predicate_alias");
+        assert_eq!(PredicateAlias::from_canonical(&canonical), Some(alias));
+    }
+
+    #[test]
+    fn another_spelling_or_one_name_twice_is_no_predicate_alias() {
+        let mut spaced = alias("a", "b").into_opaque().canonical;
+        spaced.push(b' ');
+        assert_eq!(PredicateAlias::from_canonical(&spaced), None);
+        let twice = alias("a", "a").into_opaque().canonical;
+        assert_eq!(PredicateAlias::from_canonical(&twice), None);
+    }
+}
