@@ -50,6 +50,7 @@ mod refusals;
 mod released;
 mod search;
 mod serve;
+mod shaping;
 mod source_names;
 mod supervisor;
 mod support;

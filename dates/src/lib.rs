@@ -1,4 +1,12 @@
-//! Days as people write them, in files, commands and requests.
+//! Days, times and periods as people write them, in files, commands and requests.
+
+mod clock;
+mod period;
+mod validity;
+
+pub use clock::split_time;
+pub use period::{Period, PeriodStyle, period};
+pub use validity::{valid_at_ms, validity_ms};
 
 use jiff::civil::Date;
 use serde::{Deserialize, Serialize};

@@ -3,7 +3,7 @@
 //! The reader never panics, and the meaning that it guesses for the columns can be saved and read
 //! again.
 
-use intake::Mapping;
+use intake::{Mapping, RowMapper};
 use std::io::Cursor;
 
 /// How many rows are looked at: a small workbook can have a million empty ones.
@@ -16,6 +16,8 @@ pub(crate) fn check(bytes: &[u8]) {
         return;
     };
     let mut mapping = Mapping::guess(&table, "file");
+    mapping.guess_period(&table);
+    mapping.guess_measure(&table, "file");
     mapping.name_columns(&table);
     mapping.read_conventions(&table);
     assert_eq!(
@@ -23,7 +25,10 @@ pub(crate) fn check(bytes: &[u8]) {
         Ok(&mapping),
         "a mapping that was kept is another one"
     );
+    let Ok(mut mapper) = RowMapper::new(&mapping, &table) else {
+        return;
+    };
     for row in table.rows().take(ROWS_MAX).map_while(Result::ok) {
-        mapping.claims(&row).ok(); // a refusal is in order
+        mapper.claims(&row).ok(); // a refusal is in order
     }
 }

@@ -3,7 +3,9 @@
 //! If the first rows leave doubt, a cell with two readings is refused: 1,250 may be a thousand
 //! times off.
 
-use crate::mapping::{Mapping, property, snake_case};
+use crate::heading::snake_case;
+use crate::mapping::Mapping;
+use crate::marks::split_flag;
 use crate::table::Table;
 use crate::value::{holds_names, readings};
 use dates::{DateOrder, day};
@@ -19,27 +21,31 @@ impl Mapping {
 
     /// Names the columns that would else be one property, like `Weight (kg)` and `Weight (lb)`.
     pub fn name_columns(&mut self, table: &Table) {
-        let mut by_predicate = BTreeMap::<_, Vec<_>>::new();
+        let mut by_predicate = BTreeMap::<_, BTreeMap<_, Vec<_>>>::new();
         // A rule would make a property of the column that names the subject.
         let is_free = |column: &&Arc<str>| {
-            self.columns.contains_key(&***column) || self.named().all(|taken| taken != &***column)
+            let is_taken = self.uses(column) || self.value.as_deref() == Some(&***column);
+            self.columns.contains_key(&***column) || !is_taken
         };
         for column in table.columns.iter().filter(is_free) {
-            by_predicate
-                .entry(property(column).0)
-                .or_default()
-                .push(column);
+            let heading = self.heading(column);
+            if !heading.is_bare_period() {
+                let names = by_predicate.entry(heading.predicate).or_default();
+                names.entry(heading.rest).or_default().push(column);
+            }
         }
         for alike in by_predicate.into_values().filter(|alike| alike.len() > 1) {
             // `Price ($)` and `Price (€)` have the same words, too.
-            let names: BTreeSet<_> = alike.iter().map(|column| snake_case(column)).collect();
-            let has_words = names.len() == alike.len();
-            for column in alike {
-                let rule = self.columns.entry(column.to_string()).or_default();
-                rule.predicate.get_or_insert_with(|| match has_words {
-                    true => snake_case(column),
-                    false => column.to_string(),
-                });
+            let words: BTreeSet<_> = alike.keys().map(|name| snake_case(name)).collect();
+            let has_words = words.len() == alike.len();
+            for (name, columns) in alike {
+                let predicate = if has_words { snake_case(&name) } else { name };
+                for column in columns {
+                    if self.rule(column, &table.columns).predicate.is_none() {
+                        let rule = self.columns.entry(column.to_string()).or_default();
+                        rule.predicate = Some(predicate.clone());
+                    }
+                }
             }
         }
     }
@@ -57,6 +63,7 @@ fn decimal_comma(table: &Table) -> Option<bool> {
     let mut has_comma = false;
     let mut has_open_comma = false;
     for text in texts(table) {
+        let text = split_flag(text).map_or(text, |(number, _)| number);
         match readings(text) {
             [Some(_), None] => has_point |= text.contains(['.', ',']),
             [None, Some(_)] => has_comma = true,

@@ -1,22 +1,32 @@
 //! Tables and documents as people keep them, turned into claims as `stemedb import` takes them.
 //!
 //! The way of a file: [`TextReader`] makes UTF-8 of it, [`read`] finds the [`Table`] in it,
-//! [`Mapping::guess`] proposes what its columns mean, and [`Mapping::claims`] makes claims of each
+//! [`Mapping::guess`] proposes what its columns mean, and a [`RowMapper`] makes claims of each
 //! row. Nothing here signs, sends or knows a node.
 
+mod cell;
+mod cell_counts;
 mod columnar;
 mod contained;
 mod conventions;
 mod delimited;
 mod document;
+mod filter;
 mod guess;
 mod header;
+mod heading;
 mod json_fault;
 mod lines;
+mod mapper;
 mod mapping;
 mod markdown;
+mod marks;
 mod moment;
+mod pattern;
+mod plan;
 mod rdf;
+mod row_time;
+mod scale;
 mod sheet;
 mod table;
 mod template;
@@ -24,10 +34,14 @@ mod text;
 mod value;
 mod wikidata;
 
+pub use cell_counts::{CellCounts, PeriodSpan};
 pub use columnar::read_parquet;
-pub use dates::{DateOrder, ReadDay, day as read_day};
+pub use dates::{DateOrder, ReadDay, day as read_day, valid_at_ms, validity_ms};
 pub use json_fault::json_fault;
-pub use mapping::{ColumnRule, MappedClaim, Mapping, RowRefusal};
+pub use mapper::RowMapper;
+pub use mapping::{ColumnRule, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal};
+pub use marks::ValueKinds;
+pub use scale::ScaleFactor;
 pub use table::{Row, Table, TableError, TableLayout};
 pub use template::Template;
 pub use text::TextReader;

@@ -1,12 +1,14 @@
-//! The meaning of a table's columns: how a row becomes claims.
+//! The meaning of a table's columns, as people state it and as it is saved.
 
-use crate::table::{Row, is_empty};
-use crate::template::{Template, cell, plain};
-use crate::value::{AmbiguousCell, CellStyle, holds_names, object};
-use dates::{DateOrder, ReadDay, day};
+use crate::pattern::{is_pattern, matches};
+use crate::scale::ScaleFactor;
+use crate::template::Template;
+use crate::value::AmbiguousCell;
+use dates::DateOrder;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// What a table means. As TOML it can be kept, and used again.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -14,10 +16,10 @@ use std::collections::BTreeMap;
 pub struct Mapping {
     /// What a row is about.
     pub subject: Template,
-    /// Of a table with a row for each claim: which property.
+    /// Which property, in a table with a row for each claim or a column for each period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub predicate: Option<Template>,
-    /// Of such a table: the column with the value.
+    /// Of a table with a row for each claim: the column with the value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
     /// The source of a row's claims.
@@ -25,6 +27,12 @@ pub struct Mapping {
     /// When that was published.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub date: Option<Template>,
+    /// The time that values are about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub period: Option<PeriodRule>,
+    /// The unit of the numbers whose column names none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unit: Option<Template>,
     /// How sure the source is, 0 to 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub confidence: Option<f64>,
@@ -34,9 +42,34 @@ pub struct Mapping {
     /// Whether the day or the month comes first in 3/4/2026.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub date_order: Option<DateOrder>,
-    /// What other columns mean, by their names.
+    /// The columns that are read, by name or pattern; all if there is none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub only: Vec<String>,
+    /// The conditions on the rows that are read, like `Year>=2000`.
+    #[serde(default, rename = "where", skip_serializing_if = "Vec::is_empty")]
+    pub conditions: Vec<String>,
+    /// Further marks for a missing value.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<String>,
+    /// Texts that are values, though they look like such marks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub keep: Vec<String>,
+    /// What other columns mean, by name or pattern.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub columns: BTreeMap<String, ColumnRule>,
+}
+
+/// Where a table names the time that its values are about.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum PeriodRule {
+    /// Nowhere, and it is not guessed.
+    None,
+    /// In the names of its columns.
+    Columns,
+    /// In each row, or once for all of them.
+    #[serde(untagged)]
+    Rows(Template),
 }
 
 /// What a column means where its name does not say it.
@@ -49,6 +82,12 @@ pub struct ColumnRule {
     /// What parts several values in one cell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub separator: Option<String>,
+    /// What its numbers are multiplied by.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scale: Option<ScaleFactor>,
+    /// The unit of its numbers, once they are multiplied; an empty text for none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unit: Option<Template>,
     /// Whether nothing is claimed by it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip: bool,
@@ -69,7 +108,7 @@ pub struct RowRefusal {
 }
 
 impl RowRefusal {
-    fn ambiguous(field: &str, cell: AmbiguousCell) -> Self {
+    pub(crate) fn ambiguous(field: &str, cell: AmbiguousCell) -> Self {
         Self {
             field: field.to_owned(),
             expected: cell.expected,
@@ -78,8 +117,14 @@ impl RowRefusal {
     }
 }
 
-/// A property, notes such as its unit, and a value.
-type CellStatement = (String, Map<String, Value>, Value);
+/// Why a mapping does not fit a table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MappingFault {
+    /// No column has this name, or matches this pattern.
+    NoColumn(String),
+    /// It cannot be followed; why, and what to do.
+    Unusable(String),
+}
 
 impl Mapping {
     /// Reads a mapping that was kept.
@@ -96,212 +141,83 @@ impl Mapping {
         toml::to_string(self).unwrap_or_else(|error| unreachable!("it is plain values: {error}"))
     }
 
-    /// The columns that it names.
-    pub fn named(&self) -> impl Iterator<Item = &str> {
+    /// Changes the rule of a column or a pattern. A pattern also corrects the earlier rules of the
+    /// columns that it matches.
+    pub fn change_rule(
+        &mut self,
+        wanted: &str,
+        columns: &[Arc<str>],
+        change: impl Fn(&mut ColumnRule),
+    ) {
+        self.columns.entry(wanted.to_owned()).or_default();
+        let rules = self.columns.iter_mut();
+        let rules = rules.filter(|(name, _)| selects(wanted, name, columns));
+        rules.for_each(|(_, rule)| change(rule));
+    }
+
+    /// The rule of one of these columns: its own, completed by those of the patterns that match it,
+    /// the longest first.
+    pub(crate) fn rule(&self, column: &str, columns: &[Arc<str>]) -> ColumnRule {
+        let rules = self.columns.iter();
+        let mut rules: Vec<_> = rules
+            .filter(|(name, _)| selects(name, column, columns))
+            .collect();
+        rules.sort_by_key(|(name, _)| (*name == column, name.len()));
+        let merge = |general: ColumnRule, (_, rule): (_, &ColumnRule)| ColumnRule {
+            predicate: rule.predicate.clone().or(general.predicate),
+            separator: rule.separator.clone().or(general.separator),
+            scale: rule.scale.clone().or(general.scale),
+            unit: rule.unit.clone().or(general.unit),
+            skip: rule.skip || general.skip,
+        };
+        let mut rule = rules.into_iter().fold(ColumnRule::default(), merge);
+        let mut only = self.only.iter();
+        rule.skip |= !self.only.is_empty() && !only.any(|name| selects(name, column, columns));
+        rule
+    }
+
+    /// The columns that fill in its templates.
+    pub(crate) fn used(&self) -> impl Iterator<Item = &str> {
         let templates = [
             Some(&self.subject),
             Some(&self.source),
             self.predicate.as_ref(),
             self.date.as_ref(),
+            self.row_period(),
+            self.unit.as_ref(),
         ];
-        let named = templates.into_iter().flatten().flat_map(Template::columns);
-        let columns = self.columns.keys().map(String::as_str);
-        named.chain(self.value.as_deref()).chain(columns)
+        let units = self.columns.values().map(|rule| rule.unit.as_ref());
+        let templates = templates.into_iter().chain(units).flatten();
+        templates.flat_map(Template::columns)
     }
 
-    /// The claims of a row; none if it says nothing.
-    ///
-    /// # Errors
-    ///
-    /// [`RowRefusal`] if the row says something, and not of what or when.
-    pub fn claims(&self, row: &Row) -> Result<Vec<MappedClaim>, RowRefusal> {
-        if let Some(claim) = &row.claim {
-            return Ok(vec![self.filled_in(claim.clone(), row)?]);
-        }
-        if let Some(fault) = &row.fault {
-            return Err(fault.clone());
-        }
-        let said = self.said(row)?;
-        if said.is_empty() {
-            return Ok(Vec::new());
-        }
-        let filled = |template: &Template| {
-            template.fill(row).ok_or_else(|| RowRefusal {
-                field: template.as_str().to_owned(),
-                expected: "a non-empty cell",
-                found: None,
-            })
-        };
-        let subject = filled(&self.subject)?;
-        let source = filled(&self.source)?;
-        let date = self.published(row)?;
-        Ok(said
-            .into_iter()
-            .map(|(predicate, notes, object)| {
-                let mut claim = json!({
-                    "subject": subject,
-                    "predicate": predicate,
-                    "object": object,
-                    "source": source,
-                });
-                let more = [
-                    ("published", date.clone().map(Value::from)),
-                    ("confidence", self.confidence.map(Value::from)),
-                    ("meta", (!notes.is_empty()).then(|| notes.into())),
-                ];
-                for (name, value) in more {
-                    if let (Some(value), Some(fields)) = (value, claim.as_object_mut()) {
-                        fields.insert(name.to_owned(), value);
-                    }
-                }
-                claim
-            })
-            .collect())
+    /// Whether a column fills in a template.
+    pub(crate) fn uses(&self, column: &str) -> bool {
+        self.used().any(|used| used == column)
     }
 
-    /// A claim of the file, with what the mapping says of all that it leaves open.
-    fn filled_in(&self, mut claim: Value, row: &Row) -> Result<MappedClaim, RowRefusal> {
-        let is_dated = ["published", "timestamp"]
-            .iter()
-            .any(|name| claim.get(name).is_some());
-        let date = if is_dated { None } else { self.published(row)? };
-        let defaults = [
-            ("source", self.source.fill(row).map(Value::from)),
-            ("published", date.map(Value::from)),
-            ("confidence", self.confidence.map(Value::from)),
-        ];
-        for (name, value) in defaults {
-            if let (Some(value), Some(fields)) = (value, claim.as_object_mut()) {
-                fields.entry(name).or_insert(value);
-            }
+    /// What gives each row its period.
+    pub fn row_period(&self) -> Option<&Template> {
+        match self.period.as_ref()? {
+            PeriodRule::Rows(template) => Some(template),
+            PeriodRule::None | PeriodRule::Columns => None,
         }
-        Ok(claim)
     }
 
-    /// What a row says.
-    fn said(&self, row: &Row) -> Result<Vec<CellStatement>, RowRefusal> {
-        if let (Some(predicate), Some(value)) = (&self.predicate, &self.value) {
-            let predicate = predicate.fill(row).unwrap_or_default();
-            let cell = cell(row, value).unwrap_or(&Value::Null);
-            // 5 is another claim beside `mg` than beside `g`.
-            let notes = self.free_cells(row).map(|(name, cell)| {
-                let name = self.renamed(name).unwrap_or_else(|| snake_case(name));
-                (name, Value::from(plain(cell)))
-            });
-            let notes: Map<_, _> = notes.collect();
-            let values = self.objects(row, (value, &predicate), cell)?.into_iter();
-            return Ok(values
-                .map(|object| (predicate.clone(), notes.clone(), object))
-                .collect());
-        }
-        let mut said = Vec::new();
-        for (name, cell) in self.free_cells(row) {
-            let (predicate, unit) = property(name);
-            let predicate = self.renamed(name).unwrap_or(predicate);
-            let notes = Map::from_iter(unit.map(|unit| ("unit".to_owned(), unit.into())));
-            for object in self.objects(row, (name, &predicate), cell)? {
-                said.push((predicate.clone(), notes.clone(), object));
-            }
-        }
-        Ok(said)
-    }
-
-    /// The cells that are filled in, and are neither skipped nor in use. A column that names the
-    /// subject says nothing of it, unless it is told to.
-    fn free_cells<'r>(&self, row: &'r Row) -> impl Iterator<Item = (&'r str, &'r Value)> {
-        let cells = row.cells.iter().map(|(name, cell)| (&**name, cell));
-        cells.filter(|(name, cell)| {
-            let is_passed = match self.columns.get(*name) {
-                _ if self.value.as_deref() == Some(*name) => true,
-                Some(rule) => rule.skip,
-                None => self.named().any(|taken| taken == *name),
-            };
-            !is_passed && !is_empty(cell)
-        })
-    }
-
-    fn renamed(&self, column: &str) -> Option<String> {
-        self.columns.get(column)?.predicate.clone()
-    }
-
-    /// The values of a cell in a column, which stands for a property.
-    fn objects(
-        &self,
-        row: &Row,
-        (column, predicate): (&str, &str),
-        cell: &Value,
-    ) -> Result<Vec<Value>, RowRefusal> {
-        let style = CellStyle {
-            is_name: holds_names(column) || holds_names(predicate),
-            decimal_comma: self.decimal_comma,
-            order: self.date_order,
-            is_typed: row.is_typed,
-        };
-        let separator = self
-            .columns
-            .get(column)
-            .and_then(|rule| rule.separator.as_deref());
-        let read = |part: &Value| object(part, style).transpose();
-        let objects: Result<_, _> = match (cell, separator) {
-            (Value::Array(all), _) => all.iter().filter_map(read).collect(),
-            (Value::String(text), Some(separator)) => text
-                .split(separator)
-                .filter_map(|part| read(&part.into()))
-                .collect(),
-            _ => read(cell).into_iter().collect(),
-        };
-        objects.map_err(|cell| RowRefusal::ambiguous(column, cell))
-    }
-
-    /// The date of a row as import lines have it.
-    fn published(&self, row: &Row) -> Result<Option<String>, RowRefusal> {
-        let date = self.date.as_ref();
-        let Some((field, text)) = date.and_then(|date| Some((date.as_str(), date.fill(row)?)))
-        else {
-            return Ok(None);
-        };
-        match day(&text, self.date_order) {
-            Some(ReadDay::Day(day)) => Ok(Some(day.to_string())),
-            Some(ReadDay::Either(one, other)) => Err(RowRefusal::ambiguous(
-                field,
-                AmbiguousCell::day(&text, [one, other]),
-            )),
-            None if text.contains(['T', ':']) => Ok(Some(text)),
-            None if is_year(&text) => Ok(Some(format!("{text}-01-01"))),
-            None => Err(RowRefusal {
-                field: field.to_owned(),
-                expected: "a day as in 2026-12-22 or 22.12.2026",
-                found: Some(format!("{text:?}")),
-            }),
-        }
+    /// The first column or pattern that it names in vain.
+    pub(crate) fn unknown_column(&self, columns: &[Arc<str>]) -> Option<&str> {
+        let has = |name: &str| columns.iter().any(|column| &**column == name);
+        let has_match = |name: &str| columns.iter().any(|column| matches(name, column));
+        let mut names = self.used().chain(self.value.as_deref());
+        let mut patterns = self.columns.keys().chain(&self.only).map(String::as_str);
+        let name = names.find(|name| !has(name));
+        name.or_else(|| patterns.find(|name| !has_match(name)))
     }
 }
 
-fn is_year(text: &str) -> bool {
-    text.len() == 4 && text.bytes().all(|byte| byte.is_ascii_digit())
-}
-
-/// The property that a column name stands for, and the unit in parentheses behind it:
-/// `Max dose (mg)` is `max_dose` in mg.
-pub(crate) fn property(name: &str) -> (String, Option<String>) {
-    let (name, unit) = match name
-        .strip_suffix([')', '）'])
-        .and_then(|name| name.rsplit_once(['(', '（']))
-    {
-        Some((name, unit)) if !name.trim().is_empty() && !is_year(unit) => {
-            (name, Some(unit.trim().to_owned()))
-        }
-        _ => (name, None),
-    };
-    (snake_case(name), unit)
-}
-
-/// The words of a name, as a property.
-pub(crate) fn snake_case(name: &str) -> String {
-    let words = name.split(|letter: char| !letter.is_alphanumeric() && letter != '.');
-    let words: Vec<_> = words
-        .filter(|word| !word.is_empty())
-        .map(str::to_lowercase)
-        .collect();
-    words.join("_")
+/// Whether a name or a pattern stands for a column. The name of one of `columns` is no pattern,
+/// even if it ends in a footnote's star.
+fn selects(wanted: &str, column: &str, columns: &[Arc<str>]) -> bool {
+    let is_name = || columns.iter().any(|column| &**column == wanted);
+    wanted == column || is_pattern(wanted) && matches(wanted, column) && !is_name()
 }

@@ -46,6 +46,23 @@ impl Template {
         })
     }
 
+    /// One that is the cell of a column, if the name can stand in braces.
+    pub(crate) fn of_column(name: &str) -> Option<Self> {
+        let template = Self::parse(&format!("{{{name}}}"))?;
+        let is_whole = template.columns().eq([name]);
+        is_whole.then_some(template)
+    }
+
+    /// The text of a row with its empty cells left out; nothing if no text is left.
+    pub(crate) fn fill_partly(&self, row: &Row) -> Option<String> {
+        let parts = self.parts.iter().map(|part| match part {
+            TemplatePart::Text(part) => part.clone(),
+            TemplatePart::Column(name) => cell(row, name).map(plain).unwrap_or_default(),
+        });
+        let text: String = parts.collect();
+        Some(text.trim().to_owned()).filter(|text| !text.is_empty())
+    }
+
     /// The text of a row; nothing if a cell is empty that it names.
     pub(crate) fn fill(&self, row: &Row) -> Option<String> {
         let mut text = String::new();

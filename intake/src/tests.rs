@@ -1,6 +1,6 @@
 //! Files as people keep them, and the claims that are made of them without any options.
 
-use crate::{Mapping, Table, TableError, TableLayout};
+use crate::{Mapping, RowMapper, Table, TableError, TableLayout};
 use serde_json::Value;
 use std::io::Cursor;
 
@@ -18,13 +18,20 @@ fn claims(file: &str, bytes: impl Into<Vec<u8>>) -> Vec<String> {
 /// What a table seems to mean without corrections.
 fn guess(table: &Table, file: &str) -> Mapping {
     let mut mapping = Mapping::guess(table, file);
+    mapping.guess_period(table);
+    mapping.guess_measure(table, file);
     mapping.name_columns(table);
     mapping.read_conventions(table);
     mapping
 }
 
+fn mapper(table: &Table) -> RowMapper {
+    RowMapper::new(&guess(table, "t"), table).unwrap()
+}
+
 fn claim_lines(mapping: &Mapping, table: Table) -> Vec<String> {
-    let rows = table.rows().map(|row| mapping.claims(&row.unwrap()));
+    let mut mapper = RowMapper::new(mapping, &table).unwrap();
+    let rows = table.rows().map(|row| mapper.claims(&row.unwrap()));
     let text = |claim: &Value, name: &str| match claim[name].as_str() {
         Some(text) => text.to_owned(),
         None if claim[name].is_null() => String::new(),
@@ -147,9 +154,8 @@ fn claims_in_a_document_stay_as_they_are() {
     );
     let table = read(Cursor::new(format!("[{claim}]"))).unwrap();
     assert!(table.has_claims());
-    let mapping = guess(&table, "x");
     let expected: Value = serde_json::from_str(claim).unwrap();
-    assert_eq!(mapping.claims(&table.first[0]), Ok(vec![expected]));
+    assert_eq!(mapper(&table).claims(&table.first[0]), Ok(vec![expected]));
 }
 
 #[test]
@@ -205,9 +211,7 @@ fn numbers_mean_what_was_typed() {
             is_name: true,
             is_typed: false,
         };
-        crate::value::object(&Value::from(text), style)
-            .unwrap()
-            .map(|object| object["value"].to_string())
+        crate::value::typed(text, style).unwrap().to_string()
     };
     for (text, comma, expected) in [
         ("263", false, "263"),
@@ -223,9 +227,8 @@ fn numbers_mean_what_was_typed() {
         ("true", false, "true"),
         ("5 mg", false, "\"5 mg\""),
     ] {
-        assert_eq!(value(text, comma).as_deref(), Some(expected), "{text}");
+        assert_eq!(value(text, comma), expected, "{text}");
     }
-    assert_eq!(value("–", false), None);
 }
 
 #[test]
@@ -257,8 +260,9 @@ proptest::proptest! {
             let mapping = guess(&table, "x");
             let kept = Mapping::from_toml(&mapping.to_toml());
             proptest::prop_assert_eq!(kept.as_ref(), Ok(&mapping));
+            let mut mapper = RowMapper::new(&mapping, &table).unwrap();
             for row in table.rows().map_while(Result::ok) {
-                mapping.claims(&row).ok();
+                mapper.claims(&row).ok();
             }
         }
     }
@@ -415,10 +419,6 @@ fn numbers_are_known_in_any_writing_and_no_number_is_nothing() {
     for nothing in ["n/a", "#DIV/0!", "NaN", "-"] {
         assert_eq!(cell(nothing), ["a://y height 1.5 a"], "{nothing}");
     }
-    for text in ["602 123 456", "602\u{a0}123\u{a0}456"] {
-        let said = format!("a://x height \"{text}\" a");
-        assert_eq!(cell(text)[0], said, "it may be something else");
-    }
     let readme = "# Trees\n\n[![CI](ci.svg)](ci)\n\n| name | height |\n|---|---|\n| x | 2 |\n";
     assert_eq!(claims("a", readme), ["a://x height 2 a"]);
     let codes = claims("codes", "name,note\nNamibia,NA\nnumber,555 123\n");
@@ -441,7 +441,7 @@ fn workbooks_that_were_written_as_a_stream_are_tables() {
             ["t://a dose 2.4 t", "t://a approved \"2021-06-04\" t"]
         );
         let table = read(file).unwrap();
-        let said = guess(&table, "t").claims(&table.first[0]).unwrap();
+        let said = mapper(&table).claims(&table.first[0]).unwrap();
         assert_eq!(said[0]["meta"]["unit"], "mg");
     }
 }
@@ -520,13 +520,9 @@ fn a_cell_with_two_readings_is_refused_unless_the_table_shows_which() {
 }
 
 #[test]
-fn columns_that_differ_in_unit_or_year_are_two_properties() {
-    let file = "name,Mass (kg),Mass (lb),Age (2020)\na,1,2,3\n";
-    let expected = [
-        "t://a mass_kg 1 t",
-        "t://a mass_lb 2 t",
-        "t://a age_2020 3 t",
-    ];
+fn columns_that_differ_in_unit_are_two_properties() {
+    let file = "name,Mass (kg),Mass (lb)\na,1,2\n";
+    let expected = ["t://a mass_kg 1 t", "t://a mass_lb 2 t"];
     assert_eq!(claims("t", file), expected);
     let prices = ["t://a Price ($) 1 t", "t://a Price (€) 2 t"];
     assert_eq!(claims("t", "name,Price ($),Price (€)\na,1,2\n"), prices);
@@ -571,7 +567,7 @@ fn a_decimal_mark_may_come_after_many_whole_numbers() {
 #[test]
 fn other_columns_of_a_long_table_are_notes() {
     let table = read(&b"subject,property,value,Unit,source\na,dose,5,mg,WHO\n"[..]).unwrap();
-    let said = guess(&table, "t").claims(&table.first[0]).unwrap();
+    let said = mapper(&table).claims(&table.first[0]).unwrap();
     assert_eq!(said[0]["meta"], serde_json::json!({"unit": "mg"}));
 }
 
@@ -647,7 +643,7 @@ fn notes_between_the_rows_are_left_out_and_reported() {
         table.left_out,
         ["line 2 is a note, and is left out: Note: in years"]
     );
-    let mapping = guess(&table, "t");
+    let mut mapper = mapper(&table);
     let rows: Vec<_> = table.rows().map(Result::unwrap).collect();
     let notes: Vec<_> = rows
         .iter()
@@ -659,7 +655,7 @@ fn notes_between_the_rows_are_left_out_and_reported() {
         notes[4],
         "line 157 is a note, too; further notes are left out silently"
     );
-    let claims = rows.iter().flat_map(|row| mapping.claims(row).unwrap());
+    let claims = rows.iter().flat_map(|row| mapper.claims(row).unwrap());
     assert_eq!(claims.count(), 150);
 }
 

@@ -1,18 +1,13 @@
 //! Reads the value of a cell: tells numbers and Booleans from texts, as `stemedb assert` does.
 
+use crate::marks::split_flag;
 use dates::{DateOrder, ReadDay, day};
-use serde_json::{Number, Value, json};
+use serde_json::{Number, Value};
 use std::borrow::Cow;
 use std::fmt::Display;
 
-/// What people write where there is nothing to say, and programs where there is no number. `NA` is
-/// none of it: it is Namibia, too.
-const NOTHING: [&str; 15] = [
-    "", "-", "–", "—", "n/a", "N/A", "#N/A", "NaN", "#DIV/0!", "#VALUE!", "#REF!", "#NAME?",
-    "#NUM!", "#NULL!", "#ERROR!",
-];
 /// Blanks in groups of digits. Without a fraction behind them they may be those of a phone number.
-const BLANKS: [char; 3] = [' ', '\u{a0}', '\u{202f}'];
+const BLANKS: [char; 4] = [' ', '\u{a0}', '\u{202f}', '\u{2009}'];
 
 /// How cells are written.
 #[derive(Clone, Copy, Debug, Default)]
@@ -22,8 +17,6 @@ pub(crate) struct CellStyle {
     pub(crate) order: Option<DateOrder>,
     /// Whether a text that looks like a number may be a name, like the version 1.10.
     pub(crate) is_name: bool,
-    /// Whether the file has types, so that a text is nothing else.
-    pub(crate) is_typed: bool,
 }
 
 impl CellStyle {
@@ -94,48 +87,14 @@ impl AmbiguousCell {
     }
 }
 
-/// The object of a claim, with its type; nothing for a cell that says nothing.
-pub(crate) fn object(cell: &Value, style: CellStyle) -> Result<Option<Value>, AmbiguousCell> {
-    let value = match cell {
-        Value::String(text) => typed(text.trim(), style)?,
-        Value::Array(_) | Value::Object(_) => cell.to_string().into(),
-        Value::Null | Value::Bool(_) | Value::Number(_) => cell.clone(),
-    };
-    let kind = match value {
-        Value::Null => return Ok(None),
-        Value::Bool(_) => "Boolean",
-        Value::Number(_) => "Number",
-        Value::String(_) | Value::Array(_) | Value::Object(_) => "Text",
-    };
-    Ok(Some(json!({"type": kind, "value": value})))
-}
-
-/// What a text stands for.
-fn typed(text: &str, style: CellStyle) -> Result<Value, AmbiguousCell> {
-    if NOTHING.contains(&text) {
-        return Ok(Value::Null);
-    }
-    if style.is_typed {
-        return Ok(text.into());
-    }
+/// What a text stands for: a Boolean, a number, a day in one form, or itself.
+pub(crate) fn typed(text: &str, style: CellStyle) -> Result<Value, AmbiguousCell> {
     match text {
         "true" | "True" | "TRUE" => return Ok(true.into()),
         "false" | "False" | "FALSE" => return Ok(false.into()),
         _ => {}
     }
-    let number = if style.decimal_comma.is_some() {
-        number(text, style)
-    } else if style.is_name {
-        number(text, style).filter(|_| !text.contains(','))
-    } else {
-        match readings(text) {
-            [Some(one), Some(other)] if one != other => {
-                return Err(AmbiguousCell::number(text, [one, other]));
-            }
-            [one, other] => one.or(other),
-        }
-    };
-    if let Some(number) = number {
+    if let Some(number) = sole_number(text, style)? {
         return Ok(number.into());
     }
     // One day is one value, however it is written.
@@ -146,6 +105,45 @@ fn typed(text: &str, style: CellStyle) -> Result<Value, AmbiguousCell> {
         }
         Some(ReadDay::Either(..)) | None => Ok(text.into()),
     }
+}
+
+/// The number that a text is, if it is one.
+pub(crate) fn sole_number(text: &str, style: CellStyle) -> Result<Option<Number>, AmbiguousCell> {
+    if style.decimal_comma.is_some() {
+        return Ok(number(text, style));
+    }
+    if style.is_name {
+        return Ok(number(text, style).filter(|_| !text.contains(',')));
+    }
+    match readings(text) {
+        [Some(one), Some(other)] if one != other => Err(AmbiguousCell::number(text, [one, other])),
+        [one, other] => Ok(one.or(other)),
+    }
+}
+
+/// A text as a number to compare with, which may have a flag or blanks between its digits.
+pub(crate) fn any_number(text: &str, style: CellStyle) -> Option<f64> {
+    let text = split_flag(text).map_or(text, |(number, _)| number);
+    let joined = without_blanks(text);
+    let text = joined.as_deref().unwrap_or(text);
+    let [point, comma] = readings(text);
+    let number = match style.decimal_comma {
+        Some(true) => comma,
+        Some(false) => point,
+        None => point.or(comma),
+    };
+    number?.as_f64()
+}
+
+/// A whole number in groups of three digits, like `1 234 567`, without its blanks.
+pub(crate) fn without_blanks(text: &str) -> Option<String> {
+    let is_digits = |group: &str| group.bytes().all(|byte| byte.is_ascii_digit());
+    let (first, rest) = text.split_once(BLANKS)?;
+    let first = first.strip_prefix(['-', '\u{2212}']).unwrap_or(first);
+    let is_first = (1..=3).contains(&first.len()) && is_digits(first) && !first.starts_with('0');
+    let mut groups = rest.split(BLANKS);
+    let is_grouped = is_first && groups.all(|group| group.len() == 3 && is_digits(group));
+    is_grouped.then(|| text.replace(BLANKS, ""))
 }
 
 /// A text as a number with a decimal point, and as one with a decimal comma.

@@ -26,8 +26,8 @@ pub(crate) const HEX_64: &str = "64 lower-case hex digits";
 pub(crate) const AS_OF: &str =
     "a stamp `<ms>.<counter>`, an RFC 3339 time, percent-encoded, or a day as in 2026-07-14";
 /// What `valid_at` takes.
-pub(crate) const VALID_AT: &str =
-    "milliseconds since the Unix epoch, an RFC 3339 time, a day as in 2026-07-14, or `any`";
+pub(crate) const VALID_AT: &str = "milliseconds since the Unix epoch, an RFC 3339 time, a day as \
+    in 2026-07-14, a period as in 2019 or 2019-Q2, or `any`";
 pub(crate) const MOMENT: &str =
     "milliseconds since the Unix epoch or an RFC 3339 time, percent-encoded";
 pub(crate) const RANGE_END: &str = "a number, an RFC 3339 time, or a day as in 2026-07-14";
@@ -297,8 +297,9 @@ const PARAMETERS: &[Described] = &[
         name: "valid_at",
         takes: Takes::Text { bytes_max: 64 },
         what: "Only claims that hold at that moment: milliseconds since the Unix epoch, an RFC \
-               3339 time, or a day in UTC. Defaults to the time of `as_of`, which is now unless \
-               set; `any` includes claims regardless of when they hold.",
+               3339 time, or the beginning in UTC of a day, month, quarter or year. Defaults to \
+               the time of `as_of`, which is now unless set; `any` includes claims regardless of \
+               when they hold.",
     },
     Described {
         name: "half_life",

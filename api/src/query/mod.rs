@@ -221,7 +221,8 @@ fn valid_at(text: &str) -> Option<ValidAt> {
     if text == "any" {
         return Some(ValidAt::Any);
     }
-    time::moment(text).map(ValidAt::Moment)
+    let named = dates::valid_at_ms(text).and_then(model::Timestamp::from_ms);
+    named.or_else(|| time::moment(text)).map(ValidAt::Moment)
 }
 
 fn selection(parameters: &QueryParameters) -> Result<QuestionSelection, RequestFault> {

@@ -73,9 +73,13 @@ pub(crate) fn for_stamp_parameter(text: &str) -> Result<String, Infallible> {
     Ok(stamp.unwrap_or_else(|| text.to_owned()))
 }
 
-/// A time for a parameter that takes no stamp, such as `valid_at`.
+/// A time for a parameter that takes no stamp, such as `valid_at`. A period becomes milliseconds:
+/// older nodes would take the year 2019 for a number of them.
 pub(crate) fn for_time_parameter(text: &str) -> Result<String, Infallible> {
-    Ok(stamp_time(text).map_or_else(|| text.to_owned(), |time| time.ms().to_string()))
+    let is_plain = |ms: &u64| moment(text).is_ok_and(|time| time.ms() == *ms);
+    let named = intake::valid_at_ms(text).filter(|ms| !is_plain(ms));
+    let ms = named.or_else(|| stamp_time(text).map(Timestamp::ms));
+    Ok(ms.map_or_else(|| text.to_owned(), |ms| ms.to_string()))
 }
 
 /// A half-life as nodes take it: a duration in seconds, or a word.
@@ -125,6 +129,7 @@ mod tests {
         let end = Stamp::end_of_ms(1_785_000_000_000).to_string();
         assert_eq!(for_stamp_parameter(ms), Ok(end));
         assert_eq!(for_time_parameter(stamp).unwrap(), ms);
+        assert_eq!(for_time_parameter("2019").unwrap(), "1546300800000");
         let parse = crate::output::text::parse_moment;
         assert_eq!(parse(stamp), parse(ms));
         for text in ["any", "2026-07-25", "25.7", "1785000000"] {

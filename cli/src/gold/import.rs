@@ -25,7 +25,6 @@ use model::{InputRefusal, RecordBody, RecordId, RecordKind, RefusalCode};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
 
 /// The most values of one import: they are held in memory, and every node keeps them all.
 const VALUES_MAX: u64 = 1_000_000;
@@ -148,7 +147,7 @@ impl ImportGold {
         let replaced = replaced.map(|(line, id)| signed(*line, retraction(*id), &key));
         let refusals = send_envelopes(client, self.dry_run, replaced)?;
         report_refusals(&refusals, "their earlier values stay", console)?;
-        empty += table.rows_without_value.load(Ordering::Relaxed);
+        empty += table.cell_counts().rows_without_value;
         self.show(&changes, (empty, &units), console)
     }
 

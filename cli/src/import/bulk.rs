@@ -41,6 +41,8 @@ pub(crate) fn read_claims(
             take(unsigned(number, line).map(|claim| (number, claim)))?;
         }
     }
+    let warnings = super::cell_summary::warnings(&table.cell_counts());
+    warnings.into_iter().for_each(crate::output::console::tell);
     Ok(true)
 }
 

@@ -6,6 +6,7 @@
 
 mod action;
 pub(crate) mod bulk;
+mod cell_summary;
 pub mod claim;
 mod counts;
 mod edition;
@@ -14,6 +15,7 @@ mod journal;
 pub mod ledger;
 mod ledger_index;
 mod places;
+mod preview;
 mod progress;
 pub mod report;
 mod resume;
@@ -242,6 +244,9 @@ impl ImportCommand {
         run.print_refused()?;
         if !run.console.is_json {
             run.print_notes();
+            cell_summary::lines(&self.table.cell_counts())
+                .into_iter()
+                .for_each(tell);
         }
         let hint = run.signer.shared_questions.hint();
         let is_empty = run.lines == run.signer.without_value;
@@ -288,7 +293,8 @@ impl ImportCommand {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         if console.is_json {
-            let mut output = units.add_to(summary.json());
+            let summary = cell_summary::added(summary.json(), &self.table.cell_counts());
+            let mut output = units.add_to(summary);
             if let Some(fields) = output.as_object_mut().filter(|_| dropped.claims > 0) {
                 let is_retracted = self.prune.is_some() && !self.dry_run;
                 fields.insert("dropped".to_owned(), dropped.json(is_retracted));

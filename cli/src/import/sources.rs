@@ -5,7 +5,7 @@
 use crate::failure::CommandFailure;
 use crate::signing::key_folder::as_read;
 use jiff::Timestamp as Moment;
-use jiff::civil::Date;
+use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use model::Timestamp;
 use model::record::{Brief, Confidence, Lifecycle, SourceClass};
@@ -173,11 +173,12 @@ pub fn words<T: Copy>(all: &[T], word: fn(T) -> &'static str) -> String {
         .join(", ")
 }
 
-/// A time in RFC 3339, or the beginning of a day in UTC, at or after 1970.
+/// A time in RFC 3339, a time without a zone, or the beginning of a day, at or after 1970. The last
+/// two are in UTC.
 pub fn moment(text: &str) -> Option<Timestamp> {
     let day = || {
         Some(
-            text.parse::<Date>()
+            text.parse::<DateTime>()
                 .ok()?
                 .to_zoned(TimeZone::UTC)
                 .ok()?

@@ -1,25 +1,20 @@
 //! Tables for `stemedb import`: shows the meaning of their columns before anything is stored.
 
 use super::input::{ImportInput, InputLine};
-use super::report::RefusedLine;
+use super::lock;
+use super::preview::{self, FirstRows};
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::file::OutputFile;
 use crate::output::text::harmless;
-use intake::{ColumnRule, DateOrder, Mapping, Table, TableError, TableLayout, Template};
+use intake::{
+    CellCounts, DateOrder, Mapping, MappingFault, PeriodRule, RowMapper, ScaleFactor, Table,
+    TableError, TableLayout, Template,
+};
 use node::text_input;
-use serde_json::{Value, json};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-
-/// How many claims are shown.
-const SHOWN: usize = 8;
-/// How many values of a column are.
-const EXAMPLES: usize = 3;
-/// The most characters of a value in a table.
-const VALUE_CHARS_MAX: usize = 40;
+use std::sync::{Arc, Mutex};
 
 /// How a table is read: CSV, a workbook, JSON with fields of its own, Markdown. Texts may name
 /// columns in braces.
@@ -29,8 +24,8 @@ pub struct TableOptions {
     /// The subject of a row, like 'drug://{Name}'
     #[arg(long, value_name = "TEXT", value_parser = template)]
     pub subject: Option<Template>,
-    /// With one claim per row: the predicate, like '{predicate}'
-    #[arg(long, value_name = "TEXT", value_parser = template, requires = "value")]
+    /// With a claim per row or a column per year: the predicate
+    #[arg(long, value_name = "TEXT", value_parser = template)]
     pub predicate: Option<Template>,
     /// With one claim per row: the column of the value
     #[arg(long, value_name = "COLUMN", requires = "predicate")]
@@ -41,6 +36,15 @@ pub struct TableOptions {
     /// When it was published, like '{Updated}' or 2026-12-22
     #[arg(long, value_name = "TEXT", value_parser = template)]
     pub date: Option<Template>,
+    /// When values hold: '{Year}', 2019, columns or none [default: guessed]
+    #[arg(long, value_name = "TEXT", value_parser = period)]
+    pub period: Option<PeriodRule>,
+    /// The unit of numbers, like kg, 'Mass=kg' or '{Unit}'; repeatable
+    #[arg(long, value_name = "[COLUMN=]UNIT", value_parser = unit)]
+    pub unit: Vec<(Option<String>, Template)>,
+    /// Multiplies a column's numbers, like 'Population=1000'; repeatable
+    #[arg(long, value_name = "COLUMN=FACTOR", value_parser = scale)]
+    pub scale: Vec<(String, ScaleFactor)>,
     /// How sure the source is, 0 to 1
     #[arg(long, value_name = "NUMBER")]
     pub confidence: Option<f64>,
@@ -62,9 +66,21 @@ pub struct TableOptions {
     /// The separator of values in a cell, like 'Class=/'; repeatable
     #[arg(long, value_name = "COLUMN=TEXT", value_parser = pair)]
     pub list: Vec<(String, String)>,
-    /// A column to ignore; repeatable
+    /// A column to read, or a pattern like 'Total*' or '201?'; repeatable
+    #[arg(long, value_name = "COLUMN")]
+    pub only: Vec<String>,
+    /// A column to ignore, or a pattern; repeatable
     #[arg(long, value_name = "COLUMN")]
     pub skip: Vec<String>,
+    /// The rows to read, like 'Type=Country*' or 'Year>=2000'; repeatable
+    #[arg(long = "where", value_name = "CONDITION")]
+    pub conditions: Vec<String>,
+    /// A further mark for a missing value, like -999; repeatable
+    #[arg(long, value_name = "TEXT", allow_negative_numbers = true)]
+    pub missing: Vec<String>,
+    /// A text that is a value and no such mark, like -; repeatable
+    #[arg(long, value_name = "TEXT")]
+    pub keep: Vec<String>,
     /// The sheet [default: the first with content], or the JSON list, `.` for the root [default:
     /// the longest]
     #[arg(long, value_name = "NAME", visible_alias = "records")]
@@ -82,13 +98,31 @@ pub struct TableOptions {
     /// mapping, its subjects are taken as they stand, and its sources and dates are not read.
     #[arg(skip)]
     pub is_gold: bool,
-    /// How many of the rows that were read state no value. Clones share the count.
+    /// What became of the cells that were read. Clones share the counts.
     #[arg(skip)]
-    pub rows_without_value: Arc<AtomicU64>,
+    pub cells: Arc<Mutex<CellCounts>>,
 }
 
 fn template(text: &str) -> Result<Template, String> {
     Template::parse(text).ok_or_else(|| "a brace is not closed".to_owned())
+}
+
+fn period(text: &str) -> Result<PeriodRule, String> {
+    match text {
+        "none" => Ok(PeriodRule::None),
+        "columns" => Ok(PeriodRule::Columns),
+        _ => template(text).map(PeriodRule::Rows),
+    }
+}
+
+fn unit(text: &str) -> Result<(Option<String>, Template), String> {
+    let (column, unit) = text.rsplit_once('=').unzip();
+    Ok((column.map(str::to_owned), template(unit.unwrap_or(text))?))
+}
+
+fn scale(text: &str) -> Result<(String, ScaleFactor), String> {
+    let (column, factor) = text.rsplit_once('=').ok_or("expected COLUMN=FACTOR")?;
+    Ok((column.to_owned(), ScaleFactor::parse(factor)?))
 }
 
 fn date_order(word: &str) -> Result<DateOrder, String> {
@@ -151,6 +185,7 @@ impl TableOptions {
                      leave out"
                 )));
             }
+            self.refuse_shaping(path, true)?;
             return Ok(Some(input));
         }
         let refused = |error: TableError| CommandFailure::Refused(format!("{file}: {error}"));
@@ -169,7 +204,18 @@ impl TableOptions {
             .filter(|name| name != "-")
             .unwrap_or_else(|| "input".to_owned());
         let name = name.split('.').next().unwrap_or_default();
+        if table.has_claims() {
+            self.refuse_shaping(path, false)?;
+        }
         let mut mapping = self.mapping(&table, path, name)?;
+        let mapper = || RowMapper::new(&mapping, &table).map_err(|why| unfit(why, &table, path));
+        let mut claims = TableClaims {
+            mapper: mapper()?,
+            counts: Arc::clone(&self.cells),
+        };
+        let doubts = mapper()?.doubts(&table);
+        doubts.iter().for_each(|doubt| tell(path, doubt));
+        let mut trial = mapper()?;
         if let Some(path) = &self.save_mapping {
             let written = OutputFile::create(path, 0o644).and_then(|mut file| {
                 file.write_all(mapping.to_toml().as_bytes())?;
@@ -186,22 +232,46 @@ impl TableOptions {
             if !console.is_json {
                 console.line(console.paint(TextTone::Strong, &harmless(&file.to_string())))?;
             }
-            show(&table, &mapping, console)?;
+            preview::show(table, (&mapping, trial), console)?;
             return Ok(None);
         }
-        if let Some(why) = why_silent(&table, &mapping) {
+        let first = FirstRows::read(table.first.iter().cloned(), &mut trial);
+        if let Some(why) = first.why_silent(&mapping) {
             tell(path, &why);
         }
         let path = path.to_owned();
-        let rows_without_value = Arc::clone(&self.rows_without_value);
         let claims = table.rows().flat_map(move |row| {
             let note = row.as_ref().ok().and_then(|row| row.left_out.as_ref());
             note.into_iter().for_each(|note| tell(&path, note));
-            let lines = lines(&mapping, row);
-            rows_without_value.fetch_add(u64::from(lines.is_empty()), Ordering::Relaxed);
-            lines
+            claims.lines(row)
         });
         Ok(Some(ImportInput::of_claims(Box::new(claims), progress)))
+    }
+
+    /// What became of the cells of the tables that were read to their end, or given up.
+    pub(crate) fn cell_counts(&self) -> CellCounts {
+        lock(&self.cells).clone()
+    }
+
+    /// Refuses flags that would have no effect on a file of claims. RDF and documents are read as
+    /// rows, which can be chosen and given a period; lines of claims are not.
+    fn refuse_shaping(&self, file: &Path, is_by_line: bool) -> Result<(), CommandFailure> {
+        let given = [
+            ("--only", !self.only.is_empty()),
+            ("--missing", !self.missing.is_empty()),
+            ("--keep", !self.keep.is_empty()),
+            ("--scale", !self.scale.is_empty()),
+            ("--unit", !self.unit.is_empty()),
+            ("--where", is_by_line && !self.conditions.is_empty()),
+            ("--period", is_by_line && self.period.is_some()),
+        ];
+        match given.iter().find(|(_, is_given)| *is_given) {
+            Some((flag, _)) => Err(CommandFailure::Usage(format!(
+                "{} has claims already: {flag} is for tables",
+                file.display()
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Whether the user said what the table means.
@@ -239,28 +309,71 @@ impl TableOptions {
         mapping.confidence = self.confidence.or(mapping.confidence);
         mapping.date_order = self.date_order.or(mapping.date_order);
         mapping.decimal_comma = self.decimal_comma.or(mapping.decimal_comma);
+        self.shape(&mut mapping, table);
+        // A saved mapping is followed as it is, so that each edition of a table is read alike.
+        if self.mapping.is_none() {
+            if !self.is_gold {
+                mapping.guess_period(table);
+            }
+            mapping.guess_measure(table, name);
+        }
         mapping.name_columns(table);
-        let mut rule = |column: &str, change: &dyn Fn(&mut ColumnRule)| {
-            change(mapping.columns.entry(column.to_owned()).or_default());
-        };
-        for (column, name) in &self.column {
-            rule(column, &|rule| rule.predicate = Some(name.clone()));
-        }
-        for (column, text) in &self.list {
-            rule(column, &|rule| rule.separator = Some(text.clone()));
-        }
-        for column in &self.skip {
-            rule(column, &|rule| rule.skip = true);
-        }
-        let has = |name: &str| table.columns.iter().any(|column| &**column == name);
-        if let Some(unknown) = mapping.named().find(|name| !has(name)) {
-            let why = no_column(unknown, table);
-            return Err(CommandFailure::Refused(format!(
-                "{}: {why}",
-                file.display()
-            )));
+        if self.is_gold
+            && mapping
+                .period
+                .as_ref()
+                .is_some_and(|one| *one != PeriodRule::None)
+        {
+            let why = "a gold standard holds at all times, and has no period: choose one with \
+                       --where or --only, and give --period none";
+            return Err(CommandFailure::Usage(why.to_owned()));
         }
         Ok(mapping)
+    }
+
+    /// Sets what the flags say of periods, units, columns and rows. A flag that chooses columns or
+    /// rows replaces the saved choice.
+    fn shape(&self, mapping: &mut Mapping, table: &Table) {
+        let columns = &table.columns;
+        mapping.period = self.period.clone().or(mapping.period.take());
+        // A column that is named as the period was taken for the date by mistake.
+        if self.date.is_none() && self.period == mapping.date.clone().map(PeriodRule::Rows) {
+            mapping.date = None;
+        }
+        for (column, name) in &self.column {
+            mapping.change_rule(column, columns, |rule| rule.predicate = Some(name.clone()));
+        }
+        for (column, text) in &self.list {
+            mapping.change_rule(column, columns, |rule| rule.separator = Some(text.clone()));
+        }
+        for (column, factor) in &self.scale {
+            mapping.change_rule(column, columns, |rule| rule.scale = Some(factor.clone()));
+        }
+        for (column, unit) in &self.unit {
+            let unit = || Some(unit.clone());
+            match column {
+                Some(column) => mapping.change_rule(column, columns, |rule| rule.unit = unit()),
+                None => mapping.unit = unit(),
+            }
+        }
+        for column in &self.skip {
+            mapping.change_rule(column, columns, |rule| rule.skip = true);
+        }
+        for (saved, given) in [
+            (&mut mapping.only, &self.only),
+            (&mut mapping.conditions, &self.conditions),
+        ] {
+            if !given.is_empty() {
+                saved.clone_from(given);
+            }
+        }
+        for (saved, given) in [
+            (&mut mapping.missing, &self.missing),
+            (&mut mapping.keep, &self.keep),
+        ] {
+            saved.retain(|mark| !self.missing.contains(mark) && !self.keep.contains(mark));
+            saved.extend_from_slice(given);
+        }
     }
 
     /// Warns of a column name without its braces. It is not refused: a column may be named after
@@ -275,10 +388,13 @@ impl TableOptions {
                  '{{{column}}}'"
             ))
         };
+        let unit = self.unit.iter().find(|(column, _)| column.is_none());
+        let unit = unit.map(|(_, unit)| unit.clone());
         let templates = [
             ("--subject", &self.subject),
             ("--source", &self.source),
             ("--date", &self.date),
+            ("--unit", &unit),
         ];
         for (flag, template) in templates {
             if let Some(why) = mistake(flag, template) {
@@ -307,6 +423,17 @@ fn tell(file: &Path, note: &str) {
     crate::output::console::tell(format_args!("{}: {}", file.display(), harmless(note)));
 }
 
+/// Says why a mapping does not fit a table.
+fn unfit(fault: MappingFault, table: &Table, file: &Path) -> CommandFailure {
+    let file = file.display();
+    match fault {
+        MappingFault::NoColumn(name) => {
+            CommandFailure::Refused(format!("{file}: {}", no_column(&name, table)))
+        }
+        MappingFault::Unusable(why) => CommandFailure::Usage(format!("{file}: {}", harmless(&why))),
+    }
+}
+
 /// Names the columns that there are, and the one that may be meant.
 fn no_column(unknown: &str, table: &Table) -> String {
     let near = table
@@ -315,7 +442,10 @@ fn no_column(unknown: &str, table: &Table) -> String {
         .min_by_key(|column| strsim::osa_distance(&column.to_lowercase(), &unknown.to_lowercase()));
     let near =
         near.filter(|near| strsim::osa_distance(&near.to_lowercase(), &unknown.to_lowercase()) < 3);
-    let meant = near.map_or_else(String::new, |near| format!("; did you mean {near}?"));
+    let meant = near.map_or_else(
+        || ".".to_owned(),
+        |near| format!("; did you mean {}?", harmless(near)),
+    );
     let columns: Vec<_> = table
         .columns
         .iter()
@@ -328,114 +458,34 @@ fn no_column(unknown: &str, table: &Table) -> String {
     )
 }
 
-/// What the import takes for a row.
-fn lines(
-    mapping: &Mapping,
-    row: Result<intake::Row, TableError>,
-) -> Vec<io::Result<(u64, InputLine)>> {
-    let row = match row {
-        Ok(row) => row,
-        Err(error) => return vec![Err(io::Error::other(error))],
-    };
-    let place = row.place;
-    match mapping.claims(&row) {
-        Ok(claims) => {
-            let lines = claims
-                .iter()
-                .map(|claim| InputLine::Bytes(claim.to_string().into_bytes()));
-            lines.map(|line| Ok((place, line))).collect()
+/// Makes the claims of one table. Its cells are added to the import's counts when it is dropped.
+struct TableClaims {
+    mapper: RowMapper,
+    counts: Arc<Mutex<CellCounts>>,
+}
+
+impl TableClaims {
+    /// What the import takes for a row.
+    fn lines(&mut self, row: Result<intake::Row, TableError>) -> Vec<io::Result<(u64, InputLine)>> {
+        let row = match row {
+            Ok(row) => row,
+            Err(error) => return vec![Err(io::Error::other(error))],
+        };
+        let place = row.place;
+        match self.mapper.claims(&row) {
+            Ok(claims) => {
+                let lines = claims
+                    .iter()
+                    .map(|claim| InputLine::Bytes(claim.to_string().into_bytes()));
+                lines.map(|line| Ok((place, line))).collect()
+            }
+            Err(refusal) => vec![Ok((place, InputLine::Refused(refusal)))],
         }
-        Err(refusal) => vec![Ok((place, InputLine::Refused(refusal)))],
     }
 }
 
-/// Shows the columns, and how the first rows would become claims.
-fn show(
-    table: &Table,
-    mapping: &Mapping,
-    console: &mut CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
-    let claims = table
-        .first
-        .iter()
-        .filter_map(|row| mapping.claims(row).ok())
-        .flatten();
-    let claims: Vec<_> = claims.take(SHOWN).collect();
-    let refused = table.first.iter().filter_map(|row| {
-        let refusal = mapping.claims(row).err()?;
-        Some(RefusedLine::of_row(row.place, refusal))
-    });
-    if console.is_json {
-        let columns: Vec<_> = table.columns.iter().map(|column| &**column).collect();
-        let refused: Vec<_> = refused.collect();
-        let shown = json!({
-            "columns": columns,
-            "mapping": mapping,
-            "claims": claims,
-            "refused": refused,
-            "stored": false,
-        });
-        return Ok(console.json(&shown)?);
+impl Drop for TableClaims {
+    fn drop(&mut self) {
+        lock(&self.counts).add(self.mapper.counts());
     }
-    let mut columns = console.table(&["column", "for example"]);
-    for name in &table.columns {
-        let cells = table.first.iter().flat_map(|row| &row.cells);
-        let values = cells.filter(|(column, value)| column == name && !value.is_null());
-        let values = values
-            .map(|(_, value)| text(value))
-            .filter(|text| !text.is_empty());
-        let examples: Vec<_> = values.take(EXAMPLES).collect();
-        columns.add_row([harmless(name), examples.join(", ")]);
-    }
-    console.line(columns)?;
-    if let Some(why) = why_silent(table, mapping) {
-        let why = format!("\nNothing is stored: {why}.");
-        return Ok(console.line(console.paint(TextTone::Warning, &why))?);
-    }
-    console.line("\nThe first rows would become these claims:\n")?;
-    let mut shown = console.table(&["subject", "predicate", "value", "source", "date"]);
-    for claim in &claims {
-        let fields = [
-            "/subject",
-            "/predicate",
-            "/object/value",
-            "/source",
-            "/published",
-        ];
-        shown.add_row(fields.map(|field| claim.pointer(field).map(text).unwrap_or_default()));
-    }
-    console.line(shown)?;
-    let mut refused = refused.take(EXAMPLES).peekable();
-    if refused.peek().is_some() {
-        console.line("\nThese lines would be refused:")?;
-    }
-    for refused in refused {
-        console.line(console.paint(TextTone::Warning, &refused.text()))?;
-    }
-    let hint = "\nNothing is stored yet. --yes imports it as shown; --subject, --source, --column \
-        and others in --help correct it.";
-    Ok(console.line(console.paint(TextTone::Strong, hint))?)
-}
-
-/// Why the first rows make no claim, if they make none and none of them is refused.
-fn why_silent(table: &Table, mapping: &Mapping) -> Option<String> {
-    let is_silent = |row| mapping.claims(row).is_ok_and(|claims| claims.is_empty());
-    let why = match &mapping.value {
-        Some(column) => format!(
-            "the column {} is empty in the first rows; --predicate and --value name other columns",
-            harmless(column)
-        ),
-        None => "the first rows have no value beside subject, source and date; --subject, \
-                 --source and --date name other columns"
-            .to_owned(),
-    };
-    table.first.iter().all(is_silent).then_some(why)
-}
-
-/// A value, short enough for a table.
-fn text(value: &Value) -> String {
-    let text = value
-        .as_str()
-        .map_or_else(|| value.to_string(), str::to_owned);
-    harmless(&text).chars().take(VALUE_CHARS_MAX).collect()
 }

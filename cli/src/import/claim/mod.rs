@@ -163,9 +163,18 @@ fn unsigned(mut fields: JsonFields<'_>) -> Result<UnsignedClaim, InputRefusal> {
         None => fields.optional("published", published)?.flatten(),
         early => early,
     };
-    let valid_from = match fields.early_day("valid_from") {
-        None => time(&mut fields, "valid_from")?,
-        Some(_) => None,
+    // Only a validity that ends early needs the milliseconds that stand for early days.
+    let early = ["valid_from", "valid_to"].map(|name| fields.early_bound(name));
+    let [valid_from, valid_to] = match early {
+        [Some(_), Some(_)] => early,
+        [None, to @ Some(_)] => [time(&mut fields, "valid_from")?, to],
+        [_, None] if fields.early_day("valid_from").is_some() => {
+            [None, time(&mut fields, "valid_to")?]
+        }
+        [_, None] => [
+            time(&mut fields, "valid_from")?,
+            time(&mut fields, "valid_to")?,
+        ],
     };
     Ok(UnsignedClaim {
         source: fields.required("source", source)?,
@@ -201,7 +210,7 @@ fn unsigned(mut fields: JsonFields<'_>) -> Result<UnsignedClaim, InputRefusal> {
             })
         })?,
         vector: fields.optional("vector", vector)?.unwrap_or_default(),
-        validity: Validity::new(valid_from, time(&mut fields, "valid_to")?)?,
+        validity: Validity::new(valid_from, valid_to)?,
         unread: fields.unread(),
         meta: meta(fields)?,
     })
@@ -399,6 +408,8 @@ const FIELDS: [&str; 12] = [
     "epoch",
     "vector",
 ];
+/// The first day of timestamps, as a line has it.
+const FIRST_DAY: &str = "\"1970-01-01\"";
 /// Of shorter names a neighbour may be a word of its own, like `sector`.
 const LONG_NAME: usize = 9;
 
@@ -434,14 +445,32 @@ impl<'a> JsonFields<'a> {
     /// the order of such days.
     fn early_day(&self, name: &str) -> Option<Timestamp> {
         const MS_FOR_A_DAY: u64 = 100;
-        let (_, raw) = self.0.iter().find(|(known, _)| known == name)?;
-        let text = raw.get().strip_prefix('"')?.split(['T', '"']).next()?;
-        let ReadDay::Day(day) = intake::read_day(text, None)? else {
-            return None;
-        };
+        let day = self.day(name)?;
         let days = day.since(jiff::civil::Date::ZERO).ok()?.get_days();
         let days = u64::try_from(days).ok().filter(|_| day.year() < 1970)?;
         Timestamp::from_ms(days * MS_FOR_A_DAY)
+    }
+
+    /// The bound of a validity that is a time before 1970, or the day on which that year begins.
+    fn early_bound(&self, name: &str) -> Option<Timestamp> {
+        let day = self.day(name)?;
+        let is_first_day = || {
+            self.0
+                .iter()
+                .any(|(known, raw)| known == name && raw.get() == FIRST_DAY)
+        };
+        let is_early = day.year() < 1970 || is_first_day();
+        Timestamp::from_ms(intake::validity_ms(day).filter(|_| is_early)?)
+    }
+
+    /// The day of a field that is a day or a time.
+    fn day(&self, name: &str) -> Option<jiff::civil::Date> {
+        let (_, raw) = self.0.iter().find(|(known, _)| known == name)?;
+        let text = raw.get().strip_prefix('"')?.split(['T', '"']).next()?;
+        match intake::read_day(text, None)? {
+            ReadDay::Day(day) => Some(day),
+            ReadDay::Either(..) => None,
+        }
     }
 
     fn unread(&self) -> Vec<String> {

@@ -1,0 +1,137 @@
+//! Reads one cell in the light of its column: as a value, a number with a flag, or a missing value.
+
+use crate::mapping::Mapping;
+use crate::marks::{ValueKinds, may_be_missing, split_flag};
+use crate::table::is_empty;
+use crate::template::plain;
+use crate::value::{AmbiguousCell, CellStyle, any_number, sole_number, typed, without_blanks};
+use serde_json::Value;
+use std::borrow::Cow;
+
+/// What a cell, or one part of a list in it, says.
+#[derive(Debug, PartialEq)]
+pub(crate) enum CellReading {
+    /// Nothing.
+    Empty,
+    /// That there is no value, by this mark.
+    Missing(String),
+    /// A number, Boolean or text, and the flag behind a number.
+    Value(Value, Option<String>),
+}
+
+/// What is known of a cell before it is read.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CellContext<'a> {
+    pub(crate) mapping: &'a Mapping,
+    pub(crate) style: CellStyle,
+    /// Whether its file says that a text is a text.
+    pub(crate) is_typed: bool,
+    /// Whether a period, a unit or a factor shows that it is meant to be a number.
+    pub(crate) is_measured: bool,
+}
+
+impl CellContext<'_> {
+    /// Reads a cell among values of these kinds.
+    pub(crate) fn read(
+        self,
+        cell: &Value,
+        kinds: &ValueKinds,
+    ) -> Result<CellReading, AmbiguousCell> {
+        if is_empty(cell) {
+            return Ok(CellReading::Empty);
+        }
+        if let Some(mark) = self.named_mark(cell) {
+            return Ok(CellReading::Missing(mark.to_owned()));
+        }
+        let text = match cell {
+            Value::String(text) => text.trim(),
+            Value::Array(_) | Value::Object(_) => {
+                return Ok(CellReading::Value(cell.to_string().into(), None));
+            }
+            Value::Null | Value::Bool(_) | Value::Number(_) => {
+                return Ok(CellReading::Value(cell.clone(), None));
+            }
+        };
+        if self.is_kept(text) {
+            return Ok(CellReading::Value(text.into(), None));
+        }
+        if kinds.is_missing(text, self.style.is_name) {
+            return Ok(CellReading::Missing(text.to_owned()));
+        }
+        let value = match self.is_typed {
+            true => text.into(),
+            false => typed(text, self.style)?,
+        };
+        let is_among_numbers = kinds.are_numbers() || self.is_measured && !kinds.are_texts();
+        if !value.is_string() || !is_among_numbers || self.style.is_name {
+            return Ok(CellReading::Value(value, None));
+        }
+        let (digits, flag) = split_flag(text).unzip();
+        let digits = digits.unwrap_or(text);
+        let joined = without_blanks(digits);
+        let number = match self.is_typed && flag.is_none() {
+            true => None,
+            false => sole_number(joined.as_deref().unwrap_or(digits), self.style)?,
+        };
+        Ok(match number {
+            Some(number) => CellReading::Value(number.into(), flag.map(str::to_owned)),
+            None => CellReading::Value(value, None),
+        })
+    }
+
+    /// Notes what one of the first cells shows of its column.
+    pub(crate) fn survey(self, cell: &Value, kinds: &mut ValueKinds) {
+        if is_empty(cell) || self.named_mark(cell).is_some() {
+            return;
+        }
+        let Some(text) = cell.as_str().map(str::trim) else {
+            kinds.numbers += u64::from(cell.is_number());
+            return;
+        };
+        let is_number = any_number(text, self.style).is_some();
+        let is_open = || {
+            // A phone number has three digits in its first group, too.
+            let first = text.chars().take_while(char::is_ascii_digit).count();
+            split_flag(text).is_some() || first == 3 && without_blanks(text).is_some()
+        };
+        if may_be_missing(text) {
+            return;
+        }
+        if is_number && is_open() {
+            kinds.has_doubtful |= !self.is_measured;
+            return;
+        }
+        match is_number && !self.is_typed {
+            true => kinds.numbers += 1,
+            false => kinds.note_text(text, 0),
+        }
+    }
+
+    /// Whether a person said that this text is a value.
+    pub(crate) fn is_kept(self, text: &str) -> bool {
+        self.mapping.keep.iter().any(|kept| kept.trim() == text)
+    }
+
+    /// The mark that a person named, if the cell is one. -999 is also -999.0.
+    fn named_mark(&self, cell: &Value) -> Option<&str> {
+        if self.mapping.missing.is_empty() {
+            return None;
+        }
+        let text = plain(cell);
+        let number = cell.as_f64().or_else(|| any_number(&text, self.style));
+        let mut marks = self.mapping.missing.iter().map(|mark| mark.trim());
+        marks.find(|mark| *mark == text || number.is_some() && mark.parse().ok() == number)
+    }
+}
+
+/// The values in a cell: those of a list, those between separators, or the cell itself.
+pub(crate) fn parts<'c>(cell: &'c Value, separator: Option<&str>) -> Cow<'c, [Value]> {
+    match (cell, separator) {
+        (Value::Array(all), _) => Cow::Borrowed(all),
+        // The slash of `n/a` separates nothing.
+        (Value::String(text), Some(separator)) if !may_be_missing(text.trim()) => {
+            text.split(separator).map(Value::from).collect()
+        }
+        _ => Cow::Borrowed(std::slice::from_ref(cell)),
+    }
+}

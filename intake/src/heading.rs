@@ -1,0 +1,188 @@
+//! What the name of a column says: a property, a unit and a period, as in `Area 2019 (km²)`.
+
+use crate::marks::is_flag;
+use dates::{PeriodStyle, period};
+use std::ops::RangeInclusive;
+
+/// The years that are looked for among words. Other numbers there name ports, norms or distances.
+const YEARS_AMONG_WORDS: RangeInclusive<i16> = 1800..=2100;
+/// A longer name is not searched for a period.
+const NAME_BYTES_MAX: usize = 256;
+/// What programs put before a year, since their names cannot begin with a digit.
+const YEAR_PREFIXES: [&str; 6] = ["x", "f", "y", "yr", "year", "jahr"];
+/// After these a year is a point of reference, and not the time of the value.
+const REFERENCE_WORDS: [&str; 11] = [
+    "since", "from", "to", "until", "before", "after", "by", "vs", "than", "base", "constant",
+];
+/// Before these it is one, too.
+const REFERENCE_NOUNS: [&str; 4] = ["prices", "dollars", "ppp", "usd"];
+
+/// The parts of a column's name.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ColumnHeading {
+    /// Empty if the name is only a period.
+    pub(crate) predicate: String,
+    pub(crate) unit: Option<String>,
+    /// As it is written.
+    pub(crate) period: Option<String>,
+    /// What marks all its values, like the `p` of `2023 (p)`.
+    pub(crate) flag: Option<String>,
+    /// The name without its period.
+    pub(crate) rest: String,
+}
+
+impl ColumnHeading {
+    /// Reads a name as a property, with the unit in parentheses behind it: `Max dose (mg)` is
+    /// `max_dose` in mg.
+    pub(crate) fn plain(name: &str) -> Self {
+        let is_year = |text: &str| text.len() == 4 && text.bytes().all(|one| one.is_ascii_digit());
+        let parts = in_parentheses(name);
+        let parts = parts.filter(|(name, unit)| !name.is_empty() && !is_year(unit));
+        Self {
+            predicate: snake_case(parts.map_or(name, |(name, _)| name)),
+            unit: parts.map(|(_, unit)| unit.to_owned()),
+            rest: name.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    /// Reads a name that may have a period in it.
+    pub(crate) fn with_period(name: &str) -> Self {
+        let Some((period, rest)) = split_period(name) else {
+            return Self::plain(name);
+        };
+        let inside = in_parentheses(&rest).filter(|(before, _)| before.is_empty());
+        let inside = inside.map(|(_, inside)| inside);
+        let word = inside.unwrap_or(&rest);
+        let heading = if is_flag(word) || word == "*" || word.starts_with("est.") {
+            Self {
+                flag: Some(word.to_owned()),
+                ..Self::default()
+            }
+        } else if inside.is_some() || YEAR_PREFIXES.contains(&&*rest.to_lowercase()) {
+            Self {
+                unit: inside.map(str::to_owned),
+                ..Self::default()
+            }
+        } else {
+            Self::plain(&rest)
+        };
+        Self {
+            period: Some(period.to_owned()),
+            ..heading
+        }
+    }
+
+    /// Whether it names a period and no property.
+    pub(crate) fn is_bare_period(&self) -> bool {
+        self.period.is_some() && self.predicate.is_empty()
+    }
+}
+
+/// The words of a name, as a property.
+pub(crate) fn snake_case(name: &str) -> String {
+    let words = name.split(|letter: char| !letter.is_alphanumeric() && letter != '.');
+    let words: Vec<_> = words
+        .filter(|word| !word.is_empty())
+        .map(str::to_lowercase)
+        .collect();
+    words.join("_")
+}
+
+/// What stands before the parentheses at the end of a name, and what in them.
+fn in_parentheses(name: &str) -> Option<(&str, &str)> {
+    let (before, inside) = name.strip_suffix([')', '）'])?.rsplit_once(['(', '（'])?;
+    Some((before.trim(), inside.trim()))
+}
+
+/// The period in a name, and the rest of the name.
+fn split_period(name: &str) -> Option<(&str, String)> {
+    let digits = name.bytes().filter(u8::is_ascii_digit).count();
+    if digits < 4 || name.len() > NAME_BYTES_MAX {
+        return None;
+    }
+    // The World Bank writes `2019 [YR2019]`.
+    let name = name.split_once(" [YR").map_or(name, |(name, _)| name);
+    if period(name, PeriodStyle::default()).is_some() {
+        return Some((name, String::new()));
+    }
+    let parts = in_parentheses(name);
+    if let Some((before, inside)) = parts.filter(|(_, inside)| is_likely_period(inside)) {
+        return Some((inside, before.to_owned()));
+    }
+    let words = parts.map_or(name, |(before, _)| before);
+    let (period, rest) = at_an_end(words)?;
+    let rest = rest.trim_matches([' ', '_', '-', '–', ',', ':', '/']);
+    let rest = match parts {
+        Some((_, inside)) => format!("{rest} ({inside})"),
+        None => rest.trim_start_matches('.').to_owned(),
+    };
+    let rest = match rest.strip_suffix('.') {
+        Some(word) if word != "est" => word,
+        Some(_) | None => &rest,
+    };
+    Some((period, rest.trim().to_owned()))
+}
+
+/// The longest period at the end of some words, or else at their beginning, and the other words.
+fn at_an_end(words: &str) -> Option<(&str, &str)> {
+    let is_border = |(before, after): &(&str, &str)| {
+        let kind = |letter: char| (letter.is_alphabetic(), letter.is_numeric());
+        before.chars().next_back().map(kind) != after.chars().next().map(kind)
+    };
+    let cuts = (0..=words.len()).filter_map(|at| words.split_at_checked(at));
+    let cuts = cuts.filter(is_border);
+    let is_word = |word: Option<&str>, among: &[&str]| {
+        word.is_some_and(|word| among.contains(&word.trim_end_matches('.')))
+    };
+    if let Some((rest, period)) = cuts.clone().find(|(_, after)| is_likely_period(after)) {
+        let lower = snake_case(rest);
+        let is_reference = is_word(lower.rsplit('_').next(), &REFERENCE_WORDS);
+        return (!is_reference).then_some((period.trim(), rest));
+    }
+    let (period, rest) = cuts.rev().find(|(before, _)| is_likely_period(before))?;
+    let lower = snake_case(rest);
+    let is_apart = rest.starts_with([' ', '_', ':', ',', '-']) || period.ends_with(' ');
+    let is_name = is_apart && lower.chars().filter(|one| one.is_alphabetic()).count() > 2;
+    let is_reference = is_word(lower.split('_').next(), &REFERENCE_NOUNS);
+    let is_marked = is_flag(rest) && rest.chars().all(char::is_lowercase) || rest == "*";
+    (is_name && !is_reference || is_marked).then_some((period.trim(), rest))
+}
+
+fn is_likely_period(text: &str) -> bool {
+    let period = period(text, PeriodStyle::default());
+    period.is_some_and(|period| YEARS_AMONG_WORDS.contains(&period.start.year()))
+}
+
+#[test]
+fn a_name_is_split_into_property_unit_period_and_flag() {
+    let read = |name| {
+        let heading = ColumnHeading::with_period(name);
+        let parts = [heading.unit, heading.period, heading.flag].map(Option::unwrap_or_default);
+        format!("{}|{}", heading.predicate, parts.join("|"))
+    };
+    for (name, expected) in [
+        ("2019", "||2019|"),
+        ("2019 [YR2019]", "||2019|"),
+        ("X2019", "||2019|"),
+        ("2019 (kg)", "|kg|2019|"),
+        ("2023 (p)", "||2023|p"),
+        ("2023e", "||2023|e"),
+        ("2023 est.", "||2023|est."),
+        ("Population 2019", "population||2019|"),
+        ("2019 Population", "population||2019|"),
+        ("pop.2019", "pop||2019|"),
+        ("Age (2020)", "age||2020|"),
+        ("Sales Q1 2019 (US$)", "sales|US$|Q1 2019|"),
+        ("Area (km²), 2015-2020", "area|km²|2015-2020|"),
+        ("Under 5 2019", "under_5||2019|"),
+        ("GDP (constant 2015 US$)", "gdp|constant 2015 US$||"),
+        ("Change since 2010", "change_since_2010|||"),
+        ("2015 prices", "2015_prices|||"),
+        ("Port 8080", "port_8080|||"),
+        ("Item 12019", "item_12019|||"),
+        ("2000 m", "2000_m|||"),
+    ] {
+        assert_eq!(read(name), expected, "{name}");
+    }
+}

@@ -1,0 +1,88 @@
+//! Signs in the first rows that a mapping loses what tells values apart.
+
+use super::RowMapper;
+use crate::guess::COLUMNS_EXAMINED_MAX;
+use crate::plan::ColumnRole;
+use crate::table::{Row, Table, some_of};
+use crate::template::{cell, plain};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+impl RowMapper {
+    /// Warnings for a person. The mapper is used up, since it reads the first rows for them.
+    pub fn doubts(mut self, table: &Table) -> Vec<String> {
+        let doubts = [self.merged_columns(table), self.repeated_question(table)];
+        doubts.into_iter().flatten().collect()
+    }
+
+    /// Several columns of numbers that give one predicate for one period.
+    fn merged_columns(&mut self, table: &Table) -> Option<String> {
+        let mut by_predicate = BTreeMap::<_, Vec<&str>>::new();
+        for name in &table.columns {
+            if let ColumnRole::Values(column) = &*self.plan.role(name)
+                && let Some(predicate) = &column.predicate
+                && self
+                    .kinds
+                    .get(predicate)
+                    .is_some_and(|kinds| kinds.known.are_numbers())
+            {
+                let key = (predicate.clone(), column.heading.period.clone());
+                by_predicate.entry(key).or_default().push(name);
+            }
+        }
+        let ((predicate, _), names) = by_predicate.into_iter().find(|(_, all)| all.len() > 1)?;
+        let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
+        let names: Vec<_> = names.iter().map(String::as_str).collect();
+        Some(format!(
+            "several columns become {predicate}, and their numbers will stand side by side: {}; \
+             --only chooses one",
+            some_of(&names)
+        ))
+    }
+
+    /// Two rows that give one question different numbers for the same time.
+    fn repeated_question(&mut self, table: &Table) -> Option<String> {
+        let mapping = &self.plan.mapping;
+        // A list of claims may well have several on one question.
+        if table.has_claims() || mapping.value.is_some() && mapping.row_period().is_none() {
+            return None;
+        }
+        let mut seen = BTreeMap::<_, (&Row, Value)>::new();
+        for row in table.sample() {
+            for claim in self.claims(row).unwrap_or_default() {
+                let field = |name| claim.get(name).map(plain).unwrap_or_default();
+                let value = claim.pointer("/object/value").filter(|one| one.is_number());
+                let Some(value) = value else { continue };
+                let question = ["subject", "predicate", "source", "published", "valid_from"];
+                let (first, known) = seen
+                    .entry(question.map(field))
+                    .or_insert((row, value.clone()));
+                if first.place != row.place && known != value {
+                    return Some(format!(
+                        "several rows give {} of {}, first in lines {} and {}, and their numbers \
+                         will stand side by side. The rows differ in {}; --where chooses rows, and \
+                         --period, --subject or --predicate can tell them apart",
+                        field("predicate"),
+                        field("subject"),
+                        first.place,
+                        row.place,
+                        differences(&table.columns, [first, row])
+                    ));
+                }
+            }
+        }
+        None
+    }
+}
+
+fn differences(columns: &[Arc<str>], [one, other]: [&Row; 2]) -> String {
+    let names = columns
+        .iter()
+        .take(COLUMNS_EXAMINED_MAX)
+        .map(|name| &**name);
+    let names: Vec<_> = names
+        .filter(|name| cell(one, name) != cell(other, name))
+        .collect();
+    some_of(&names)
+}

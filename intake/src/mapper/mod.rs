@@ -1,0 +1,453 @@
+//! Makes claims of the rows of one table, and accounts for every cell.
+//!
+//! What a mark or a flag means depends on whether its property has numbers. The first rows show
+//! that, and every later row adds to it.
+
+mod doubts;
+
+use crate::cell::{CellContext, CellReading, parts};
+use crate::cell_counts::{CellCounts, count};
+use crate::filter::RowFilter;
+use crate::mapping::{MappedClaim, Mapping, MappingFault, RowRefusal};
+use crate::marks::{ValueKinds, holds_signs};
+use crate::plan::{ColumnRole, TablePlan, ValueColumn};
+use crate::row_time::ClaimPeriod;
+use crate::scale::unscaled;
+use crate::table::{Row, Table, is_empty};
+use crate::template::{Template, plain};
+use crate::value::{CellStyle, holds_names};
+use dates::PeriodStyle;
+use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
+
+/// For how many properties the kinds of values are told apart. Further ones share one count.
+const PROPERTIES_MAX: usize = 10_000;
+/// The most bytes of a predicate that tell it from others there.
+const PREDICATE_BYTES_MAX: usize = 256;
+/// What stands for the further ones.
+const OTHER_PROPERTIES: &str = "(others)";
+/// How many entries the `meta` of a claim may have.
+const META_ENTRIES_MAX: usize = 32;
+
+/// A mapping at work on one table.
+#[derive(Debug)]
+pub struct RowMapper {
+    plan: TablePlan,
+    filter: RowFilter,
+    periods: PeriodStyle,
+    /// By predicate.
+    kinds: BTreeMap<String, PropertyKinds>,
+    counts: CellCounts,
+}
+
+/// The kinds of the values of one property.
+#[derive(Debug, Default)]
+struct PropertyKinds {
+    /// Of the first rows, chosen or not, and of all values since.
+    known: ValueKinds,
+    /// Of its claims, without the texts that a person named as values.
+    claimed: ValueKinds,
+}
+
+/// One value of a row.
+struct CellStatement {
+    predicate: String,
+    value: Value,
+    period: Option<ClaimPeriod>,
+    /// Its unit, flag and factor.
+    notes: Map<String, Value>,
+}
+
+/// What the cells of a row say.
+#[derive(Default)]
+struct RowReading {
+    statements: Vec<CellStatement>,
+    notes: Map<String, Value>,
+    counts: CellCounts,
+}
+
+impl RowMapper {
+    /// Fits a mapping to a table, whose first rows show how it writes numbers, days and periods.
+    ///
+    /// # Errors
+    ///
+    /// [`MappingFault`] if it names a column that the table lacks, or cannot be followed.
+    pub fn new(mapping: &Mapping, table: &Table) -> Result<Self, MappingFault> {
+        let mut mapping = mapping.clone();
+        mapping.read_conventions(table);
+        let mut mapper = Self {
+            filter: RowFilter::new(&mapping.conditions, &table.columns, style(&mapping))?,
+            periods: mapping.period_style(table),
+            plan: TablePlan::new(mapping, &table.columns)?,
+            kinds: BTreeMap::new(),
+            counts: CellCounts::default(),
+        };
+        for row in table.sample().filter(|row| row.claim.is_none()) {
+            mapper.survey(row);
+        }
+        Ok(mapper)
+    }
+
+    /// Whether a row meets the conditions of the mapping.
+    pub fn keeps(&self, row: &Row) -> bool {
+        row.fault.is_some() || self.filter.keeps(row)
+    }
+
+    /// The claims of a row; none if it says nothing, or is not chosen.
+    ///
+    /// # Errors
+    ///
+    /// [`RowRefusal`] if a cell cannot be read, or the row does not say of what or when it speaks.
+    pub fn claims(&mut self, row: &Row) -> Result<Vec<MappedClaim>, RowRefusal> {
+        if row.left_out.is_some() {
+            return Ok(Vec::new());
+        }
+        let is_kept = self.keeps(row);
+        if let Some(claim) = row.claim.as_ref().filter(|_| is_kept) {
+            return Ok(vec![self.filled_in(claim.clone(), row)?]);
+        }
+        let cells = row.cells.len().max(self.plan.width()) as u64;
+        self.counts.total += cells;
+        if !is_kept {
+            self.counts.filtered += cells;
+            return Ok(Vec::new());
+        }
+        let claims = self.read(row).and_then(|reading| self.claim(row, reading));
+        claims.inspect_err(|_| self.counts.refused += cells)
+    }
+
+    /// What became of the cells of the rows so far.
+    pub fn counts(&self) -> CellCounts {
+        let mixed = self.kinds.iter().filter(|(_, kinds)| {
+            let has_numbers = kinds.claimed.are_numbers() || kinds.known.are_numbers();
+            kinds.claimed.texts > 0 && has_numbers
+        });
+        let mixed = mixed.map(|(predicate, kinds)| (predicate.clone(), kinds.claimed.clone()));
+        let mut counts = self.counts.clone();
+        counts.add(CellCounts {
+            texts_among_numbers: mixed.collect(),
+            ..CellCounts::default()
+        });
+        counts
+    }
+
+    /// Notes what kinds of values one of the first rows has.
+    fn survey(&mut self, row: &Row) {
+        let of_row = self.row_predicate(row);
+        for (name, cell) in &row.cells {
+            if let ColumnRole::Values(column) = &*self.plan.role(name) {
+                let predicate = column.predicate.as_ref().unwrap_or(&of_row);
+                let context = context(&self.plan.mapping, row, column, predicate);
+                let kinds = kinds_of(&mut self.kinds, predicate);
+                for part in parts(cell, column.rule.separator.as_deref()).iter() {
+                    context.survey(part, &mut kinds.known);
+                }
+            }
+        }
+    }
+
+    fn row_predicate(&self, row: &Row) -> String {
+        let predicate = self.plan.mapping.predicate.as_ref();
+        predicate.and_then(|one| one.fill(row)).unwrap_or_default()
+    }
+
+    fn read(&mut self, row: &Row) -> Result<RowReading, RowRefusal> {
+        if let Some(fault) = &row.fault {
+            return Err(fault.clone());
+        }
+        let of_row = self.row_predicate(row);
+        let mut reading = RowReading::default();
+        reading.counts.empty = self.plan.width().saturating_sub(row.cells.len()) as u64;
+        for (name, cell) in &row.cells {
+            let role = self.plan.role(name);
+            match &*role {
+                ColumnRole::Skipped => reading.counts.skipped += 1,
+                _ if is_empty(cell) => reading.counts.empty += 1,
+                ColumnRole::Used => reading.counts.used += 1,
+                ColumnRole::Note(key) => {
+                    reading.counts.notes += 1;
+                    reading.notes.insert(key.clone(), plain(cell).into());
+                }
+                ColumnRole::Values(column) => {
+                    let predicate = column.predicate.as_ref().unwrap_or(&of_row);
+                    self.read_values((row, cell), (column, predicate), &mut reading)?;
+                }
+            }
+        }
+        Ok(reading)
+    }
+
+    /// Adds the values of a cell that is not empty.
+    fn read_values(
+        &mut self,
+        (row, cell): (&Row, &Value),
+        (column, predicate): (&ValueColumn, &str),
+        reading: &mut RowReading,
+    ) -> Result<(), RowRefusal> {
+        let mapping = &self.plan.mapping;
+        let context = context(mapping, row, column, predicate);
+        let kinds = kinds_of(&mut self.kinds, predicate);
+        let before = reading.statements.len();
+        let mut mark = None;
+        for part in parts(cell, column.rule.separator.as_deref()).iter() {
+            let read = context.read(part, &kinds.known);
+            let (value, flag) =
+                match read.map_err(|why| RowRefusal::ambiguous(&column.name, why))? {
+                    CellReading::Empty => continue,
+                    CellReading::Missing(found) => {
+                        mark = Some(found);
+                        continue;
+                    }
+                    CellReading::Value(value, flag) => (value, flag),
+                };
+            match value.as_str() {
+                Some(text) if context.is_kept(text) => {}
+                Some(text) => {
+                    kinds.known.note_text(text, row.place);
+                    kinds.claimed.note_text(text, row.place);
+                }
+                None => {
+                    kinds.known.numbers += u64::from(value.is_number());
+                    kinds.claimed.numbers += u64::from(value.is_number());
+                }
+            }
+            let flag = flag.or_else(|| column.heading.flag.clone());
+            if let Some(flag) = &flag {
+                count(&mut reading.counts.flags, flag.clone(), 1);
+            }
+            let factor = column.rule.scale.as_ref();
+            let factor = factor.filter(|factor| value.is_number() && !factor.is_one());
+            let notes = [
+                ("unit", unit(mapping, column, row, value.is_number())),
+                ("flag", flag),
+                ("scaled_by", factor.map(|one| one.as_str().to_owned())),
+            ];
+            let notes = notes.into_iter();
+            let notes = notes.filter_map(|(key, text)| Some((key.to_owned(), text?.into())));
+            let period = column.heading.period.as_ref();
+            let period = period.map(|text| ClaimPeriod::read(&column.name, text, self.periods));
+            reading.statements.push(CellStatement {
+                predicate: predicate.to_owned(),
+                value: scaled(value, column)?,
+                period: period.transpose()?,
+                notes: notes.collect(),
+            });
+        }
+        match mark {
+            _ if reading.statements.len() > before => reading.counts.values += 1,
+            Some(mark) => count(&mut reading.counts.missing, mark, 1),
+            None => reading.counts.empty += 1,
+        }
+        Ok(())
+    }
+
+    /// The claims of what a row says. Its cells are counted unless it is refused.
+    fn claim(&mut self, row: &Row, reading: RowReading) -> Result<Vec<MappedClaim>, RowRefusal> {
+        let mut counts = reading.counts;
+        if reading.statements.is_empty() {
+            counts.unused = std::mem::take(&mut counts.used) + std::mem::take(&mut counts.notes);
+            counts.rows_without_value = 1;
+            self.counts.add(counts);
+            return Ok(Vec::new());
+        }
+        let mapping = &self.plan.mapping;
+        let filled = |template: &Template| {
+            template.fill(row).ok_or_else(|| RowRefusal {
+                field: template.as_str().to_owned(),
+                expected: "a non-empty cell",
+                found: None,
+            })
+        };
+        let subject = filled(&mapping.subject)?;
+        let source = filled(&mapping.source)?;
+        let date = mapping.published(row)?;
+        // Without its period a value would count in every year.
+        let of_row = mapping
+            .row_period()
+            .map(|template| ClaimPeriod::read(template.as_str(), &filled(template)?, self.periods));
+        let of_row = of_row.transpose()?;
+        let claims = reading.statements.into_iter().map(|statement| {
+            let period = statement.period.as_ref().or(of_row.as_ref());
+            let named = period.map(|period| ("period".to_owned(), period.text.clone().into()));
+            if let Some(period) = period {
+                counts.note_period(period.valid_from_ms, &period.text);
+            }
+            let meta = meta(&reading.notes, statement.notes.into_iter().chain(named))?;
+            let mut claim = json!({
+                "subject": subject,
+                "predicate": statement.predicate,
+                "object": {"type": type_of(&statement.value), "value": statement.value},
+                "source": source,
+            });
+            let more = [
+                ("published", date.clone().map(Value::from)),
+                ("confidence", mapping.confidence.map(Value::from)),
+                ("valid_from", period.map(|one| one.valid_from_ms.into())),
+                ("valid_to", period.map(|one| one.valid_to_ms.into())),
+                ("meta", (!meta.is_empty()).then(|| meta.into())),
+            ];
+            fill_in(&mut claim, more);
+            Ok(claim)
+        });
+        let claims = claims.collect::<Result<_, RowRefusal>>()?;
+        self.counts.add(counts);
+        Ok(claims)
+    }
+
+    /// A claim of the file, with what the mapping says of all that it leaves open.
+    fn filled_in(&self, mut claim: Value, row: &Row) -> Result<MappedClaim, RowRefusal> {
+        let mapping = &self.plan.mapping;
+        let has = |names: [&str; 2]| names.iter().any(|name| claim.get(name).is_some());
+        let date = match has(["published", "timestamp"]) {
+            true => None,
+            false => mapping.published(row)?,
+        };
+        let template = mapping.row_period();
+        let template = template.filter(|_| !has(["valid_from", "valid_to"]));
+        let period = template.map(|template| {
+            let text = template.fill(row).unwrap_or_default();
+            ClaimPeriod::read(template.as_str(), &text, self.periods)
+        });
+        let period = period.transpose()?;
+        let period = period.as_ref();
+        let defaults = [
+            ("source", mapping.source.fill(row).map(Value::from)),
+            ("published", date.map(Value::from)),
+            ("confidence", mapping.confidence.map(Value::from)),
+            ("valid_from", period.map(|one| one.valid_from_ms.into())),
+            ("valid_to", period.map(|one| one.valid_to_ms.into())),
+            ("meta", period.map(|one| json!({"period": one.text}))),
+        ];
+        fill_in(&mut claim, defaults);
+        Ok(claim)
+    }
+}
+
+fn style(mapping: &Mapping) -> CellStyle {
+    CellStyle {
+        is_name: false,
+        decimal_comma: mapping.decimal_comma,
+        order: mapping.date_order,
+    }
+}
+
+fn context<'m>(
+    mapping: &'m Mapping,
+    row: &Row,
+    column: &ValueColumn,
+    predicate: &str,
+) -> CellContext<'m> {
+    // Who scales a column says that it has numbers, whatever its name and its file say.
+    let is_scaled = column.rule.scale.is_some();
+    let is_name = column.is_name || column.predicate.is_none() && holds_names(predicate);
+    let has_period = column.heading.period.is_some() || mapping.row_period().is_some();
+    let has_unit = column.heading.unit.is_some() || column.rule.unit.is_some();
+    CellContext {
+        mapping,
+        style: CellStyle {
+            is_name: is_name && !is_scaled,
+            ..style(mapping)
+        },
+        is_typed: row.is_typed && !is_scaled,
+        is_measured: is_scaled || has_period || has_unit,
+    }
+}
+
+fn kinds_of<'k>(
+    kinds: &'k mut BTreeMap<String, PropertyKinds>,
+    predicate: &str,
+) -> &'k mut PropertyKinds {
+    let has_room = kinds.len() < PROPERTIES_MAX && predicate.len() <= PREDICATE_BYTES_MAX;
+    let key = match has_room || kinds.contains_key(predicate) {
+        true => predicate,
+        false => OTHER_PROPERTIES,
+    };
+    kinds.entry(key.to_owned()).or_insert_with(|| {
+        let mut kinds = PropertyKinds::default();
+        kinds.known.has_signs = holds_signs(key);
+        kinds
+    })
+}
+
+/// The unit of a value: that of its column's rule, of its column's name, or of the table.
+fn unit(mapping: &Mapping, column: &ValueColumn, row: &Row, is_number: bool) -> Option<String> {
+    // What the file calls thousands is no longer so once it is scaled. What a person typed holds.
+    let of_file = |unit: String| match &column.rule.scale {
+        Some(factor) if is_number && !factor.is_one() => unscaled(&unit),
+        Some(_) | None => Some(unit),
+    };
+    let filled = |template: &Template| {
+        let unit = template.fill_partly(row)?;
+        match template.columns().next() {
+            Some(_) => of_file(unit),
+            None => is_number.then_some(unit),
+        }
+    };
+    if let Some(own) = &column.rule.unit {
+        return filled(own);
+    }
+    if let Some(named) = &column.heading.unit {
+        return of_file(named.clone());
+    }
+    let is_concerned = is_number || column.predicate.is_none();
+    mapping
+        .unit
+        .as_ref()
+        .filter(|_| is_concerned)
+        .and_then(filled)
+}
+
+fn scaled(value: Value, column: &ValueColumn) -> Result<Value, RowRefusal> {
+    let (Some(factor), Some(number)) = (&column.rule.scale, value.as_number()) else {
+        return Ok(value);
+    };
+    let product = factor.times(number).map(Value::from);
+    product.ok_or_else(|| RowRefusal {
+        field: column.name.to_string(),
+        expected: "a number that can be multiplied by the factor of --scale",
+        found: Some(number.to_string()),
+    })
+}
+
+/// The notes of a row and those of one of its values. A column whose key the value needs for
+/// something else is kept as `KEY_column`.
+fn meta(
+    of_row: &Map<String, Value>,
+    of_value: impl Iterator<Item = (String, Value)>,
+) -> Result<Map<String, Value>, RowRefusal> {
+    let mut meta = of_row.clone();
+    for (key, note) in of_value {
+        if let Some(other) = meta.remove(&key).filter(|other| *other != note) {
+            meta.insert(format!("{key}_column"), other);
+        }
+        meta.insert(key, note);
+    }
+    if meta.len() > META_ENTRIES_MAX {
+        return Err(RowRefusal {
+            field: "meta".to_owned(),
+            expected: "at most 32 notes beside a value (--only or --skip leaves columns out)",
+            found: Some(meta.len().to_string()),
+        });
+    }
+    Ok(meta)
+}
+
+fn type_of(value: &Value) -> &'static str {
+    match value {
+        Value::Bool(_) => "Boolean",
+        Value::Number(_) => "Number",
+        Value::Null | Value::String(_) | Value::Array(_) | Value::Object(_) => "Text",
+    }
+}
+
+/// Adds the fields that a claim does not have.
+fn fill_in<const N: usize>(claim: &mut Value, fields: [(&str, Option<Value>); N]) {
+    for (name, value) in fields {
+        if let (Some(value), Some(claim)) = (value, claim.as_object_mut()) {
+            claim.entry(name).or_insert(value);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

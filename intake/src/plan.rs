@@ -1,0 +1,204 @@
+//! What each column of one table is for, worked out once from its mapping.
+
+use crate::heading::ColumnHeading;
+use crate::mapping::{ColumnRule, Mapping, MappingFault, PeriodRule};
+use crate::table::some_of;
+use crate::template::Template;
+use crate::value::holds_names;
+use dates::{PeriodStyle, period};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// How many columns are remembered. Records of JSON may bring new ones without end.
+const COLUMNS_REMEMBERED_MAX: usize = 20_000;
+
+/// What a column is for.
+#[derive(Debug)]
+pub(crate) enum ColumnRole {
+    /// It fills in a template.
+    Used,
+    /// It is not chosen.
+    Skipped,
+    /// It is kept in the `meta` of the row's claims, by this key: 5 is another claim beside `male`
+    /// than beside `female`.
+    Note(String),
+    /// Its cells are claims.
+    Values(Box<ValueColumn>),
+}
+
+/// A column whose cells are claims.
+#[derive(Debug)]
+pub(crate) struct ValueColumn {
+    pub(crate) name: Arc<str>,
+    /// Nothing if the row gives it.
+    pub(crate) predicate: Option<String>,
+    pub(crate) heading: ColumnHeading,
+    pub(crate) rule: ColumnRule,
+    /// Whether its name or its own predicate says that it holds codes or versions.
+    pub(crate) is_name: bool,
+}
+
+/// The roles of a table's columns.
+#[derive(Debug)]
+pub(crate) struct TablePlan {
+    pub(crate) mapping: Mapping,
+    columns: Vec<Arc<str>>,
+    /// The property, by the names of its columns, that the mapping's predicate stands for. It is
+    /// empty for columns that only name a period.
+    measure: Option<String>,
+    /// Whether the columns without values are notes on the values of their row.
+    has_notes: bool,
+    roles: BTreeMap<Arc<str>, Arc<ColumnRole>>,
+}
+
+impl Mapping {
+    /// What the name of a column says.
+    pub(crate) fn heading(&self, column: &str) -> ColumnHeading {
+        match self.period {
+            Some(PeriodRule::Columns) => ColumnHeading::with_period(column),
+            Some(PeriodRule::None | PeriodRule::Rows(_)) | None => ColumnHeading::plain(column),
+        }
+    }
+
+    /// The columns that are neither skipped nor used, with what their names say.
+    pub(crate) fn free_columns<'c>(
+        &self,
+        columns: &'c [Arc<str>],
+    ) -> Vec<(&'c str, ColumnHeading)> {
+        let is_free = |column: &&str| !self.uses(column) && !self.rule(column, columns).skip;
+        let free = columns.iter().map(|column| &**column).filter(is_free);
+        free.map(|column| (column, self.heading(column))).collect()
+    }
+}
+
+impl TablePlan {
+    pub(crate) fn new(mapping: Mapping, columns: &[Arc<str>]) -> Result<Self, MappingFault> {
+        if let Some(unknown) = mapping.unknown_column(columns) {
+            return Err(MappingFault::NoColumn(unknown.to_owned()));
+        }
+        let free = mapping.free_columns(columns);
+        check_period(&mapping, columns)?;
+        let measure = measure(&mapping, &free)?;
+        Ok(Self {
+            has_notes: is_long(&mapping) || measure.as_deref() == Some(""),
+            measure,
+            mapping,
+            columns: columns.to_vec(),
+            roles: BTreeMap::new(),
+        })
+    }
+
+    /// How many columns the first rows have.
+    pub(crate) fn width(&self) -> usize {
+        self.columns.len()
+    }
+
+    pub(crate) fn role(&mut self, column: &Arc<str>) -> Arc<ColumnRole> {
+        if let Some(role) = self.roles.get(column) {
+            return Arc::clone(role);
+        }
+        let role = Arc::new(self.find_role(column));
+        if self.roles.len() < COLUMNS_REMEMBERED_MAX {
+            self.roles.insert(Arc::clone(column), Arc::clone(&role));
+        }
+        role
+    }
+
+    fn find_role(&self, column: &Arc<str>) -> ColumnRole {
+        let mapping = &self.mapping;
+        let rule = mapping.rule(column, &self.columns);
+        let mut heading = mapping.heading(column);
+        let is_value = is_long(mapping) && mapping.value.as_deref() == Some(column);
+        // A column that names the subject says nothing of it, unless it has a rule of its own.
+        let own = mapping.columns.get(&**column);
+        if !is_value && mapping.uses(column) && own.is_none_or(|rule| rule.skip) {
+            return ColumnRole::Used;
+        }
+        // Beside the one column of values, other periods are other values, and no notes on it.
+        let is_other_period = is_long(mapping) && heading.period.is_some();
+        if !is_value && (rule.skip && !mapping.uses(column) || is_other_period) {
+            return ColumnRole::Skipped;
+        }
+        let is_claimed =
+            !is_long(mapping) && (heading.period.is_some() || rule.predicate.is_some());
+        if !is_value && self.has_notes && !is_claimed {
+            let key = rule.predicate;
+            return ColumnRole::Note(key.unwrap_or_else(|| crate::heading::snake_case(column)));
+        }
+        let is_measure = self.measure.as_ref() == Some(&heading.predicate);
+        let predicate = match rule.predicate.clone() {
+            _ if is_value => None,
+            None if is_measure => None,
+            None => Some(std::mem::take(&mut heading.predicate)),
+            renamed => renamed,
+        };
+        ColumnRole::Values(Box::new(ValueColumn {
+            name: Arc::clone(column),
+            is_name: holds_names(column) || predicate.as_deref().is_some_and(holds_names),
+            predicate,
+            heading,
+            rule,
+        }))
+    }
+}
+
+/// Whether each row is one claim.
+fn is_long(mapping: &Mapping) -> bool {
+    mapping.predicate.is_some() && mapping.value.is_some()
+}
+
+/// Refuses a period that no row can have.
+fn check_period(mapping: &Mapping, columns: &[Arc<str>]) -> Result<(), MappingFault> {
+    let has_period = |column: &Arc<str>| mapping.heading(column).period.is_some();
+    if mapping.period == Some(PeriodRule::Columns) && !columns.iter().any(has_period) {
+        let why = "no column is named for a period, like 2019 or `Population 2019`; --period \
+                   '{Year}' takes it from a column, and --period none imports without one";
+        return Err(MappingFault::Unusable(why.to_owned()));
+    }
+    let style = PeriodStyle {
+        order: mapping.date_order,
+        ..PeriodStyle::default()
+    };
+    let constant = mapping
+        .row_period()
+        .filter(|one| one.columns().next().is_none());
+    match constant.map(Template::as_str) {
+        Some(text) if period(text, style).is_none() => Err(MappingFault::Unusable(format!(
+            "--period {text:?} is no period; expected one like 2019, 2019-Q1, 2019-03 or \
+             2015-2020, a column like '{{Year}}', `columns` or `none`"
+        ))),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// The one property that a predicate without a column of values stands for.
+fn measure(
+    mapping: &Mapping,
+    free: &[(&str, ColumnHeading)],
+) -> Result<Option<String>, MappingFault> {
+    let headings = || free.iter().map(|(_, heading)| heading);
+    if is_long(mapping) {
+        return Ok(None);
+    }
+    if headings().any(ColumnHeading::is_bare_period) {
+        let why = "columns that only name a period need --predicate, like population or \
+                   '{Indicator}'";
+        let measure = mapping.predicate.as_ref().map(|_| Some(String::new()));
+        return measure.ok_or_else(|| MappingFault::Unusable(why.to_owned()));
+    }
+    if mapping.predicate.is_none() {
+        return Ok(None);
+    }
+    let has_periods = headings().any(|heading| heading.period.is_some());
+    let measures = headings().filter(|heading| heading.period.is_some() || !has_periods);
+    let measures: BTreeSet<_> = measures.map(|heading| heading.predicate.as_str()).collect();
+    match Vec::from_iter(measures).as_slice() {
+        [] => Ok(None),
+        [one] => Ok(Some((*one).to_owned())),
+        several => Err(MappingFault::Unusable(format!(
+            "--predicate names one property, but the columns have several: {}; choose one with \
+             --value or --only, or rename them with --column",
+            some_of(several)
+        ))),
+    }
+}

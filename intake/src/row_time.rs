@@ -1,0 +1,80 @@
+//! The two times of a row: when it was published, and the period that it is about.
+
+use crate::mapping::{Mapping, RowRefusal};
+use crate::table::{Row, Table};
+use crate::value::AmbiguousCell;
+use dates::{PeriodStyle, ReadDay, day, period, split_time, validity_ms};
+
+/// A period as a claim has it.
+#[derive(Clone, Debug)]
+pub(crate) struct ClaimPeriod {
+    /// As the table writes it.
+    pub(crate) text: String,
+    pub(crate) valid_from_ms: u64,
+    pub(crate) valid_to_ms: u64,
+}
+
+impl ClaimPeriod {
+    /// Reads the period that a column or a template gives.
+    pub(crate) fn read(field: &str, text: &str, style: PeriodStyle) -> Result<Self, RowRefusal> {
+        let read = period(text, style).and_then(|period| {
+            Some(Self {
+                text: text.strip_suffix(".0").unwrap_or(text).to_owned(),
+                valid_from_ms: validity_ms(period.start)?,
+                valid_to_ms: validity_ms(period.end)?,
+            })
+        });
+        read.ok_or_else(|| match day(text, style.order) {
+            Some(ReadDay::Either(one, other)) => {
+                RowRefusal::ambiguous(field, AmbiguousCell::day(text, [one, other]))
+            }
+            Some(ReadDay::Day(_)) | None => RowRefusal {
+                field: field.to_owned(),
+                expected: "a period as in 2019, 2019-Q1, 2019-03 or 2015-2020",
+                found: Some(format!("{text:?}")),
+            },
+        })
+    }
+}
+
+impl Mapping {
+    /// How a table writes periods, by the names of its columns or by its first rows.
+    pub(crate) fn period_style(&self, table: &Table) -> PeriodStyle {
+        let columns = table.columns.iter();
+        let named = columns.filter_map(|column| self.heading(column).period);
+        let rows = table
+            .sample()
+            .filter_map(|row| self.row_period()?.fill(row));
+        let texts: Vec<_> = named.chain(rows).collect();
+        let texts: Vec<_> = texts.iter().map(String::as_str).collect();
+        PeriodStyle::of(&texts, self.date_order)
+    }
+
+    /// The date of a row as import lines have it. A time without a zone is in UTC.
+    pub(crate) fn published(&self, row: &Row) -> Result<Option<String>, RowRefusal> {
+        let date = self.date.as_ref();
+        let Some((field, text)) = date.and_then(|date| Some((date.as_str(), date.fill(row)?)))
+        else {
+            return Ok(None);
+        };
+        let (of_day, time) = split_time(&text).unzip();
+        let is_year = text.len() == 4 && text.bytes().all(|byte| byte.is_ascii_digit());
+        match day(of_day.unwrap_or(&text), self.date_order) {
+            Some(ReadDay::Day(day)) => Ok(Some(match time {
+                Some(time) => format!("{day}T{time}Z"),
+                None => day.to_string(),
+            })),
+            Some(ReadDay::Either(one, other)) => Err(RowRefusal::ambiguous(
+                field,
+                AmbiguousCell::day(&text, [one, other]),
+            )),
+            None if text.contains(['T', ':']) => Ok(Some(text)),
+            None if is_year => Ok(Some(format!("{text}-01-01"))),
+            None => Err(RowRefusal {
+                field: field.to_owned(),
+                expected: "a day as in 2026-12-22 or 22.12.2026",
+                found: Some(format!("{text:?}")),
+            }),
+        }
+    }
+}
