@@ -21,6 +21,7 @@ mod commands;
 mod crash;
 mod decisions;
 mod demo;
+mod downloads;
 mod editions;
 mod erased_bytes;
 mod erasure;

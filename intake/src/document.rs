@@ -2,14 +2,20 @@
 
 use crate::json_fault::json_fault;
 use crate::lines::numbered;
+use crate::rdf::json_ld::{self, CONTEXT};
 use crate::table::{Row, Table, TableError, TableLayout, some_of};
-use crate::{whole, wikidata};
+use crate::wikidata::{self, EntityClaims};
+use crate::{MemoryBudget, whole};
+use serde::de::IgnoredAny;
 use serde_json::{Map, Value, json};
 use std::io::{Cursor, Read};
-use std::sync::Arc;
 
 /// The path of a document itself.
 const WHOLE: &str = ".";
+/// An object with a longer path is not split into columns, each of which would repeat the path.
+const PATH_BYTES_MAX: usize = 256;
+/// From here on, a claim's number cannot hold every whole number.
+const INEXACT_FROM: u64 = 1 << 53;
 
 /// Reads records from a text that begins with `head`.
 pub(crate) fn table(
@@ -18,27 +24,139 @@ pub(crate) fn table(
     layout: &TableLayout,
 ) -> Result<Table, TableError> {
     if is_by_line(head) {
-        return lines(text);
+        return lines(text, layout.is_mapped);
     }
     let text = whole(text)?;
-    let document: Value = match serde_json::from_slice(&text) {
-        Ok(document) => document,
-        // Its first line is longer than `head`.
-        Err(_) if is_by_line(&text) => return lines(Cursor::new(text)),
-        Err(error) => return Err(TableError::Malformed(json_fault(&text, &error))),
+    let fits = fits_into_memory(&text);
+    let error = match fits.map(|()| parse(&text)) {
+        Ok(Ok(document)) => {
+            drop(text);
+            return of_value(document, layout);
+        }
+        Ok(Err(error)) => TableError::Malformed(json_fault(&text, &error)),
+        Err(error) => error,
     };
+    // Its first line may be longer than `head`.
+    match is_by_line(&text) {
+        true => lines(Cursor::new(text), layout.is_mapped),
+        false => Err(error),
+    }
+}
+
+/// Reads the records of a parsed document.
+pub(crate) fn of_value(mut document: Value, layout: &TableLayout) -> Result<Table, TableError> {
     if let Some(entities) = entities(&document) {
-        let claims = entities.into_iter().flatten();
+        let without_value = entities.iter().map(|entity| entity.without_value).sum();
+        let claims = entities.into_iter().flat_map(|entity| entity.claims);
         let rows = (1..)
             .zip(claims)
             .map(|(place, claim)| Ok(Row::of_claim(place, claim)));
-        return Table::of(Box::new(rows));
+        let mut table = Table::of(Box::new(rows))?;
+        table
+            .left_out
+            .extend(wikidata::note_on_missing_values(without_value));
+        return Ok(table);
     }
+    let mut not_rdf = None;
+    if !layout.is_mapped && layout.sheet.is_none() && json_ld::is_json_ld(&document) {
+        match json_ld::table(&document, layout)? {
+            Ok(table) => return Ok(table),
+            Err(why) => not_rdf = Some(format!("this JSON-LD is read as plain JSON: {why}")),
+        }
+    }
+    clear_contexts(&mut document, layout.is_mapped);
     let (records, left_out) = records(document, layout.sheet.as_deref())?;
     let rows = (1..).zip(records);
     let mut table = Table::of(Box::new(rows.map(|(place, record)| Ok(row(place, record)))))?;
-    table.left_out.extend(left_out);
+    table.left_out.extend(not_rdf.into_iter().chain(left_out));
     Ok(table)
+}
+
+/// A whole number, as text if a claim would round it.
+pub(crate) fn whole_number(number: i64) -> Value {
+    match number.unsigned_abs() < INEXACT_FROM {
+        true => number.into(),
+        false => number.to_string().into(),
+    }
+}
+
+/// Parses JSON. A whole number that would be rounded becomes text.
+fn parse(text: &[u8]) -> serde_json::Result<Value> {
+    let value = serde_json::from_slice(text)?;
+    if !has_long_number(&value) {
+        return Ok(value);
+    }
+    drop(value);
+    let mut marked = marked_strings(text).peekable();
+    let mut exact = Vec::with_capacity(text.len());
+    let is_of_number = |(byte, is_in_string): &(u8, bool)| {
+        !is_in_string && matches!(byte, b'0'..=b'9' | b'-' | b'+' | b'.' | b'e' | b'E')
+    };
+    while marked.peek().is_some() {
+        let number = std::iter::from_fn(|| marked.next_if(is_of_number));
+        let number: String = number.map(|(byte, _)| char::from(byte)).collect();
+        let digits = number.trim_start_matches('-');
+        let is_whole = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
+        let is_long = is_whole && !digits.parse().is_ok_and(|whole: u64| whole < INEXACT_FROM);
+        let quote = is_long.then_some(b'"');
+        exact.extend(quote.into_iter().chain(number.bytes()).chain(quote));
+        exact.extend(marked.next().map(|(byte, _)| byte));
+    }
+    serde_json::from_slice(&exact)
+}
+
+fn has_long_number(value: &Value) -> bool {
+    match value {
+        Value::Number(number) => number
+            .as_f64()
+            .is_some_and(|n| n.abs() >= INEXACT_FROM as f64),
+        Value::Array(all) => all.iter().any(has_long_number),
+        Value::Object(fields) => fields.values().any(has_long_number),
+        Value::Null | Value::Bool(_) | Value::String(_) => false,
+    }
+}
+
+/// Each byte of JSON, and whether it belongs to a string.
+fn marked_strings(text: &[u8]) -> impl Iterator<Item = (u8, bool)> {
+    let mut is_in_string = false;
+    let mut is_escaped = false;
+    text.iter().map(move |&byte| {
+        is_in_string ^= byte == b'"' && !is_escaped;
+        is_escaped = byte == b'\\' && !is_escaped;
+        (byte, is_in_string)
+    })
+}
+
+fn fits_into_memory(text: &[u8]) -> Result<(), TableError> {
+    let bytes = marked_strings(text).map(|marked| match marked {
+        (b'{', false) => MemoryBudget::OBJECT_BYTES,
+        (b'[', false) => MemoryBudget::LIST_BYTES,
+        (b',', false) => MemoryBudget::VALUE_BYTES,
+        _ => 1,
+    });
+    MemoryBudget::default().spend(bytes.sum())
+}
+
+/// Removes every `@context`, which describes the data and is none. With `keeps_columns` only its
+/// values go, since a saved mapping may name its columns to skip them.
+fn clear_contexts(value: &mut Value, keeps_columns: bool) {
+    fn blank(value: &mut Value) {
+        match value.as_object_mut() {
+            Some(fields) => fields.values_mut().for_each(blank),
+            None => *value = Value::Null,
+        }
+    }
+    let clear = |inner| clear_contexts(inner, keeps_columns);
+    if let Value::Array(all) = value {
+        all.iter_mut().for_each(clear);
+    } else if let Value::Object(fields) = value {
+        if keeps_columns {
+            fields.get_mut(CONTEXT).into_iter().for_each(blank);
+        } else {
+            fields.remove(CONTEXT);
+        }
+        fields.values_mut().for_each(clear);
+    }
 }
 
 /// Whether a text has a record on its first line, and more lines: a document may stand on one, too.
@@ -46,7 +164,8 @@ fn is_by_line(text: &[u8]) -> bool {
     let lines = text.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
     let mut lines = lines.filter(|line| !line.is_empty());
     let is_braced = |line: &[u8]| line.starts_with(b"{") && line.ends_with(b"}");
-    let is_record = |line: &[u8]| is_braced(line) && serde_json::from_slice::<Value>(line).is_ok();
+    let is_record =
+        |line: &[u8]| is_braced(line) && serde_json::from_slice::<IgnoredAny>(line).is_ok();
     match (lines.next(), lines.next()) {
         // A broken first record is refused by itself.
         (Some(first), Some(second)) => is_record(first) || is_braced(first) && is_braced(second),
@@ -55,7 +174,7 @@ fn is_by_line(text: &[u8]) -> bool {
 }
 
 /// The claims of the entities of Wikidata that a document holds, if it does.
-fn entities(document: &Value) -> Option<Vec<Vec<Value>>> {
+fn entities(document: &Value) -> Option<Vec<EntityClaims>> {
     let all: Vec<_> = match (
         document.get("entities").and_then(Value::as_object),
         document,
@@ -69,15 +188,25 @@ fn entities(document: &Value) -> Option<Vec<Vec<Value>>> {
 }
 
 /// Reads a record a line.
-fn lines(text: impl Read + 'static) -> Result<Table, TableError> {
-    let rows = numbered(text).flat_map(|line| match line {
+fn lines(text: impl Read + 'static, is_mapped: bool) -> Result<Table, TableError> {
+    let rows = numbered(text).flat_map(move |line| match line {
         Ok((_, line)) if line.trim().is_empty() => Vec::new(),
-        Ok((place, line)) => match serde_json::from_str(line.trim_end()) {
-            Ok(record) => remembered(&record)
-                .unwrap_or_else(|| vec![record])
-                .into_iter()
-                .map(|record| Ok(row(place, record)))
-                .collect(),
+        Ok((place, line)) => match parse(line.trim_end().as_bytes()) {
+            Ok(record) if !is_mapped && let Some(entity) = wikidata::entity(&record) => {
+                let note = wikidata::note_on_missing_values(entity.without_value);
+                let note = note.map(|note| Row::of_note(place, format!("line {place}: {note}")));
+                let claims = entity.claims.into_iter();
+                let rows = claims.map(|claim| Row::of_claim(place, claim));
+                rows.chain(note).map(Ok).collect()
+            }
+            Ok(mut record) => {
+                clear_contexts(&mut record, is_mapped);
+                let records = remembered(&record).unwrap_or_else(|| vec![record]);
+                records
+                    .into_iter()
+                    .map(|record| Ok(row(place, record)))
+                    .collect()
+            }
             Err(error) => {
                 let found = json_fault(line.as_bytes(), &error).replace("line 1 ", "");
                 let found = format!("this line: {found}");
@@ -96,7 +225,16 @@ fn records(
     wanted: Option<&str>,
 ) -> Result<(Vec<Value>, Option<String>), TableError> {
     let mut fields = match document {
-        Value::Array(all) => return Ok((all, None)),
+        Value::Array(mut all) => {
+            // Some services answer with the numbers of the page, and then its records.
+            if let [Value::Object(_), Value::Array(records)] = all.as_mut_slice()
+                && records.iter().any(Value::is_object)
+            {
+                let note = "the records are those in the second item; the first is left out";
+                return Ok((std::mem::take(records), Some(note.to_owned())));
+            }
+            return Ok((all, None));
+        }
         Value::Object(fields) if wanted != Some(WHOLE) => fields,
         one @ (Value::Null
         | Value::Bool(_)
@@ -148,10 +286,10 @@ fn leaves<'a>(
 ) {
     for (name, value) in fields {
         let name = format!("{path}{name}");
-        if let Value::Object(inner) = value {
-            leaves(&format!("{name}."), inner, found);
-        } else {
+        if !value.is_object() || name.len() > PATH_BYTES_MAX {
             found.push((name, value));
+        } else if let Value::Object(inner) = value {
+            leaves(&format!("{name}."), inner, found);
         }
     }
 }
@@ -193,14 +331,19 @@ pub(crate) fn row(place: u64, mut record: Value) -> Row {
         && record.get("object").is_some_and(Value::is_object);
     let claim = is_claim.then(|| record.clone());
     let mut found = Vec::new();
-    match record.as_object_mut() {
-        Some(fields) => leaves("", fields, &mut found),
-        None => return Row::of_cells(place, vec![(Arc::from("value"), record)]),
+    match &mut record {
+        Value::Object(fields) => leaves("", fields, &mut found),
+        other @ (Value::Null
+        | Value::Bool(_)
+        | Value::Number(_)
+        | Value::String(_)
+        | Value::Array(_)) => found.push(("value".to_owned(), other)),
     }
     let cells = found.into_iter();
     let cells = cells.map(|(path, value)| (path.into(), value.take()));
     Row {
         claim,
+        is_typed: true,
         ..Row::of_cells(place, cells.collect())
     }
 }

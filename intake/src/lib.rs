@@ -4,6 +4,7 @@
 //! [`Mapping::guess`] proposes what its columns mean, and a [`RowMapper`] makes claims of each
 //! row. Nothing here signs, sends or knows a node.
 
+mod budget;
 mod cell;
 mod cell_counts;
 mod columnar;
@@ -12,9 +13,11 @@ mod conventions;
 mod delimited;
 mod document;
 mod filter;
+mod foreign;
 mod guess;
 mod header;
 mod heading;
+mod html;
 mod json_fault;
 mod lines;
 mod mapper;
@@ -28,11 +31,14 @@ mod rdf;
 mod row_time;
 mod scale;
 mod sheet;
+mod sqlite;
 mod table;
 mod template;
 mod text;
 mod value;
 mod wikidata;
+mod xml;
+mod yaml;
 
 pub use cell_counts::{CellCounts, PeriodSpan};
 pub use columnar::read_parquet;
@@ -41,15 +47,19 @@ pub use json_fault::json_fault;
 pub use mapper::RowMapper;
 pub use mapping::{ColumnRule, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal};
 pub use marks::ValueKinds;
+pub use rdf::RenamedPredicate;
 pub use scale::ScaleFactor;
 pub use table::{Row, Table, TableError, TableLayout};
 pub use template::Template;
-pub use text::TextReader;
+pub use text::{TextReader, from_windows_1252};
 
+use budget::MemoryBudget;
 use std::io::{Cursor, Read};
 
 /// The longest file that is read as a whole, in bytes: a workbook, or one JSON document.
 const WHOLE_BYTES_MAX: u64 = 256 << 20;
+/// How deep the values of a document may be nested.
+const DEPTH_MAX: usize = 127;
 /// How much of a text tells what it is.
 const HEAD_BYTES: u64 = 64 * 1024;
 
@@ -62,27 +72,48 @@ pub fn read(mut file: impl Read + 'static, layout: &TableLayout) -> Result<Table
     let head = head(&mut file)?;
     let file = Cursor::new(head.clone()).chain(file);
     if sheet::is_workbook(&head) {
-        return sheet::table(whole(file)?, layout);
+        let file = whole(file)?;
+        foreign::refuse_zipped(&file)?;
+        return sheet::table(file, layout);
     }
     if columnar::is_parquet(&head) {
         return columnar::table(file);
     }
-    let mut text = TextReader::new(file);
-    let head = self::head(&mut text)?;
-    let text = Cursor::new(head.clone()).chain(text);
-    if !rdf::is_rdf(&head) && is_wrapped(&head) {
-        return document_in(text, layout);
+    if sqlite::is_sqlite(&head) {
+        return sqlite::table(file, layout);
     }
-    let first = head.trim_ascii_start().first();
-    match first {
+    foreign::refuse_by_signature(&head)?;
+    let mut text = TextReader::new(file);
+    match self::head(&mut text) {
+        Ok(head) => read_text(&head, Cursor::new(head.clone()).chain(text), layout),
+        Err(_) if foreign::is_binary(&head) => Err(foreign::binary()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Reads the table in a text that begins with `head`.
+fn read_text(
+    head: &[u8],
+    text: impl Read + 'static,
+    layout: &TableLayout,
+) -> Result<Table, TableError> {
+    let may_be_yaml = || !layout.is_named_as_table() && yaml::is_yaml(head);
+    match head.trim_ascii_start().first() {
         None => Err(TableError::Empty),
-        Some(_) if layout.separator.is_some() => delimited::table(&head, text, layout),
-        Some(b'{' | b'[') => document::table(&head, text, layout),
+        Some(_) if layout.separator.is_some() => delimited::table(head, text, layout),
+        Some(_) if rdf::is_valid(head) => rdf::table(head, text, layout),
+        Some(_) if foreign::is_binary(head) => Err(foreign::binary()),
+        Some(_) if html::is_html(head, layout) => html::table(text, layout),
+        Some(_) if xml::is_xml(head, layout) => xml::table(text, layout),
+        Some(_) if rdf::is_meant(head, layout) => rdf::table(head, text, layout),
+        Some(_) if yaml::is_named(layout) => yaml::table(text, layout),
+        Some(_) if is_wrapped(head) => document_in(text, layout),
+        Some(b'{' | b'[') => document::table(head, text, layout),
         Some(b'|') => markdown::table(text, layout.header),
-        Some(_) if rdf::is_rdf(&head) => rdf::table(&head, text),
-        Some(_) if wikidata::is_quick(&head) => wikidata::quick(text),
-        Some(_) if markdown::has_table(&head) => markdown::table(text, layout.header),
-        Some(_) => delimited::table(&head, text, layout),
+        Some(_) if wikidata::is_quick(head) => wikidata::quick(text),
+        Some(_) if markdown::has_table(head) => markdown::table(text, layout.header),
+        Some(_) if may_be_yaml() => yaml::table(text, layout),
+        Some(_) => delimited::table(head, text, layout),
     }
 }
 
@@ -144,5 +175,12 @@ fn whole(file: impl Read) -> Result<Vec<u8>, TableError> {
     Ok(whole)
 }
 
+/// All of a text that [`TextReader`] decodes.
+fn whole_text(text: impl Read) -> Result<String, TableError> {
+    String::from_utf8(whole(text)?).map_err(|error| TableError::Malformed(error.to_string()))
+}
+
+#[cfg(test)]
+mod document_tests;
 #[cfg(test)]
 mod tests;

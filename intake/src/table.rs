@@ -2,9 +2,11 @@
 
 use crate::lines::LINE_BYTES_MAX;
 use crate::mapping::RowRefusal;
+use crate::rdf::RenamedPredicate;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// How many rows tell where a table begins, and what its columns mean.
@@ -89,6 +91,30 @@ pub struct TableLayout {
     pub header: Option<u64>,
     /// What parts the cells of a text.
     pub separator: Option<u8>,
+    /// The name of the file. Its ending decides where the content leaves the format open.
+    pub file: Option<PathBuf>,
+    /// The IRI against which relative IRIs are resolved.
+    pub base: Option<String>,
+    /// Whether a person said what the columns mean, so that JSON-LD is read as a table.
+    pub is_mapped: bool,
+}
+
+impl TableLayout {
+    /// Whether the name of the file has one of these endings, `.gz` aside.
+    pub(crate) fn has_ending(&self, endings: &[&str]) -> bool {
+        let name = self
+            .file
+            .as_ref()
+            .map(|file| file.to_string_lossy().to_lowercase());
+        let ending = name
+            .as_ref()
+            .and_then(|name| name.trim_end_matches(".gz").rsplit_once('.'));
+        ending.is_some_and(|(_, ending)| endings.contains(&ending))
+    }
+
+    pub(crate) fn is_named_as_table(&self) -> bool {
+        self.has_ending(&["csv", "tsv", "md"])
+    }
 }
 
 /// Why there is no table, or none any more.
@@ -176,6 +202,8 @@ pub struct Table {
     pub first: Vec<Row>,
     /// Which parts of the file are not in the table, as far as it was read.
     pub left_out: Vec<String>,
+    /// The predicates that earlier releases gave other names.
+    pub renamed: Vec<RenamedPredicate>,
     /// What parts the cells of a text.
     pub(crate) separator: Option<u8>,
     rest: Rows,
@@ -213,6 +241,7 @@ impl Table {
             columns,
             first,
             left_out,
+            renamed: Vec::new(),
             separator: None,
             rest: rows,
         })

@@ -288,20 +288,17 @@ fn statements_of_rdf_are_claims() {
     assert_eq!(claims("drugs", turtle), found, "the same each time");
     assert_eq!(found.len(), 4, "{found:?}");
     assert!(
-        found.contains(&"http://x.org/drug/a v:maxDose 2.4 drugs".to_owned()),
+        found.contains(&"http://x.org/drug/a http://x.org/vocab/maxDose 2.4 drugs".to_owned()),
         "{found:?}"
     );
     assert!(
-        found.contains(&"http://x.org/drug/a v:approved true drugs".to_owned()),
+        found.contains(&"http://x.org/drug/a http://x.org/vocab/approved true drugs".to_owned()),
         "{found:?}"
     );
-    let route = found
-        .iter()
-        .find(|line| line.contains(" v:route "))
-        .unwrap();
+    let route = found.iter().find(|line| line.contains("/route ")).unwrap();
     let node = route.split('"').nth(1).unwrap();
     assert!(
-        found.contains(&format!("{node} v:name \"oral\" drugs")),
+        found.contains(&format!("{node} http://x.org/vocab/name \"oral\" drugs")),
         "{found:?}"
     );
 }
@@ -472,7 +469,7 @@ fn no_row_is_taken_for_the_names_of_the_columns() {
     let layout = TableLayout {
         header: Some(2),
         separator: Some(b':'),
-        sheet: None,
+        ..TableLayout::default()
     };
     let table = crate::read(&b"by:Ann\nname:age\na:1\nb:2\n"[..], &layout).unwrap();
     assert_eq!(claim_lines(&guess(&table, "t"), table), both);

@@ -1,6 +1,6 @@
 //! Text as programs save it, as UTF-8.
 
-use encoding_rs::{Decoder, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::{Decoder, Encoding, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use std::io::{self, Read};
 
 /// How much is read at once.
@@ -9,11 +9,14 @@ const PART_BYTES: usize = 64 * 1024;
 /// Reads text with or without a byte order mark, in UTF-8, UTF-16 or Windows-1252, as UTF-8.
 ///
 /// Text without a mark is UTF-8 until a byte says otherwise. If everything before that was ASCII,
-/// it is Windows-1252; else it is an error, and never a wrong letter.
+/// it is in the encoding that its markup declares, or in Windows-1252; else it is an error, and
+/// never a wrong letter.
 #[derive(Debug)]
 pub struct TextReader<R> {
     source: R,
     encoding: TextEncoding,
+    /// The encoding of text that turns out not to be UTF-8.
+    legacy: &'static Encoding,
     /// What was read and not decoded: the beginning of a letter.
     raw: Vec<u8>,
     /// What was decoded and not taken.
@@ -37,6 +40,7 @@ impl<R: Read> TextReader<R> {
         Self {
             source,
             encoding: TextEncoding::Unknown,
+            legacy: WINDOWS_1252,
             raw: Vec::new(),
             decoded: io::Cursor::default(),
             is_over: false,
@@ -53,7 +57,7 @@ impl<R: Read> TextReader<R> {
         self.raw.truncate(kept + count);
         self.is_over = count == 0;
         if matches!(self.encoding, TextEncoding::Unknown) {
-            if self.raw.len() < 3 && !self.is_over {
+            if self.raw.len() < 4 && !self.is_over {
                 return Ok(()); // a mark may be on its way
             }
             self.encoding = self.begin();
@@ -69,7 +73,7 @@ impl<R: Read> TextReader<R> {
 
     /// Takes the mark away, if there is one.
     fn begin(&mut self) -> TextEncoding {
-        let other = |encoding: &'static encoding_rs::Encoding| {
+        let other = |encoding: &'static Encoding| {
             TextEncoding::Other(Box::new(encoding.new_decoder_with_bom_removal()))
         };
         if self.raw.starts_with(b"\xef\xbb\xbf") {
@@ -79,7 +83,12 @@ impl<R: Read> TextReader<R> {
             other(UTF_16LE)
         } else if self.raw.starts_with(b"\xfe\xff") {
             other(UTF_16BE)
+        } else if let [b' '..=b'~', 0, b' '..=b'~', 0, ..] = *self.raw {
+            other(UTF_16LE)
+        } else if let [0, b' '..=b'~', 0, b' '..=b'~', ..] = *self.raw {
+            other(UTF_16BE)
         } else {
+            self.legacy = declared(&self.raw).unwrap_or(WINDOWS_1252);
             TextEncoding::Ascii
         }
     }
@@ -99,7 +108,7 @@ impl<R: Read> TextReader<R> {
         }
         let before = raw.get(..valid).unwrap_or_default();
         if matches!(self.encoding, TextEncoding::Ascii) && before.is_ascii() {
-            let mut decoder = WINDOWS_1252.new_decoder_without_bom_handling();
+            let mut decoder = self.legacy.new_decoder_without_bom_handling();
             let text = decode(&mut decoder, &raw, self.is_over);
             self.encoding = TextEncoding::Other(Box::new(decoder));
             return Ok(text);
@@ -113,6 +122,30 @@ impl<R: Read> TextReader<R> {
             self.encoding = TextEncoding::Utf8;
         }
     }
+}
+
+/// A line of Windows-1252 as UTF-8.
+pub fn from_windows_1252(line: &[u8]) -> String {
+    WINDOWS_1252
+        .decode_without_bom_handling(line)
+        .0
+        .into_owned()
+}
+
+/// The legacy encoding that XML or HTML names at its beginning.
+fn declared(head: &[u8]) -> Option<&'static Encoding> {
+    const DECLARATION_BYTES_MAX: usize = 1024;
+    let head = String::from_utf8_lossy(head.get(..DECLARATION_BYTES_MAX).unwrap_or(head));
+    let markup = head.trim_start().strip_prefix('<')?;
+    let (_, rest) = markup
+        .split_once("encoding=")
+        .or(markup.split_once("charset="))?;
+    let label = rest
+        .trim_start_matches(['"', '\''])
+        .split(['"', '\'', '>', ' '])
+        .next()?;
+    let encoding = Encoding::for_label_no_replacement(label.as_bytes())?;
+    (encoding.output_encoding() != encoding_rs::UTF_8).then_some(encoding)
 }
 
 fn decode(decoder: &mut Decoder, raw: &[u8], is_over: bool) -> Vec<u8> {

@@ -50,7 +50,7 @@ impl CommandFailure {
 }
 
 /// An error and its causes in one line.
-pub(crate) fn chain(error: &dyn Error) -> String {
+pub fn chain(error: &dyn Error) -> String {
     let causes =
         std::iter::successors(Some(error), |error| (*error).source()).map(ToString::to_string);
     causes.collect::<Vec<_>>().join(": ")

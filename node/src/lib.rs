@@ -11,6 +11,7 @@ pub mod failure;
 pub mod gossip;
 pub mod identity;
 pub mod metrics;
+pub mod proxy;
 pub mod rpc;
 pub mod serve;
 pub mod settings;

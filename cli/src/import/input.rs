@@ -4,9 +4,10 @@
 
 use super::claim::{self, ImportLine};
 use crate::failure::CommandFailure;
+use crate::output::console::tell;
 use crate::stop::StopRequest;
 use flate2::bufread::MultiGzDecoder;
-use intake::RowRefusal;
+use intake::{RenamedPredicate, RowRefusal};
 use node::text_input::without_mark;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -36,6 +37,9 @@ pub struct ImportInput {
     number: u64,
     /// What is read in place of the lines: claims that were made of a table.
     claims: Option<MadeClaims>,
+    renamed: Vec<RenamedPredicate>,
+    /// Whether its lines are UTF-8, once one has more than ASCII.
+    is_utf_8: Option<bool>,
 }
 
 /// Claims of a table, each with the line or the row that it comes from.
@@ -108,6 +112,8 @@ impl ImportInput {
             bytes_total,
             number: 0,
             claims: None,
+            renamed: Vec::new(),
+            is_utf_8: None,
         })
     }
 
@@ -123,7 +129,8 @@ impl ImportInput {
         let mut last = 0;
         let mut is_table = None;
         while begin.read_until(b'\n', &mut head)? > 0 {
-            let line = content(&head, last);
+            let line = String::from_utf8_lossy(content(&head, last)).into_owned();
+            let line = line.as_bytes();
             last = head.len();
             let is_object =
                 line.starts_with(b"{") && serde_json::from_slice::<IgnoredAny>(line).is_ok();
@@ -170,7 +177,20 @@ impl ImportInput {
             bytes_total,
             number: 0,
             claims: Some(claims),
+            renamed: Vec::new(),
+            is_utf_8: None,
         }
+    }
+
+    /// The same input, of which earlier releases named some predicates differently.
+    #[must_use]
+    pub fn with_renamed(self, renamed: Vec<RenamedPredicate>) -> Self {
+        Self { renamed, ..self }
+    }
+
+    /// Its predicates that earlier releases named differently.
+    pub fn renamed(&self) -> &[RenamedPredicate] {
+        &self.renamed
     }
 
     /// How many bytes of the input (compressed, where it is) were read so far.
@@ -216,9 +236,38 @@ impl ImportInput {
             let trimmed = bytes.trim_ascii_end().len();
             bytes.truncate(trimmed);
             if !bytes.is_empty() {
-                return Ok(Some((self.number, InputLine::Bytes(bytes))));
+                return Ok(Some((self.number, self.decoded(bytes))));
             }
         }
+    }
+
+    /// A line as UTF-8. One that is not UTF-8 is Windows-1252, unless the file has shown otherwise.
+    fn decoded(&mut self, line: Vec<u8>) -> InputLine {
+        if line.is_ascii() {
+            return InputLine::Bytes(line);
+        }
+        if std::str::from_utf8(&line).is_ok() {
+            self.is_utf_8 = Some(true);
+            return InputLine::Bytes(line);
+        }
+        let begins_as_utf_8 = line
+            .utf8_chunks()
+            .take(1)
+            .any(|part| !part.valid().is_ascii());
+        if begins_as_utf_8 || self.is_utf_8 == Some(true) {
+            return InputLine::Refused(RowRefusal {
+                field: "body".to_owned(),
+                expected: "UTF-8, like the text before it",
+                found: Some("bytes of another encoding".to_owned()),
+            });
+        }
+        if self.is_utf_8.replace(false).is_none() {
+            let number = self.number;
+            tell(format_args!(
+                "line {number} is not UTF-8: such lines are read as Windows-1252"
+            ));
+        }
+        InputLine::Bytes(intake::from_windows_1252(&line).into_bytes())
     }
 }
 
@@ -242,7 +291,11 @@ fn is_claim(line: &[u8], is_mapped: bool) -> bool {
         // A broken claim counts as one, so that its fault is reported. A document goes on behind
         // its first line.
         let is_meant = line.ends_with(b"}") && line.len() < LINE_BYTES_MAX || names_predicate(line);
-        return !is_mapped && line.starts_with(b"{") && is_meant;
+        // TriG and RTF begin with a brace, too.
+        let inside = line.strip_prefix(b"{").map(<[u8]>::trim_ascii_start);
+        let marks = ["<", "[", "(", "_:", "\\rtf"];
+        let is_other = |inside: &[u8]| marks.iter().any(|mark| inside.starts_with(mark.as_bytes()));
+        return !is_mapped && is_meant && inside.is_some_and(|inside| !is_other(inside));
     };
     let has = |name| fields.contains_key(name);
     let is_typed = fields.get("object").is_some_and(Value::is_object);
@@ -386,6 +439,14 @@ mod tests {
         assert!(is_table("{\"size\":NaN}\n\n{\"size\":2}\n"));
         assert!(!is_table(&format!("{{\"size\":NaN}}\n{claim}\n")));
         assert!(!is_table("{\"predicate\":NaN}\n"));
+        assert!(is_table("{ <a:s> <a:p> 1 . }\n"));
+    }
+
+    #[test]
+    fn lines_are_windows_1252_until_one_is_utf_8() {
+        let read = lines(b"caf\xe9\n\x80\ncaf\xc3\xa9\ncaf\xe9\n".to_vec());
+        assert_eq!(read[..3], [line(1, "café"), line(2, "€"), line(3, "café")]);
+        assert!(matches!(read[3], (4, InputLine::Refused(_))), "{read:?}");
     }
 
     #[test]

@@ -9,6 +9,7 @@ pub(crate) mod bulk;
 mod cell_summary;
 pub mod claim;
 mod counts;
+mod download;
 mod edition;
 pub mod input;
 mod journal;
@@ -17,6 +18,7 @@ mod ledger_index;
 mod places;
 mod preview;
 mod progress;
+mod renamed;
 pub mod report;
 mod resume;
 mod run;
@@ -67,9 +69,9 @@ const BATCH_LINES_MAX: usize = 1024;
 /// The input and the options of an import.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ImportCommand {
-    /// A table (CSV, xlsx, ods, Parquet, JSON, Markdown), RDF or NDJSON: claims to sign, or the
-    /// output of `record export` or `show feed --json`. It may be a file, a folder, a zip archive,
-    /// an http(s) URL, or `-` for standard input
+    /// A table (CSV, Excel, ods, Parquet, SQLite, JSON, XML, YAML, HTML, Markdown), RDF or NDJSON:
+    /// claims to sign, or the output of `record export` or `show feed --json`. It may be a file, a
+    /// folder, a zip archive, an http(s) URL, or `-` for standard input
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// A TOML file with each source's URL, tier, confidence, lifecycle and date

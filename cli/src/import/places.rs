@@ -2,20 +2,18 @@
 //!
 //! Fetched or unpacked files stay in a folder of their own until the import is done.
 
+use super::download::DownloadStream;
 use super::input::ImportInput;
-use crate::client::tls::TlsConnector;
 use crate::failure::CommandFailure;
-use crate::output::text::grouped;
+use crate::output::console::tell;
+use crate::output::text::{grouped, harmless};
 use crate::stop::StopRequest;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 use tempfile::TempDir;
-use ureq::Agent;
-use ureq::unversioned::resolver::DefaultResolver;
-use ureq::unversioned::transport::{Connector as _, TcpConnector};
+use url::Url;
 
 /// The most bytes that are fetched, and that an archive unpacks to.
 const BYTES_MAX: u64 = 4 << 30;
@@ -23,14 +21,14 @@ const BYTES_MAX: u64 = 4 << 30;
 const FILES_MAX: usize = 10_000;
 /// How deep a folder is gone into.
 const DEPTH_MAX: usize = 16;
-const REDIRECTS_MAX: u32 = 5;
-const CONNECT_MAX: Duration = Duration::from_secs(10);
-const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// How the names of files end that are taken from a folder or an archive, `.gz` aside.
-const ENDINGS: [&str; 17] = [
+const ENDINGS: [&str; 22] = [
     "csv", "tsv", "xlsx", "xlsm", "xlsb", "xls", "ods", "json", "jsonl", "ndjson", "parquet", "md",
-    "nt", "nq", "ttl", "trig", "zip",
+    "nt", "nq", "ttl", "trig", "rdf", "owl", "jsonld", "sqlite", "sqlite3", "zip",
 ];
+/// The endings of files that are taken only if there are no others: beside tables they mostly hold
+/// metadata or settings.
+const LAST_ENDINGS: [&str; 4] = ["xml", "yaml", "yml", "db"];
 /// Pages that come with data, and are none.
 const PAGES: [&str; 3] = ["readme.md", "license.md", "changelog.md"];
 /// Stands for the standard input.
@@ -82,8 +80,7 @@ impl ImportFiles {
             bytes_left: BYTES_MAX,
         };
         let text = argument.to_string_lossy();
-        let is_address = text.starts_with("http://") || text.starts_with("https://");
-        let file = if is_address {
+        let file = if is_address(&text) {
             found.fetch(&text)?
         } else if text == STANDARD_INPUT {
             found.open_standard_input(stop)?
@@ -94,14 +91,31 @@ impl ImportFiles {
             Some(_) => found.files.push(file),
             None => found.add(file, 0)?,
         }
+        found.skip_metadata();
         if found.files.is_empty() {
             return Err(CommandFailure::Refused(format!(
                 "there is nothing to import in {}: names end in {}",
                 argument.display(),
-                ENDINGS.join(", ")
+                [&ENDINGS[..], &LAST_ENDINGS].concat().join(", ")
             )));
         }
         Ok(found)
+    }
+
+    fn skip_metadata(&mut self) {
+        let is_last = |file: &ImportFile| has_ending(&file.name, &LAST_ENDINGS);
+        if self.files.iter().all(is_last) {
+            return;
+        }
+        let skipped: Vec<_> = self.files.extract_if(.., |file| is_last(file)).collect();
+        if let Some(first) = skipped.first() {
+            tell(format_args!(
+                "XML, YAML and .db files beside other data are skipped ({}, such as {}); import \
+                 them by name",
+                grouped(skipped.len() as u64),
+                harmless(&first.name.to_string_lossy())
+            ));
+        }
     }
 
     fn add(&mut self, file: ImportFile, depth: usize) -> Result<(), CommandFailure> {
@@ -175,29 +189,47 @@ impl ImportFiles {
 
     /// Fetches what is at an address.
     fn fetch(&mut self, address: &str) -> Result<ImportFile, CommandFailure> {
-        let tls = match address.starts_with("https://") {
-            true => TlsConnector::trusting(None)?,
-            false => TlsConnector::default(),
-        };
-        let config = Agent::config_builder()
-            .max_redirects(REDIRECTS_MAX)
-            .user_agent(concat!("stemedb/", env!("CARGO_PKG_VERSION")))
-            .timeout_connect(Some(CONNECT_MAX))
-            .timeout_per_read(Some(SILENCE_MAX));
-        let connector = ().chain(TcpConnector::default()).chain(tls);
-        let agent = Agent::with_parts(config.build(), connector, DefaultResolver::default());
-        let failed = |error: &dyn std::error::Error| {
-            CommandFailure::of(format!("cannot fetch {address}"), &error)
-        };
-        let answer = agent.get(address).call().map_err(|error| failed(&error))?;
+        let body = DownloadStream::open(address)?;
+        let failed = |error| CommandFailure::of(format!("cannot fetch {address}"), &error);
+        let kept = self.keep(body).map_err(failed)?;
         let path = address.split(['?', '#']).next().unwrap_or_default();
-        let body = answer.into_body().into_with_config().limit(u64::MAX);
-        let kept = self.keep(body.reader()).map_err(|error| failed(&error))?;
         Ok(ImportFile {
             path: kept.ok_or_else(|| too_large(address))?,
             name: PathBuf::from(path),
         })
     }
+}
+
+/// The name of a file, unless it stands for the standard input.
+pub(super) fn named(name: &Path) -> Option<&Path> {
+    (name != Path::new(STANDARD_INPUT)).then_some(name)
+}
+
+/// The URL of a file, without credentials: the base of its relative IRIs.
+pub(super) fn url_of(name: &Path) -> Option<String> {
+    let text = named(name)?.to_string_lossy();
+    let mut url = match is_address(&text) {
+        true => Url::parse(&text).ok()?,
+        false => {
+            let path = fs::canonicalize(name).or_else(|_| std::path::absolute(name));
+            Url::from_file_path(path.ok()?).ok()?
+        }
+    };
+    url.set_username("")
+        .and_then(|()| url.set_password(None))
+        .ok();
+    // A URL's path may have these, and an IRI's may not.
+    let path = ['[', ']', '|', '^']
+        .iter()
+        .fold(url.path().to_owned(), |path, letter| {
+            path.replace(*letter, &format!("%{:02X}", u32::from(*letter)))
+        });
+    url.set_path(&path);
+    Some(url.into())
+}
+
+fn is_address(text: &str) -> bool {
+    text.starts_with("http://") || text.starts_with("https://")
 }
 
 fn too_many() -> CommandFailure {
@@ -216,12 +248,16 @@ fn too_large(name: &str) -> CommandFailure {
 
 /// Whether the name of a file is that of data, and not hidden.
 fn is_data(name: &Path) -> bool {
+    has_ending(name, &ENDINGS) || has_ending(name, &LAST_ENDINGS)
+}
+
+fn has_ending(name: &Path, endings: &[&str]) -> bool {
     let name = name.file_name().unwrap_or_default().to_string_lossy();
     let name = name.to_lowercase();
     let name = name.strip_suffix(".gz").unwrap_or(&name);
     let ending = name.rsplit_once('.').map(|(_, ending)| ending);
     let is_aside = name.starts_with(['.', '~']) || PAGES.contains(&name);
-    !is_aside && ending.is_some_and(|ending| ENDINGS.contains(&ending))
+    !is_aside && ending.is_some_and(|ending| endings.contains(&ending))
 }
 
 /// Whether this is a zip archive, and no workbook, which is one, too.
@@ -294,6 +330,7 @@ mod tests {
             "b.csv",
             "a.json.gz",
             "readme.txt",
+            "metadata.xml",
             ".hidden.csv",
             "deep/c.ttl",
         ] {
@@ -339,5 +376,7 @@ mod tests {
                 .to_string()
                 .contains("nothing to import")
         );
+        fs::write(root.join("towns.xml"), "x").unwrap();
+        assert_eq!(names(&root), ["data/towns.xml"]);
     }
 }

@@ -45,6 +45,7 @@ impl ImportRun<'_, '_> {
         file: Option<&Path>,
     ) -> Result<(), CommandFailure> {
         self.file = file.map(|file| harmless(&file.to_string_lossy()));
+        super::renamed::tell_of_former_names(self.sender.client, input.renamed());
         self.progress.begin(input.bytes_total());
         let (queue, batches) = sync_channel::<Vec<SendItem>>(SENDERS);
         let batches = Mutex::new(batches);

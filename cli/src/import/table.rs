@@ -85,6 +85,9 @@ pub struct TableOptions {
     /// the longest]
     #[arg(long, value_name = "NAME", visible_alias = "records")]
     pub sheet: Option<String>,
+    /// The base of relative IRIs in RDF [default: the file's URL]
+    #[arg(long, value_name = "IRI")]
+    pub base: Option<String>,
     /// Reads these options from a file written by --save-mapping
     #[arg(long, value_name = "FILE")]
     pub mapping: Option<PathBuf>,
@@ -194,8 +197,12 @@ impl TableOptions {
             sheet: self.sheet.clone(),
             header: self.header,
             separator: self.separator,
+            file: super::places::named(path).map(Path::to_owned),
+            base: self.base.clone().or_else(|| super::places::url_of(path)),
+            is_mapped: self.is_mapped(),
         };
-        let table = intake::read(text, &layout).map_err(refused)?;
+        let mut table = intake::read(text, &layout).map_err(refused)?;
+        let renamed = std::mem::take(&mut table.renamed);
         table.left_out.iter().for_each(|note| tell(path, note));
         let name = path
             .file_name()
@@ -245,7 +252,8 @@ impl TableOptions {
             note.into_iter().for_each(|note| tell(&path, note));
             claims.lines(row)
         });
-        Ok(Some(ImportInput::of_claims(Box::new(claims), progress)))
+        let input = ImportInput::of_claims(Box::new(claims), progress);
+        Ok(Some(input.with_renamed(renamed)))
     }
 
     /// What became of the cells of the tables that were read to their end, or given up.

@@ -7,6 +7,7 @@ use super::key::{BackupKey, BackupKeys};
 use super::layout::{self, LAYOUT, ListItem, ParsedRoot};
 use super::snapshot::SnapshotHead;
 use super::{BackupSnapshot, SnapshotPiece};
+use crate::proxy::ProxyRule;
 use futures_util::TryStreamExt;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
@@ -154,7 +155,8 @@ impl BackupRepository {
         let url = address
             .parse()
             .map_err(|error: url::ParseError| unknown(error.into()))?;
-        let variables = variables(std::env::vars_os());
+        let mut variables = variables(std::env::vars_os());
+        ProxyRule::of_environment().add_to_store_options(&mut variables);
         let keys = StoreKeys::among(&variables);
         let (store, prefix) =
             object_store::parse_url_opts(&url, variables).map_err(|error| unknown(error.into()))?;

@@ -1,6 +1,7 @@
 //! Asks an issuer for its signing keys, which are cached for an hour, and for what it knows of a
 //! person.
 
+use crate::proxy::ProxyRule;
 use api::access::PersonClaims;
 use api::database::LoginError;
 use jsonwebtoken::jwk::{Jwk, JwkSet};
@@ -50,20 +51,17 @@ struct SaidKeys {
 
 impl IssuerClient {
     pub(super) fn of(issuer: &str) -> Self {
-        // The client needs a cryptography provider for the whole process; a second call changes
-        // nothing.
-        rustls::crypto::ring::default_provider()
-            .install_default()
-            .ok();
-        let client = reqwest::Client::builder()
-            .timeout(ANSWER_WITHIN)
-            .redirect(reqwest::redirect::Policy::none())
-            .no_proxy();
+        let http = ProxyRule::of_environment().client().and_then(|client| {
+            let client = client
+                .timeout(ANSWER_WITHIN)
+                .redirect(reqwest::redirect::Policy::none());
+            client
+                .build()
+                .map_err(|error| crate::failure::chain(&error))
+        });
         Self {
             issuer: issuer.to_owned(),
-            http: client
-                .build()
-                .map_err(|error| crate::failure::chain(&error)),
+            http,
             known: Mutex::default(),
         }
     }

@@ -2,6 +2,8 @@
 //!
 //! An entity is called by its address, as in its RDF; a property by its number.
 
+mod rank;
+
 use crate::lines::numbered;
 use crate::table::{Row, Table, TableError};
 use crate::template::plain;
@@ -173,10 +175,26 @@ fn claim(
     claim
 }
 
+/// The claims of an entity.
+#[derive(Debug)]
+pub(crate) struct EntityClaims {
+    pub(crate) claims: Vec<Value>,
+    /// How many statements have an unknown value, or none.
+    pub(crate) without_value: usize,
+}
+
+/// The note on statements without a value, if there are any.
+pub(crate) fn note_on_missing_values(count: usize) -> Option<String> {
+    (count > 0).then(|| format!("statements left out for an unknown value or no value: {count}"))
+}
+
 /// The claims of an entity; nothing if this is none.
-pub(crate) fn entity(record: &Value) -> Option<Vec<Value>> {
+pub(crate) fn entity(record: &Value) -> Option<EntityClaims> {
     let id = record.get("id")?.as_str().filter(|id| is_id(id))?;
-    record.get("claims").or(record.get("labels"))?.as_object()?;
+    // Wikidata writes an empty object as `[]`.
+    let is_object = |name: &&str| record.get(name).is_some_and(Value::is_object);
+    ["claims", "labels"].into_iter().find(is_object)?;
+    let mut without_value = 0;
     let mut said = Vec::new();
     for (field, predicate) in [("labels", "label"), ("descriptions", "description")] {
         let texts = record.get(field).and_then(Value::as_object);
@@ -193,11 +211,20 @@ pub(crate) fn entity(record: &Value) -> Option<Vec<Value>> {
     }
     let statements = record.get("claims").and_then(Value::as_object);
     for (property, statements) in statements.into_iter().flatten() {
-        for statement in statements.as_array().into_iter().flatten() {
-            said.extend(of_statement(&address(id), property, statement));
-        }
+        let statements = statements.as_array().into_iter().flatten();
+        let with_claim = |statement| (statement, of_statement(&address(id), property, statement));
+        let mut statements: Vec<_> = statements.map(with_claim).collect();
+        rank::apply(&mut statements);
+        without_value += statements
+            .iter()
+            .filter(|(_, claim)| claim.is_none())
+            .count();
+        said.extend(statements.into_iter().filter_map(|(_, claim)| claim));
     }
-    Some(said)
+    Some(EntityClaims {
+        claims: said,
+        without_value,
+    })
 }
 
 fn of_statement(subject: &str, property: &str, statement: &Value) -> Option<Value> {
@@ -220,21 +247,12 @@ fn of_statement(subject: &str, property: &str, statement: &Value) -> Option<Valu
             .find_map(|name| snak(snaks.get(name)?.get(0)?))?;
         object.get("value").cloned()
     });
-    let mut claim = claim(
+    Some(claim(
         subject.to_owned(),
         property.to_owned(),
         object,
         (source, meta),
-    );
-    if statement
-        .get("rank")
-        .is_some_and(|rank| rank == "deprecated")
-    {
-        claim
-            .as_object_mut()?
-            .insert("lifecycle".to_owned(), "deprecated".into());
-    }
-    Some(claim)
+    ))
 }
 
 /// The value of a part of a statement, and its unit; nothing if none is known.

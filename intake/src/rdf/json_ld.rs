@@ -1,0 +1,85 @@
+//! JSON-LD, as RDF. A remote context is never fetched.
+
+use super::{RdfDataset, bad_base, no_base};
+use crate::table::{Table, TableError, TableLayout, some_of};
+use oxjsonld::{JsonLdParser, JsonLdRemoteDocument};
+use oxrdf::Quad;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+pub(crate) const CONTEXT: &str = "@context";
+/// What the context of schema.org comes to, apart from the types of values.
+const SCHEMA_ORG: &str = r#"{"@context":
+    {"@vocab":"http://schema.org/","schema":"http://schema.org/","id":"@id","type":"@type"}}"#;
+/// The vocabulary of terms that a context does not define, which JSON-LD drops without a word.
+const UNDEFINED: &str = "urn:stemedb:undefined:";
+/// The base of relative IRIs if none is known, which JSON-LD would drop as well.
+const NO_BASE: &str = "stemedb-no-base://x/";
+
+/// Whether a document is JSON-LD, compact or expanded.
+pub(crate) fn is_json_ld(document: &Value) -> bool {
+    let node = document.get(0).unwrap_or(document);
+    let is_expanded = || {
+        let mut names = node
+            .as_object()
+            .into_iter()
+            .flat_map(|fields| fields.keys());
+        names.all(|name| name.starts_with('@') || name.contains(':'))
+    };
+    let has = |name| node.get(name).is_some();
+    has(CONTEXT) || has("@graph") || ((has("@id") || has("@type")) && is_expanded())
+}
+
+/// The statements of a document, or else why it cannot be read as RDF.
+pub(crate) fn table(
+    document: &Value,
+    layout: &TableLayout,
+) -> Result<Result<Table, String>, TableError> {
+    let base = layout.base.as_deref().unwrap_or(NO_BASE);
+    let parser = JsonLdParser::new().with_base_iri(base).map_err(bad_base)?;
+    let text = document.to_string();
+    let mut dataset = RdfDataset::default();
+    for quad in quads(parser.clone(), &text) {
+        match quad {
+            Ok(quad) if super::iris(&quad).any(|iri| iri.starts_with(NO_BASE)) => {
+                return Err(no_base());
+            }
+            Ok(quad) => dataset.add(quad)?,
+            Err(why) => return Ok(Err(why)),
+        }
+    }
+    if dataset.quads.is_empty() {
+        return Ok(Err("it has no statements".to_owned()));
+    }
+    let mut table = dataset.table(layout)?;
+    let context = json!({"@vocab": UNDEFINED});
+    let text = format!(r#"{{"{CONTEXT}":{context},"@graph":{text}}}"#);
+    let terms = quads(parser, &text).map_while(Result::ok);
+    let terms =
+        terms.filter_map(|quad| Some(quad.predicate.as_str().strip_prefix(UNDEFINED)?.to_owned()));
+    let terms: BTreeSet<_> = terms.collect();
+    let terms: Vec<_> = terms.iter().map(String::as_str).collect();
+    table.left_out.extend((!terms.is_empty()).then(|| {
+        format!(
+            "left out, because {CONTEXT} does not define them: {}",
+            some_of(&terms)
+        )
+    }));
+    Ok(Ok(table))
+}
+
+fn quads(parser: JsonLdParser, text: &str) -> impl Iterator<Item = Result<Quad, String>> {
+    let parser = parser
+        .for_slice(text)
+        .with_load_document_callback(|url, _| {
+            let host = url.trim_end_matches('/').split_once("://");
+            match host {
+                Some((_, "schema.org" | "www.schema.org")) => Ok(JsonLdRemoteDocument {
+                    document: SCHEMA_ORG.into(),
+                    document_url: url.to_owned(),
+                }),
+                Some(_) | None => Err("remote contexts are not fetched".into()),
+            }
+        });
+    parser.map(|quad| quad.map_err(|error| error.to_string()))
+}
