@@ -123,6 +123,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
         may_be_incomplete: false,
         abridged: Vec::new(),
         names: Vec::new(),
+        too_many_names: std::collections::BTreeSet::new(),
         relayed: None,
     }
 }

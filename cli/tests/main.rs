@@ -10,6 +10,7 @@
 mod access;
 mod access_writes;
 mod agents;
+mod aliased_reads;
 mod answers;
 mod audit;
 mod authorities;

@@ -6,7 +6,8 @@
 use super::guard::GuardedDatabase;
 use super::scope::SubjectScope;
 use crate::database::{
-    DatedRuling, DefinedPredicate, GoldPage, LearningMode, LearningOrder, RecordError, SubmitError,
+    AliasPlan, CountingAlias, DatedRuling, DefinedPredicate, GoldPage, LearningMode, LearningOrder,
+    RecordError, SubmitError,
 };
 use crate::problem::RequestFault;
 use model::record::Subject;
@@ -62,6 +63,21 @@ impl GuardedDatabase<'_> {
         let on = scopes.find(|scope| !scope.is_empty() && reads.includes(scope));
         let on = on.unwrap_or(reads).clone();
         Ok(self.database.predicates(on).await?)
+    }
+
+    /// As [`Database::aliases`](crate::Database::aliases), between subjects that the key may read.
+    pub(crate) async fn aliases(
+        self,
+        after: Option<RecordId>,
+        limit: usize,
+    ) -> Result<Vec<CountingAlias>, RequestFault> {
+        let within = self.reads()?.clone();
+        let plan = AliasPlan {
+            after,
+            limit,
+            within,
+        };
+        Ok(self.database.aliases(plan).await?)
     }
 
     /// As [`Database::gold_standards`](crate::Database::gold_standards). For a `judge` only those

@@ -12,7 +12,7 @@ use super::write_limits::{in_order, unrefused};
 use crate::database::{
     AnswerPage, AuditPage, AuditPlan, CountPlan, Database, DatabaseFuture, ExportPage,
     ExportPosition, Feed, FeedItem, FeedPlan, HiddenAncestors, QueryPlan, ReadError, RecordTrace,
-    SearchPage, SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WriteReceipt,
+    SearchPage, SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WholeList, WriteReceipt,
 };
 use crate::problem::RequestFault;
 use model::acceptance::accept;
@@ -262,6 +262,9 @@ impl<'a> GuardedDatabase<'a> {
         if self.narrows_to_nothing(&mut plan.search)? {
             return Ok(SearchPage::default());
         }
+        if let Some(within) = &mut plan.aliases {
+            *within = self.reads()?.clone();
+        }
         Ok(self.database.search(plan).await?)
     }
 
@@ -306,6 +309,9 @@ impl<'a> GuardedDatabase<'a> {
             let Some(part) = parts.next() else { break };
             let mut one = plan.clone();
             one.limit = limit;
+            one.selection.part_of = plan.selection.follow_aliases.then(|| WholeList {
+                prefix: plan.selection.prefix.clone(),
+            });
             one.as_of = page.as_ref().map_or(plan.as_of, |page| Some(page.as_of));
             (one.selection.subject, one.selection.prefix) = match part {
                 SubjectPart::One(subject) => (Some(subject), None),

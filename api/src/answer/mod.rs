@@ -4,6 +4,7 @@
 //! The functions here turn a lens's resolution into the answer to a query. Its `result` is a
 //! function of the page's answers alone; nothing of this node enters it.
 
+mod aliases;
 mod claims;
 mod constraints;
 mod explain;
@@ -14,6 +15,7 @@ pub(crate) mod shape;
 mod trace;
 mod values;
 
+pub use aliases::*;
 pub use predicates::*;
 pub use receipt::*;
 pub use search::*;
@@ -162,6 +164,7 @@ fn meta(lens: Lens, page: AnswerPage) -> Meta {
         damaged: page.damaged.into_iter().map(unanswered).collect(),
         may_be_incomplete: page.may_be_incomplete,
         abridged: page.abridged.into_iter().map(abridged).collect(),
+        too_many_names: page.too_many_names.into_iter().collect(),
         names: page.names.iter().map(ToString::to_string).collect(),
     }
 }

@@ -194,6 +194,10 @@ pub struct Meta {
     /// requested one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub names: Vec<String>,
+    /// Subjects and predicates on this page whose aliases were not followed, because they have
+    /// more than 256 names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub too_many_names: Vec<String>,
 }
 
 /// The human-readable details of a source.

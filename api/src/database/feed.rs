@@ -169,6 +169,7 @@ impl FeedPlan {
             predicate,
             near,
             follow_aliases: _,
+            part_of: _,
             quarantined: _,
             within,
         } = &self.selection;

@@ -3,6 +3,7 @@
 //! This crate declares it and never implements it, except as a fake in tests. All futures are
 //! boxed, so that handlers know a `dyn Database` and are compiled once.
 
+mod aliases;
 mod audit;
 mod authorities;
 mod backup;
@@ -20,6 +21,7 @@ mod status;
 mod trace;
 mod write;
 
+pub use aliases::{AliasPlan, AliasedNames, CountingAlias};
 pub use audit::{
     AUDITED_IDS_MAX, AskedQuestion, AuditPage, AuditPlan, AuditPosition, AuditedAnswer,
     AuditedQuestions, AuditedRequest, AuditedRequests, DigestedResult, PrintedIds, ResultDigest,
@@ -46,7 +48,7 @@ pub use read::{
     AbridgedQuestion, AnswerDetail, AnswerPage, ClaimFilter, ClaimView, ClaimWindow, Consistency,
     DamagedQuestion, DefinedPredicate, ExportPage, ExportPosition, PrintedAnswer, QueryPlan,
     QuestionSelection, ReadError, RecordError, RelayedAnswer, ResolvedQuestion, StoredEnvelope,
-    ValidAt, VoteTarget,
+    ValidAt, VoteTarget, WholeList,
 };
 pub use repair::{
     AcceptedLoss, AcceptedLosses, REPAIR_RATES, RepairPeer, RepairState, RepairStatus,
@@ -143,6 +145,14 @@ pub trait Database: Send + Sync + 'static {
         &self,
         on: crate::access::SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>>;
+
+    /// Some of the aliases that count, in the order of their ids.
+    fn aliases(
+        &self,
+        _plan: AliasPlan,
+    ) -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
 
     /// Follows what is accepted anywhere in the cluster. Returns once every record accepted from
     /// then on will be delivered.

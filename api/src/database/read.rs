@@ -24,12 +24,22 @@ pub struct QuestionSelection {
     pub predicate: Option<Predicate>,
     /// Only claims that look like this: those that were found, which may not be all.
     pub near: Option<SimilarityQuery>,
-    /// Whether claims on aliases of `subject` count as claims on it. Never without `subject`.
+    /// Whether claims under other names of a subject or a predicate count as claims on it.
     pub follow_aliases: bool,
+    /// The list that these questions are a part of, where aliases are followed. A thing with names
+    /// in several parts is shown in one of them.
+    pub part_of: Option<WholeList>,
     /// Only questions with a claim that a curator has set aside.
     pub quarantined: bool,
     /// Of all these only what is about such subjects.
     pub within: SubjectScope,
+}
+
+/// A list of questions that is read in several parts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WholeList {
+    /// The bytes that its subjects begin with.
+    pub prefix: Option<Subject>,
 }
 
 /// Which claims may be candidates: those that match all that is given. Others are neither
@@ -243,6 +253,9 @@ pub struct AnswerPage {
     pub abridged: Vec<AbridgedQuestion>,
     /// Where aliases were followed: the subject and its other names.
     pub names: Vec<Subject>,
+    /// Subjects and predicates of this page with so many names that no alias of theirs was
+    /// followed.
+    pub too_many_names: BTreeSet<String>,
 }
 
 impl AnswerPage {
@@ -256,6 +269,7 @@ impl AnswerPage {
         let new = |name: &Subject| !self.names.contains(name);
         let names = other.names.into_iter().filter(new).collect::<Vec<_>>();
         self.names.extend(names);
+        self.too_many_names.extend(other.too_many_names);
         Self {
             next: None,
             placement_epoch: self.placement_epoch.min(other.placement_epoch),

@@ -1,5 +1,6 @@
 //! Types of searches: by words, and by properties that claims share.
 
+use crate::access::SubjectScope;
 use model::Question;
 use model::search::{ClaimSearch, CountedField, FoundClaim};
 use std::num::NonZeroUsize;
@@ -13,6 +14,9 @@ pub struct SearchPlan {
     pub limit: NonZeroUsize,
     /// Only those that fit less well than this one, which was found before.
     pub after: Option<Question>,
+    /// If aliases are followed: between which subjects. A question is then found under the name
+    /// that a list would show, whichever name the claim has.
+    pub aliases: Option<SubjectScope>,
 }
 
 /// Some of what was found.

@@ -80,7 +80,7 @@ parameters_of! {
     /// The parameters of `GET /v1/search`.
     SearchQuery: "q" "id" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "lens"
         "as_of" "valid_at" "half_life" "detail" "claims" "names" "limit" "cursor" "compare"
-        "tolerance";
+        "tolerance" "aliases";
     /// The parameters of `GET /v1/terms`.
     CountQuery: "by" "q" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "after"
         "limit";
@@ -198,8 +198,9 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "aliases",
         takes: Takes::Words(ALIASES),
-        what: "With `follow`, claims under other names of the subject count too: up to 32 names, \
-               from the aliases that curators signed.",
+        what: "With `follow`, claims under other names of a subject or a predicate count too, by \
+               the aliases that curators signed. Lists show each thing once, under its preferred \
+               name.",
     },
     Described {
         name: "agent",

@@ -3,6 +3,7 @@
 //! The parser never guesses: it refuses an unknown, malformed or contradictory parameter, and names
 //! it.
 
+mod aliases;
 mod audit;
 mod constraints;
 mod cursor;
@@ -14,6 +15,7 @@ mod redaction;
 mod search;
 pub(crate) mod time;
 
+pub(crate) use aliases::{AliasesQuery, aliases};
 pub(crate) use audit::{
     AuditQuery, AuditedRequestsQuery, asked_again, audit, audited_requests, encoded,
 };
@@ -233,16 +235,10 @@ fn selection(parameters: &QueryParameters) -> Result<QuestionSelection, RequestF
         prefix: parameters.field("prefix", |text| Subject::new(text))?,
         predicate: parameters.field("predicate", |text| Predicate::new(text))?,
         follow_aliases: follows_aliases(parameters)?,
+        part_of: None,
         quarantined: parameters.is_wanted("quarantined")?,
         within: SubjectScope::default(),
     };
-    if selection.follow_aliases && selection.subject.is_none() {
-        return Err(refuse(
-            RefusalCode::MissingField,
-            "subject",
-            "a subject whose aliases to follow",
-        ));
-    }
     if selection.subject.is_some() && selection.prefix.is_some() {
         return Err(refuse(
             RefusalCode::UnknownField,
@@ -497,7 +493,6 @@ mod tests {
             ("subject=a&prefix=a", "unknown_field", "prefix"),
             ("subject=a&aliases=yes", "unknown_value", "aliases"),
             ("quarantined=yes", "unknown_value", "quarantined"),
-            ("prefix=a&aliases=follow", "missing_field", "subject"),
             ("agent=AB", "bad_hex", "agent"),
             ("lens=best", "unknown_value", "lens"),
             ("lens=epoch_aware", "unknown_value", "lens"),

@@ -1,9 +1,10 @@
 //! The parameters of searches.
 
 use super::{
-    CountQuery, QueryCursor, QueryDigest, QueryParameters, SearchQuery, describe, limit,
-    named_lens, plan, refuse, time,
+    CountQuery, QueryCursor, QueryDigest, QueryParameters, SearchQuery, describe, follows_aliases,
+    limit, named_lens, plan, refuse, time,
 };
+use crate::access::SubjectScope;
 use crate::database::{CountPlan, QueryPlan, SearchPlan};
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
@@ -49,7 +50,8 @@ pub(crate) fn search(
         Some(_) => limit(&parameters, settings)?,
     };
     let limit = limit.min(NonZeroUsize::new(FOUND_MAX).unwrap_or(limit));
-    let terms = plan(&parameters, lens, NonZeroUsize::MIN)?;
+    let mut terms = plan(&parameters, lens, NonZeroUsize::MIN)?;
+    terms.selection.follow_aliases = follows_aliases(&parameters)?;
     Ok(SearchRequest {
         plan: SearchPlan {
             search: ClaimSearch {
@@ -58,6 +60,7 @@ pub(crate) fn search(
             },
             limit,
             after: cursor.map(|cursor| cursor.after),
+            aliases: (terms.selection.follow_aliases).then_some(SubjectScope::Every),
         },
         terms,
         digest,

@@ -5,6 +5,7 @@
 
 mod admin;
 mod agent_names;
+mod aliases;
 mod arrival;
 mod audit;
 mod body;

@@ -148,7 +148,7 @@ async fn found_page(
             let claims_from = more.map(|more| more.claims_from);
             let question = found.question.clone();
             let standing = match printed.into_iter().next() {
-                Some(answer) => standing(app, &plan.search, found, &candidates)
+                Some(answer) => standing(app, plan, found, &candidates)
                     .await?
                     .map(|found| (found, answer, claims_from)),
                 None => None,
@@ -211,7 +211,9 @@ fn about(terms: &QueryPlan, question: &Question) -> QueryPlan {
 /// that fits as well.
 async fn standing(
     app: &App,
-    search: &ClaimSearch,
+    SearchPlan {
+        search, aliases, ..
+    }: &SearchPlan,
     found: FoundClaim,
     candidates: &[RecordId],
 ) -> Result<Option<FoundClaim>, RequestFault> {
@@ -229,6 +231,7 @@ async fn standing(
             },
             limit: NonZeroUsize::MIN,
             after: None,
+            aliases: aliases.clone(),
         };
         let page = app.database()?.search(plan).await?;
         if let Some(other) = page.found.into_iter().find(|other| ids.contains(&other.id)) {

@@ -7,7 +7,7 @@ use super::describe::{
     WriteProblems,
 };
 use super::effect::effect;
-use super::{App, DescribedRoutes, predicates, trace};
+use super::{App, DescribedRoutes, aliases, predicates, trace};
 use crate::answer::Receipt;
 use crate::database::{AckLevel, SubmitError, SubmitOutcome, SubmitTerms};
 use crate::json::parse_envelope;
@@ -23,12 +23,12 @@ use utoipa_axum::routes;
 /// The answer to one record that was taken: 201 for a new one, 200 for one that was there.
 type WriteResponse = (StatusCode, [(HeaderName, String); 1], Json<Receipt>);
 
-/// The routes of this file. Two paths also list what was written there.
+/// The routes of this file. Three paths also list what was written there.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(assert))
         .routes(routes!(vote))
-        .routes(routes!(alias))
+        .routes(routes!(alias, aliases::aliases))
         .routes(routes!(retract))
         .routes(routes!(epoch))
         .routes(routes!(source))

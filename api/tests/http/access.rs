@@ -182,6 +182,7 @@ async fn each_route_asks_for_the_scope_that_it_needs() {
     let routes = [
         ("read *", false, "/v1/query", ""),
         ("read *", false, "/v1/predicates", ""),
+        ("read *", false, "/v1/aliases", ""),
         ("write *", false, "/v1/assert", claim.as_str()),
         ("export", false, "/v1/records", ""),
         ("audit", false, "/v1/audit", ""),

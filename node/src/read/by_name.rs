@@ -1,137 +1,193 @@
-//! Gathers the claims under each name of a subject, and treats them all as claims on the first
-//! name.
+//! Gathers the claims on one thing under each of its names and each name of its predicates, and
+//! treats them all as claims under one name.
 
 use crate::read::QueryCoordinator;
+use crate::read::aliases::FollowedAliases;
 use crate::read::merge::UnitedAnswers;
 use crate::read::owners::GatheredAnswers;
 use crate::read::scan::ScannedQuestion;
-use api::database::{Consistency, ReadError};
-use model::record::Subject;
+use api::database::{Consistency, QueryPlan, ReadError};
+use model::record::{Predicate, Subject};
 use model::{Question, QuestionSelector};
-use proto::{ScanRequest, VoteForm};
+use proto::{ScanRequest, ScanSelector, VoteForm};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
+/// The most bytes of claims that are read on one thing at a time, under all its names.
+const THING_BYTES_MAX: u64 = 512 << 20;
+
+/// One thing, and where the claims on it are.
+#[derive(Debug)]
+pub(super) struct NamedThing {
+    /// The name under which it is answered.
+    pub(super) shown: Subject,
+    /// Its names whose claims are still to be read.
+    pub(super) unread: Vec<Subject>,
+    /// All claims under its other names.
+    pub(super) read: Vec<ScannedQuestion>,
+}
+
+/// What is wanted of a thing.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ThingRequest<'a> {
+    pub(super) aliases: &'a FollowedAliases,
+    /// Only the question with this predicate, which is answered under this name.
+    pub(super) predicate: Option<&'a Predicate>,
+    pub(super) consistency: Consistency,
+    /// All else; its selector does not count.
+    pub(super) scan: &'a ScanRequest,
+}
+
+impl<'a> ThingRequest<'a> {
+    pub(super) fn of(
+        plan: &'a QueryPlan,
+        aliases: &'a FollowedAliases,
+        scan: &'a ScanRequest,
+    ) -> Self {
+        Self {
+            aliases,
+            predicate: plan.selection.predicate.as_ref(),
+            consistency: plan.consistency,
+            scan,
+        }
+    }
+}
+
 impl QueryCoordinator {
-    /// The same about one thing under several names, as if all was said under the first of them.
+    /// The next questions on one thing, as if all was said under the shown name and under the
+    /// preferred name of each predicate.
     pub(super) async fn gather_by(
         self: &Arc<Self>,
-        names: &[Subject],
-        consistency: Consistency,
-        request: ScanRequest,
+        thing: NamedThing,
+        wanted: ThingRequest<'_>,
     ) -> Result<GatheredAnswers, ReadError> {
-        // An agent that votes under two names has one vote: counted per name, it would have two.
-        let votes = if request.votes == VoteForm::Counted {
-            VoteForm::Whole
-        } else {
-            request.votes
+        let aliases = wanted.aliases;
+        let after = wanted.scan.after.as_ref();
+        let on = |predicate: &Predicate| Question {
+            subject: thing.shown.clone(),
+            predicate: predicate.clone(),
         };
-        let mut received = Vec::new();
-        let request = ScanRequest { votes, ..request };
-        for name in names {
-            let request = by_name(&request, name);
-            received.push(
-                self.gather(consistency, &Some(name.clone()), request)
-                    .await?,
-            );
-        }
-        let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
-        names
-            .first()
-            .and_then(|first| as_one(received, first, limit))
-            .ok_or(ReadError::Fault)
-    }
-}
-
-/// The same scan about another name of its subject.
-pub(super) fn by_name(request: &ScanRequest, name: &Subject) -> ScanRequest {
-    let predicate =
-        if let proto::ScanSelector::Indexed(QuestionSelector::Subject { predicate, .. }) =
-            &request.selector
-        {
-            predicate.clone()
-        } else {
-            None
-        };
-    let after = request.after.as_ref();
-    let after = after.map(|after| Question {
-        subject: name.clone(),
-        predicate: after.predicate.clone(),
-    });
-    ScanRequest {
-        selector: proto::ScanSelector::Indexed(QuestionSelector::Subject {
-            subject: name.clone(),
-            predicate,
-        }),
-        after,
-        ..request.clone()
-    }
-}
-
-/// What was heard of one thing under several names, as if all was said under the first of them;
-/// none if no node was asked.
-pub(super) fn as_one(
-    received: Vec<GatheredAnswers>,
-    name: &Subject,
-    limit: usize,
-) -> Option<GatheredAnswers> {
-    let renamed = |question: Question| Question {
-        subject: name.clone(),
-        ..question
-    };
-    let looked_to = received
-        .iter()
-        .filter_map(|received| received.united.looked_to.clone())
-        .map(renamed)
-        .min();
-    let mut questions: BTreeMap<Question, ScannedQuestion> = BTreeMap::new();
-    let mut all: Option<GatheredAnswers> = None;
-    for GatheredAnswers {
-        united,
-        copies,
-        freshness_ms,
-        stable_at,
-    } in received
-    {
-        for found in united.found {
-            let question = renamed(found.question.clone());
-            match questions.entry(question.clone()) {
-                Entry::Vacant(place) => drop(place.insert(ScannedQuestion { question, ..found })),
-                Entry::Occupied(mut place) => place.get_mut().join(found),
+        let mut reading = ThingReading::new(&thing, wanted);
+        let mut end = None;
+        if wanted.predicate.is_none() {
+            for name in &thing.unread {
+                let looked_to = reading.read(self, name, None).await?;
+                end = end.into_iter().chain(looked_to.as_ref().map(on)).min();
             }
         }
-        let before = all.take().unwrap_or(GatheredAnswers {
-            united: UnitedAnswers::default(),
-            copies,
-            freshness_ms,
-            stable_at,
-        });
-        all = Some(GatheredAnswers {
-            united: UnitedAnswers::default(),
-            copies: before.copies.min(copies),
-            freshness_ms: before
-                .freshness_ms
-                .zip(freshness_ms)
-                .map(|(one, other)| one.max(other)),
-            stable_at: before.stable_at.min(stable_at),
-        });
-    }
-    let mut found: Vec<_> = questions.into_values().collect();
-    found.retain(|found| looked_to.as_ref().is_none_or(|end| found.question <= *end));
-    let cut = found.len() > limit;
-    found.truncate(limit);
-    let looked_to = if cut {
-        found.last().map(|found| found.question.clone())
-    } else {
-        looked_to
-    };
-    all.map(|all| GatheredAnswers {
-        united: UnitedAnswers {
-            found,
-            looked_to,
+        let is_due = |predicate: &Predicate| {
+            let question = on(predicate);
+            after.is_none_or(|after| question > *after)
+                && end.as_ref().is_none_or(|end| question <= *end)
+        };
+        // Predicates that were not scanned may be other names of those that were.
+        let missing: Vec<_> = match wanted.predicate {
+            _ if thing.unread.is_empty() => Vec::new(),
+            Some(only) if is_due(only) => aliases.predicates(only).iter().collect(),
+            Some(_) => Vec::new(),
+            None => (aliases.aliased_predicates())
+                .filter(|name| !is_due(name) && is_due(aliases.preferred(name)))
+                .collect(),
+        };
+        (reading.found).retain(|found| is_due(&found.question.predicate));
+        for predicate in missing {
+            for name in &thing.unread {
+                reading.read(self, name, Some(predicate)).await?;
+            }
+        }
+        let mut questions = BTreeMap::new();
+        for found in reading.found.into_iter().chain(thing.read) {
+            let own = aliases.preferred(&found.question.predicate);
+            let shown = wanted.predicate.unwrap_or(own);
+            if aliases.preferred(shown) == own && is_due(shown) {
+                join(&mut questions, on(shown), found);
+            }
+        }
+        let united = UnitedAnswers {
+            found: questions.into_values().collect(),
+            looked_to: end,
             ..UnitedAnswers::default()
-        },
-        ..all
-    })
+        };
+        let mut gathered = GatheredAnswers {
+            united,
+            ..reading.heard
+        };
+        gathered.united.cut(wanted.scan.limit);
+        Ok(gathered)
+    }
+}
+
+/// The scans of the names of one thing.
+struct ThingReading {
+    scan: ScanRequest,
+    consistency: Consistency,
+    /// Where the scans of whole names begin.
+    after: Option<Predicate>,
+    heard: GatheredAnswers,
+    found: Vec<ScannedQuestion>,
+    bytes: u64,
+}
+
+impl ThingReading {
+    fn new(thing: &NamedThing, wanted: ThingRequest<'_>) -> Self {
+        let mut scan = wanted.scan.clone();
+        let joins_predicates = match wanted.predicate {
+            Some(only) => wanted.aliases.predicates(only).len() > 1,
+            None => wanted.aliases.aliased_predicates().next().is_some(),
+        };
+        // An agent that votes under two names has one vote: counted per name, it would have two.
+        if scan.votes == VoteForm::Counted && (thing.unread.len() > 1 || joins_predicates) {
+            scan.votes = VoteForm::Whole;
+        }
+        let after = (scan.after.take()).filter(|after| after.subject == thing.shown);
+        Self {
+            scan,
+            consistency: wanted.consistency,
+            after: after.map(|after| after.predicate),
+            heard: GatheredAnswers::nothing(),
+            found: Vec::new(),
+            bytes: 0,
+        }
+    }
+
+    /// Reads one question on a name, or the next ones. Returns the last predicate if more may
+    /// follow.
+    async fn read(
+        &mut self,
+        coordinator: &Arc<QueryCoordinator>,
+        name: &Subject,
+        predicate: Option<&Predicate>,
+    ) -> Result<Option<Predicate>, ReadError> {
+        let after = self.after.clone().filter(|_| predicate.is_none());
+        let request = ScanRequest {
+            selector: ScanSelector::Indexed(QuestionSelector::Subject {
+                subject: name.clone(),
+                predicate: predicate.cloned(),
+            }),
+            after: after.map(|predicate| Question {
+                subject: name.clone(),
+                predicate,
+            }),
+            ..self.scan.clone()
+        };
+        let name = Some(name.clone());
+        let gathered = Box::pin(coordinator.gather(self.consistency, &name, request)).await?;
+        let united = self.heard.count_in(gathered);
+        self.bytes += united.found.iter().map(ScannedQuestion::bytes).sum::<u64>();
+        if self.bytes > THING_BYTES_MAX {
+            let bytes_max = THING_BYTES_MAX;
+            return Err(ReadError::TooLarge { bytes_max });
+        }
+        self.found.extend(united.found);
+        Ok(united.looked_to.map(|end| end.predicate))
+    }
+}
+
+/// Takes what was found as said on `question`.
+fn join(all: &mut BTreeMap<Question, ScannedQuestion>, question: Question, found: ScannedQuestion) {
+    match all.entry(question.clone()) {
+        Entry::Vacant(place) => drop(place.insert(ScannedQuestion { question, ..found })),
+        Entry::Occupied(mut place) => place.get_mut().join(found),
+    }
 }

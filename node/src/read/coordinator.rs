@@ -3,15 +3,23 @@
 //! It carries out the decisions of [`cluster::replication::read`]. Claims come from owners. Lenses
 //! are decided in `read::answer`, either on this node or on the owner that relays its answer.
 
+use crate::read::aliased_list::AliasedList;
+use crate::read::aliases::{FollowedAliases, composed_name};
 use crate::read::answer::{ResolvedHere, is_answered, resolve, selector};
 use crate::read::answer_cache::CacheableAnswer;
+use crate::read::by_name::{NamedThing, ThingRequest};
 use crate::read::lens_context::ClaimContext;
+use crate::read::owners::GatheredAnswers;
 use crate::read::scan::ScannedQuestion;
 use crate::read::{QueryCoordinator, answer_cache};
+use api::access::SubjectScope;
 use api::database::{AbridgedQuestion, AnswerPage, Consistency, QueryPlan, ReadError, ValidAt};
 use model::lens::Rule;
+use model::record::Subject;
+use model::search::SubjectPart;
 use model::{Home, Question, Stamp, Timestamp};
 use proto::{HomeSet, ScanRequest, ValidMoments, VoteForm};
+use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 use tokio::time::timeout;
@@ -54,6 +62,50 @@ pub(super) fn lacks_votes(plan: &QueryPlan, page: &AnswerPage) -> bool {
 impl QueryCoordinator {
     /// Answers one page of a query.
     pub(crate) async fn query(self: &Arc<Self>, plan: QueryPlan) -> Result<AnswerPage, ReadError> {
+        if !plan.selection.follow_aliases {
+            return self.with_votes(plan).await;
+        }
+        self.replica.must_answer()?;
+        // Before aliases are looked up: the stable time must not cover one that comes in between.
+        let stable_at = self.replica.global_stable_at();
+        let Some(plain) = self.without_aliases(&plan).await? else {
+            return Box::pin(self.with_votes(plan)).await;
+        };
+        let page = Box::pin(self.with_votes(plain)).await?;
+        Ok(AnswerPage {
+            names: Vec::from_iter(plan.selection.subject),
+            stable_at: page.stable_at.min(stable_at),
+            ..page
+        })
+    }
+
+    /// The same plan without aliases, if it is about one question that has no other name. Its
+    /// answer may then be cached or relayed.
+    async fn without_aliases(&self, plan: &QueryPlan) -> Result<Option<QueryPlan>, ReadError> {
+        let selection = &plan.selection;
+        let (Some(subject), Some(predicate), None, None) = (
+            &selection.subject,
+            &selection.predicate,
+            &selection.part_of,
+            plan.as_of,
+        ) else {
+            return Ok(None);
+        };
+        let now = self.node.store.reader().now(self.node.clock.wall_ms());
+        let aliases = (self.aliases_within(&selection.within, Stamp::MAX)).await?;
+        let is_plain = aliases.changed_at() <= now
+            && composed_name(subject).is_none()
+            && !aliases.concern(Some(&SubjectPart::One(subject.clone())), Some(predicate));
+        Ok(is_plain.then(|| {
+            let mut plain = plan.clone();
+            plain.selection.follow_aliases = false;
+            plain.selection.within = SubjectScope::Every;
+            plain
+        }))
+    }
+
+    /// One page, read again with votes if the default lens of a question counts them.
+    async fn with_votes(self: &Arc<Self>, plan: QueryPlan) -> Result<AnswerPage, ReadError> {
         let page = self.one_page(&plan).await?;
         if !lacks_votes(&plan, &page) {
             return Ok(page);
@@ -134,78 +186,113 @@ impl QueryCoordinator {
         // The nearest claims of today may push out what was near at that time.
         let is_fixed = plan.selection.near.is_none() || plan.selection.subject.is_some();
         let stable_at = self.replica.global_stable_at().filter(|_| is_fixed);
-        let names = self.names_asked_for(&plan, as_of).await?;
+        let selection = &plan.selection;
+        let aliases = match selection.follow_aliases {
+            true => self.aliases_within(&selection.within, as_of).await?,
+            false => FollowedAliases::none(&selection.within),
+        };
+        let (names, gathered) = self
+            .gather_page(&plan, &aliases, (now, as_of), wanted)
+            .await?;
+        let found = gathered.united.found;
         let mut page = AnswerPage {
-            copies_consulted: u16::MAX,
-            freshness_ms: Some(0),
-            stable_at,
+            copies_consulted: gathered.copies,
+            freshness_ms: gathered.freshness_ms,
+            stable_at: stable_at.min(gathered.stable_at),
+            next: gathered.united.looked_to,
+            names,
+            too_many_names: (found.iter())
+                .flat_map(|found| aliases.unfollowed(&found.question))
+                .collect(),
             ..self.page(as_of)
         };
-        let mut after = plan.after.clone();
-        let mut found = Vec::new();
-        // The nearest of each owner are wanted, and not the first.
-        let is_ranked = plan.selection.near.is_some() && plan.selection.subject.is_none();
-        for _ in 0..ROUNDS_MAX {
-            let left = if is_ranked {
-                plan.limit.get()
-            } else {
-                plan.limit.get() - found.len()
-            };
-            let request = ScanRequest {
-                abridge: wanted != WantedClaims::All,
-                is_large: wanted == WantedClaims::ThatCountAlone,
-                ..request(&plan, (now, as_of), after.take(), left)
-            };
-            let gathered = match names.as_slice() {
-                [] | [_] => {
-                    self.gather(plan.consistency, &plan.selection.subject, request)
-                        .await?
-                }
-                names => self.gather_by(names, plan.consistency, request).await?,
-            };
-            page.copies_consulted = page.copies_consulted.min(gathered.copies);
-            page.freshness_ms = page
-                .freshness_ms
-                .zip(gathered.freshness_ms)
-                .map(|(one, other)| one.max(other));
-            page.stable_at = page.stable_at.min(gathered.stable_at);
-            found.extend(
-                gathered
-                    .united
-                    .found
-                    .into_iter()
-                    .filter(|found| is_answered(&plan, found)),
-            );
-            after = gathered.united.looked_to;
-            if !is_ranked && names.len() <= 1 && end_page(&mut found, &mut after) {
-                break;
-            }
-            if after.is_none() || (!is_ranked && found.len() >= plan.limit.get()) {
-                break;
-            }
-        }
         if plan.as_of.is_none() {
             // As of the latest thing seen, and not before this node's own time.
-            let seen = found
-                .iter()
-                .flat_map(|found| &found.claims)
-                .map(|held| held.record.stamp())
-                .max();
-            page.as_of = seen.map_or(now, |seen| seen.max(now));
+            let seen = found.iter().flat_map(|found| &found.claims);
+            let seen = seen.map(|held| held.record.stamp());
+            page.as_of = seen.fold(now.max(aliases.changed_at()), Stamp::max);
         }
-        page.next = after;
-        page.names = names;
         let standing = self.node.standing(page.as_of);
         page.lenses = standing.lenses;
         let caches = Arc::clone(&self.caches);
         let resolved = self.node.store.read(move |reader| {
-            let mut claim_context = ClaimContext::new((reader, &caches), standing, page.as_of);
+            let mut claim_context =
+                ClaimContext::new((reader, &caches), standing, page.as_of).following(&aliases);
             found
                 .iter()
                 .try_for_each(|found| add(&mut page, &plan, found, &mut claim_context))?;
             Ok(page)
         });
         resolved.await.or(Err(ReadError::Fault))?
+    }
+
+    /// The questions of one page, and the names of its subject if other names were looked for.
+    async fn gather_page(
+        self: &Arc<Self>,
+        plan: &QueryPlan,
+        aliases: &FollowedAliases,
+        times: (Stamp, Stamp),
+        wanted: WantedClaims,
+    ) -> Result<(Vec<Subject>, GatheredAnswers), ReadError> {
+        let selection = &plan.selection;
+        let predicate = selection.predicate.as_ref();
+        let subject = (selection.subject.as_ref()).filter(|_| selection.part_of.is_none());
+        let mut names = subject.map_or_else(Vec::new, |subject| aliases.subjects(subject));
+        let joined = subject.filter(|subject| {
+            names.len() > 1
+                || aliases.concern(Some(&SubjectPart::One((*subject).clone())), predicate)
+        });
+        let mut list = AliasedList::of(selection, aliases);
+        // The nearest of each owner are wanted, and not the first.
+        let is_ranked = selection.near.is_some() && selection.subject.is_none();
+        let scan = |after, limit| ScanRequest {
+            abridge: wanted != WantedClaims::All,
+            is_large: wanted == WantedClaims::ThatCountAlone,
+            ..request(plan, times, after, limit)
+        };
+        let mut all = GatheredAnswers::nothing();
+        let mut after = plan.after.clone();
+        let mut found = Vec::new();
+        for _ in 0..ROUNDS_MAX {
+            let left = plan.limit.get() - if is_ranked { 0 } else { found.len() };
+            let scan = scan(after.take(), left);
+            let gathered = match (list.as_mut().filter(|_| !is_ranked), joined) {
+                (Some(list), _) => Box::pin(self.gather_list(list, plan, scan)).await?,
+                (None, Some(shown)) => {
+                    let thing = NamedThing {
+                        shown: shown.clone(),
+                        unread: names.clone(),
+                        read: Vec::new(),
+                    };
+                    Box::pin(self.gather_by(thing, ThingRequest::of(plan, aliases, &scan))).await?
+                }
+                (None, None) => {
+                    self.gather(plan.consistency, &selection.subject, scan)
+                        .await?
+                }
+            };
+            let united = all.count_in(gathered);
+            found.extend((united.found.into_iter()).filter(|found| is_answered(plan, found)));
+            after = united.looked_to;
+            let is_full = !is_ranked
+                && ((names.len() <= 1 && end_page(&mut found, &mut after))
+                    || found.len() >= plan.limit.get());
+            if after.is_none() || is_full || list.as_ref().is_some_and(AliasedList::is_spent) {
+                break;
+            }
+        }
+        if let Some(list) = list.as_mut().filter(|_| is_ranked) {
+            let scan = scan(None, 1);
+            let wanted = ThingRequest::of(plan, aliases, &scan);
+            let gathered = Box::pin(self.gather_again(list, found, wanted)).await?;
+            found = all.count_in(gathered).found;
+        }
+        if names.len() == 1 && !selection.follow_aliases {
+            names.clear();
+        }
+        all.united.found = found;
+        all.united.looked_to = after;
+        Ok((names, all))
     }
 
     /// The answer to one question that is kept, or that may be: this node reads its home by itself.
@@ -302,6 +389,7 @@ impl QueryCoordinator {
             may_be_incomplete: false,
             abridged: Vec::new(),
             names: Vec::new(),
+            too_many_names: BTreeSet::new(),
             relayed: None,
         }
     }

@@ -4,6 +4,7 @@
 //! It decides only which authors count; the lens draws the conclusions. Each fact is looked up once
 //! per page of answers.
 
+use crate::read::aliases::FollowedAliases;
 use crate::read::curated::{said_by, withdrawals};
 use crate::read::error::to_client_error;
 use crate::read::gold::gold_on;
@@ -43,6 +44,7 @@ pub(crate) struct ClaimContext<'a> {
     /// Of agents whose trust is not that of everybody at the start.
     trust: BTreeMap<AgentId, Option<Millionths>>,
     learned: LearnedLookup,
+    aliases: Option<&'a FollowedAliases>,
 }
 
 /// Why it is not known.
@@ -79,7 +81,15 @@ impl<'a> ClaimContext<'a> {
             definitions: BTreeMap::new(),
             trust: BTreeMap::new(),
             learned: LearnedLookup::default(),
+            aliases: None,
         }
+    }
+
+    /// The same for questions that hold the claims under all their names. The gold standards under
+    /// each name count, and the definition of the preferred predicate.
+    pub(crate) fn following(self, aliases: &'a FollowedAliases) -> Self {
+        let aliases = Some(aliases);
+        Self { aliases, ..self }
     }
 
     /// Whether nothing that was looked up changes by the mere passing of time.
@@ -131,10 +141,11 @@ impl<'a> ClaimContext<'a> {
         }
         let standing = AuthorStanding::clone(&self.standing);
         let polls = self.polls(found, &judgements);
-        let question = &found.question;
-        let (cardinality, policy, unit) = self.defined(&question.predicate)?;
+        let predicate = &found.question.predicate;
+        let predicate = (self.aliases).map_or(predicate, |aliases| aliases.preferred(predicate));
+        let (cardinality, policy, unit) = self.defined(predicate)?;
         Ok(LensContext {
-            predicate: question.predicate.to_string(),
+            predicate: predicate.to_string(),
             policy,
             unit,
             decisions,
@@ -165,7 +176,12 @@ impl<'a> ClaimContext<'a> {
         };
         let learned = self.learned.in_force(view, question.subject.as_str())?;
         context.reliability = learned.map(|run| run.model);
-        context.gold = gold_on((self.reader, &self.standing), question, self.as_of)?;
+        let names = self.aliases.map(|aliases| aliases.questions(question));
+        for name in names.as_deref().unwrap_or(std::slice::from_ref(question)) {
+            let gold = gold_on((self.reader, &self.standing), name, self.as_of)?;
+            context.gold.extend(gold);
+        }
+        (context.gold).sort_by_key(|gold| (gold.received_at, gold.id));
         Ok(())
     }
 
@@ -187,6 +203,7 @@ impl<'a> ClaimContext<'a> {
             let standing = Arc::new(standing.into_owned());
             *self = Self {
                 ruled: Arc::clone(&self.ruled),
+                aliases: self.aliases,
                 ..Self::new((self.reader, self.caches), standing, self.as_of)
             };
         }

@@ -142,6 +142,14 @@ pub(crate) fn unite(
 }
 
 impl UnitedAnswers {
+    /// Keeps the first `limit` questions.
+    pub(crate) fn cut(&mut self, limit: u32) {
+        if self.found.len() > limit as usize {
+            self.found.truncate(limit as usize);
+            self.looked_to = self.found.last().map(|last| last.question.clone());
+        }
+    }
+
     fn add(
         &mut self,
         question: Question,

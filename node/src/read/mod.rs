@@ -1,6 +1,7 @@
 //! Queries: the coordinator, the scan on each owner, the merge of answers, the context of lenses,
 //! and caches.
 
+pub(crate) mod aliased_list;
 pub(crate) mod aliases;
 pub(crate) mod all_owners;
 pub(crate) mod answer;

@@ -3,6 +3,8 @@
 //! Only records that are final are read, so that whoever reads again as of that time sees the same.
 
 use crate::read::QueryCoordinator;
+use crate::read::aliased_list::AliasedList;
+use crate::read::aliases::FollowedAliases;
 use crate::read::coordinator::request;
 use crate::read::learned::{LearnedLookup, LearnedView, RunInForce};
 use crate::read::lens_context::{ClaimContext, ContextError};
@@ -12,7 +14,9 @@ use api::database::{QueryPlan, ReadError};
 use model::learning::ObservedQuestion;
 use model::lens::{self, AuthorStanding, LensContext, LensTerms, Rule, StoredClaim};
 use model::record::Subject;
-use model::{AgentId, Question, Stamp};
+use model::{AgentId, Question, Stamp, Timestamp};
+use proto::ValidMoments;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,9 +27,24 @@ const PAGE_DEADLINE: Duration = Duration::from_secs(30);
 /// How often it is asked for meanwhile.
 const PAGE_EVERY: Duration = Duration::from_millis(250);
 
+/// What is observed.
+#[derive(Clone, Debug)]
+pub(crate) struct ObservedPart {
+    /// The subjects that begin so.
+    pub(crate) prefix: Option<Subject>,
+    pub(crate) as_of: Stamp,
+    /// Whether only claims that hold at `as_of` count, each under its own name: as the first
+    /// method of learning had it.
+    pub(crate) is_plain: bool,
+}
+
+/// Some questions, and the aliases by which they were joined.
+type ObservedPage = (UnitedAnswers, FollowedAliases);
+
 /// Takes in questions, on a thread that may block.
 pub(crate) trait QuestionObserver: Send + 'static {
-    /// One question, with the claims and the context that it was made of.
+    /// One question, with the claims and the context that it was made of. Each period of a
+    /// question follows it as a question of its own, without claims.
     fn take(
         &mut self,
         question: &ObservedQuestion<'_>,
@@ -39,8 +58,11 @@ impl QueryCoordinator {
     /// is learned counts on all of them, so only the curators of all of them tell it what is true.
     pub(crate) async fn observe<Observer: QuestionObserver>(
         self: &Arc<Self>,
-        prefix: Option<Subject>,
-        as_of: Stamp,
+        ObservedPart {
+            prefix,
+            as_of,
+            is_plain,
+        }: ObservedPart,
         mut observer: Observer,
     ) -> Result<Observer, ReadError> {
         let mut plan = QueryPlan::every(Rule::Evidence.into());
@@ -48,11 +70,13 @@ impl QueryCoordinator {
         let whole = Vec::from_iter(prefix.as_ref().map(Subject::as_str));
         let teachers = Arc::new(standing.on(&whole).into_owned());
         plan.selection.prefix = prefix;
+        plan.selection.follow_aliases = !is_plain;
         let terms = plan.terms(as_of);
         let mut page = self.final_page(&plan, as_of, None).await?;
         loop {
-            let shown = self.show(page.found, (terms, Arc::clone(&teachers)), observer);
-            let Some(after) = page.looked_to else {
+            let after = page.0.looked_to.take();
+            let shown = self.show(page, (terms, Arc::clone(&teachers), is_plain), observer);
+            let Some(after) = after else {
                 return shown.await;
             };
             let next = Box::pin(self.final_page(&plan, as_of, Some(after)));
@@ -96,7 +120,7 @@ impl QueryCoordinator {
         plan: &QueryPlan,
         as_of: Stamp,
         after: Option<Question>,
-    ) -> Result<UnitedAnswers, ReadError> {
+    ) -> Result<ObservedPage, ReadError> {
         let deadline = self.node.clock.monotonic() + PAGE_DEADLINE;
         let mut limit = PAGE_QUESTIONS_MAX;
         loop {
@@ -105,9 +129,20 @@ impl QueryCoordinator {
             let is_final = |stable_at| self.node.is_alone() || stable_at >= Some(as_of);
             let mut error = not_final();
             if is_final(self.replica.global_stable_at()) {
-                let scan = request(plan, (as_of, as_of), after.clone(), limit);
-                match Box::pin(self.gather(plan.consistency, &None, scan)).await {
-                    Ok(gathered) if is_final(gathered.stable_at) => return Ok(gathered.united),
+                let mut scan = request(plan, (as_of, as_of), after.clone(), limit);
+                let mut aliases = FollowedAliases::default();
+                if plan.selection.follow_aliases {
+                    scan.valid = ValidMoments::Unknown; // no period may be left out
+                    aliases = (self.aliases_below(plan.selection.prefix.as_ref(), as_of)).await?;
+                }
+                let gathered = match AliasedList::of(&plan.selection, &aliases) {
+                    Some(mut list) => Box::pin(self.gather_list(&mut list, plan, scan)).await,
+                    None => Box::pin(self.gather(plan.consistency, &None, scan)).await,
+                };
+                match gathered {
+                    Ok(gathered) if is_final(gathered.stable_at) => {
+                        return Ok((gathered.united, aliases));
+                    }
                     Ok(_) => {}
                     Err(passing @ (ReadError::Unavailable { .. } | ReadError::Overloaded)) => {
                         limit = limit.div_ceil(4);
@@ -125,18 +160,19 @@ impl QueryCoordinator {
 
     async fn show<Observer: QuestionObserver>(
         &self,
-        found: Vec<ScannedQuestion>,
-        (terms, teachers): (LensTerms, Arc<AuthorStanding>),
+        (page, aliases): ObservedPage,
+        (terms, teachers, is_plain): (LensTerms, Arc<AuthorStanding>, bool),
         mut observer: Observer,
     ) -> Result<Observer, ReadError> {
         let standing = self.node.standing(terms.as_of);
         let caches = Arc::clone(&self.caches);
         let shown = self.node.store.read(move |reader| {
-            let mut claim_context = ClaimContext::new((reader, &caches), standing, terms.as_of);
-            for found in &found {
+            let mut claim_context =
+                ClaimContext::new((reader, &caches), standing, terms.as_of).following(&aliases);
+            for found in &page.found {
                 show_one(
                     found,
-                    (&terms, &teachers),
+                    (&terms, &teachers, is_plain),
                     &mut claim_context,
                     &mut observer,
                 )?;
@@ -149,7 +185,7 @@ impl QueryCoordinator {
 
 fn show_one(
     found: &ScannedQuestion,
-    (terms, teachers): (&LensTerms, &AuthorStanding),
+    (terms, teachers, is_plain): (&LensTerms, &AuthorStanding, bool),
     claim_context: &mut ClaimContext<'_>,
     observer: &mut impl QuestionObserver,
 ) -> Result<(), ContextError> {
@@ -187,7 +223,53 @@ fn show_one(
         &context,
     );
     observer.take(&question, &claims, &context);
+    if is_plain {
+        return Ok(());
+    }
+    // A gold standard has no period: it says what is true now.
+    context.gold.clear();
+    for (moment, claims) in other_periods(&claims, terms.valid_at) {
+        let valid_at = Some(moment);
+        let terms = LensTerms { valid_at, ..*terms };
+        let question = lens::observe(
+            subject.as_str(),
+            predicate.as_str(),
+            &claims,
+            &terms,
+            &context,
+        );
+        observer.take(&question, &[], &context);
+    }
     Ok(())
+}
+
+/// The claims that do not hold `now`, by their period: a moment in it, and the claims of exactly
+/// that period with those that supersede them. A year is compared neither with another year, nor
+/// with one of its months.
+fn other_periods<'a>(
+    claims: &[StoredClaim<'a>],
+    now: Option<Timestamp>,
+) -> Vec<(Timestamp, Vec<StoredClaim<'a>>)> {
+    let holds = |claim: &StoredClaim<'_>| now.is_none_or(|now| claim.validity.contains(now));
+    let period = |claim: &StoredClaim<'_>| (claim.validity.from(), claim.validity.to());
+    let others = claims.iter().filter(|claim| !holds(claim));
+    let period_of: BTreeMap<_, _> = others.map(|claim| (claim.id, period(claim))).collect();
+    let mut periods: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for claim in claims {
+        let own = period_of.get(&claim.id);
+        let of_parent = claim.parent.and_then(|parent| period_of.get(&parent));
+        for period in own
+            .into_iter()
+            .chain(of_parent.filter(|_| of_parent != own))
+        {
+            periods.entry(*period).or_default().push(*claim);
+        }
+    }
+    let with_moment = |((from, to), claims): ((Option<Timestamp>, Option<Timestamp>), _)| {
+        let last = || Timestamp::from_ms(to?.ms().checked_sub(1)?);
+        Some((from.or_else(last)?, claims))
+    };
+    periods.into_iter().filter_map(with_moment).collect()
 }
 
 fn not_final() -> ReadError {

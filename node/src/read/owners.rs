@@ -36,6 +36,27 @@ pub(super) struct GatheredAnswers {
     pub(super) stable_at: Option<Stamp>,
 }
 
+impl GatheredAnswers {
+    /// What has been heard before any node is asked.
+    pub(super) fn nothing() -> Self {
+        Self {
+            united: UnitedAnswers::default(),
+            copies: u16::MAX,
+            freshness_ms: Some(0),
+            stable_at: Some(Stamp::MAX),
+        }
+    }
+
+    /// Makes its weight hold for `other` too, and returns what that has found.
+    pub(super) fn count_in(&mut self, other: Self) -> UnitedAnswers {
+        self.copies = self.copies.min(other.copies);
+        let ages = self.freshness_ms.zip(other.freshness_ms);
+        self.freshness_ms = ages.map(|(one, other)| one.max(other));
+        self.stable_at = self.stable_at.min(other.stable_at);
+        other.united
+    }
+}
+
 impl QueryCoordinator {
     /// What is known of the next questions, with what else the request wants of them.
     pub(super) async fn gather(

@@ -3,6 +3,7 @@
 //! The coordinator of a query requests scans from nodes, itself included, and resolves the results.
 //! This module does not choose the nodes.
 
+use crate::read::aliases::set::AliasCache;
 use crate::read::curated::{CuratedOutcomes, RETRACTIONS_MAX, said_by};
 use crate::read::error::to_client_error;
 use crate::read::hint_scan::{HINTS_READ_MAX, question_of, scan_hints};
@@ -88,6 +89,7 @@ pub(crate) struct ReadCaches {
     pub(crate) polls: VoteCounts,
     pub(crate) outcomes: CuratedOutcomes,
     pub(crate) learned: LearnedCache,
+    pub(crate) aliases: AliasCache,
 }
 
 impl Default for ReadCaches {
@@ -98,6 +100,7 @@ impl Default for ReadCaches {
             polls: VoteCounts::default(),
             outcomes: CuratedOutcomes::default(),
             learned: LearnedCache::default(),
+            aliases: AliasCache::default(),
         }
     }
 }

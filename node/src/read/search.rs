@@ -1,6 +1,7 @@
 //! Searches: each owner has a text index of its claims, and the coordinator merges their hits.
 
 use crate::read::QueryCoordinator;
+use crate::read::aliases::SubjectRows;
 use crate::read::owners::ATTEMPTS_MAX;
 use crate::rpc::CallError;
 use ::cluster::NodeId;
@@ -10,7 +11,7 @@ use api::database::{CountPlan, ReadError, SearchPage, SearchPlan};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use model::Home;
-use model::search::FoundClaim;
+use model::search::{ClaimSearch, FoundClaim, SubjectPart};
 use proto::limits::FOUND_MAX;
 use proto::{FindReply, FindRequest, HomeSet};
 use std::cmp::Reverse;
@@ -19,6 +20,9 @@ use std::sync::Arc;
 
 /// The most questions that one search finds, on all its pages.
 const FOUND_IN_ALL_MAX: u32 = 1_024;
+/// The most subjects and prefixes in one request to an owner: so many fit into a message, however
+/// long they are.
+const REQUEST_SUBJECTS_MAX: usize = 1_024;
 
 impl QueryCoordinator {
     /// Finds questions by what is claimed on them.
@@ -34,16 +38,26 @@ impl QueryCoordinator {
             None => first.min(FOUND_IN_ALL_MAX),
             Some(_) => FOUND_IN_ALL_MAX,
         };
-        let request = FindRequest {
-            search: plan.search,
-            homes: HomeSet::all(),
-            limit: wanted,
-            counted: None,
+        let mut rows = match &plan.aliases {
+            Some(within) => {
+                let aliases = self.aliases_within(within, as_of).await?;
+                Some(aliases.rows(plan.search.subjects.clone()))
+            }
+            None => None,
         };
-        let replies = self.find_everywhere(request).await?;
-        let mut found: Vec<_> = replies.into_iter().flat_map(|reply| reply.found).collect();
-        found.sort_by(|one, other| best_first(one).cmp(&best_first(other)));
-        found.truncate(usize::try_from(wanted).unwrap_or(usize::MAX));
+        let searches = match &mut rows {
+            Some(rows) => under_all_names(&plan.search, rows),
+            None => vec![plan.search.clone()],
+        };
+        let mut found = self.find_best(&searches, wanted).await?;
+        if let Some(rows) = &mut rows {
+            let is_cut = wanted < FOUND_IN_ALL_MAX && found.len() == wanted as usize;
+            found = once_each(found, &plan.search, rows);
+            if is_cut && found.len() <= limit {
+                let all = self.find_best(&searches, FOUND_IN_ALL_MAX).await?;
+                found = once_each(all, &plan.search, rows);
+            }
+        }
         if let Some(after) = plan.after {
             let place = found.iter().position(|found| found.question == after);
             found.drain(..place.map_or(0, |place| place + 1));
@@ -56,6 +70,28 @@ impl QueryCoordinator {
             has_more,
             default_lens,
         })
+    }
+
+    /// The best questions that any of the searches finds, the best first.
+    async fn find_best(
+        self: &Arc<Self>,
+        searches: &[ClaimSearch],
+        limit: u32,
+    ) -> Result<Vec<FoundClaim>, ReadError> {
+        let mut found = Vec::new();
+        for search in searches {
+            let request = FindRequest {
+                search: search.clone(),
+                homes: HomeSet::all(),
+                limit,
+                counted: None,
+            };
+            let replies = self.find_everywhere(request).await?;
+            found.extend(replies.into_iter().flat_map(|reply| reply.found));
+            found.sort_by(|one, other| best_first(one).cmp(&best_first(other)));
+            found.truncate(limit as usize);
+        }
+        Ok(found)
     }
 
     /// Counts claims by name.
@@ -179,6 +215,51 @@ impl QueryCoordinator {
             ReadError::Fault
         })
     }
+}
+
+/// The searches that together find the claims under all names of the subjects and the predicate
+/// that are searched.
+fn under_all_names(search: &ClaimSearch, rows: &mut SubjectRows) -> Vec<ClaimSearch> {
+    let mut outside = BTreeSet::new();
+    for part in &search.subjects {
+        for subject in rows.aliases.aliased_subjects(Some(part), None, usize::MAX) {
+            let names = rows.of(&subject);
+            outside.extend(names.iter().filter(|name| !rows.lists(name)).cloned());
+        }
+    }
+    let mut parts = search.subjects.clone();
+    parts.extend(outside.into_iter().map(SubjectPart::One));
+    let mut chunks: Vec<_> = parts.chunks(REQUEST_SUBJECTS_MAX).collect();
+    if chunks.is_empty() {
+        chunks.push(&[]);
+    }
+    let predicates = match &search.predicate {
+        Some(only) => rows.aliases.predicates(only).iter().map(Some).collect(),
+        None => vec![None],
+    };
+    let mut searches = Vec::new();
+    for subjects in chunks {
+        searches.extend(predicates.iter().map(|predicate| ClaimSearch {
+            subjects: subjects.to_vec(),
+            predicate: predicate.cloned(),
+            ..search.clone()
+        }));
+    }
+    searches
+}
+
+/// The best hit on each question, under the name that a list shows.
+fn once_each(
+    best_first: Vec<FoundClaim>,
+    search: &ClaimSearch,
+    rows: &mut SubjectRows,
+) -> Vec<FoundClaim> {
+    let mut known = BTreeSet::new();
+    let renamed = |found: FoundClaim| {
+        let question = rows.shown(&found.question, search.predicate.as_ref())?;
+        (known.insert(question.clone())).then_some(FoundClaim { question, ..found })
+    };
+    best_first.into_iter().filter_map(renamed).collect()
 }
 
 /// The order of hits, which does not depend on the node that found them.

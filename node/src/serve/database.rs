@@ -19,15 +19,15 @@ use api::access::{
     ClientKey, IssuedKey, KeyId, KeyRing, KeyUpdate, LoginTokens, NewKey, QuotaMeter, TokenIssuer,
 };
 use api::database::{
-    AcceptedLoss, AnswerPage, AskedQuestion, AuditPage, AuditPlan, AuditedRequest, BackupCopies,
-    BackupSummary, ChangeError, ChangeReceipt, CompactionReport, CountPlan, CurrentAuthorities,
-    Database, DatabaseFuture, DatedRuling, DefinedPredicate, EraseError, ErasureOrder,
-    ErasureReceipt, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, FileCopies, GoldPage,
-    HttpObservation, LearningOrder, LearningReport, LoginError, MembershipChange, NodeIdentity,
-    NodeJudgement, NodeStatus, NodeView, OperatorRuling, QueryPlan, ReadError, ReadinessPart,
-    RecordError, RecordTrace, RepairStatus, RepairSteering, ReportedFinding, SearchPage,
-    SearchPlan, ServedRequest, Speaks, StoredEnvelope, SubjectErasure, SubjectErasureOrder,
-    SubmitError, SubmitTerms, Versions, WriteReceipt,
+    AcceptedLoss, AliasPlan, AnswerPage, AskedQuestion, AuditPage, AuditPlan, AuditedRequest,
+    BackupCopies, BackupSummary, ChangeError, ChangeReceipt, CompactionReport, CountPlan,
+    CountingAlias, CurrentAuthorities, Database, DatabaseFuture, DatedRuling, DefinedPredicate,
+    EraseError, ErasureOrder, ErasureReceipt, ExportPage, ExportPosition, Feed, FeedError,
+    FeedPlan, FileCopies, GoldPage, HttpObservation, LearningOrder, LearningReport, LoginError,
+    MembershipChange, NodeIdentity, NodeJudgement, NodeStatus, NodeView, OperatorRuling, QueryPlan,
+    ReadError, ReadinessPart, RecordError, RecordTrace, RepairStatus, RepairSteering,
+    ReportedFinding, SearchPage, SearchPlan, ServedRequest, Speaks, StoredEnvelope, SubjectErasure,
+    SubjectErasureOrder, SubmitError, SubmitTerms, Versions, WriteReceipt,
 };
 use model::lens::{Lens, Rule};
 use model::record::{Source, Subject};
@@ -126,7 +126,11 @@ impl Database for SharedDatabase {
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>> {
         self.0.state.note_request();
         Box::pin(async move {
-            let home = plan.selection.subject.as_ref().map(Home::of);
+            // A part of a list does not tell the other names that it has read.
+            let subject = plan.selection.subject.as_ref();
+            let home = subject
+                .filter(|_| plan.selection.part_of.is_none())
+                .map(Home::of);
             let mut page = self.0.services.queries.query(plan).await?;
             let reads = |lacking| {
                 home.is_none_or(|home| home == lacking)
@@ -180,6 +184,13 @@ impl Database for SharedDatabase {
         on: api::access::SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
         Box::pin(self.0.services.queries.predicates(on))
+    }
+
+    fn aliases(
+        &self,
+        plan: AliasPlan,
+    ) -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>> {
+        Box::pin(self.0.services.queries.aliases(plan))
     }
 
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {

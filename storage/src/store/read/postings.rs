@@ -295,7 +295,11 @@ impl StoreReader {
     }
 
     /// Whether no record is of the kind that has this relation, so that no look is needed.
-    fn has_none(&self, relation: ReferenceKind) -> Result<bool, ReadError> {
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::Rebuilding`] and [`ReadError::Closed`].
+    pub fn has_none(&self, relation: ReferenceKind) -> Result<bool, ReadError> {
         let counts_none = || self.counts().of(relation.kind()) == 0;
         if !counts_none() {
             return Ok(false);

@@ -4,6 +4,7 @@
 //! It compares nothing and knows no other node.
 
 mod closed_time;
+pub(crate) mod global;
 mod set;
 mod sketches;
 mod tree;

@@ -1,0 +1,34 @@
+//! Types of the list of aliases.
+
+use crate::access::SubjectScope;
+use model::RecordId;
+use model::record::{Predicate, Subject};
+
+/// Which aliases are listed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AliasPlan {
+    /// Only those with a greater id.
+    pub after: Option<RecordId>,
+    /// The most that are listed.
+    pub limit: usize,
+    /// Of aliases of subjects only those between two such subjects.
+    pub within: SubjectScope,
+}
+
+/// An alias that counts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CountingAlias {
+    /// The record that states it.
+    pub id: RecordId,
+    /// What it states.
+    pub names: AliasedNames,
+}
+
+/// Two names of one thing; the second is the preferred one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AliasedNames {
+    /// Of a subject.
+    Subjects(Subject, Subject),
+    /// Of a predicate.
+    Predicates(Predicate, Predicate),
+}

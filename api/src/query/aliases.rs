@@ -1,0 +1,35 @@
+//! The parameters of a page of aliases.
+
+use super::{QueryParameters, limit};
+use crate::problem::RequestFault;
+use crate::settings::ApiSettings;
+use model::{RecordId, RefusalCode};
+use utoipa::IntoParams;
+
+/// The parameters of `GET /v1/aliases`.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+#[expect(dead_code, reason = "it describes what is read by hand")]
+pub(crate) struct AliasesQuery {
+    /// The maximum number of aliases per page; 100 by default.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<u32>,
+    /// The `cursor` of the previous page.
+    #[param(pattern = "^[0-9a-f]{64}$")]
+    cursor: Option<String>,
+}
+
+/// Reads them: after which id, and how many.
+pub(crate) fn aliases(
+    query: Option<&str>,
+    settings: &ApiSettings,
+) -> Result<(Option<RecordId>, usize), RequestFault> {
+    let parameters = QueryParameters::parse(query, &["limit", "cursor"])?;
+    let after = parameters.get(
+        "cursor",
+        RefusalCode::UnknownValue,
+        "the `cursor` of the previous page",
+        RecordId::from_hex,
+    )?;
+    Ok((after, limit(&parameters, settings)?.get()))
+}

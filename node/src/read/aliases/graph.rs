@@ -1,0 +1,244 @@
+//! Names that aliases link: which belong together, and which of them is preferred.
+//!
+//! It reads nothing, and serves subjects and predicates alike.
+
+use model::SubjectPrefix;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt::Display;
+use std::ops::Bound;
+use std::sync::Arc;
+
+/// The most names of one thing. The aliases of a thing with more are not followed, and answers say
+/// so.
+pub(crate) const NAMES_MAX: usize = 256;
+
+/// For the answers on which names an alias counts. Curators with prefixes make a difference only
+/// under their prefixes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct AliasReach {
+    /// Whether it counts under each of these prefixes. The longest one decides.
+    pub(crate) under: BTreeMap<SubjectPrefix, bool>,
+    /// Whether it counts under none of them.
+    pub(crate) elsewhere: bool,
+}
+
+impl AliasReach {
+    pub(crate) const EVERYWHERE: Self = Self {
+        under: BTreeMap::new(),
+        elsewhere: true,
+    };
+
+    pub(crate) fn covers(&self, name: &impl Display) -> bool {
+        let mut longest_first = self.under.iter().rev();
+        let deciding = longest_first.find(|(prefix, _)| prefix.covers(&name.to_string()));
+        deciding.map_or(self.elsewhere, |(_, counts)| *counts)
+    }
+}
+
+/// Which names may be looked at. An alias with any other name does not exist for the caller.
+pub(crate) type SeenNames<'a, Name> = &'a dyn Fn(&Name) -> bool;
+
+/// For each name, the names that an alias links it with.
+#[derive(Debug)]
+pub(crate) struct NameGraph<Name>(BTreeMap<Name, BTreeMap<Name, NameLink>>);
+
+/// All aliases between one name and another.
+#[derive(Debug, Default)]
+struct NameLink {
+    /// Whether the newest of them prefers the other name.
+    prefers_other: bool,
+    reaches: Vec<AliasReach>,
+}
+
+impl<Name> Default for NameGraph<Name> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<Name: Ord + Clone + Display> NameGraph<Name> {
+    /// Adds an alias that is newer than all before it.
+    pub(crate) fn link(&mut self, from: &Name, to: &Name, reach: &AliasReach) {
+        for (name, other, prefers_other) in [(from, to, true), (to, from, false)] {
+            let links = self.0.entry(name.clone()).or_default();
+            let link = links.entry(other.clone()).or_default();
+            link.prefers_other = prefers_other;
+            link.reaches.push(reach.clone());
+        }
+    }
+
+    /// The names that have an alias, ascending from `first` for as long as they are `wanted`.
+    pub(crate) fn linked<'a>(
+        &'a self,
+        first: Option<&Name>,
+        wanted: impl Fn(&Name) -> bool + 'a,
+        is_seen: SeenNames<'a, Name>,
+    ) -> impl Iterator<Item = &'a Name> {
+        let first = first.map_or(Bound::Unbounded, Bound::Included);
+        let names = self.0.range::<Name, _>((first, Bound::Unbounded));
+        names
+            .take_while(move |(name, _)| wanted(name))
+            .filter(move |(name, links)| is_seen(name) && links.keys().any(is_seen))
+            .map(|(name, _)| name)
+    }
+
+    /// Whether a name has an alias.
+    pub(crate) fn is_linked(&self, name: &Name, is_seen: SeenNames<'_, Name>) -> bool {
+        let links = self.0.get(name);
+        links.is_some_and(|links| links.keys().any(is_seen))
+    }
+
+    /// `names`, then the other names that count for an answer on the first, nearest first. `None`
+    /// if they are more than [`NAMES_MAX`]. Aliases lead both ways.
+    pub(crate) fn names(&self, names: &[Name], is_seen: SeenNames<'_, Name>) -> Option<Vec<Name>> {
+        let asked = names.first()?;
+        let counts = |link: &NameLink| link.reaches.iter().any(|reach| reach.covers(asked));
+        let names = self.walk(names, is_seen, &counts, NAMES_MAX + 1);
+        (names.len() <= NAMES_MAX).then(|| names.into_iter().cloned().collect())
+    }
+
+    /// How a list shows `name` and all names that aliases connect it with. Each maps to the names
+    /// of the row that holds its claims, the shown one first; or to none, if no row does.
+    ///
+    /// A row is shown under the most preferred name that `is_listed`.
+    pub(crate) fn rows(
+        &self,
+        name: &Name,
+        is_seen: SeenNames<'_, Name>,
+        is_listed: SeenNames<'_, Name>,
+    ) -> BTreeMap<Name, Arc<[Name]>> {
+        let connected = self.walk(std::slice::from_ref(name), is_seen, &|_| true, usize::MAX);
+        let mut rows = BTreeMap::new();
+        for shown in self.by_preference(&connected, is_seen) {
+            if is_listed(shown) && !rows.contains_key(shown) {
+                let alone = std::slice::from_ref(shown);
+                let row = self.names(alone, is_seen);
+                let row: Arc<[Name]> = row.map_or_else(|| alone.into(), Arc::from);
+                for name in row.iter() {
+                    rows.entry(name.clone()).or_insert_with(|| Arc::clone(&row));
+                }
+            }
+        }
+        for name in connected {
+            rows.entry(name.clone()).or_default();
+        }
+        rows
+    }
+
+    /// First the names that point to no other, then those that are fewest aliases away from one,
+    /// then those in a cycle; among equals the smaller.
+    fn by_preference<'a>(
+        &'a self,
+        names: &[&'a Name],
+        is_seen: SeenNames<'_, Name>,
+    ) -> Vec<&'a Name> {
+        let is_end = |name: &Name| {
+            let mut links = self.links(name);
+            !links.any(|(other, link)| link.prefers_other && is_seen(other))
+        };
+        let ends = names.iter().copied().filter(|name| is_end(name));
+        let mut waiting: VecDeque<_> = ends.map(|name| (name, 0)).collect();
+        let mut distances = BTreeMap::new();
+        while let Some((name, distance)) = waiting.pop_front() {
+            if !distances.contains_key(name) {
+                distances.insert(name, distance);
+                let links = self.links(name);
+                let pointing = links.filter(|(other, link)| !link.prefers_other && is_seen(other));
+                waiting.extend(pointing.map(|(other, _)| (other, distance + 1)));
+            }
+        }
+        let mut names = names.to_vec();
+        names.sort_by_cached_key(|name| (*distances.get(name).unwrap_or(&usize::MAX), *name));
+        names
+    }
+
+    /// Breadth first from `start`, to at most `max` names.
+    fn walk<'a>(
+        &'a self,
+        start: &'a [Name],
+        is_seen: SeenNames<'_, Name>,
+        counts: &dyn Fn(&NameLink) -> bool,
+        max: usize,
+    ) -> Vec<&'a Name> {
+        let mut names: Vec<_> = start.iter().collect();
+        let mut known: BTreeSet<_> = start.iter().collect();
+        let mut at = 0;
+        while let Some(name) = names.get(at).copied() {
+            at += 1;
+            let links = self.links(name);
+            let new =
+                links.filter(|(other, link)| is_seen(other) && counts(link) && known.insert(other));
+            names.extend(new.map(|(other, _)| other).take(max - names.len()));
+        }
+        names
+    }
+
+    fn links<'a>(
+        &'a self,
+        name: &Name,
+    ) -> impl Iterator<Item = (&'a Name, &'a NameLink)> + use<'a, Name> {
+        self.0.get(name).into_iter().flatten()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The rows of a list of the lower-case names, where `?` may not be seen.
+    fn rows(aliases: &str) -> String {
+        let mut graph = NameGraph::default();
+        for alias in aliases.split(' ') {
+            let [from, to]: [char; 2] = Vec::from_iter(alias.chars()).try_into().unwrap();
+            graph.link(&from, &to, &AliasReach::EVERYWHERE);
+        }
+        let rows = graph.rows(&'a', &|name| *name != '?', &|name| name.is_lowercase());
+        let rows: BTreeSet<String> = rows.values().map(|row| row.iter().collect()).collect();
+        Vec::from_iter(rows).join(" ")
+    }
+
+    #[test]
+    fn a_row_is_shown_under_the_most_preferred_name_that_is_listed() {
+        for (aliases, expected) in [
+            ("ab", "ba"),
+            ("ab bc", "cba"),
+            ("ab ba", "ab"),
+            ("ba ab", "ba"),
+            ("ac ab", "bac"),
+            ("ab bc ca", "abc"),
+            ("ab bZ", "baZ"),
+            ("aZ bZ", "aZb"),
+            ("a? b?", "a"),
+            ("ab b?", "ba"),
+        ] {
+            assert_eq!(rows(aliases), expected, "{aliases}");
+        }
+    }
+
+    #[test]
+    fn too_many_names_are_not_joined_at_all() {
+        let mut graph = NameGraph::default();
+        for name in 1..NAMES_MAX {
+            graph.link(&name, &0, &AliasReach::EVERYWHERE);
+        }
+        assert_eq!(graph.names(&[7], &|_| true).unwrap().len(), NAMES_MAX);
+        graph.link(&NAMES_MAX, &0, &AliasReach::EVERYWHERE);
+        assert_eq!(graph.names(&[7], &|_| true), None);
+        let rows = graph.rows(&7, &|_| true, &|_| true);
+        assert!(rows.iter().all(|(name, row)| **row == [*name]));
+    }
+
+    #[test]
+    fn the_alias_of_a_curator_with_prefixes_changes_no_row_outside_of_them() {
+        let own = AliasReach {
+            under: [(SubjectPrefix::parse("own/").unwrap(), true)].into(),
+            elsewhere: false,
+        };
+        let mut graph = NameGraph::default();
+        graph.link(&"own/a", &"own/b", &own);
+        graph.link(&"own/b", &"other", &AliasReach::EVERYWHERE);
+        let rows = graph.rows(&"other", &|_| true, &|_| true);
+        assert_eq!(*rows["other"], ["other", "own/b"]);
+        assert_eq!(*rows["own/a"], ["own/a", "own/b", "other"]);
+    }
+}
