@@ -111,7 +111,7 @@ fn act(
     use KeyOrLoginCommand::{Login, Logout};
     use NodeTaskCommand::{Init, Membership, Repair};
     use RecordCommand::{Add, Erase, Export, Verify};
-    use ShowCommand::{Completions, Constraints, Feed, Names, Report, Trace};
+    use ShowCommand::{Completions, Constraints, Feed, Names, Report, Table, Trace};
 
     let CliArguments {
         at,
@@ -140,6 +140,7 @@ fn act(
         Search(it) => it.run(&client()?, &keys, console),
         Contested(it) => it.run(&client()?, &keys, console),
         Show(Names(it)) | Former(Old::List(it)) => it.run(&client()?, &keys, console),
+        Show(Table(it)) => it.run(&client()?, console),
         Show(Report(it)) | Former(Old::Report(it)) => it.run(&client()?, &keys, console),
         Show(Constraints(it)) | Former(Old::Constraints(it)) => it.run(&client()?, &keys, console),
         Show(Trace(it)) | Former(Old::Trace(it)) => it.run(&client()?, console),

@@ -7,11 +7,13 @@ use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{harmless, parse_moment};
-use crate::query::ComparisonTerms;
 use crate::query::decided::placed;
+use crate::query::labels::{ClaimPeriod, time_parameter};
+use crate::query::survey::counting;
 use crate::query::tables::{ShowOptions, alignment, warn_of_loss};
+use crate::query::{AliasTerms, ComparisonTerms, reply};
 use crate::signing::key_folder::KeyFolder;
-use api::answer::{Answer, Claim, SearchAnswer, SearchHit};
+use api::answer::{Answer, Claim, QueryAnswer, SearchAnswer, SearchHit};
 use comfy_table::Cell;
 use model::Timestamp;
 use node::text_input::composed;
@@ -86,6 +88,12 @@ pub struct SearchCommand {
     /// As known at this time, or at the `as_of` of another answer
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
+    /// Only claims valid then: 2019, a time, `any` [default: now, then other periods]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
+    pub valid_at: Option<String>,
+    /// Whether aliases are followed.
+    #[command(flatten)]
+    pub aliases: AliasTerms,
     /// The maximum number of questions, up to 100 [default: 10]
     #[arg(long, value_name = "NUMBER")]
     pub limit: Option<String>,
@@ -112,16 +120,21 @@ impl SearchCommand {
         let others = [
             ("lens", &self.lens),
             ("as_of", &self.as_of),
+            ("valid_at", &self.valid_at),
             ("limit", &self.limit),
             ("cursor", &self.cursor),
         ];
         let given = others.into_iter();
         parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
-        let answer = client.get_with_names("/v1/search", &parameters)?.taken()?;
+        parameters.extend(self.aliases.parameter());
+        let answer = reply(client, "/v1/search", &mut parameters)?.taken()?;
         if console.is_json {
             return Ok(console.json(&answer)?);
         }
-        let SearchAnswer { result, meta } = understood(answer)?;
+        let mut found: SearchAnswer = understood(answer)?;
+        let is_last = self.valid_at.is_none() && found.meta.cursor.is_none();
+        let has_periods = is_last && add_other_periods(client, parameters, &mut found)?;
+        let SearchAnswer { result, meta } = found;
         warn_of_loss(console, meta.may_be_incomplete)?;
         if result.hits.is_empty() {
             console.line("There are no claims like that.")?;
@@ -131,12 +144,64 @@ impl SearchCommand {
             (show.sources, show.agents) = (meta.sources, meta.agents);
             show_hits(&result.hits, &mut show)?;
         }
+        if has_periods {
+            let hint = "Some of these are not valid now; --valid-at chooses a period.";
+            console.line(console.paint(TextTone::Dim, hint))?;
+        }
         if let Some(cursor) = meta.cursor {
             let hint = format!("There is more: --cursor {cursor}");
             console.line(console.paint(TextTone::Dim, &hint))?;
         }
         Ok(())
     }
+}
+
+/// Adds the best matches among the claims of other periods, each answered for its own period, and
+/// says whether there were any.
+fn add_other_periods(
+    client: &NodeClient,
+    mut parameters: Vec<(&str, String)>,
+    found: &mut SearchAnswer,
+) -> Result<bool, CommandFailure> {
+    const TERMS: [&str; 5] = ["lens", "as_of", "compare", "tolerance", "aliases"];
+    parameters.retain(|(name, _)| *name != "cursor");
+    parameters.push(("valid_at", "any".to_owned()));
+    let mut all: SearchAnswer = understood(reply(client, "/v1/search", &mut parameters)?.taken()?)?;
+    parameters.retain(|(name, _)| TERMS.contains(name));
+    let hits = &mut found.result.hits;
+    let before = hits.len();
+    for hit in all.result.hits {
+        let (subject, predicate) = hit.answer.question();
+        let matching = counting(&hit.answer)
+            .into_iter()
+            .find(|it| it.id == hit.claim);
+        let period = matching
+            .map(ClaimPeriod::of)
+            .filter(ClaimPeriod::is_bounded);
+        let is_new = hits
+            .iter()
+            .all(|it| it.answer.question() != (subject, predicate));
+        let Some(period) = period.filter(|_| is_new) else {
+            continue;
+        };
+        let mut asked = parameters.clone();
+        asked.extend([
+            ("subject", subject.to_owned()),
+            ("predicate", predicate.to_owned()),
+            ("valid_at", time_parameter(period.moment())),
+        ]);
+        let mut then: QueryAnswer = understood(reply(client, "/v1/query", &mut asked)?.taken()?)?;
+        hits.extend(
+            then.result
+                .answers
+                .pop()
+                .map(|answer| SearchHit { answer, ..hit }),
+        );
+    }
+    found.meta.sources.append(&mut all.meta.sources);
+    found.meta.agents.append(&mut all.meta.agents);
+    hits.sort_by_key(|hit| !hit.all_words);
+    Ok(hits.len() > before)
 }
 
 /// A row a question, with the value that won. The matching claim stands beside it if that is
@@ -147,27 +212,23 @@ fn show_hits(hits: &[SearchHit], show: &mut ShowOptions<'_, '_>) -> std::io::Res
     let mut has_other = false;
     for hit in hits {
         let (subject, predicate) = hit.answer.question();
-        let claims = claims(&hit.answer);
+        let claims = counting(&hit.answer);
         let Some(first) = claims.first() else {
             continue;
         };
         let found = claims.iter().find(|claim| claim.id == hit.claim);
-        let found = found.filter(|found| show.value(&found.object) != show.value(&first.object));
+        let found = found.filter(|found| show.claimed(found) != show.claimed(first));
         has_other |= found.is_some();
         table.add_row([
             Cell::new(harmless(subject)),
             Cell::new(harmless(predicate)),
-            Cell::new(show.value(&first.object)).set_alignment(alignment(&first.object)),
+            Cell::new(show.claimed(first)).set_alignment(alignment(&first.object)),
             Cell::new(show.who(first)),
             Cell::new(show.when(first)),
             Cell::new(found.map_or_else(String::new, |found| {
                 let stance = stance(&hit.answer, found).map(|stance| format!(", {stance}"));
                 let stance = stance.unwrap_or_default();
-                format!(
-                    "{} ({}){stance}",
-                    show.value(&found.object),
-                    show.who(found)
-                )
+                format!("{} ({}){stance}", show.claimed(found), show.who(found))
             })),
         ]);
     }
@@ -184,25 +245,4 @@ fn show_hits(hits: &[SearchHit], show: &mut ShowOptions<'_, '_>) -> std::io::Res
 fn stance(answer: &Answer, claim: &Claim) -> Option<&'static str> {
     let placed = placed(answer.decided()?).find(|(other, _)| other.id == claim.id);
     placed.map(|(_, place)| place.stance())
-}
-
-/// The claims of an answer, the one that counts most first.
-fn claims(answer: &Answer) -> Vec<&Claim> {
-    match answer {
-        Answer::Decision(decided) => placed(decided).map(|(claim, _)| claim).collect(),
-        Answer::Layers(layered) => {
-            let of_tiers = layered.tiers.iter().map(|tier| &tier.winner);
-            layered.winner.iter().chain(of_tiers).collect()
-        }
-        Answer::Conflict(contested) => {
-            let values = contested.conflict.values.iter();
-            values.flat_map(|value| &value.claims).collect()
-        }
-        Answer::Candidates(all) => all.candidates.iter().collect(),
-        Answer::Constraints(ruled) => ruled
-            .constraints
-            .iter()
-            .flat_map(|row| &row.claims)
-            .collect(),
-    }
 }

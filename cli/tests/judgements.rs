@@ -328,7 +328,9 @@ fn a_curator_says_which_names_are_one_and_what_is_known_to_be_true() {
         world.says(1, &[&["constraints", PLACE], aliases].concat())["result"].to_string()
     };
     assert!(
-        rules(&["--aliases"]).contains("its right name") && !rules(&[]).contains("its right name")
+        rules(&["--aliases"]).contains("its right name")
+            && rules(&[]).contains("its right name")
+            && !rules(&["--no-aliases"]).contains("its right name")
     );
     for claim in [&sucre, &la_paz] {
         world.signs(2, &curator, &["vote", claim, "1"]);

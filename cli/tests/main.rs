@@ -27,6 +27,7 @@ mod editions;
 mod erased_bytes;
 mod erasure;
 mod evidence;
+mod exports;
 mod faults;
 mod faulty_network;
 mod feed;

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The claims of one question, as a resolution numbers them.
 #[derive(Clone, Copy)]
 pub(super) struct NumberedClaims<'a> {
+    question: &'a model::Question,
     views: &'a [ClaimView],
     appraisals: &'a [ClaimAppraisal],
     retraction_reasons: &'a BTreeMap<RecordId, String>,
@@ -28,6 +29,7 @@ pub(super) struct NumberedClaims<'a> {
 impl<'a> NumberedClaims<'a> {
     pub(super) fn of(answer: &'a ResolvedQuestion, detail: AnswerDetail) -> Self {
         Self {
+            question: &answer.question,
             views: &answer.claims,
             appraisals: &answer.resolution.appraisals,
             retraction_reasons: &answer.retraction_reasons,
@@ -249,6 +251,10 @@ impl<'a> NumberedClaims<'a> {
             id: view.id.to_string(),
             object: object(&assertion.object),
             unit: self.unit(view).map(str::to_owned),
+            stated_subject: (assertion.subject != self.question.subject)
+                .then(|| assertion.subject.to_string()),
+            stated_predicate: (assertion.predicate != self.question.predicate)
+                .then(|| assertion.predicate.to_string()),
             confidence: Decimal(assertion.confidence.get()),
             source_class: Some(assertion.source_class.as_str().into()),
             source_tier: appraisal.source_tier.map(|tier| tier.as_str().into()),

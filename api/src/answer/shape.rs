@@ -659,6 +659,14 @@ pub struct Claim {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("kg"))]
     pub unit: Option<String>,
+    /// The subject as the claim names it, if that is an alias of the answer's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub stated_subject: Option<String>,
+    /// The predicate as the claim names it, if that is an alias of the answer's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub stated_predicate: Option<String>,
     /// The confidence of its authors, 0 to 1.
     #[schema(value_type = f64)]
     pub confidence: Decimal,
@@ -779,6 +787,8 @@ impl Claim {
             object,
             unit,
             confidence,
+            stated_subject: None,
+            stated_predicate: None,
             source_class: None,
             source_tier: None,
             granted_tier: None,

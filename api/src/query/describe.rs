@@ -71,7 +71,7 @@ parameters_of! {
     SkepticQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash"
         "bits" "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "verdict" "as_of"
         "valid_at" "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit"
-        "cursor" "compare" "tolerance" "kind";
+        "cursor" "compare" "tolerance" "kind" "dated";
     /// The parameters of reads whose path names the lens.
     LensedQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
         "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "as_of" "valid_at"
@@ -275,6 +275,12 @@ const PARAMETERS: &[Described] = &[
         takes: Takes::Words(KINDS),
         what: "Only questions whose claims differ in this way. A page may be empty, as with \
                `verdict`.",
+    },
+    Described {
+        name: "dated",
+        takes: Takes::Words(TRUTH),
+        what: "With `true`, `verdict` and `kind` also let through every question on which a claim \
+               has a validity period, since its conflict depends on `valid_at`.",
     },
     Described {
         name: "compare",

@@ -57,6 +57,8 @@ pub(crate) struct QueryRequest {
     pub(crate) verdict: Option<ConflictVerdict>,
     /// Only those on which it is of this kind.
     pub(crate) kind: Option<ConflictKind>,
+    /// Also those on which a claim has a validity period.
+    pub(crate) or_dated: bool,
     pub(crate) digest: QueryDigest,
     /// As they came.
     pub(crate) parameters: QueryParameters,
@@ -117,6 +119,7 @@ pub(crate) fn request(
         plan,
         verdict,
         kind,
+        or_dated: parameters.is_wanted("dated")?,
         digest,
         parameters,
     })

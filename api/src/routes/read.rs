@@ -225,7 +225,7 @@ pub(crate) async fn resolve(
             page if is_long(&page) => ask(app, request.plan.clone().unrelayed()).await?,
             page => page,
         },
-        wanted => ask_for(app, &request.plan, wanted).await?,
+        wanted => ask_for(app, &request.plan, wanted, request.or_dated).await?,
     };
     let mut facts = AnswerFacts::of(&page);
     let lens = answer::lens_of(&request.plan, &page);
@@ -271,6 +271,7 @@ async fn ask_for(
     app: &App,
     plan: &QueryPlan,
     (verdict, kind): (Option<ConflictVerdict>, Option<ConflictKind>),
+    or_dated: bool,
 ) -> Result<AnswerPage, RequestFault> {
     let limit = plan.limit.get();
     let wide = QueryPlan {
@@ -279,8 +280,10 @@ async fn ask_for(
     };
     let is_meant = |answer: &Arc<ResolvedQuestion>| {
         let summary = answer.resolution.summary.as_ref();
-        verdict.is_none_or(|verdict| has_verdict(&answer.resolution, verdict))
-            && (kind.is_none() || kind == summary.and_then(|summary| summary.kind))
+        let mut periods = answer.claims.iter().map(|claim| claim.assertion.validity);
+        or_dated && periods.any(|period| period.from().or(period.to()).is_some())
+            || verdict.is_none_or(|verdict| has_verdict(&answer.resolution, verdict))
+                && (kind.is_none() || kind == summary.and_then(|summary| summary.kind))
     };
     let mut found: Option<AnswerPage> = None;
     for _ in 0..PASSED_OVER_MAX {

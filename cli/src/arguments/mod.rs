@@ -43,6 +43,7 @@ use crate::show::constraints::ConstraintsCommand;
 use crate::show::feed::FeedCommand;
 use crate::show::names::ListCommand;
 use crate::show::report::ReportCommand;
+use crate::show::table::TableCommand;
 use crate::show::trace::TraceCommand;
 use crate::status::StatusCommand;
 use clap::{Args, Parser, Subcommand};
@@ -212,6 +213,8 @@ pub enum CliCommand {
 pub enum ShowCommand {
     /// Lists the subjects, predicates, agents or sources in use, with their number of claims
     Names(ListCommand),
+    /// Writes the winning values as a table: a row per subject, a column per predicate
+    Table(TableCommand),
     /// Writes the claims on a subject, with their sources, as HTML or Markdown
     Report(ReportCommand),
     /// Shows what an agent must and must not use when it acts on a subject

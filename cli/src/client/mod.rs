@@ -223,9 +223,9 @@ impl NodeClient {
         parameters: &[(&str, String)],
     ) -> Result<NodeReply, CommandFailure> {
         let named = [("names", "true".to_owned())];
-        let reply = self.get(path, &[parameters, named.as_slice()].concat())?;
+        let reply = self.get_in_turn(path, &[parameters, named.as_slice()].concat())?;
         if reply.refuses("names") {
-            return self.get(path, parameters);
+            return self.get_in_turn(path, parameters);
         }
         Ok(reply)
     }

@@ -21,7 +21,7 @@ const IN_PARTS: [&str; 6] = [
 /// What each part has alike, and holds such lists.
 const AROUND_LISTS: [&str; 4] = ["conflict", "cross_tier", "tiers", "values"];
 /// The parameters that choose questions, or a part of their lists.
-const CHOOSING: [&str; 9] = [
+const CHOOSING: [&str; 10] = [
     "subject",
     "predicate",
     "prefix",
@@ -29,6 +29,7 @@ const CHOOSING: [&str; 9] = [
     "limit",
     "verdict",
     "kind",
+    "dated",
     "as_of",
     "claims_from",
 ];

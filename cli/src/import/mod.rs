@@ -25,7 +25,7 @@ mod run;
 mod send;
 mod settle;
 mod sign;
-mod sorter;
+pub(crate) mod sorter;
 pub mod sources;
 mod stated;
 mod stated_questions;

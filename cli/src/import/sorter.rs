@@ -17,7 +17,7 @@ const READ_BYTES: usize = 4096;
 
 /// Takes entries in any order.
 #[derive(Debug, Default)]
-pub(super) struct EntrySorter {
+pub(crate) struct EntrySorter {
     recent: Vec<Vec<u8>>,
     recent_bytes: usize,
     /// Sorted runs, one behind the other. Each entry has its length before it.
@@ -27,7 +27,7 @@ pub(super) struct EntrySorter {
 
 /// All entries, in ascending order of their bytes.
 #[derive(Debug)]
-pub(super) struct SortedEntries {
+pub(crate) struct SortedEntries {
     runs: Vec<BufReader<SortedRun>>,
     /// The entries in memory, and the first entry of each run with the number of that run.
     heads: BinaryHeap<Reverse<(Vec<u8>, Option<usize>)>>,
@@ -41,7 +41,7 @@ struct SortedRun {
 }
 
 impl EntrySorter {
-    pub(super) fn push(&mut self, entry: Vec<u8>) -> io::Result<()> {
+    pub(crate) fn push(&mut self, entry: Vec<u8>) -> io::Result<()> {
         self.recent_bytes += entry.len();
         self.recent.push(entry);
         if self.recent_bytes >= RUN_BYTES_MAX {
@@ -50,7 +50,7 @@ impl EntrySorter {
         Ok(())
     }
 
-    pub(super) fn sorted(self) -> io::Result<SortedEntries> {
+    pub(crate) fn sorted(self) -> io::Result<SortedEntries> {
         let runs = self.runs.into_iter().filter_map(|left| {
             let file = self.file.clone()?;
             Some(BufReader::with_capacity(
@@ -90,11 +90,11 @@ impl EntrySorter {
 
 impl SortedEntries {
     /// The entry that [`Self::pop`] returns next.
-    pub(super) fn peek(&self) -> Option<&[u8]> {
+    pub(crate) fn peek(&self) -> Option<&[u8]> {
         self.heads.peek().map(|Reverse((entry, _))| &**entry)
     }
 
-    pub(super) fn pop(&mut self) -> io::Result<Option<Vec<u8>>> {
+    pub(crate) fn pop(&mut self) -> io::Result<Option<Vec<u8>>> {
         let Some(Reverse((entry, run))) = self.heads.pop() else {
             return Ok(None);
         };

@@ -3,6 +3,7 @@
 
 use crate::output::escaping::{harmless, printable};
 use crate::output::text::{grouped, short};
+use crate::query::labels::{labelled, listed, other_periods, with_stated_names};
 use crate::query::{ClaimPlace, certainty, placed};
 use api::answer::{Answer, Claim, Meta, QueryAnswer};
 use std::cmp::Reverse;
@@ -120,6 +121,13 @@ fn claims(answer: &Answer, wanted: ClaimPlace) -> Vec<&Claim> {
         .collect()
 }
 
+/// For which other times there are claims, if there are any.
+fn periods(answer: &Answer) -> Option<String> {
+    let periods = other_periods(answer);
+    (!periods.is_empty())
+        .then(|| format!("ask with valid_at for the claims for {}", listed(&periods)))
+}
+
 impl AgentReply<'_> {
     fn one(&self, answer: &Answer, value_bytes_max: usize) -> Vec<String> {
         let line = |what: &str, claim| format!("{what}: {}", self.claim(claim, value_bytes_max));
@@ -145,7 +153,9 @@ impl AgentReply<'_> {
             lines.push(format!("{more} more support it: see the history"));
         }
         lines.extend(opposing.iter().map(|claim| line("overruled", claim)));
-        let excluded = answer.excluded().len();
+        lines.extend(periods(answer));
+        let excluded = answer.excluded().iter();
+        let excluded = excluded.filter(|one| one.reason != "not_valid").count();
         if excluded > 0 {
             let excluded = grouped(excluded as u64);
             lines.push(format!(
@@ -173,6 +183,7 @@ impl AgentReply<'_> {
             count(ClaimPlace::Opposing, "overruled"),
             is_tie.then(|| "a tie".to_owned()),
             answer.decision().map(|_| "decided by a curator".to_owned()),
+            periods(answer),
         ];
         let parts: Vec<_> = held.chain(remarks.into_iter().flatten()).collect();
         format!("{subject} {predicate}: {}", parts.join("; "))
@@ -195,13 +206,14 @@ impl AgentReply<'_> {
             value.truncate(value.floor_char_boundary(value_bytes_max));
             value.push_str(&format!("{CUT} of {whole} bytes"));
         }
+        let value = labelled(value, Some(claim));
         let authors: Vec<_> = claim.authors.iter().map(|agent| self.name(agent)).collect();
         let second = i64::try_from(claim.timestamp / 1000).unwrap_or_default();
         let time = jiff::Timestamp::from_second(second).map(|time| time.to_string());
         let sure = claim.confidence;
         format!(
             "{value} ({}, {}, confidence {sure})",
-            authors.join(" and "),
+            with_stated_names(authors.join(" and "), claim),
             time.unwrap_or_default()
         )
     }

@@ -41,6 +41,11 @@ const AS_OF: (&str, &str, bool) = (
     "As it was known then: a day like 2026-12-22, or a time",
     false,
 );
+const VALID_AT: (&str, &str, bool) = (
+    "valid_at",
+    "The time that the values are about: a year like 2019, a month or a day",
+    false,
+);
 const PROPERTY: (&str, &str, bool) = ("property", "Which property, like deadline", true);
 
 pub(super) const TOOLS: [AgentTool; 7] = [
@@ -72,11 +77,16 @@ pub(super) const TOOLS: [AgentTool; 7] = [
             SUBJECT,
             ("property", "Which property, like deadline", false),
             AS_OF,
+            VALID_AT,
             CURSOR,
         ],
         changes: false,
         command: &["query", "--json", "--limit", "50"],
-        flags: &[("as_of", "--as-of"), ("cursor", "--cursor")],
+        flags: &[
+            ("as_of", "--as-of"),
+            ("valid_at", "--valid-at"),
+            ("cursor", "--cursor"),
+        ],
         words: &["subject", "property"],
         prints: PrintedAnswer::Claims,
     },
@@ -90,11 +100,16 @@ pub(super) const TOOLS: [AgentTool; 7] = [
                 "The most answers, up to 50; 10 if not given",
                 false,
             ),
+            VALID_AT,
             CURSOR,
         ],
         changes: false,
         command: &["search"],
-        flags: &[("limit", "--limit"), ("cursor", "--cursor")],
+        flags: &[
+            ("limit", "--limit"),
+            ("valid_at", "--valid-at"),
+            ("cursor", "--cursor"),
+        ],
         words: &["words"],
         prints: PrintedAnswer::Text,
     },
@@ -108,11 +123,16 @@ pub(super) const TOOLS: [AgentTool; 7] = [
                 "Only subjects that begin so, like project://",
                 false,
             ),
+            VALID_AT,
             CURSOR,
         ],
         changes: false,
         command: &["contested", "--limit", "10"],
-        flags: &[("prefix", "--prefix"), ("cursor", "--cursor")],
+        flags: &[
+            ("prefix", "--prefix"),
+            ("valid_at", "--valid-at"),
+            ("cursor", "--cursor"),
+        ],
         words: &[],
         prints: PrintedAnswer::Text,
     },
@@ -304,7 +324,7 @@ mod tests {
         let unknown = typed("ask", json!({"subject": "a", "predicate": "b"}));
         assert_eq!(
             unknown.unwrap_err(),
-            "there is no field predicate, only subject, property, as_of, cursor"
+            "there is no field predicate, only subject, property, as_of, valid_at, cursor"
         );
     }
 }

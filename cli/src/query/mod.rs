@@ -4,12 +4,13 @@
 //! question than the user asked; the node reports any mistake in them.
 
 pub(crate) mod decided;
+pub(crate) mod labels;
 pub(crate) mod pages;
-pub(crate) mod row_writer;
 pub(crate) mod rows;
 #[cfg(test)]
 pub(crate) mod samples;
 pub(crate) mod source_titles;
+pub(crate) mod survey;
 pub(crate) mod tables;
 pub(crate) mod value_table;
 
@@ -21,11 +22,12 @@ use crate::arguments::time_flags;
 use crate::client::typed::understood;
 use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
-use crate::output::console::CommandConsole;
+use crate::output::console::{CommandConsole, tell};
 use crate::signing::key_folder::KeyFolder;
 use model::lens::Lens;
 use node::text_input::composed;
 use std::path::Path;
+use std::sync::Once;
 use tables::{ReadableAnswer, ShowOptions};
 use url::form_urlencoded;
 
@@ -33,6 +35,8 @@ use url::form_urlencoded;
 const ADDRESS_BYTES_MAX: usize = 4096;
 /// What a node answers whose release takes questions only in addresses.
 const METHOD_NOT_ALLOWED: u16 = 405;
+/// What a node answers to a parameter that it does not take.
+const BAD_REQUEST: u16 = 400;
 
 /// When two values count as the same.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -70,9 +74,9 @@ pub struct ReadTerms {
         conflicts_with = "predicate"
     )]
     pub any_predicate: Option<String>,
-    /// Includes claims on the subject's aliases, as stated by curators
-    #[arg(long, requires = "subject")]
-    pub aliases: bool,
+    /// Whether aliases are followed.
+    #[command(flatten)]
+    pub aliases: AliasTerms,
     /// Only claims of this agent
     #[arg(long, value_name = "AGENT_ID")]
     pub agent: Option<String>,
@@ -108,7 +112,7 @@ pub struct ReadTerms {
     /// As known at this time, or at the `as_of` of another answer
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
-    /// Only claims valid at this time, or `any` [default: --as-of]
+    /// Only claims valid then: 2019, a time, `any` [default: --as-of]
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
     pub valid_at: Option<String>,
     /// How fast claims lose weight: `class` (by tier), or like 90d
@@ -176,13 +180,25 @@ impl ReadTerms {
             .into_iter()
             .filter_map(|(name, value)| Some((name, value.clone()?)));
         let named = named.chain(self.comparison.parameters());
-        named.chain(followed(self.aliases)).collect()
+        named.chain(self.aliases.parameter()).collect()
     }
 }
 
-/// The parameter that has aliases followed.
-pub(crate) fn followed(aliases: bool) -> Option<(&'static str, String)> {
-    aliases.then(|| ("aliases", "follow".to_owned()))
+/// Whether the other names of subjects and predicates count.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct AliasTerms {
+    /// Ignores the aliases that curators have stated
+    #[arg(long)]
+    pub no_aliases: bool,
+    /// Follows aliases, which is the default
+    #[arg(long, hide = true, conflicts_with = "no_aliases")]
+    pub aliases: bool,
+}
+
+impl AliasTerms {
+    pub(crate) fn parameter(&self) -> Option<(&'static str, String)> {
+        (!self.no_aliases).then(|| ("aliases", "follow".to_owned()))
+    }
 }
 
 /// Resolves claims by a lens.
@@ -280,9 +296,32 @@ impl LayeredCommand {
     }
 }
 
-/// Has a node answer. A query whose address would be too long for a load balancer goes as a body,
-/// which all lenses take at one path.
-fn reply(
+/// Has a node answer. One of an earlier release follows aliases only for a single subject: where it
+/// refuses them, they are taken out of `parameters`, with a warning.
+pub(crate) fn reply(
+    client: &NodeClient,
+    path: &str,
+    parameters: &mut Vec<(&str, String)>,
+) -> Result<NodeReply, CommandFailure> {
+    static WARNING: Once = Once::new();
+    let first = sent(client, path, parameters)?;
+    let place = parameters.iter().position(|(name, _)| *name == "aliases");
+    let Some(place) = place.filter(|_| first.status == BAD_REQUEST) else {
+        return Ok(first);
+    };
+    let mut plain = parameters.clone();
+    plain.remove(place);
+    let second = sent(client, path, &plain)?;
+    if second.is_success() {
+        *parameters = plain;
+        WARNING.call_once(|| tell("Aliases are not followed: the node is of an earlier release."));
+    }
+    Ok(second)
+}
+
+/// A query whose address would be too long for a load balancer goes as a body, which all lenses
+/// take at one path.
+fn sent(
     client: &NodeClient,
     path: &str,
     parameters: &[(&str, String)],
@@ -323,7 +362,7 @@ pub(crate) fn ask<A: ReadableAnswer>(
     keys: &Path,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let mut answer = reply(client, path, parameters)?.taken()?;
+    let mut answer = reply(client, path, &mut parameters.to_vec())?.taken()?;
     if console.is_json {
         return Ok(console.json(&answer)?);
     }

@@ -1,8 +1,7 @@
 //! Answers that go on over pages, and the forms in which they are printed.
 
 use super::reply;
-use super::row_writer::RowWriter;
-use super::rows::ClaimRows;
+use super::rows::{ClaimRows, columns};
 use super::source_titles::SourceTitles;
 use super::tables::{ReadableAnswer as _, ShowOptions};
 use crate::client::NodeClient;
@@ -11,7 +10,7 @@ use crate::client::typed::understood;
 use crate::client::whole_answer::whole;
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
-use crate::output::file::OutputFile;
+use crate::output::row_writer::{RowFormat, RowWriter};
 use crate::signing::key_folder::KeyFolder;
 use api::answer::QueryAnswer;
 use serde_json::Value;
@@ -65,24 +64,22 @@ impl PageOptions {
             form => Some(form),
         };
         if !self.all && rows.is_none() && console.is_json {
-            return Ok(console.json(&reply(client, path, &parameters)?.taken()?)?);
+            return Ok(console.json(&reply(client, path, &mut parameters)?.taken()?)?);
         }
         let lists_claims = |(name, value): &(&str, String)| *name == "lens" && value == "none";
         let is_by_value = !self.by_claim && !parameters.iter().any(lists_claims);
         let names = KeyFolder::new(keys, true).names();
         let mut printer = match (rows, console.is_json) {
             (Some((Some(path), ..)), _) => {
-                let unwritable =
-                    |error| CommandFailure::of(format!("cannot write {}", path.display()), &error);
-                let file = OutputFile::create(path, 0o644).and_then(RowWriter::parquet);
-                let rows = ClaimRows::new(file.map_err(unwritable)?, names);
-                PagePrinter::Rows(Box::new(rows))
+                let out = RowWriter::file(path, RowFormat::Parquet, columns())?;
+                PagePrinter::Rows(Box::new(ClaimRows::new(out, names)))
             }
             (Some((None, is_csv, _)), _) => {
-                let out = match is_csv {
-                    true => RowWriter::csv(&mut *console.out, self.raw)?,
-                    false => RowWriter::Lines(&mut *console.out),
+                let format = match is_csv {
+                    true => RowFormat::Csv { is_raw: self.raw },
+                    false => RowFormat::Lines,
                 };
+                let out = RowWriter::stream(&mut *console.out, format, columns())?;
                 PagePrinter::Rows(Box::new(ClaimRows::new(out, names)))
             }
             (None, true) => PagePrinter::Json(console),
@@ -98,7 +95,7 @@ impl PageOptions {
         let is_part = parameters.iter().any(names_a_part);
         let mut titles = SourceTitles::default();
         loop {
-            let first = reply(client, path, &parameters)?;
+            let first = reply(client, path, &mut parameters)?;
             let mut answer = match self.all && !is_part {
                 true => whole(client, (path, &parameters), first)?,
                 false => first.taken()?,

@@ -3,9 +3,10 @@
 //! Columns may be added at the end.
 
 use super::decided::{ClaimPlace, placed, value_of};
-use super::row_writer::{RowCell, RowWriter};
+use super::labels::{ClaimPeriod, unit};
 use super::tables::{more_claims, tier_place};
 use crate::output::console::tell;
+use crate::output::row_writer::{ColumnType, RowCell, RowColumn, RowWriter};
 use crate::output::text::counted;
 use api::answer::{
     Answer, Claim, ClaimObject, Conflict, Decided, Decimal, Meta, NamedSource, QueryAnswer,
@@ -14,6 +15,51 @@ use model::Timestamp;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+
+/// The columns, and whether each is one of numbers.
+const COLUMNS: [(&str, bool); 32] = [
+    ("subject", false),
+    ("predicate", false),
+    ("value", false),
+    ("type", false),
+    ("standing", false),
+    ("share", true),
+    ("weight", true),
+    ("confidence", true),
+    ("tier", false),
+    ("who", false),
+    ("authors", false),
+    ("date", false),
+    ("claim", false),
+    ("why", false),
+    ("number", true),
+    ("source", false),
+    ("source_url", false),
+    ("stance", false),
+    ("counts_as", false),
+    ("conflict_kind", false),
+    ("answer_confidence", true),
+    ("confidence_kind", false),
+    ("tie", false),
+    ("decision", false),
+    ("lower_quartile", true),
+    ("upper_quartile", true),
+    ("author_right", true),
+    ("author_of", true),
+    ("unit", false),
+    ("period", false),
+    ("stated_subject", false),
+    ("stated_predicate", false),
+];
+
+/// The columns of the rows.
+pub(crate) fn columns() -> Vec<RowColumn> {
+    let column = |(name, is_number)| match is_number {
+        true => RowColumn::new(name, ColumnType::Number),
+        false => RowColumn::new(name, ColumnType::Label),
+    };
+    COLUMNS.map(column).into()
+}
 
 /// What became of a claim by a lens.
 #[derive(Clone, Copy, Default)]
@@ -166,7 +212,7 @@ impl<'a> ClaimRows<'a> {
             let text = |text: &str| RowCell::Text(text.to_owned());
             let source = claim.source_hash.as_ref();
             let title = source.and_then(|id| self.sources.get(id));
-            self.out.write([
+            self.out.write(vec![
                 text(subject),
                 text(predicate),
                 value,
@@ -197,6 +243,10 @@ impl<'a> ClaimRows<'a> {
                 decimal(spread.map(|spread| spread.upper_quartile)),
                 RowCell::Number(record.map(|record| record.right.into())),
                 RowCell::Number(record.map(|record| record.of.into())),
+                text(unit(claim)),
+                RowCell::Text(ClaimPeriod::of(claim).name),
+                text(claim.stated_subject.as_deref().unwrap_or(subject)),
+                text(claim.stated_predicate.as_deref().unwrap_or(predicate)),
             ])?;
         }
         Ok(())
@@ -204,7 +254,7 @@ impl<'a> ClaimRows<'a> {
 }
 
 /// The type of a value, and its cell.
-fn typed(object: &ClaimObject) -> (&'static str, RowCell) {
+pub(crate) fn typed(object: &ClaimObject) -> (&'static str, RowCell) {
     let kind = match object {
         ClaimObject::Number(number) => return ("Number", RowCell::Numeral(number.to_string())),
         ClaimObject::Text(_) => "Text",

@@ -4,6 +4,8 @@
 //! unless there is room, and a program that reads a pipe gets them whole, like long texts.
 
 use super::decided::{ClaimPlace, difference, ruling, track_record};
+use super::labels::{labelled, listed, other_periods, with_stated_names, with_unit};
+use super::survey::counting;
 use crate::output::console::{CommandConsole, TextTone, tell};
 use crate::output::text::{
     ago, bar, date, fraction, grouped, harmless, millionths, number, percent, short,
@@ -64,8 +66,31 @@ impl ReadableAnswer for QueryAnswer {
             }
             let lens = answer.decided().and_then(|decided| decided.lens.as_ref());
             show.heading(answer, lens.unwrap_or(&meta.lens))?;
-            show.outcome(answer)?;
-            show.excluded(answer.excluded().iter())?;
+            let periods = other_periods(answer);
+            if periods.is_empty() || !counting(answer).is_empty() {
+                show.outcome(answer)?;
+            } else {
+                show.console.line("No claim is valid at that time.")?;
+            }
+            // A series has many other periods: they are only named here.
+            let is_folded = |one: &&Excluded| {
+                show.is_by_value
+                    && one.reason == "not_valid"
+                    && one.claim.meta.contains_key("period")
+            };
+            let excluded: Vec<_> = answer
+                .excluded()
+                .iter()
+                .filter(|it| !is_folded(it))
+                .collect();
+            show.excluded(excluded.into_iter())?;
+            if !periods.is_empty() {
+                let periods = listed(&periods);
+                show.console.line(format_args!(
+                    "There are claims for {periods}: choose with --valid-at, or see `stemedb show \
+                     table`."
+                ))?;
+            }
         }
         show.damaged(meta)?;
         if let Some(cursor) = &meta.cursor {
@@ -201,7 +226,7 @@ impl ShowOptions<'_, '_> {
             let votes = |votes: &Votes| format!("{:+} of {}", votes.weight.get(), votes.voters);
             let cells = [
                 Cell::new(place.map_or("", ClaimPlace::mark)),
-                Cell::new(self.value(&claim.object)).set_alignment(alignment(&claim.object)),
+                Cell::new(self.claimed(claim)).set_alignment(alignment(&claim.object)),
                 Cell::new(weight).set_alignment(CellAlignment::Right),
                 Cell::new(trust.unwrap_or_default()).set_alignment(CellAlignment::Right),
                 Cell::new(claim.votes.as_ref().map_or_else(String::new, votes))
@@ -259,8 +284,12 @@ impl ShowOptions<'_, '_> {
         };
         let share = position.share.map(|share| millionths(share.get()));
         vec![
-            Cell::new(self.with_variants(&position.object, &position.variants))
-                .set_alignment(alignment(&position.object)),
+            Cell::new(self.with_variants(
+                &position.object,
+                &position.variants,
+                &Vec::from_iter(&position.claims),
+            ))
+            .set_alignment(alignment(&position.object)),
             Cell::new(share.map_or_else(|| "-".to_owned(), percent))
                 .set_alignment(CellAlignment::Right),
             Cell::new(share.map_or_else(String::new, |share| bar(share, BAR_CELLS)))
@@ -343,7 +372,7 @@ impl ShowOptions<'_, '_> {
         {
             table.add_row(
                 [
-                    Cell::new(self.value(&claim.object)),
+                    Cell::new(self.claimed(claim)),
                     Cell::new(self.who(claim)),
                     Cell::new(self.when(claim)),
                     Cell::new(self.id(&claim.id)),
@@ -377,6 +406,16 @@ impl ShowOptions<'_, '_> {
             .join(" ")
     }
 
+    /// The value of a claim with its unit and its period.
+    pub(crate) fn claimed(&self, claim: &Claim) -> String {
+        labelled(self.value(&claim.object), Some(claim))
+    }
+
+    /// The value of a claim with its unit.
+    pub(crate) fn measured(&self, claim: &Claim) -> String {
+        with_unit(self.value(&claim.object), Some(claim))
+    }
+
     pub(crate) fn value(&self, object: &ClaimObject) -> String {
         let text = match object {
             ClaimObject::Number(literal) => return number(&literal.to_string()),
@@ -394,13 +433,17 @@ impl ShowOptions<'_, '_> {
     /// The values that stand in a tier, one a line.
     fn values(&self, winner: &Claim, beside: &[Claim]) -> String {
         let claims = [winner].into_iter().chain(beside);
-        let values: Vec<_> = claims.map(|claim| self.value(&claim.object)).collect();
+        let values: Vec<_> = claims.map(|claim| self.claimed(claim)).collect();
         values.join("\n")
     }
 
     /// The authors, by their names here. Strangers go by the source that they give, or by what they
     /// call themselves, with their keys: others may say the same.
     pub(crate) fn who(&self, claim: &Claim) -> String {
+        with_stated_names(self.authors(claim), claim)
+    }
+
+    fn authors(&self, claim: &Claim) -> String {
         let source = claim.source_hash.as_ref();
         if let Some(source) = source.and_then(|id| self.sources.get(id))
             && let [author] = claim.authors.as_slice()

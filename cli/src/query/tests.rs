@@ -356,6 +356,7 @@ fn a_prefix_is_asked_for_as_subjects_are_signed() {
         prefix: Some("place://Cafe\u{301}".to_owned()),
         ..ReadTerms::default()
     };
-    let asked = [("prefix", "place://Caf\u{e9}".to_owned())];
+    let asked = [("prefix", "place://Caf\u{e9}"), ("aliases", "follow")];
+    let asked = asked.map(|(name, value)| (name, value.to_owned()));
     assert_eq!(terms.parameters(), asked);
 }

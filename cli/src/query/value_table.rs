@@ -3,6 +3,7 @@
 use super::decided::{
     ClaimPlace, ValueLine, certainty, deciding_tier, placed, tally, track_record, value_lines,
 };
+use super::labels::labelled;
 use super::tables::{ShowOptions, alignment, show_column, tier};
 use crate::output::text::{fraction, grouped, millionths, percent};
 use api::answer::{Claim, ClaimObject, Decided, Decimal};
@@ -48,7 +49,7 @@ impl ShowOptions<'_, '_> {
             };
             let cells = [
                 Cell::new(line.place.mark()),
-                Cell::new(self.with_variants(line.object, line.variants))
+                Cell::new(self.with_variants(line.object, line.variants, &line.claims))
                     .set_alignment(alignment(line.object)),
                 figure(line.share, percent),
                 figure(line.weight, fraction),
@@ -69,10 +70,30 @@ impl ShowOptions<'_, '_> {
     }
 
     /// A value, and below it the other spellings and near numbers that count as it.
-    pub(crate) fn with_variants(&self, object: &ClaimObject, variants: &[ClaimObject]) -> String {
+    pub(crate) fn with_variants(
+        &self,
+        object: &ClaimObject,
+        variants: &[ClaimObject],
+        claims: &[&Claim],
+    ) -> String {
+        self.spellings(object, variants, claims, labelled)
+    }
+
+    /// The same, where `label` adds to each what its claim says about it.
+    pub(crate) fn spellings(
+        &self,
+        object: &ClaimObject,
+        variants: &[ClaimObject],
+        claims: &[&Claim],
+        label: fn(String, Option<&Claim>) -> String,
+    ) -> String {
+        let value = |object: &ClaimObject| {
+            let stating = claims.iter().find(|claim| claim.object == *object);
+            label(self.value(object), stating.or(claims.first()).copied())
+        };
         let shown = variants.iter().take(VARIANTS_MAX);
-        let shown = shown.map(|variant| format!("also {}", self.value(variant)));
-        let lines = std::iter::once(self.value(object))
+        let shown = shown.map(|variant| format!("also {}", value(variant)));
+        let lines = std::iter::once(value(object))
             .chain(shown)
             .chain(more(variants.len().saturating_sub(VARIANTS_MAX)));
         lines.collect::<Vec<_>>().join("\n")

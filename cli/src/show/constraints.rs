@@ -17,9 +17,9 @@ use std::path::Path;
 pub struct ConstraintsCommand {
     /// The subject to act on, like code://api/login; rules on code://api and on code:// count, too
     pub subject: String,
-    /// Includes rules on the subject's aliases, as stated by curators
-    #[arg(long)]
-    pub aliases: bool,
+    /// Whether aliases are followed.
+    #[command(flatten)]
+    pub aliases: crate::query::AliasTerms,
     /// As known at this time, or at the `as_of` of another answer
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
@@ -51,7 +51,7 @@ impl ConstraintsCommand {
         let terms = terms
             .into_iter()
             .filter_map(|(name, value)| Some((name, value.clone()?)));
-        let terms = terms.chain(crate::query::followed(self.aliases));
+        let terms = terms.chain(self.aliases.parameter());
         let parameters: Vec<_> = [("context", self.subject.clone())]
             .into_iter()
             .chain(terms)

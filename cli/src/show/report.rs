@@ -2,19 +2,19 @@
 
 use crate::arguments::time_flags;
 use crate::client::NodeClient;
-use crate::client::typed::understood;
-use crate::client::whole_answer::{whole, whole_query};
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::output::escaping::{html_text, markdown_text, web_address};
 use crate::output::file::OutputFile;
 use crate::output::text::{date, millionths, percent};
-use crate::query::ComparisonTerms;
 use crate::query::decided::{ClaimPlace, placed};
-use crate::query::source_titles::SourceTitles;
+use crate::query::labels::{ClaimPeriod, listed, other_periods};
+use crate::query::source_titles::{SourceTitles, sources_in};
+use crate::query::survey::{ClaimTimeline, QuestionSurvey};
 use crate::query::tables::ShowOptions;
+use crate::query::{AliasTerms, ComparisonTerms};
 use crate::signing::key_folder::KeyFolder;
-use api::answer::{Answer, Claim, Contested, Decided, NamedSource, QueryAnswer};
+use api::answer::{Answer, Claim, NamedSource};
 use model::Timestamp;
 use node::text_input::composed;
 use std::collections::BTreeMap;
@@ -46,6 +46,12 @@ pub struct ReportCommand {
     /// As known at this time
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
+    /// Only claims valid at this time, like 2019 [default: a section for each period]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
+    pub valid_at: Option<String>,
+    /// Whether aliases are followed.
+    #[command(flatten)]
+    pub aliases: AliasTerms,
     /// How to resolve conflicts, as in `query`
     #[arg(long)]
     pub lens: Option<String>,
@@ -93,46 +99,49 @@ impl ReportCommand {
         let given = others.into_iter();
         parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
         parameters.extend(self.comparison.parameters());
-        let mut decisions = None::<BTreeMap<String, Decided>>;
-        let mut sections = Vec::new();
-        let mut as_of;
-        let mut caveat = "";
-        let names = KeyFolder::new(keys, true).names();
+        parameters.extend(self.aliases.parameter());
+        let moment = self.valid_at.as_deref().filter(|time| *time != "any");
+        let mut survey = QuestionSurvey::new(client, "/v1/skeptic", parameters.clone(), moment);
+        let mut show = ShowOptions::new(console, KeyFolder::new(keys, true).names());
+        show.is_by_value = true;
         let mut titles = SourceTitles::default();
-        loop {
-            let reply = client.get_with_names("/v1/skeptic", &parameters)?;
-            let mut page = whole(client, ("/v1/skeptic", &parameters), reply)?;
-            titles.complete(client, &mut page)?;
-            let page: QueryAnswer = understood(page)?;
-            let time = &page.meta.as_of;
-            as_of = match time.parse::<model::Stamp>() {
-                Ok(stamp) => format!("{} (--as-of {time})", crate::restore::time(stamp.ms())),
-                Err(_no_stamp) => time.clone(),
+        let mut decisions = None;
+        let mut sections = Vec::new();
+        while let Some(answers) = survey.page()? {
+            let (decisions, lens) = match &mut decisions {
+                Some(decisions) => decisions,
+                None => decisions.insert(self.decisions(client, &parameters, &survey.as_of)?),
             };
-            if page.meta.may_be_incomplete {
-                caveat = ". This may be incomplete: the database has lost records";
+            let mut missing = sources_in(answers.iter().map(|(_, json)| json));
+            missing.retain(|id| !survey.sources.contains_key(&id.to_string()));
+            show.sources.extend(titles.of(client, missing)?);
+            show.sources.extend(survey.sources.clone());
+            show.agents.clone_from(&survey.agents);
+            for (answer, _) in &answers {
+                let timeline = ClaimTimeline::of(answer)?;
+                if moment.is_some() || !timeline.is_dated() {
+                    let decided = decisions.get(answer.question().1);
+                    sections.extend(section(answer, decided, &ClaimPeriod::ALWAYS, &show));
+                    continue;
+                }
+                for (period, moment) in timeline.stretches().into_iter().rev() {
+                    let decided = lens.at(answer, moment)?.map(|(decided, _)| decided);
+                    let then = survey.at(answer, moment)?;
+                    sections.extend(
+                        then.and_then(|(then, _)| section(&then, decided.as_ref(), &period, &show)),
+                    );
+                }
             }
-            if decisions.is_none() {
-                decisions = Some(self.decisions(client, &parameters, &page.meta.as_of)?);
-            }
-            let mut show = ShowOptions::new(console, names.clone());
-            show.is_by_value = true;
-            show.sources.clone_from(&page.meta.sources);
-            show.agents.clone_from(&page.meta.agents);
-            let answers = page.result.answers.iter();
-            sections.extend(answers.filter_map(|answer| {
-                let Answer::Conflict(answer) = answer else {
-                    return None;
-                };
-                let decided = decisions
-                    .as_ref()
-                    .and_then(|all| all.get(&answer.predicate));
-                Some(section(answer, decided, &show))
-            }));
-            let Some(next) = page.meta.cursor else { break };
-            parameters.retain(|(name, _)| *name != "cursor");
-            parameters.push(("cursor", next));
         }
+        let time = &survey.as_of;
+        let mut as_of = match time.parse::<model::Stamp>() {
+            Ok(stamp) => format!("{} (--as-of {time})", crate::restore::time(stamp.ms())),
+            Err(_no_stamp) => time.clone(),
+        };
+        let caveat = match survey.may_be_incomplete {
+            true => ". This may be incomplete: the database has lost records",
+            false => "",
+        };
         if sections.is_empty() {
             let what = format!("there are no claims on {}{caveat}", self.subject);
             return Err(CommandFailure::Refused(what));
@@ -158,39 +167,42 @@ impl ReportCommand {
             .map_err(|error| CommandFailure::of(format!("cannot write {}", path.display()), &error))
     }
 
-    /// What holds of each predicate, as of the time of the conflicts.
-    fn decisions(
+    /// What holds of each predicate, as of the time of the conflicts, and what tells it for a
+    /// period.
+    fn decisions<'a>(
         &self,
-        client: &NodeClient,
+        client: &'a NodeClient,
         parameters: &[(&'static str, String)],
         as_of: &str,
-    ) -> Result<BTreeMap<String, Decided>, CommandFailure> {
+    ) -> Result<(BTreeMap<String, Answer>, QuestionSurvey<'a>), CommandFailure> {
         let mut parameters = parameters.to_vec();
         parameters.retain(|(name, _)| *name != "as_of");
         parameters.push(("as_of", as_of.to_owned()));
         parameters.extend(self.lens.clone().map(|lens| ("lens", lens)));
+        let moment = self.valid_at.as_deref();
+        let mut survey = QuestionSurvey::new(client, "/v1/query", parameters, moment);
         let mut decisions = BTreeMap::new();
-        loop {
-            let page = whole_query(client, &parameters)?;
-            for answer in page.result.answers {
-                if let Answer::Decision(decided) = answer {
-                    decisions.insert(decided.predicate.clone(), *decided);
-                }
-            }
-            let Some(next) = page.meta.cursor else {
-                return Ok(decisions);
-            };
-            parameters.retain(|(name, _)| *name != "cursor");
-            parameters.push(("cursor", next));
+        while let Some(answers) = survey.page()? {
+            let named = answers
+                .into_iter()
+                .map(|(it, _)| (it.question().1.to_owned(), it));
+            decisions.extend(named);
         }
+        Ok((decisions, survey))
     }
 }
 
 fn section(
-    answer: &Contested,
-    decided: Option<&Decided>,
+    answer: &Answer,
+    decided: Option<&Answer>,
+    period: &ClaimPeriod,
     show: &ShowOptions<'_, '_>,
-) -> ReportSection {
+) -> Option<ReportSection> {
+    let periods = other_periods(answer);
+    let Answer::Conflict(answer) = answer else {
+        return None;
+    };
+    let decided = decided.and_then(Answer::decided);
     let placed = decided.into_iter().flat_map(placed);
     let stances: BTreeMap<_, _> = placed
         .map(|(claim, place)| (&claim.id, place.stance()))
@@ -205,7 +217,10 @@ fn section(
             .share
             .map_or_else(String::new, |share| percent(millionths(share.get())));
         position.claims.iter().map(move |claim| ReportRow {
-            value: show.value(&claim.object),
+            value: match ClaimPeriod::of(claim).ends() == period.ends() {
+                true => show.measured(claim),
+                false => show.claimed(claim),
+            },
             share: share.clone(),
             who: show.who(claim),
             when: Timestamp::from_ms(claim.timestamp).map_or_else(String::new, date),
@@ -222,12 +237,22 @@ fn section(
         "agreed" if is_opposed => "mostly agreed",
         verdict => verdict,
     };
-    ReportSection {
-        predicate: answer.predicate.clone(),
+    let finding = match rows.is_empty() && !periods.is_empty() {
+        true => format!(
+            "No claim is valid then. There are claims for {}.",
+            listed(&periods)
+        ),
+        false => finding.unwrap_or_default(),
+    };
+    Some(ReportSection {
+        predicate: match period.is_bounded() {
+            true => format!("{}, {}", answer.predicate, period.name),
+            false => answer.predicate.clone(),
+        },
         verdict: verdict.to_owned(),
-        finding: finding.unwrap_or_default(),
+        finding,
         rows,
-    }
+    })
 }
 
 fn address(claim: &Claim, sources: &BTreeMap<String, Arc<NamedSource>>) -> Option<String> {

@@ -1,31 +1,37 @@
 //! `contested`: the questions on which sources disagree and no curator has decided: conflicts of
 //! substance first, and of each kind the most contested.
+//!
+//! Claims disagree only if they are valid at the same time, so each period is judged by itself.
 
+mod rows;
+
+use crate::arguments::time_flags;
 use crate::client::NodeClient;
-use crate::client::typed::understood;
-use crate::client::whole_answer::whole;
 use crate::failure::CommandFailure;
-use crate::output::console::{CommandConsole, TextTone};
+use crate::output::console::{CommandConsole, TextTone, tell};
+use crate::output::row_writer::{RowFormat, RowWriter};
 use crate::output::text::{counted, harmless};
-use crate::query::ComparisonTerms;
+use crate::query::labels::{ClaimPeriod, unit, with_unit};
 use crate::query::source_titles::{SourceTitles, sources_in};
-use crate::query::tables::ShowOptions;
+use crate::query::survey::{ClaimTimeline, QuestionSurvey, SurveyedAnswer, are_alike, counting};
+use crate::query::tables::{ShowOptions, show_column};
+use crate::query::{AliasTerms, ComparisonTerms};
 use crate::signing::key_folder::KeyFolder;
-use api::answer::{Answer, ClaimObject, Conflict, Contested, Decimal, NamedSource, QueryAnswer};
+use api::answer::{Answer, ClaimObject, Conflict, Contested, Decimal};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use comfy_table::{Cell, CellAlignment};
 use model::comparison::{ConflictKind, ValueComparison, ValueGroups};
 use node::text_input::composed;
+use rows::ContestedRows;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
 
-/// How many questions a node answers at a time.
-const PAGE: &str = "1000";
+/// How many questions are listed unless `--limit` says otherwise.
+const LIMIT_DEFAULT: usize = 20;
 /// The most values of a question that are shown.
 const VALUES_MAX: usize = 4;
 /// What a stronger kind of conflict adds to the rank: more than any weight, in billionths.
@@ -50,9 +56,24 @@ pub struct ContestedCommand {
     /// Only questions on which an identity of this machine has a claim
     #[arg(long)]
     pub mine: bool,
-    /// How many questions, the most contested first
-    #[arg(long, value_name = "NUMBER", default_value_t = 20)]
-    pub limit: usize,
+    /// Only claims valid at this time, like 2019 [default: each period by itself]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
+    pub valid_at: Option<String>,
+    /// Whether aliases are followed.
+    #[command(flatten)]
+    pub aliases: AliasTerms,
+    /// How many questions, the most contested first [default: 20; in a table, all]
+    #[arg(long, value_name = "NUMBER")]
+    pub limit: Option<usize>,
+    /// Prints CSV, one row per value and period; formulas get an apostrophe
+    #[arg(long, conflicts_with_all = ["json", "cursor", "out"])]
+    pub csv: bool,
+    /// Writes the same rows to a file: .csv, .parquet or .jsonl
+    #[arg(long, value_name = "FILE", conflicts_with = "cursor")]
+    pub out: Option<PathBuf>,
+    /// In CSV, writes text exactly as it was signed
+    #[arg(long)]
+    pub raw: bool,
     /// Continues after an earlier page, as of the time of the first page
     #[arg(long, value_parser = ContestedCursor::parse)]
     pub cursor: Option<ContestedCursor>,
@@ -77,9 +98,6 @@ struct ContestedPage {
     count: u64,
     /// Where the next page begins, if there is one.
     cursor: Option<String>,
-    sources: BTreeMap<String, Arc<NamedSource>>,
-    agents: BTreeMap<String, String>,
-    may_be_incomplete: bool,
 }
 
 /// A question on which sources disagree.
@@ -89,6 +107,10 @@ struct ContestedQuestion {
     /// How far numbers lie apart, next to the largest; 1 for texts.
     spread: f64,
     rank: QuestionRank,
+    /// When the values are valid; empty if they have no period.
+    period: String,
+    /// In how many other periods the question is contested.
+    other_periods: usize,
     answer: Contested,
     /// As it came.
     json: Value,
@@ -97,7 +119,7 @@ struct ContestedQuestion {
 impl ContestedQuestion {
     /// Nothing if all say the same, or if a decision stands.
     #[expect(clippy::cast_possible_truncation, reason = "a weight is 0 to 1")]
-    fn of((answer, json): (Answer, Value)) -> Option<Self> {
+    fn of((answer, json): SurveyedAnswer, period: String) -> Option<Self> {
         let Answer::Conflict(answer) = answer else {
             return None;
         };
@@ -119,6 +141,8 @@ impl ContestedQuestion {
             score,
             spread,
             rank: (weight, answer.subject.clone(), answer.predicate.clone()),
+            period,
+            other_periods: 0,
             answer,
             json,
         })
@@ -131,6 +155,19 @@ impl ContestedQuestion {
             .flat_map(|value| &value.claims)
             .flat_map(|claim| &claim.authors);
         authors.any(|author| agents.contains_key(author))
+    }
+
+    /// The node's answer, with its period if it has one.
+    fn into_json(mut self) -> Value {
+        if let Some(fields) = self
+            .json
+            .as_object_mut()
+            .filter(|_| !self.period.is_empty())
+        {
+            fields.insert("period".to_owned(), self.period.into());
+            fields.insert("other_periods".to_owned(), self.other_periods.into());
+        }
+        self.json
     }
 
     /// The cursor of the page that it ends.
@@ -170,8 +207,16 @@ fn is_challenged(answer: &Contested) -> Option<bool> {
     answer.decision.as_ref().map(|decision| decision.challenged)
 }
 
-/// How far the values lie apart, if all are numbers.
+/// How far the values lie apart, if all are numbers of one unit.
 fn spread(conflict: &Conflict) -> f64 {
+    let claims = conflict.values.iter().flat_map(|value| &value.claims);
+    let mut units = claims.map(unit);
+    if units
+        .next()
+        .is_some_and(|first| units.any(|other| other != first))
+    {
+        return 1.0;
+    }
     let objects = conflict.values.iter();
     let objects = objects.flat_map(|value| std::iter::once(&value.object).chain(&value.variants));
     let numbers: Option<Vec<_>> = objects.map(ClaimObject::number).collect();
@@ -200,16 +245,20 @@ impl ContestedCommand {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let names = KeyFolder::new(keys, true).names();
-        let ContestedPage {
-            top,
-            count,
-            cursor,
+        let mut survey = self.survey(client);
+        if self.csv || self.out.is_some() {
+            return self.export(&mut survey, ShowOptions::new(console, names));
+        }
+        let ContestedPage { top, count, cursor } = self.page(&mut survey, &names)?;
+        let may_be_incomplete = std::mem::take(&mut survey.may_be_incomplete);
+        survey.warnings().iter().for_each(tell);
+        let QuestionSurvey {
             mut sources,
             agents,
-            may_be_incomplete,
-        } = self.page(client, &names)?;
+            ..
+        } = survey;
         if console.is_json {
-            let answers: Vec<_> = top.into_iter().map(|question| question.json).collect();
+            let answers: Vec<_> = top.into_iter().map(ContestedQuestion::into_json).collect();
             let mut found = json!({"answers": answers, "contested": count, "cursor": cursor});
             if let Some(found) = found.as_object_mut().filter(|_| may_be_incomplete) {
                 found.insert("may_be_incomplete".to_owned(), true.into());
@@ -232,6 +281,7 @@ impl ContestedCommand {
             "Kind",
             "Subject",
             "Predicate",
+            "Period",
             "Values",
         ]);
         for question in &top {
@@ -256,9 +306,17 @@ impl ContestedCommand {
                 Cell::new(kind.as_str().replace('_', " ") + since),
                 Cell::new(harmless(&answer.subject)),
                 Cell::new(harmless(&answer.predicate)),
+                Cell::new(match question.other_periods {
+                    0 => harmless(&question.period),
+                    more => format!("{}\nand {more} more", harmless(&question.period)),
+                }),
                 Cell::new(values),
             ]);
         }
+        let has_periods = top
+            .iter()
+            .any(|it| !it.period.is_empty() || it.other_periods > 0);
+        show_column(&mut table, "Period", has_periods);
         show.console.line(table.trim_fmt())?;
         let more = cursor.map_or_else(String::new, |next| {
             format!("; for more, ask the same with --cursor {next}")
@@ -281,61 +339,145 @@ impl ContestedCommand {
         }
     }
 
-    /// Goes over all questions, and keeps the most contested behind the cursor. `names` has the
-    /// keys of this machine.
+    /// Whether only questions with the verdict `contested` are listed. Values that differ in less
+    /// than substance may count as one, and are not contested.
+    fn needs_verdict(&self) -> bool {
+        self.kind.is_none_or(|kind| kind == ConflictKind::Substance)
+    }
+
+    fn moment(&self) -> Option<&str> {
+        self.valid_at.as_deref().filter(|time| *time != "any")
+    }
+
+    fn survey<'a>(&self, client: &'a NodeClient) -> QuestionSurvey<'a> {
+        let terms = [
+            (
+                "verdict",
+                self.needs_verdict().then(|| "contested".to_owned()),
+            ),
+            ("kind", self.kind.map(|kind| kind.as_str().to_owned())),
+            ("dated", self.moment().is_none().then(|| "true".to_owned())),
+            ("prefix", self.prefix.as_deref().map(composed)),
+            ("predicate", self.predicate.as_deref().map(composed)),
+            (
+                "as_of",
+                self.cursor.as_ref().map(|after| after.as_of.clone()),
+            ),
+        ];
+        let terms = terms
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?)));
+        let terms = terms.chain(self.comparison.parameters());
+        let terms = terms.chain(self.aliases.parameter()).collect();
+        QuestionSurvey::new(client, "/v1/skeptic", terms, self.moment())
+    }
+
+    /// The conflicts on one question, one for each period that has one. `names` has the keys of
+    /// this machine.
+    fn conflicts(
+        &self,
+        found: SurveyedAnswer,
+        survey: &mut QuestionSurvey<'_>,
+        names: &BTreeMap<String, String>,
+    ) -> Result<Vec<ContestedQuestion>, CommandFailure> {
+        let mut conflicts = Vec::new();
+        let timeline = ClaimTimeline::of(&found.0)?;
+        if self.moment().is_none() && timeline.is_dated() {
+            for (period, moment) in timeline.stretches() {
+                if !are_alike(&timeline.at(moment)) {
+                    let answer = survey.at(&found.0, moment)?;
+                    conflicts.extend(answer.and_then(|it| ContestedQuestion::of(it, period.name)));
+                }
+            }
+        } else {
+            let periods = counting(&found.0).into_iter().map(ClaimPeriod::of);
+            let shortest = periods.min_by_key(|period| period.to - period.from);
+            let period = shortest.map(|period| period.name).unwrap_or_default();
+            conflicts.extend(ContestedQuestion::of(found, period));
+        }
+        conflicts.retain(|one| {
+            (!self.needs_verdict() || one.answer.conflict.verdict == "contested")
+                && self.kind.is_none_or(|kind| kind == one.kind)
+                && (!self.mine || one.has_any(names))
+        });
+        Ok(conflicts)
+    }
+
+    /// Goes over all questions, and keeps the most contested behind the cursor, each in its worst
+    /// period.
     fn page(
         &self,
-        client: &NodeClient,
+        survey: &mut QuestionSurvey<'_>,
         names: &BTreeMap<String, String>,
     ) -> Result<ContestedPage, CommandFailure> {
-        let mut terms = vec![("limit", PAGE.to_owned())];
-        // Values that differ in less than substance may count as one, and are not contested.
-        if self.kind.is_none_or(|kind| kind == ConflictKind::Substance) {
-            terms.push(("verdict", "contested".to_owned()));
-        }
-        terms.extend(self.kind.map(|kind| ("kind", kind.as_str().to_owned())));
-        terms.extend(self.comparison.parameters());
-        let prefix = self.prefix.as_deref().map(composed);
-        terms.extend(prefix.map(|prefix| ("prefix", prefix)));
-        let predicate = self.predicate.clone();
-        terms.extend(predicate.map(|predicate| ("predicate", predicate)));
-        let after = self.cursor.as_ref();
-        terms.extend(after.map(|after| ("as_of", after.as_of.clone())));
+        let limit = self.limit.unwrap_or(LIMIT_DEFAULT);
         let mut kept = ContestedPage::default();
         let mut has_more = false;
-        loop {
-            let reply = client.get_with_names("/v1/skeptic", &terms)?;
-            if reply.refuses("kind") && terms.iter().any(|(name, _)| *name == "kind") {
-                terms.retain(|(name, _)| *name != "kind"); // a node of an earlier release
-                continue;
-            }
-            let page = whole(client, ("/v1/skeptic", &terms), reply)?;
-            let answers = page.pointer("/result/answers").and_then(Value::as_array);
-            let answers = answers.cloned().unwrap_or_default();
-            let QueryAnswer { result, meta } = understood(page)?;
-            let questions = result.answers.into_iter().zip(answers);
-            let questions = questions.filter_map(ContestedQuestion::of);
-            let questions = questions.filter(|one| self.kind.is_none_or(|kind| kind == one.kind));
-            for question in questions.filter(|question| !self.mine || question.has_any(names)) {
+        while let Some(answers) = survey.page()? {
+            for found in answers {
+                let conflicts = self.conflicts(found, survey, names)?;
+                let other_periods = conflicts.len().saturating_sub(1);
+                // Of equally contested periods, the latest.
+                let Some(worst) = conflicts.into_iter().max_by_key(|it| it.rank.0.0) else {
+                    continue;
+                };
                 kept.count += 1;
-                if after.is_none_or(|after| question.rank > after.last) {
-                    kept.top.push(question);
+                if self
+                    .cursor
+                    .as_ref()
+                    .is_none_or(|after| worst.rank > after.last)
+                {
+                    kept.top.push(ContestedQuestion {
+                        other_periods,
+                        ..worst
+                    });
                 }
             }
             kept.top.sort_by(|one, other| one.rank.cmp(&other.rank));
-            has_more |= kept.top.len() > self.limit;
-            kept.top.truncate(self.limit);
-            kept.sources.extend(meta.sources);
-            kept.agents.extend(meta.agents);
-            kept.may_be_incomplete |= meta.may_be_incomplete;
-            let Some(next) = meta.cursor else {
-                let last = kept.top.last().filter(|_| has_more);
-                kept.cursor = last.map(|last| last.cursor(meta.as_of));
-                return Ok(kept);
-            };
-            terms.retain(|(name, _)| *name != "cursor");
-            terms.push(("cursor", next));
+            has_more |= kept.top.len() > limit;
+            kept.top.truncate(limit);
         }
+        let last = kept.top.last().filter(|_| has_more);
+        kept.cursor = last.map(|last| last.cursor(survey.as_of.clone()));
+        Ok(kept)
+    }
+
+    /// Writes every conflict of every period as rows.
+    fn export(
+        &self,
+        survey: &mut QuestionSurvey<'_>,
+        mut show: ShowOptions<'_, '_>,
+    ) -> Result<(), CommandFailure> {
+        let file = self
+            .out
+            .as_deref()
+            .map(|path| RowWriter::file(path, RowFormat::of(path, self.raw)?, rows::columns()));
+        let file = file.transpose()?;
+        let mut rows = ContestedRows::default();
+        while let Some(answers) = survey.page()? {
+            show.sources.append(&mut survey.sources.clone());
+            show.agents.append(&mut survey.agents.clone());
+            for found in answers {
+                for conflict in self.conflicts(found, survey, &show.names)? {
+                    rows.push(&conflict, &show)?;
+                }
+            }
+        }
+        let format = RowFormat::Csv { is_raw: self.raw };
+        let out = match file {
+            Some(file) => file,
+            None => RowWriter::stream(&mut *show.console.out, format, rows::columns())?,
+        };
+        let count = rows.write(out, self.limit.unwrap_or(usize::MAX))?;
+        if let Some(path) = &self.out {
+            tell(format_args!(
+                "Wrote {} to {}.",
+                counted(count, "conflict"),
+                path.display()
+            ));
+        }
+        survey.warnings().iter().for_each(tell);
+        Ok(())
     }
 }
 
@@ -345,7 +487,8 @@ fn values(conflict: &Conflict, show: &ShowOptions<'_, '_>) -> String {
     positions.sort_by_key(|position| Reverse(position.claims.len()));
     let shown = positions.iter().take(VALUES_MAX).map(|position| {
         let claims: Vec<_> = position.claims.iter().collect();
-        let value = show.with_variants(&position.object, &position.variants);
+        // The period has a column of its own.
+        let value = show.spellings(&position.object, &position.variants, &claims, with_unit);
         let who = show.sources_of(&claims, claims.len());
         format!("{} ({who})", value.replace('\n', ", "))
     });
