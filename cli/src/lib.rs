@@ -4,6 +4,7 @@
 //! know it only by its HTTP interface.
 
 mod agent;
+mod alias;
 pub mod arguments;
 mod assert;
 mod backup;
@@ -159,7 +160,7 @@ fn act(
         Record(Add(Vote(it))) | Former(Old::Vote(it)) => it.run(&client()?, &keys, console),
         Record(Add(Source(it))) | Former(Old::Source(it)) => it.run(&client()?, &keys, console),
         Record(Add(Epoch(it))) | Former(Old::Epoch(it)) => it.run(&client()?, &keys, console),
-        Record(Add(Alias(it))) | Former(Old::Alias(it)) => it.run(&client()?, &keys, console),
+        Record(Add(Alias(it))) => it.run(&client()?, &keys, console),
         Record(Export(it)) | Former(Old::Export(it)) => it.run(&client()?, console),
         Record(Verify(it)) | Former(Old::Verify(it)) => {
             it.run(node.verify, node.verify_backup, console)
@@ -169,6 +170,7 @@ fn act(
         Decide(it) => it.run(&client()?, &keys, console),
         Learn(it) => it.run(&admin()?, console),
         Predicate(it) => it.run(&client()?, &keys, console),
+        CliCommand::Alias(it) => it.run(&client()?, &keys, console),
         Gold(it) => it.run(&client()?, &keys, console),
         Quarantine(it) => it.run((&client()?, &admin()?), &keys, console),
 

@@ -17,7 +17,7 @@ use crate::node::config::ConfigCommand;
 use crate::node::init::InitCommand;
 use crate::node::repair::RepairCommand;
 use crate::query::{LayeredCommand, SkepticCommand};
-use crate::record::add::{AliasCommand, EpochCommand, SourceCommand};
+use crate::record::add::{EpochCommand, SourceCommand};
 use crate::record::erase::EraseCommand;
 use crate::record::export::ExportCommand;
 use crate::record::verify::VerifyCommand;
@@ -60,8 +60,6 @@ pub enum FormerCommand {
     Source(SourceCommand),
     /// Former name of `stemedb record add epoch`
     Epoch(EpochCommand),
-    /// Former name of `stemedb record add alias`
-    Alias(AliasCommand),
     /// Former name of `stemedb record export`
     Export(ExportCommand),
     /// Former name of `stemedb record verify`

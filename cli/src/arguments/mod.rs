@@ -5,6 +5,7 @@ pub(crate) mod former;
 pub(crate) mod time_flags;
 
 use crate::agent::{AgentCommand, CuratorCommand, TierCommand};
+use crate::alias::AliasArguments;
 use crate::arguments::former::FormerCommand;
 use crate::assert::AssertCommand;
 use crate::backup::BackupCommand;
@@ -166,6 +167,8 @@ pub enum CliCommand {
     /// Defines predicates: their meaning, type and number of values
     #[command(subcommand)]
     Predicate(PredicateCommand),
+    /// Proposes, adds, lists and removes other names of subjects and predicates
+    Alias(AliasArguments),
     /// Manages gold standards (values known to be true) and checks claims against them
     ///
     /// `gold check --sign` records the outcomes, which then count for the trust in each agent.

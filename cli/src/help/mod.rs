@@ -12,7 +12,14 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Write", &["assert", "retract", "import", "record"]),
     (
         "Curate",
-        &["decide", "learn", "predicate", "gold", "quarantine"],
+        &[
+            "decide",
+            "learn",
+            "predicate",
+            "alias",
+            "gold",
+            "quarantine",
+        ],
     ),
     ("Access", &["key", "identity", "agent"]),
     (

@@ -5,16 +5,15 @@ use crate::arguments::CliCommand;
 use crate::import::{ImportAction, ImportsCommand};
 use std::fmt::Write as _;
 
-const COMMANDS_MAX: usize = 24;
+const COMMANDS_MAX: usize = 25;
 /// A screen and a half.
 const LINES_MAX: usize = 60;
 const COLUMNS: usize = 100;
 
 /// Former commands, each with its present name.
-const RENAMES: [(&str, &str); 41] = [
+const RENAMES: [(&str, &str); 40] = [
     ("agent admit", "agent add"),
     ("agent expel", "agent remove"),
-    ("alias", "record add alias"),
     ("audit", "cluster audit"),
     ("bench", "cluster bench"),
     ("completions", "show completions"),
