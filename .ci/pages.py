@@ -64,14 +64,18 @@ class Page:
 
 
 COUNTRIES = shlex.quote(str(ROOT / "examples/countries"))
+PUBLISHERS = shlex.quote(str(ROOT / "examples/publishers/generate.py"))
+NODE = f"""
+    stemedb serve >node.log 2>&1 &
+    curl -fs --retry 30 --retry-all-errors --retry-delay 1 http://{CLIENT_ADDRESS}/v1/ready
+"""
 PAGES = (
     Page("docs/tutorial.md"),
     Page("docs/http.md"),
+    Page("docs/reconcile.md", setup=f"{NODE}\n{PUBLISHERS}"),
     Page(
         "README.md",
-        setup=f"""
-            stemedb serve >node.log 2>&1 &
-            curl -fs --retry 30 --retry-all-errors --retry-delay 1 http://{CLIENT_ADDRESS}/v1/ready
+        setup=f"""{NODE}
             stemedb import {COUNTRIES}/countries.ndjson.gz --sources {COUNTRIES}/sources.toml
         """,
         runs_every_block=False,

@@ -1,45 +1,20 @@
 //! New editions of a file, on a real node: what they no longer have, and what they replace.
 
-use crate::support::{NodeServer, program};
+use crate::support::folder::NodeFolder;
 use serde_json::{Value, json};
-use std::process::Command;
 
-struct Publisher {
-    node: NodeServer,
-    folder: tempfile::TempDir,
+/// Both outputs of an import, which may fail.
+fn import(node: &NodeFolder, table: &str, flags: &str) -> String {
+    node.write("towns.csv", table);
+    let output = node.output(&format!(
+        "import towns.csv --subject t://{{Town}} --source Office {flags}"
+    ));
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 
-impl Publisher {
-    fn start() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let node = NodeServer::start(&folder.path().join("data"), &[]);
-        Self { node, folder }
-    }
-
-    /// Both outputs of a command whose arguments have no blanks.
-    fn run(&self, command: &str) -> String {
-        let output = Command::new(program())
-            .args(command.split_whitespace())
-            .current_dir(self.folder.path())
-            .env("STEMEDB_URL", &self.node.url)
-            .env("STEMEDB_KEY_DIR", self.folder.path().join("keys"))
-            .output()
-            .unwrap();
-        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
-    }
-
-    fn import(&self, table: &str, flags: &str) -> String {
-        std::fs::write(self.folder.path().join("towns.csv"), table).unwrap();
-        self.run(&format!(
-            "import towns.csv --subject t://{{Town}} --source Office {flags}"
-        ))
-    }
-
-    fn winner(&self, question: &str) -> Value {
-        let answer = self.run(&format!("query --json {question}"));
-        let answer: Value = serde_json::from_str(answer.lines().next().unwrap()).unwrap();
-        answer["result"]["answers"][0]["winner"]["object"]["value"].clone()
-    }
+fn winner(node: &NodeFolder, question: &str) -> Value {
+    node.json(&format!("query {question}"))["result"]["answers"][0]["winner"]["object"]["value"]
+        .clone()
 }
 
 const FIRST: &str = "Town,People,Area\nAsh,1,10\nBay,2,20\nCove,3,30\nDell,4,40\n";
@@ -47,11 +22,11 @@ const SECOND: &str = "Town,People,Area\nAsh,1,10\nBay,5,\nDell,4,40\n";
 
 #[test]
 fn a_new_edition_tells_what_it_no_longer_has_and_prunes_on_request() {
-    let office = Publisher::start();
-    office.import(FIRST, "");
+    let office = NodeFolder::start();
+    import(&office, FIRST, "");
     // An earlier value must not come back once the later one is retracted.
-    office.import(&FIRST.replace("Cove,3", "Cove,6"), "");
-    let told = office.import(SECOND, "");
+    import(&office, &FIRST.replace("Cove,3", "Cove,6"), "");
+    let told = import(&office, SECOND, "");
     assert!(
         told.contains("no longer has 1 subject: t://Cove\n"),
         "{told}"
@@ -60,61 +35,61 @@ fn a_new_edition_tells_what_it_no_longer_has_and_prunes_on_request() {
         told.contains("no longer has 1 cell: t://Bay area\n"),
         "{told}"
     );
-    office.import(SECOND, "--prune --dry-run");
-    assert_eq!(office.winner("t://Cove people"), 6);
+    import(&office, SECOND, "--prune --dry-run");
+    assert_eq!(winner(&office, "t://Cove people"), 6);
 
-    let told = office.import(SECOND, "--prune --json");
+    let told = import(&office, SECOND, "--prune --json");
     let summary: Value = serde_json::from_str(told.lines().next().unwrap()).unwrap();
     assert_eq!(
         summary["dropped"],
         json!({"subjects": 1, "cells": 1, "claims": 4, "retracted": true})
     );
     for gone in ["t://Cove people", "t://Cove area", "t://Bay area"] {
-        assert_eq!(office.winner(gone), Value::Null, "{gone}");
+        assert_eq!(winner(&office, gone), Value::Null, "{gone}");
     }
-    assert_eq!(office.winner("t://Bay people"), 5);
-    assert!(!office.import(SECOND, "").contains("no longer has"));
+    assert_eq!(winner(&office, "t://Bay people"), 5);
+    assert!(!import(&office, SECOND, "").contains("no longer has"));
 
-    let history: Value = serde_json::from_str(&office.run("import --history --json")).unwrap();
+    let history = office.json("import --history");
     let pruning = history["imports"][0]["import"].as_str().unwrap();
     office.run(&format!("import --undo {pruning}"));
-    assert_eq!(office.winner("t://Cove people"), 6);
+    assert_eq!(winner(&office, "t://Cove people"), 6);
 }
 
 #[test]
 fn other_tables_of_a_source_are_pruned_only_with_all() {
-    let office = Publisher::start();
-    office.import(FIRST, "");
+    let office = NodeFolder::start();
+    import(&office, FIRST, "");
     let people = "Town,People\nAsh,1\nBay,2\nCove,3\nDell,4\n";
-    let told = office.import(people, "--prune");
+    let told = import(&office, people, "--prune");
     assert!(told.contains("--prune=all: area\n"), "{told}");
-    assert_eq!(office.winner("t://Ash area"), 10);
-    office.import(people, "--prune=all");
-    assert_eq!(office.winner("t://Ash area"), Value::Null);
-    assert_eq!(office.winner("t://Ash people"), 1);
+    assert_eq!(winner(&office, "t://Ash area"), 10);
+    import(&office, people, "--prune=all");
+    assert_eq!(winner(&office, "t://Ash area"), Value::Null);
+    assert_eq!(winner(&office, "t://Ash people"), 1);
 }
 
 #[test]
 fn a_correction_of_one_row_is_not_called_an_edition() {
-    let office = Publisher::start();
-    office.import(FIRST, "");
-    let told = office.import("Town,People,Area\nAsh,9,10\n", "");
+    let office = NodeFolder::start();
+    import(&office, FIRST, "");
+    let told = import(&office, "Town,People,Area\nAsh,9,10\n", "");
     assert!(!told.contains("--prune"), "{told}");
 }
 
 #[test]
 fn nothing_is_pruned_after_a_refused_row() {
-    let office = Publisher::start();
-    office.import(FIRST, "");
-    let told = office.import(&format!("{SECOND}Cove,3,30,surplus\n"), "--prune");
+    let office = NodeFolder::start();
+    import(&office, FIRST, "");
+    let told = import(&office, &format!("{SECOND}Cove,3,30,surplus\n"), "--prune");
     assert!(told.contains("nothing is pruned"), "{told}");
-    assert_eq!(office.winner("t://Cove people"), 3);
+    assert_eq!(winner(&office, "t://Cove people"), 3);
 }
 
 #[test]
 fn a_file_replaces_only_the_periods_that_it_has() {
-    let office = Publisher::start();
-    let in_year = |year: u16| office.winner(&format!("t://Ash people --valid-at {year}-07-01"));
+    let office = NodeFolder::start();
+    let in_year = |year: u16| winner(&office, &format!("t://Ash people --valid-at {year}-07-01"));
     let import = |years: &[(u16, u8)], flags: &str| {
         let lines = years.iter().map(|(year, people)| {
             let claim = json!({
@@ -137,7 +112,7 @@ fn a_file_replaces_only_the_periods_that_it_has() {
     assert_eq!([2018, 2019, 2020].map(in_year), [10, 12, 13]);
     // One more year writes one more claim.
     import(&[(2019, 12), (2020, 13), (2021, 14)], "");
-    let history: Value = serde_json::from_str(&office.run("import --history --json")).unwrap();
+    let history = office.json("import --history");
     assert_eq!(history["imports"][0]["records"], 1);
     // A value that was replaced counts again if a later file has it.
     import(&[(2019, 11)], "");

@@ -1,48 +1,17 @@
 //! What commands put out of claims with units and periods: tables, conflicts and reports.
 
 use crate::support::cluster::until;
-use crate::support::{NodeServer, program};
+use crate::support::folder::NodeFolder;
 use expect_test::expect;
 use parquet::file::reader::{FileReader as _, SerializedFileReader};
 use serde_json::{Value, json};
-use std::process::{Command, Output};
 
-/// A node, and a folder with files and keys.
-struct ExportedNode {
-    node: NodeServer,
-    folder: tempfile::TempDir,
-}
-
-impl ExportedNode {
-    fn with(claims: &[Value]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let node = NodeServer::start(&folder.path().join("data"), &[]);
-        let lines: String = claims.iter().map(|claim| format!("{claim}\n")).collect();
-        std::fs::write(folder.path().join("claims.jsonl"), lines).unwrap();
-        let this = Self { node, folder };
-        this.prints("import claims.jsonl");
-        this
-    }
-
-    fn run(&self, line: &str) -> Output {
-        let mut command = Command::new(program());
-        command
-            .args(line.split(' '))
-            .current_dir(self.folder.path())
-            .env("STEMEDB_URL", &self.node.url)
-            .env("STEMEDB_KEY_DIR", "keys");
-        command.output().unwrap()
-    }
-
-    fn prints(&self, line: &str) -> String {
-        let output = self.run(line);
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    }
-
-    fn warns(&self, line: &str) -> String {
-        String::from_utf8(self.run(line).stderr).unwrap()
-    }
+fn node_with(claims: &[Value]) -> NodeFolder {
+    let node = NodeFolder::start();
+    let lines: String = claims.iter().map(|claim| format!("{claim}\n")).collect();
+    node.write("claims.jsonl", &lines);
+    node.run("import claims.jsonl");
+    node
 }
 
 fn claim(source: &str, subject: &str, predicate: &str, value: impl Into<Value>) -> Value {
@@ -69,10 +38,10 @@ fn population(source: &str, subject: &str, year: u32, people: u32) -> Value {
     claim
 }
 
-fn two_publishers() -> ExportedNode {
+fn two_publishers() -> NodeFolder {
     let mut area = claim("bank", "Avalon", "area", 120.5);
     area["meta"] = json!({"unit": "km2"});
-    ExportedNode::with(&[
+    node_with(&[
         area,
         population("bank", "Avalon", 2019, 51_709_098),
         population("un", "Avalon", 2019, 51_803_829),
@@ -109,12 +78,15 @@ fn a_table_has_a_row_for_each_subject_and_period() {
     .assert_eq(&node.prints("show table --valid-at 2020-06-01 --predicate population area"));
     let empty = node.warns("show table --valid-at 1999-01-01 --predicate population");
     assert!(empty.contains("claims for 2018, 2019, 2020"), "{empty}");
-    assert_eq!(node.run("show table --out t.xlsx").status.code(), Some(2));
+    assert_eq!(
+        node.output("show table --out t.xlsx").status.code(),
+        Some(2)
+    );
 }
 
 #[test]
 fn a_table_keeps_types_and_lists_and_defuses_formulas() {
-    let node = ExportedNode::with(&[
+    let node = node_with(&[
         claim("un", "a", "=sum", "=1+1"),
         claim("un", "a", "count", -3),
         claim("un", "a", "day", "2026-07-14"),
@@ -150,7 +122,7 @@ fn a_table_keeps_types_and_lists_and_defuses_formulas() {
 fn a_table_goes_on_over_pages() {
     let subjects = (0..50).map(|at| format!("{at:02}"));
     let claims = subjects.flat_map(|it| ["a", "b", "c"].map(|name| claim("un", &it, name, 1)));
-    let table = ExportedNode::with(&claims.collect::<Vec<_>>()).prints("show table");
+    let table = node_with(&claims.collect::<Vec<_>>()).prints("show table");
     let rows: String = (0..50).map(|at| format!("c://{at:02},1,1,1\n")).collect();
     assert_eq!(table, format!("subject,a,b,c\n{rows}"));
 }
@@ -202,6 +174,6 @@ fn values_are_shown_with_unit_and_period_and_other_periods_are_named() {
     );
     until("a claim of a past period is found", || {
         let found = node.prints("search Cale");
-        found.contains("1 [2019]").then_some(()).ok_or(found)
+        found.contains("900 [2020]").then_some(()).ok_or(found)
     });
 }

@@ -11,6 +11,7 @@ mod access;
 mod access_writes;
 mod agents;
 mod aliased_reads;
+mod aliases;
 mod answers;
 mod audit;
 mod authorities;

@@ -1,59 +1,16 @@
 //! Tables in the layouts of statistical offices, imported into a real node with one command each.
 
-use crate::support::{NodeServer, program};
+use crate::support::folder::NodeFolder;
 use serde_json::{Value, json};
-use std::process::{Command, Output};
 
-/// A node, and a folder with files and keys in which commands run.
-struct ShapedImport {
-    node: NodeServer,
-    folder: tempfile::TempDir,
-}
-
-impl ShapedImport {
-    fn start() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let node = NodeServer::start(&folder.path().join("data"), &[]);
-        Self { node, folder }
-    }
-
-    fn write(&self, name: &str, content: &str) {
-        std::fs::write(self.folder.path().join(name), content).unwrap();
-    }
-
-    /// Runs a command whose arguments are separated by bars.
-    fn run(&self, arguments: &str) -> Output {
-        let mut command = Command::new(program());
-        command
-            .args(arguments.split('|'))
-            .current_dir(self.folder.path())
-            .env("STEMEDB_URL", &self.node.url)
-            .env("STEMEDB_KEY_DIR", self.folder.path().join("keys"));
-        command.output().unwrap()
-    }
-
-    /// Both outputs of a command that succeeds.
-    fn text(&self, arguments: &str) -> String {
-        let output = self.run(arguments);
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8([output.stderr, output.stdout].concat()).unwrap()
-    }
-
-    fn json(&self, arguments: &str) -> Value {
-        let output = self.run(&format!("{arguments}|--json"));
-        assert!(output.status.success(), "{output:?}");
-        serde_json::from_slice(&output.stdout).unwrap()
-    }
-
-    /// All values that count at a time.
-    fn values(&self, question: &str, time: &str) -> Value {
-        let page = self.json(&format!("query|{question}|--lens|none|--valid-at|{time}"));
-        let claims = page["result"]["answers"][0]["candidates"].as_array();
-        let values = claims.into_iter().flatten();
-        values
-            .map(|claim| claim["object"]["value"].clone())
-            .collect()
-    }
+/// All values that count at a time.
+fn values_at(node: &NodeFolder, question: &str, time: &str) -> Value {
+    let page = node.json(&format!("query|{question}|--lens|none|--valid-at|{time}"));
+    let claims = page["result"]["answers"][0]["candidates"].as_array();
+    let values = claims.into_iter().flatten();
+    values
+        .map(|claim| claim["object"]["value"].clone())
+        .collect()
 }
 
 const WORLD_BANK: &str = "\"Data Source\",\"World Development Indicators\",\n\n\
@@ -63,10 +20,10 @@ const WORLD_BANK: &str = "\"Data Source\",\"World Development Indicators\",\n\n\
 
 #[test]
 fn each_year_of_a_table_answers_in_that_year_alone() {
-    let import = ShapedImport::start();
+    let import = NodeFolder::start();
     import.write("wb.csv", WORLD_BANK);
     let command = "import|wb.csv|--subject|c://{Country Name}|--predicate|population|--source|WB";
-    let told = import.text(command);
+    let told = import.run(command);
     let cells = "20 cells: 8 claimed, 2 used as subject, source, time or the like, 6 kept as \
                  notes, 3 empty, 1 marked as missing (1 \"..\")";
     assert!(told.contains(cells), "{told}");
@@ -83,7 +40,7 @@ fn each_year_of_a_table_answers_in_that_year_alone() {
             ("2020", json!([])),
         ] {
             assert_eq!(
-                import.values("c://Aruba|population", time),
+                values_at(&import, "c://Aruba|population", time),
                 values,
                 "{time}"
             );
@@ -91,7 +48,7 @@ fn each_year_of_a_table_answers_in_that_year_alone() {
     };
     check_years();
 
-    let records = || import.run("record|export").stdout.len();
+    let records = || import.output("record|export").stdout.len();
     let before = records();
     let again = import.json(command);
     assert_eq!([&again["created"], &again["existing"]], [0, 8]);
@@ -100,14 +57,20 @@ fn each_year_of_a_table_answers_in_that_year_alone() {
 
     import.write("wb.csv", &WORLD_BANK.replace("16644", "16700"));
     assert_eq!(import.json(command)["replaced"], 1);
-    assert_eq!(import.values("c://Chad|population", "2020"), json!([16700]));
-    assert_eq!(import.values("c://Chad|population", "1969"), json!([3500]));
+    assert_eq!(
+        values_at(&import, "c://Chad|population", "2020"),
+        json!([16700])
+    );
+    assert_eq!(
+        values_at(&import, "c://Chad|population", "1969"),
+        json!([3500])
+    );
     check_years();
 }
 
 #[test]
 fn a_saved_mapping_keeps_the_choice_of_rows_and_columns() {
-    let import = ShapedImport::start();
+    let import = NodeFolder::start();
     let world: String = (1900..2020)
         .map(|year| format!("1,World,World,{year},9,9\n"))
         .collect();
@@ -118,7 +81,7 @@ fn a_saved_mapping_keeps_the_choice_of_rows_and_columns() {
     import.write("un.csv", &nations);
     let flags = "--where|Type=Country/Area|--only|Total Population*|--missing|-9|\
                  --column|Total Population*=population|--scale|Total*=1000|--unit|people";
-    let shown = import.text(&format!("import|un.csv|{flags}"));
+    let shown = import.run(&format!("import|un.csv|{flags}"));
     let shown = shown.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(
         shown.contains("un://Chad population 16126866 people 2019 un"),
@@ -137,47 +100,47 @@ fn a_saved_mapping_keeps_the_choice_of_rows_and_columns() {
     let done = import.json("import|un.csv|--mapping|un.toml");
     assert_eq!([&done["created"], &done["existing"]], [1, 1]);
     assert_eq!(
-        import.values("c://Chad|population", "2021"),
+        values_at(&import, "c://Chad|population", "2021"),
         json!([17_179_700])
     );
 }
 
 #[test]
 fn a_text_among_numbers_is_named_and_can_be_taken_back() {
-    let import = ShapedImport::start();
+    let import = NodeFolder::start();
     let rows: String = (0..120).map(|row| format!("n{row},{row}\n")).collect();
     import.write("t.csv", &format!("name,size\n{rows}late,secret\n"));
-    let told = import.text("import|t.csv|--yes");
+    let told = import.run("import|t.csv|--yes");
     let named = "size: 1 text claimed beside 120 numbers, first in line 122: \"secret\"";
     assert!(told.contains(named), "{told}");
-    import.text("import|--undo|t-1");
+    import.run("import|--undo|t-1");
     let done = import.json("import|t.csv|--yes|--missing|secret");
     assert_eq!(done["cells"]["missing"], json!({"secret": 1}));
-    assert_eq!(import.values("t://late|size", "any"), json!([]));
+    assert_eq!(values_at(&import, "t://late|size", "any"), json!([]));
 }
 
 #[test]
 fn the_evening_beats_the_morning_without_a_zone() {
-    let import = ShapedImport::start();
+    let import = NodeFolder::start();
     let rows = "a,late,2026-01-05T18:00:00\na,early,2026-01-05T09:00:00\n";
     import.write("t.csv", &format!("name,state,date\n{rows}"));
-    import.text("import|t.csv|--yes");
-    assert_eq!(import.values("t://a|state", "any"), json!(["late"]));
+    import.run("import|t.csv|--yes");
+    assert_eq!(values_at(&import, "t://a|state", "any"), json!(["late"]));
 }
 
 #[test]
 fn a_line_of_claims_may_end_before_1970_and_takes_no_shaping() {
-    let import = ShapedImport::start();
+    let import = NodeFolder::start();
     let line = json!({
         "subject": "a", "predicate": "b", "object": {"type": "Number", "value": 1}, "source": "s",
         "valid_from": "1969-01-01", "valid_to": "1970-01-01",
     });
     import.write("c.ndjson", &line.to_string());
     assert_eq!(
-        import.run("import|c.ndjson|--where|b=1").status.code(),
+        import.output("import|c.ndjson|--where|b=1").status.code(),
         Some(2)
     );
-    import.text("import|c.ndjson");
-    let years = ["1968", "1969", "1970"].map(|year| import.values("a|b", year));
+    import.run("import|c.ndjson");
+    let years = ["1968", "1969", "1970"].map(|year| values_at(&import, "a|b", year));
     assert_eq!(years, [json!([]), json!([1]), json!([])]);
 }

@@ -293,7 +293,7 @@ fn contested_questions_are_listed_reported_and_exported() {
 
     let report = text(&["report", "drug://Semaglutide", "max_dose"]);
     assert!(report.contains("## max_dose: contested"), "{report}");
-    assert!(report.contains("| 2.4 | 50.0 % | doses |"), "{report}");
+    assert!(report.contains("| 2.4 mg | 50.0 % | doses |"), "{report}");
 
     let rows = import.folder.path().join("rows.parquet");
     text(&[

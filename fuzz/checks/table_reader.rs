@@ -25,7 +25,7 @@ pub(crate) fn check(bytes: &[u8]) {
         Ok(&mapping),
         "a mapping that was kept is another one"
     );
-    let Ok(mut mapper) = RowMapper::new(&mapping, &table) else {
+    let Ok(mut mapper) = RowMapper::new(&mapping, &table, |unit| unit == "kg") else {
         return;
     };
     for row in table.rows().take(ROWS_MAX).map_while(Result::ok) {

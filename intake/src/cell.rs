@@ -2,6 +2,7 @@
 
 use crate::mapping::Mapping;
 use crate::marks::{ValueKinds, may_be_missing, split_flag};
+use crate::quantity::{UnitTest, split_unit};
 use crate::table::is_empty;
 use crate::template::plain;
 use crate::value::{AmbiguousCell, CellStyle, any_number, sole_number, typed, without_blanks};
@@ -17,6 +18,8 @@ pub(crate) enum CellReading {
     Missing(String),
     /// A number, Boolean or text, and the flag behind a number.
     Value(Value, Option<String>),
+    /// A number, and the unit beside it.
+    Quantity(Value, String),
 }
 
 /// What is known of a cell before it is read.
@@ -28,6 +31,8 @@ pub(crate) struct CellContext<'a> {
     pub(crate) is_typed: bool,
     /// Whether a period, a unit or a factor shows that it is meant to be a number.
     pub(crate) is_measured: bool,
+    /// What tells a unit in a cell; nothing if the column says what its unit is.
+    pub(crate) is_unit: Option<UnitTest>,
 }
 
 impl CellContext<'_> {
@@ -67,16 +72,30 @@ impl CellContext<'_> {
             return Ok(CellReading::Value(value, None));
         }
         let (digits, flag) = split_flag(text).unzip();
-        let digits = digits.unwrap_or(text);
-        let joined = without_blanks(digits);
         let number = match self.is_typed && flag.is_none() {
             true => None,
-            false => sole_number(joined.as_deref().unwrap_or(digits), self.style)?,
+            false => self.number(digits.unwrap_or(text))?,
         };
-        Ok(match number {
-            Some(number) => CellReading::Value(number.into(), flag.map(str::to_owned)),
-            None => CellReading::Value(value, None),
-        })
+        if let Some(number) = number {
+            return Ok(CellReading::Value(number, flag.map(str::to_owned)));
+        }
+        if let Some((digits, unit)) = self.quantity(text)
+            && let Some(number) = self.number(digits)?
+        {
+            return Ok(CellReading::Quantity(number, unit));
+        }
+        Ok(CellReading::Value(value, None))
+    }
+
+    fn number(self, digits: &str) -> Result<Option<Value>, AmbiguousCell> {
+        let joined = without_blanks(digits);
+        Ok(sole_number(joined.as_deref().unwrap_or(digits), self.style)?.map(Value::from))
+    }
+
+    /// The digits and the unit of a text like `2.4 mg`.
+    pub(crate) fn quantity(self, text: &str) -> Option<(&str, String)> {
+        let parts = split_unit(text, self.is_unit?);
+        parts.filter(|(digits, _)| any_number(digits, self.style).is_some())
     }
 
     /// Notes what one of the first cells shows of its column.
@@ -101,7 +120,7 @@ impl CellContext<'_> {
             kinds.has_doubtful |= !self.is_measured;
             return;
         }
-        match is_number && !self.is_typed {
+        match !self.is_typed && (is_number || self.is_measured && self.quantity(text).is_some()) {
             true => kinds.numbers += 1,
             false => kinds.note_text(text, 0),
         }

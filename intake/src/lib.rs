@@ -27,6 +27,7 @@ mod marks;
 mod moment;
 mod pattern;
 mod plan;
+mod quantity;
 mod rdf;
 mod row_time;
 mod scale;
@@ -41,12 +42,13 @@ mod xml;
 mod yaml;
 
 pub use cell_counts::{CellCounts, PeriodSpan};
-pub use columnar::read_parquet;
+pub use columnar::{is_parquet, read_parquet};
 pub use dates::{DateOrder, ReadDay, day as read_day, valid_at_ms, validity_ms};
 pub use json_fault::json_fault;
 pub use mapper::RowMapper;
 pub use mapping::{ColumnRule, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal};
 pub use marks::ValueKinds;
+pub use quantity::UnitTest;
 pub use rdf::RenamedPredicate;
 pub use scale::ScaleFactor;
 pub use table::{Row, Table, TableError, TableLayout};
@@ -76,7 +78,7 @@ pub fn read(mut file: impl Read + 'static, layout: &TableLayout) -> Result<Table
         foreign::refuse_zipped(&file)?;
         return sheet::table(file, layout);
     }
-    if columnar::is_parquet(&head) {
+    if is_parquet(&head) {
         return columnar::table(file);
     }
     if sqlite::is_sqlite(&head) {

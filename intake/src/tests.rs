@@ -26,11 +26,11 @@ fn guess(table: &Table, file: &str) -> Mapping {
 }
 
 fn mapper(table: &Table) -> RowMapper {
-    RowMapper::new(&guess(table, "t"), table).unwrap()
+    RowMapper::new(&guess(table, "t"), table, |unit| unit == "kg").unwrap()
 }
 
 fn claim_lines(mapping: &Mapping, table: Table) -> Vec<String> {
-    let mut mapper = RowMapper::new(mapping, &table).unwrap();
+    let mut mapper = RowMapper::new(mapping, &table, |unit| unit == "kg").unwrap();
     let rows = table.rows().map(|row| mapper.claims(&row.unwrap()));
     let text = |claim: &Value, name: &str| match claim[name].as_str() {
         Some(text) => text.to_owned(),
@@ -209,7 +209,6 @@ fn numbers_mean_what_was_typed() {
             decimal_comma: Some(comma),
             order: None,
             is_name: true,
-            is_typed: false,
         };
         crate::value::typed(text, style).unwrap().to_string()
     };
@@ -260,7 +259,7 @@ proptest::proptest! {
             let mapping = guess(&table, "x");
             let kept = Mapping::from_toml(&mapping.to_toml());
             proptest::prop_assert_eq!(kept.as_ref(), Ok(&mapping));
-            let mut mapper = RowMapper::new(&mapping, &table).unwrap();
+            let mut mapper = RowMapper::new(&mapping, &table, |unit| unit == "kg").unwrap();
             for row in table.rows().map_while(Result::ok) {
                 mapper.claims(&row).ok();
             }
@@ -731,13 +730,12 @@ fn a_row_has_the_number_of_its_first_line() {
 #[test]
 fn a_text_of_a_file_with_types_stays_a_text() {
     let table = read(Cursor::new("Name,Size\na,3.0\n")).unwrap();
-    let mapping = guess(&table, "sizes");
     let value = |is_typed| {
         let row = crate::Row {
             is_typed,
             ..table.first[0].clone()
         };
-        mapping.claims(&row).unwrap()[0]["object"]["value"].clone()
+        mapper(&table).claims(&row).unwrap()[0]["object"]["value"].clone()
     };
     assert_eq!(value(false), 3);
     assert_eq!(value(true), "3.0");

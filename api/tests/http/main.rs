@@ -216,7 +216,7 @@ fn page() -> api::database::AnswerPage {
         may_be_incomplete: false,
         abridged: Vec::new(),
         names: Vec::new(),
-        too_many_names: std::collections::BTreeSet::new(),
+        too_many_names: BTreeSet::new(),
         relayed: None,
     }
 }

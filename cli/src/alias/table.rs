@@ -19,9 +19,8 @@ const ROWS_MAX: usize = 1_000_000;
 /// The accepted aliases of a table, and the number of its other rows.
 pub(super) fn read(path: &Path, kind: AliasKind) -> Result<(Vec<NamePair>, usize), CommandFailure> {
     let refuse = |why: String| CommandFailure::Refused(format!("{}: {why}", path.display()));
-    let (bytes, _) = ImportInput::open(path)?.into_parts();
-    let table = intake::read(bytes, &TableLayout::default());
-    let table = table.map_err(|error| refuse(error.to_string()))?;
+    let table = ImportInput::open(path)?.into_table(&TableLayout::default());
+    let (table, _) = table.map_err(|error| refuse(error.to_string()))?;
     table.left_out.iter().for_each(tell);
     let has = |name| {
         table

@@ -118,7 +118,7 @@ pub struct NodeArguments {
         hide_env_values = true
     )]
     pub ca: Option<PathBuf>,
-    /// File with the access key, else $STEMEDB_ACCESS_KEY
+    /// Access key file, else $STEMEDB_ACCESS_KEY
     #[arg(
         long = "access-key",
         global = true,

@@ -34,7 +34,7 @@ impl Args for ImportAction {
         let undo = Arg::new("undo")
             .long("undo")
             .value_name("NAME")
-            .help("Retracts what an import created; the claims it replaced count again");
+            .help("Retracts what an import created, and restores what it replaced");
         let flags = [history, undo].map(|flag| flag.help_heading(None));
         command.args(flags.map(|flag| flag.conflicts_with_all(&of_file)))
     }

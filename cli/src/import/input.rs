@@ -7,12 +7,13 @@ use crate::failure::CommandFailure;
 use crate::output::console::tell;
 use crate::stop::StopRequest;
 use flate2::bufread::MultiGzDecoder;
-use intake::{RenamedPredicate, RowRefusal};
+use intake::{RenamedPredicate, RowRefusal, Table, TableError, TableLayout};
 use node::text_input::without_mark;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,6 +33,8 @@ const LOOK: Duration = Duration::from_millis(100);
 /// An open input.
 pub struct ImportInput {
     lines: Box<dyn BufRead>,
+    /// The same file, if it is Parquet, which is read from its end.
+    parquet: Option<File>,
     consumed: Arc<AtomicU64>,
     bytes_total: Option<u64>,
     number: u64,
@@ -87,7 +90,13 @@ impl ImportInput {
                 path.display()
             )));
         }
-        Self::new(file, metadata.is_file().then_some(metadata.len())).map_err(unreadable)
+        let mut head = [0; 4];
+        let is_parquet = file.read_exact_at(&mut head, 0).is_ok() && intake::is_parquet(&head);
+        let parquet = is_parquet.then(|| file.try_clone()).transpose();
+        Ok(Self {
+            parquet: parquet.map_err(unreadable)?,
+            ..Self::new(file, metadata.is_file().then_some(metadata.len())).map_err(unreadable)?
+        })
     }
 
     fn new(source: impl Read + 'static, bytes_total: Option<u64>) -> io::Result<Self> {
@@ -108,6 +117,7 @@ impl ImportInput {
         let lines = with_line_feeds(lines)?;
         Ok(Self {
             lines,
+            parquet: None,
             consumed,
             bytes_total,
             number: 0,
@@ -164,15 +174,33 @@ impl ImportInput {
         Ok(self.lines.fill_buf()?.starts_with(bytes))
     }
 
-    /// The text from its beginning, and how far it was read.
-    pub fn into_parts(self) -> (Box<dyn BufRead>, InputProgress) {
-        (self.lines, (self.consumed, self.bytes_total))
+    /// Its bytes from the beginning.
+    pub fn into_bytes(self) -> Box<dyn BufRead> {
+        self.lines
+    }
+
+    /// The table in it, and how far it was read.
+    ///
+    /// # Errors
+    ///
+    /// [`TableError`] if there is none.
+    pub fn into_table(self, layout: &TableLayout) -> Result<(Table, InputProgress), TableError> {
+        let table = match self.parquet {
+            Some(source) => {
+                self.consumed.store(0, Ordering::Relaxed);
+                let consumed = Arc::clone(&self.consumed);
+                intake::read_parquet(CountedInput { source, consumed })
+            }
+            None => intake::read(self.lines, layout),
+        };
+        Ok((table?, (self.consumed, self.bytes_total)))
     }
 
     /// An input of claims that were made of a table.
     pub fn of_claims(claims: MadeClaims, (consumed, bytes_total): InputProgress) -> Self {
         Self {
             lines: Box::new(io::empty()),
+            parquet: None,
             consumed,
             bytes_total,
             number: 0,
@@ -347,6 +375,12 @@ impl<R: Read> Read for CountedInput<R> {
         let count = self.source.read(buffer)?;
         self.consumed.fetch_add(count as u64, Ordering::Relaxed);
         Ok(count)
+    }
+}
+
+impl<R: Seek> Seek for CountedInput<R> {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.source.seek(to)
     }
 }
 

@@ -69,12 +69,11 @@ const BATCH_LINES_MAX: usize = 1024;
 /// The input and the options of an import.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ImportCommand {
-    /// A table (CSV, Excel, ods, Parquet, SQLite, JSON, XML, YAML, HTML, Markdown), RDF or NDJSON:
-    /// claims to sign, or the output of `record export` or `show feed --json`. It may be a file, a
-    /// folder, a zip archive, an http(s) URL, or `-` for standard input
+    /// A table (CSV, Excel, Parquet, SQLite, JSON, XML and more), RDF, lines of claims, or an
+    /// export: a file, a folder, a zip archive, an http(s) URL, or `-` for standard input
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// A TOML file with each source's URL, tier, confidence, lifecycle and date
+    /// A TOML file with each source's URL, tier and other defaults
     #[arg(long, value_name = "FILE")]
     pub sources: Option<PathBuf>,
     /// The time of claims that have no date
@@ -83,10 +82,10 @@ pub struct ImportCommand {
     /// The class of claims whose line and source name none.
     #[command(flatten)]
     pub schemes: SchemeChoice,
-    /// Keeps the sources' earlier claims on the file's questions, which are otherwise replaced
+    /// Keeps the sources' earlier claims instead of replacing them
     #[arg(long)]
     pub add: bool,
-    /// Retracts what a new edition no longer has; `all`: on other predicates and periods too
+    /// Retracts what a new edition lacks; `all`: any predicate, period
     #[arg(
         long,
         value_name = "SCOPE",
@@ -95,7 +94,7 @@ pub struct ImportCommand {
     )]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "cells")]
     pub prune: Option<PruneScope>,
-    /// Checks the input and shows what would be replaced; stores nothing and creates no key
+    /// Shows what would change; stores nothing and creates no key
     #[arg(long)]
     pub dry_run: bool,
     /// The meaning of a table's columns.
@@ -264,7 +263,8 @@ impl ImportCommand {
         let units = run.signer.units;
         self.print_summary((summary, &dropped), &units, &progress, console)?;
         if let Some(name) = lock(&journal).name().filter(|_| !console.is_json) {
-            tell(format_args!("to undo it: stemedb import --undo {name}"));
+            // Scripts take the name from behind these words.
+            tell(format_args!("to undo it: stemedb imports undo {name}"));
         }
         result?;
         if stop.is_asked() {

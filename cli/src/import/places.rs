@@ -173,7 +173,7 @@ impl ImportFiles {
             self.stream = Some(input);
             return Ok(file);
         }
-        let kept = self.keep(input.into_parts().0).map_err(unreadable)?;
+        let kept = self.keep(input.into_bytes()).map_err(unreadable)?;
         file.path = kept.ok_or_else(|| too_large("the input"))?;
         Ok(file)
     }

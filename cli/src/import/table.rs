@@ -3,6 +3,7 @@
 use super::input::{ImportInput, InputLine};
 use super::lock;
 use super::preview::{self, FirstRows};
+use super::units::is_unit;
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::file::OutputFile;
@@ -81,8 +82,7 @@ pub struct TableOptions {
     /// A text that is a value and no such mark, like -; repeatable
     #[arg(long, value_name = "TEXT")]
     pub keep: Vec<String>,
-    /// The sheet [default: the first with content], or the JSON list, `.` for the root [default:
-    /// the longest]
+    /// The sheet, table or JSON list; `.` is the root
     #[arg(long, value_name = "NAME", visible_alias = "records")]
     pub sheet: Option<String>,
     /// The base of relative IRIs in RDF [default: the file's URL]
@@ -192,7 +192,6 @@ impl TableOptions {
             return Ok(Some(input));
         }
         let refused = |error: TableError| CommandFailure::Refused(format!("{file}: {error}"));
-        let (text, progress) = input.into_parts();
         let layout = TableLayout {
             sheet: self.sheet.clone(),
             header: self.header,
@@ -201,7 +200,7 @@ impl TableOptions {
             base: self.base.clone().or_else(|| super::places::url_of(path)),
             is_mapped: self.is_mapped(),
         };
-        let mut table = intake::read(text, &layout).map_err(refused)?;
+        let (mut table, progress) = input.into_table(&layout).map_err(refused)?;
         let renamed = std::mem::take(&mut table.renamed);
         table.left_out.iter().for_each(|note| tell(path, note));
         let name = path
@@ -215,7 +214,8 @@ impl TableOptions {
             self.refuse_shaping(path, false)?;
         }
         let mut mapping = self.mapping(&table, path, name)?;
-        let mapper = || RowMapper::new(&mapping, &table).map_err(|why| unfit(why, &table, path));
+        let mapper =
+            || RowMapper::new(&mapping, &table, is_unit).map_err(|why| unfit(why, &table, path));
         let mut claims = TableClaims {
             mapper: mapper()?,
             counts: Arc::clone(&self.cells),

@@ -18,6 +18,7 @@
 
 pub mod cluster;
 pub mod fabric;
+pub mod folder;
 
 use cli::cluster::bench::text_claim;
 use cli::demo::NodeProcess;

@@ -24,11 +24,13 @@ use std::sync::Arc;
 
 /// How much of a stream is kept in memory before it moves to a temporary file.
 const SPOOL_MEMORY_BYTES: usize = 4 << 20;
+/// The longest stream that is copied.
+const SPOOL_BYTES_MAX: u64 = 4 << 30;
 /// How many remarks on the values of columns are reported.
 const REMARKS_MAX: usize = 10;
 
-/// Whether a file begins like one.
-pub(crate) fn is_parquet(head: &[u8]) -> bool {
+/// Whether a file begins like Parquet.
+pub fn is_parquet(head: &[u8]) -> bool {
     // A text may begin with PARENT.
     head.starts_with(b"PAR1") || head.starts_with(b"PARE") && head.contains(&0)
 }
@@ -41,6 +43,10 @@ pub(crate) fn table(mut stream: impl Read) -> Result<Table, TableError> {
         let count = stream.read(&mut part)?;
         if count == 0 {
             return read_parquet(spool);
+        }
+        if spool.stream_position()? > SPOOL_BYTES_MAX {
+            let why = "Parquet of more than 4 GiB is read only from a file that is not gzipped";
+            return Err(TableError::Malformed(why.to_owned()));
         }
         let written = spool.write_all(part.get(..count).unwrap_or_default());
         written.map_err(|error| {

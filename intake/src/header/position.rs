@@ -200,7 +200,7 @@ fn is_year(cell: &Value) -> bool {
 fn is_word(cell: &Value) -> bool {
     let is_word = |text: &str| {
         text.contains(|one: char| one.is_alphanumeric() || "%‰$€£¥".contains(one))
-            && !["n/a", "N/A", "NA", "NaN", "#N/A"].contains(&text)
+            && !crate::marks::may_be_missing(text)
     };
     number(cell).is_none() && cell.as_str().is_some_and(is_word)
 }

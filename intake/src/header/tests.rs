@@ -84,7 +84,8 @@ fn a_unit_in_a_title_is_reported() {
         "Unit: head",
         "GDP in US$",
     ] {
-        let expected = format!("line 1 states a unit, which is not applied to the values: {title}");
+        let expected =
+            format!("line 1 states a unit, which counts only if --unit gives it: {title}");
         assert_eq!(note(title, None).as_ref(), Some(&expected));
         assert_eq!(note(title, Some(2)), Some(expected));
     }

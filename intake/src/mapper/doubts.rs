@@ -1,6 +1,6 @@
 //! Signs in the first rows that a mapping loses what tells values apart.
 
-use super::RowMapper;
+use super::{RowMapper, context};
 use crate::guess::COLUMNS_EXAMINED_MAX;
 use crate::plan::ColumnRole;
 use crate::table::{Row, Table, some_of};
@@ -12,7 +12,11 @@ use std::sync::Arc;
 impl RowMapper {
     /// Warnings for a person. The mapper is used up, since it reads the first rows for them.
     pub fn doubts(mut self, table: &Table) -> Vec<String> {
-        let doubts = [self.merged_columns(table), self.repeated_question(table)];
+        let doubts = [
+            self.merged_columns(table),
+            self.units_in_texts(table),
+            self.repeated_question(table),
+        ];
         doubts.into_iter().flatten().collect()
     }
 
@@ -39,6 +43,26 @@ impl RowMapper {
              --only chooses one",
             some_of(&names)
         ))
+    }
+
+    /// A column of texts that begins with nothing but numbers with units.
+    fn units_in_texts(&mut self, table: &Table) -> Option<String> {
+        let row = table.sample().next()?;
+        let of_row = self.row_predicate(row);
+        table.columns.iter().find_map(|name| {
+            let ColumnRole::Values(column) = &*self.plan.role(name) else {
+                return None;
+            };
+            let predicate = column.predicate.as_ref().unwrap_or(&of_row);
+            let context = context((&self.plan.mapping, self.is_unit), row, column, predicate);
+            let kinds = &self.kinds.get(predicate)?.known;
+            let has_units = (kinds.examples.iter()).all(|text| context.quantity(text).is_some());
+            let example = (kinds.examples.first()).filter(|_| has_units && kinds.are_texts())?;
+            Some(format!(
+                "`{name}` has numbers with units, like {example:?}, which stay text; --scale \
+                 '{name}=1' reads them as numbers and converts them"
+            ))
+        })
     }
 
     /// Two rows that give one question different numbers for the same time.

@@ -11,6 +11,7 @@ use crate::filter::RowFilter;
 use crate::mapping::{MappedClaim, Mapping, MappingFault, RowRefusal};
 use crate::marks::{ValueKinds, holds_signs};
 use crate::plan::{ColumnRole, TablePlan, ValueColumn};
+use crate::quantity::UnitTest;
 use crate::row_time::ClaimPeriod;
 use crate::scale::unscaled;
 use crate::table::{Row, Table, is_empty};
@@ -35,6 +36,7 @@ pub struct RowMapper {
     plan: TablePlan,
     filter: RowFilter,
     periods: PeriodStyle,
+    is_unit: UnitTest,
     /// By predicate.
     kinds: BTreeMap<String, PropertyKinds>,
     counts: CellCounts,
@@ -72,12 +74,13 @@ impl RowMapper {
     /// # Errors
     ///
     /// [`MappingFault`] if it names a column that the table lacks, or cannot be followed.
-    pub fn new(mapping: &Mapping, table: &Table) -> Result<Self, MappingFault> {
+    pub fn new(mapping: &Mapping, table: &Table, is_unit: UnitTest) -> Result<Self, MappingFault> {
         let mut mapping = mapping.clone();
         mapping.read_conventions(table);
         let mut mapper = Self {
             filter: RowFilter::new(&mapping.conditions, &table.columns, style(&mapping))?,
             periods: mapping.period_style(table),
+            is_unit,
             plan: TablePlan::new(mapping, &table.columns)?,
             kinds: BTreeMap::new(),
             counts: CellCounts::default(),
@@ -137,7 +140,7 @@ impl RowMapper {
         for (name, cell) in &row.cells {
             if let ColumnRole::Values(column) = &*self.plan.role(name) {
                 let predicate = column.predicate.as_ref().unwrap_or(&of_row);
-                let context = context(&self.plan.mapping, row, column, predicate);
+                let context = context((&self.plan.mapping, self.is_unit), row, column, predicate);
                 let kinds = kinds_of(&mut self.kinds, predicate);
                 for part in parts(cell, column.rule.separator.as_deref()).iter() {
                     context.survey(part, &mut kinds.known);
@@ -185,20 +188,21 @@ impl RowMapper {
         reading: &mut RowReading,
     ) -> Result<(), RowRefusal> {
         let mapping = &self.plan.mapping;
-        let context = context(mapping, row, column, predicate);
+        let context = context((mapping, self.is_unit), row, column, predicate);
         let kinds = kinds_of(&mut self.kinds, predicate);
         let before = reading.statements.len();
         let mut mark = None;
         for part in parts(cell, column.rule.separator.as_deref()).iter() {
             let read = context.read(part, &kinds.known);
-            let (value, flag) =
+            let (value, flag, own_unit) =
                 match read.map_err(|why| RowRefusal::ambiguous(&column.name, why))? {
                     CellReading::Empty => continue,
                     CellReading::Missing(found) => {
                         mark = Some(found);
                         continue;
                     }
-                    CellReading::Value(value, flag) => (value, flag),
+                    CellReading::Value(value, flag) => (value, flag, None),
+                    CellReading::Quantity(value, unit) => (value, None, Some(unit)),
                 };
             match value.as_str() {
                 Some(text) if context.is_kept(text) => {}
@@ -217,8 +221,9 @@ impl RowMapper {
             }
             let factor = column.rule.scale.as_ref();
             let factor = factor.filter(|factor| value.is_number() && !factor.is_one());
+            let unit = own_unit.or_else(|| unit(mapping, column, row, value.is_number()));
             let notes = [
-                ("unit", unit(mapping, column, row, value.is_number())),
+                ("unit", unit),
                 ("flag", flag),
                 ("scaled_by", factor.map(|one| one.as_str().to_owned())),
             ];
@@ -332,7 +337,7 @@ fn style(mapping: &Mapping) -> CellStyle {
 }
 
 fn context<'m>(
-    mapping: &'m Mapping,
+    (mapping, is_unit): (&'m Mapping, UnitTest),
     row: &Row,
     column: &ValueColumn,
     predicate: &str,
@@ -342,8 +347,10 @@ fn context<'m>(
     let is_name = column.is_name || column.predicate.is_none() && holds_names(predicate);
     let has_period = column.heading.period.is_some() || mapping.row_period().is_some();
     let has_unit = column.heading.unit.is_some() || column.rule.unit.is_some();
+    let has_factor = column.rule.scale.as_ref().is_some_and(|one| !one.is_one());
     CellContext {
         mapping,
+        is_unit: (!has_unit && !has_factor && mapping.unit.is_none()).then_some(is_unit),
         style: CellStyle {
             is_name: is_name && !is_scaled,
             ..style(mapping)
@@ -386,8 +393,8 @@ fn unit(mapping: &Mapping, column: &ValueColumn, row: &Row, is_number: bool) -> 
     if let Some(own) = &column.rule.unit {
         return filled(own);
     }
-    if let Some(named) = &column.heading.unit {
-        return of_file(named.clone());
+    if let Some(named) = column.heading.unit.clone().and_then(of_file) {
+        return Some(named);
     }
     let is_concerned = is_number || column.predicate.is_none();
     mapping

@@ -5,7 +5,15 @@ use serde_json::Value;
 use std::io::Cursor;
 
 fn table(text: &str) -> Table {
-    crate::read(Cursor::new(text.to_owned()), &TableLayout::default()).unwrap()
+    let layout = TableLayout {
+        is_mapped: true,
+        ..TableLayout::default()
+    };
+    crate::read(Cursor::new(text.to_owned()), &layout).unwrap()
+}
+
+fn is_unit(text: &str) -> bool {
+    ["kg", "%", "million", "$ million", "K"].contains(&text)
 }
 
 /// The guess, corrected by these lines of a saved mapping.
@@ -25,7 +33,7 @@ fn mapping(table: &Table, corrections: &str) -> Mapping {
 
 /// A line for each claim or refusal, and the counts, which must add up to the table's cells.
 fn mapped(table: Table, corrections: &str) -> (Vec<String>, CellCounts) {
-    let mut mapper = RowMapper::new(&mapping(&table, corrections), &table).unwrap();
+    let mut mapper = RowMapper::new(&mapping(&table, corrections), &table, is_unit).unwrap();
     let width = table.columns.len() as u64;
     let mut cells = 0;
     let mut lines = Vec::new();
@@ -107,7 +115,7 @@ fn the_periods_of_one_table_never_overlap_however_early_they_are() {
         "1960-1965,1965-1970,1970-1975,1975-1980,1980-1985",
     ] {
         let table = table(&format!("Land,{names}\na,1,2,3,4,5\n"));
-        let mut mapper = RowMapper::new(&mapping(&table, ""), &table).unwrap();
+        let mut mapper = RowMapper::new(&mapping(&table, ""), &table, is_unit).unwrap();
         let claims = mapper.claims(&table.first[0]).unwrap();
         let bounds = claims
             .iter()
@@ -317,7 +325,7 @@ fn a_unit_comes_from_a_rule_the_name_of_a_column_or_another_column() {
 fn a_mapping_that_cannot_be_followed_is_refused_before_any_row() {
     let fault = |corrections| {
         let table = table(NATIONS);
-        match RowMapper::new(&mapping(&table, corrections), &table).unwrap_err() {
+        match RowMapper::new(&mapping(&table, corrections), &table, is_unit).unwrap_err() {
             MappingFault::NoColumn(name) => format!("no {name}"),
             MappingFault::Unusable(why) => why,
         }
@@ -338,7 +346,7 @@ fn a_mapping_that_cannot_be_followed_is_refused_before_any_row() {
 fn numbers_that_would_stand_side_by_side_are_warned_of() {
     let doubts = |file, corrections| {
         let table = table(file);
-        let mapper = RowMapper::new(&mapping(&table, corrections), &table).unwrap();
+        let mapper = RowMapper::new(&mapping(&table, corrections), &table, is_unit).unwrap();
         mapper.doubts(&table).concat()
     };
     assert_eq!(doubts(NATIONS, ""), "");
@@ -392,4 +400,23 @@ fn a_date_keeps_its_time_of_day() {
         .iter()
         .map(|row| mapping.published(row).unwrap().unwrap());
     assert!(dates.eq(["2026-12-22T08:05:00Z", "2026-12-22T20:05:07Z"]));
+}
+
+#[test]
+fn a_unit_in_a_cell_is_read_among_numbers_or_on_request() {
+    let cells = ["1", "2", "3", "5.2 million", "$1 200 million", "-4%", "4K"];
+    let expected = "1|2|3|5.2 unit=million|1200 unit=$ million|-4 unit=%|\"4K\"";
+    assert_eq!(values("size", &cells.repeat(2)).0, [expected; 2].join("|"));
+
+    let file = "name,mass\na,2.5 kg\nb,3kg\n";
+    assert_eq!(claims(file, ""), ["a mass \"2.5 kg\"", "b mass \"3kg\""]);
+    let table = table(file);
+    let mapper = RowMapper::new(&mapping(&table, ""), &table, is_unit).unwrap();
+    assert!(mapper.doubts(&table)[0].contains("--scale 'mass=1'"));
+    let asked = claims(file, "columns.mass.scale = '1'");
+    assert_eq!(asked, ["a mass 2.5 unit=kg", "b mass 3 unit=kg"]);
+
+    // Neither unit may silently replace the other.
+    let both = claims("name,cost (EUR)\na,1\nb,5 million\n", "");
+    assert_eq!(both[1], "b cost \"5 million\" unit=EUR");
 }

@@ -28,6 +28,3 @@ pub use weighing::{WeighedValues, stands, weigh};
 
 /// The name of the method, which is stored with what it learned.
 pub const METHOD: &str = "agreement-2";
-/// The same arithmetic on less input: it follows no aliases, and takes only claims that hold at the
-/// time of the run. Runs of it can still be checked.
-pub const FIRST_METHOD: &str = "agreement-1";

@@ -9,14 +9,13 @@ use crate::consensus::ConsensusMember;
 use crate::identity::NodeSecret;
 use crate::membership::LocalNode;
 use crate::read::QueryCoordinator;
-use crate::read::observation::ObservedPart;
 use crate::write::WriteCoordinator;
 use api::database::{
     ChangeError, LearningMode, LearningOrder, LearningReport, LearningStatus, ReadError,
 };
 use ed25519_dalek::SigningKey;
 use model::Stamp;
-use model::learning::{FIRST_METHOD, METHOD};
+use model::learning::METHOD;
 use model::lens::LensVersion;
 use model::record::Subject;
 use observers::{ChangedAnswers, FinishedLearning, LearningObserver};
@@ -43,23 +42,12 @@ pub(crate) struct LearningService {
     turn: Arc<Mutex<()>>,
 }
 
-/// All that decides the result of a run, beside the records.
+/// All that decides the result of a run, beside the records and the method.
 #[derive(Clone, Debug)]
 struct RunTerms {
-    method: &'static str,
     prefix: Option<Subject>,
     as_of: Stamp,
     memory_bytes_max: u64,
-}
-
-impl RunTerms {
-    fn observed(&self) -> ObservedPart {
-        ObservedPart {
-            prefix: self.prefix.clone(),
-            as_of: self.as_of,
-            is_plain: self.method == FIRST_METHOD,
-        }
-    }
 }
 
 impl LearningService {
@@ -109,7 +97,6 @@ impl LearningService {
         turn: &Arc<OwnedMutexGuard<()>>,
     ) -> Result<LearningReport, ChangeError> {
         let terms = RunTerms {
-            method: METHOD,
             prefix,
             as_of,
             memory_bytes_max: self.memory_bytes_max,
@@ -130,7 +117,7 @@ impl LearningService {
         report.answers_changed = None;
         if learned.claims_read <= RECOUNTED_CLAIMS_MAX {
             let counter = ChangedAnswers::under(Arc::clone(&learned.model));
-            let counted = self.queries.observe(terms.observed(), counter);
+            let counted = self.queries.observe(terms.prefix.clone(), as_of, counter);
             report.answers_changed = Some(counted.await.map_err(ChangeError::Read)?.count);
         }
         report.status = LearningStatus::WouldStore;
@@ -155,13 +142,12 @@ impl LearningService {
         let none = "no run is in force for these subjects: name the prefix of one, or learn first";
         let found = found.ok_or_else(|| refused(none))?;
         let run = &found.listed.run;
-        let mut methods = [METHOD, FIRST_METHOD].into_iter();
-        let Some(method) = methods.find(|method| run.method.as_str() == *method) else {
+        if run.method.as_str() != METHOD {
             return Err(refused(format!(
                 "the run in force has the method {:?}, and this node knows {METHOD:?}: learn again",
                 run.method.as_str()
             )));
-        };
+        }
         if run.memory_bytes_max > self.memory_bytes_max {
             return Err(refused(format!(
                 "the run in force was given {} bytes: check it on a node whose \
@@ -170,7 +156,6 @@ impl LearningService {
             )));
         }
         let terms = RunTerms {
-            method,
             prefix: run.prefix.clone(),
             as_of: run.as_of.min(now),
             memory_bytes_max: run.memory_bytes_max,
@@ -196,7 +181,9 @@ impl LearningService {
     ) -> Result<FinishedLearning, ChangeError> {
         let room = usize::try_from(terms.memory_bytes_max).unwrap_or(usize::MAX);
         let observer = LearningObserver::new(room);
-        let observed = self.queries.observe(terms.observed(), observer);
+        let observed = self
+            .queries
+            .observe(terms.prefix.clone(), terms.as_of, observer);
         let observer = Box::pin(observed).await.map_err(ChangeError::Read)?;
         let turn = Arc::clone(turn);
         let finished = self.node.store.read(move |_| {

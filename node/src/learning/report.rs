@@ -5,6 +5,7 @@ use crate::learning::{LearningService, RunTerms};
 use crate::read::learned::RunInForce;
 use api::database::{ChangeError, LearningReport, LearningStatus, ReadError, ReportedAuthor};
 use model::RecordId;
+use model::learning::METHOD;
 use model::lens::Millionths;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -52,7 +53,7 @@ impl LearningService {
             status: LearningStatus::Unchanged,
             run_before: run.clone(),
             run,
-            method: terms.method.to_owned(),
+            method: METHOD.to_owned(),
             as_of: terms.as_of.to_string(),
             prefix: terms.prefix.as_ref().map(ToString::to_string),
             questions: learned.questions,

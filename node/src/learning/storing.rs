@@ -6,6 +6,7 @@ use api::database::{
     ChangeError, OperatorRuling, ReadError, SubmitError, SubmitOutcome, SubmitTerms,
 };
 use ed25519_dalek::SigningKey;
+use model::learning::METHOD;
 use model::record::{Authors, Brief, LearnedPart, LearnedRun, OpaqueKind};
 use model::{AgentId, InputRefusal, Record, RecordBody, RecordId, Stamp, Timestamp, acceptance};
 use std::time::Duration;
@@ -107,7 +108,7 @@ fn sign_run(
     let run = LearnedRun {
         authors,
         timestamp,
-        method: Brief::new(terms.method)?,
+        method: Brief::new(METHOD)?,
         as_of: terms.as_of,
         prefix: terms.prefix,
         memory_bytes_max: terms.memory_bytes_max,

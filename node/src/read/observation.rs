@@ -27,17 +27,6 @@ const PAGE_DEADLINE: Duration = Duration::from_secs(30);
 /// How often it is asked for meanwhile.
 const PAGE_EVERY: Duration = Duration::from_millis(250);
 
-/// What is observed.
-#[derive(Clone, Debug)]
-pub(crate) struct ObservedPart {
-    /// The subjects that begin so.
-    pub(crate) prefix: Option<Subject>,
-    pub(crate) as_of: Stamp,
-    /// Whether only claims that hold at `as_of` count, each under its own name: as the first
-    /// method of learning had it.
-    pub(crate) is_plain: bool,
-}
-
 /// Some questions, and the aliases by which they were joined.
 type ObservedPage = (UnitedAnswers, FollowedAliases);
 
@@ -58,11 +47,8 @@ impl QueryCoordinator {
     /// is learned counts on all of them, so only the curators of all of them tell it what is true.
     pub(crate) async fn observe<Observer: QuestionObserver>(
         self: &Arc<Self>,
-        ObservedPart {
-            prefix,
-            as_of,
-            is_plain,
-        }: ObservedPart,
+        prefix: Option<Subject>,
+        as_of: Stamp,
         mut observer: Observer,
     ) -> Result<Observer, ReadError> {
         let mut plan = QueryPlan::every(Rule::Evidence.into());
@@ -70,12 +56,12 @@ impl QueryCoordinator {
         let whole = Vec::from_iter(prefix.as_ref().map(Subject::as_str));
         let teachers = Arc::new(standing.on(&whole).into_owned());
         plan.selection.prefix = prefix;
-        plan.selection.follow_aliases = !is_plain;
+        plan.selection.follow_aliases = true;
         let terms = plan.terms(as_of);
         let mut page = self.final_page(&plan, as_of, None).await?;
         loop {
             let after = page.0.looked_to.take();
-            let shown = self.show(page, (terms, Arc::clone(&teachers), is_plain), observer);
+            let shown = self.show(page, (terms, Arc::clone(&teachers)), observer);
             let Some(after) = after else {
                 return shown.await;
             };
@@ -161,7 +147,7 @@ impl QueryCoordinator {
     async fn show<Observer: QuestionObserver>(
         &self,
         (page, aliases): ObservedPage,
-        (terms, teachers, is_plain): (LensTerms, Arc<AuthorStanding>, bool),
+        (terms, teachers): (LensTerms, Arc<AuthorStanding>),
         mut observer: Observer,
     ) -> Result<Observer, ReadError> {
         let standing = self.node.standing(terms.as_of);
@@ -172,7 +158,7 @@ impl QueryCoordinator {
             for found in &page.found {
                 show_one(
                     found,
-                    (&terms, &teachers, is_plain),
+                    (&terms, &teachers),
                     &mut claim_context,
                     &mut observer,
                 )?;
@@ -185,7 +171,7 @@ impl QueryCoordinator {
 
 fn show_one(
     found: &ScannedQuestion,
-    (terms, teachers, is_plain): (&LensTerms, &AuthorStanding, bool),
+    (terms, teachers): (&LensTerms, &AuthorStanding),
     claim_context: &mut ClaimContext<'_>,
     observer: &mut impl QuestionObserver,
 ) -> Result<(), ContextError> {
@@ -223,9 +209,6 @@ fn show_one(
         &context,
     );
     observer.take(&question, &claims, &context);
-    if is_plain {
-        return Ok(());
-    }
     // A gold standard has no period: it says what is true now.
     context.gold.clear();
     for (moment, claims) in other_periods(&claims, terms.valid_at) {

@@ -124,8 +124,15 @@ fn word_likeness(one: &NameWord, other: &NameWord) -> f64 {
     }
     match strsim::normalized_damerau_levenshtein(&one.text, &other.text) {
         alike @ 0.8.. => alike * alike,
+        // `Slovak` and `Slovakia`, but also `Niger` and `Nigeria`: too little without values.
+        _ if is_derived(one, other) || is_derived(other, one) => 0.5,
         _ => 0.0,
     }
+}
+
+fn is_derived(stem: &NameWord, word: &NameWord) -> bool {
+    let ending = word.text.strip_prefix(&stem.text);
+    stem.text.len() >= 5 && ending.is_some_and(|ending| ending.len() <= 3)
 }
 
 /// `Rep.` for `Republic`, `St` for `Saint`; never `Niger` for `Nigeria`.

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 const NEAR: f64 = 0.03;
 /// and disagree beyond this one.
 const FAR: f64 = 0.15;
-/// The log-odds of a value that disagrees.
+/// The log-odds of a text that disagrees, and of a number that is twice the other.
 const DISAGREEMENT: f64 = -2.0;
 /// How many values of a thing lead to candidates.
 const LEADING_VALUES_MAX: usize = 8;
@@ -52,6 +52,7 @@ impl<'a> ValueColumns<'a> {
 
     pub(super) fn evidence(&self, one: &NamedThing, other: &NamedThing) -> ValueEvidence {
         let mut evidence = ValueEvidence::default();
+        let mut against = 0.0;
         for (property, own) in &one.values {
             let Some(theirs) = other.values.get(property) else {
                 continue;
@@ -62,12 +63,14 @@ impl<'a> ValueColumns<'a> {
                 evidence.agreeing += 1;
                 evidence.log_odds += self.rarity(*property, own, distance);
             } else if distance > FAR {
-                evidence.log_odds += DISAGREEMENT;
+                against += DISAGREEMENT * doublings(own, theirs);
             }
         }
         // The values of one thing depend on each other, as those of successive years do.
         let compared = f64::from(evidence.compared.max(1));
         evidence.log_odds *= compared.min(4.0).sqrt() / compared;
+        // Sources that draw a border differently do so in every year: that is one disagreement.
+        evidence.log_odds += against / compared;
         evidence
     }
 
@@ -92,6 +95,16 @@ impl<'a> ValueColumns<'a> {
 
     fn column(&self, property: usize) -> &[(&'a StatedValue, usize)] {
         self.0.get(&property).map_or(&[], Vec::as_slice)
+    }
+}
+
+/// How often the smaller number doubles to reach the larger, up to three; one for other values.
+fn doublings(one: &StatedValue, other: &StatedValue) -> f64 {
+    match (one, other) {
+        (StatedValue::Number(one), StatedValue::Number(other)) if one * other > 0.0 => {
+            (one / other).log2().abs().min(3.0)
+        }
+        _ => 1.0,
     }
 }
 

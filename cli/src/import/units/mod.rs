@@ -22,6 +22,7 @@ use model::record::{FiniteNumber, Meta, Object};
 use plan::{PredicateUnit, UnitPlan};
 use std::collections::BTreeMap;
 use stored::StoredUnits;
+use written::WrittenUnit;
 
 /// The meta key of the number that a converted claim was written with.
 const WRITTEN_VALUE: &str = "written_value";
@@ -132,6 +133,18 @@ impl UnitConverter {
         }
         Ok(met.written.get_mut(unit))
     }
+}
+
+/// Whether a text beside a number is a unit, a scale or a currency, and nothing else.
+pub(crate) fn is_unit(text: &str) -> bool {
+    let WrittenUnit {
+        numerator,
+        denominators,
+        ..
+    } = WrittenUnit::read(text);
+    let is_sure = numerator.measure.is_some() || numerator.power != 0;
+    let is_bare = is_sure && numerator.words.is_empty() || symbols::is_currency(&numerator.words);
+    is_bare && denominators.iter().all(|term| term.words.is_empty())
 }
 
 /// A number and its `meta` in another unit; nothing if the number is out of range there, or `meta`

@@ -209,3 +209,13 @@ fn a_result_out_of_range_is_none() {
     let to_pounds = UnitConversion::of_measures("kilogram", "pound").unwrap();
     assert_eq!(to_pounds.apply(f64::MAX), None);
 }
+
+#[test]
+fn only_a_whole_unit_is_taken_out_of_a_cell() {
+    for text in ["mg", "million", "%", "$ million", "EUR", "mg/dL", "km²"] {
+        assert!(super::is_unit(text), "{text}");
+    }
+    for text in ["Main Street", "mg daily", "tons", "people", "mg/or less"] {
+        assert!(!super::is_unit(text), "{text}");
+    }
+}

@@ -206,7 +206,7 @@ mod tests {
             ("ba ab", "ba"),
             ("ac ab", "bac"),
             ("ab bc ca", "abc"),
-            ("ab bZ", "baZ"),
+            ("ab bZ", "bZa"),
             ("aZ bZ", "aZb"),
             ("a? b?", "a"),
             ("ab b?", "ba"),
