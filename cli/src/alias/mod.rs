@@ -148,8 +148,8 @@ impl AliasArguments {
 fn pair(is_predicate: bool, from: &str, to: &str) -> NamePair {
     NamePair {
         kind: AliasKind::of(is_predicate),
-        from: composed(from).to_string(),
-        to: composed(to).to_string(),
+        from: composed(from),
+        to: composed(to),
     }
 }
 

@@ -101,7 +101,7 @@ fn pair(row: &Row, kind: AliasKind, has_verdicts: bool) -> Result<Option<NamePai
         let name = text
             .strip_prefix('\'')
             .filter(|name| csv_cell(name) == text);
-        composed(name.unwrap_or(&text)).to_string()
+        composed(name.unwrap_or(&text))
     });
     if from.is_empty() || to.is_empty() || from == to {
         return Err("two different names under `from` and `to`");

@@ -35,6 +35,9 @@ pub(crate) struct AliasSet {
     pub(crate) changed_at: Stamp,
 }
 
+/// The time of a set, and whose aliases count in it.
+type AliasSetKey = (Stamp, Arc<AuthorStanding>);
+
 /// The sets that were asked for last.
 #[derive(Debug, Default)]
 pub(crate) struct AliasCache(Mutex<KeptAliases>);
@@ -45,7 +48,7 @@ struct KeptAliases {
     /// No record with a later stamp changes a set.
     settled_at: Stamp,
     /// By time and standing, the last used first.
-    sets: VecDeque<((Stamp, Arc<AuthorStanding>), Arc<AliasSet>)>,
+    sets: VecDeque<(AliasSetKey, Arc<AliasSet>)>,
 }
 
 impl AliasCache {
