@@ -20,8 +20,10 @@ pub(crate) fn table(
     text: impl Read + 'static,
     layout: &TableLayout,
 ) -> Result<Table, TableError> {
+    let has_dimensions = layout.separator.is_none() && has_dimensions(head);
     let separator = layout
         .separator
+        .or(has_dimensions.then_some(b'\t'))
         .or_else(|| separator(head))
         .ok_or_else(|| {
             let what = "no table was found in it: cells must be separated by commas, semicolons, \
@@ -32,9 +34,32 @@ pub(crate) fn table(
     let text = CountedLines::new(text).take(LINE_BYTES_MAX);
     let mut reader = reader(separator).from_reader(text);
     let lines = std::iter::from_fn(move || next_line(&mut reader).transpose());
+    let lines = lines.map(move |line| match has_dimensions {
+        true => line.map(split_dimensions),
+        false => line,
+    });
     let mut table = headed(lines, layout.header)?;
     table.separator = Some(separator);
     Ok(table)
+}
+
+/// Whether a text begins like Eurostat's TSV: `unit,geo\TIME_PERIOD`, and a tab.
+fn has_dimensions(head: &[u8]) -> bool {
+    let first = head
+        .split(|byte| b"\t\n".contains(byte))
+        .next()
+        .unwrap_or_default();
+    let is_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"_,\\".contains(byte);
+    head.get(first.len()) == Some(&b'\t') && first.contains(&b'\\') && first.iter().all(is_name)
+}
+
+/// Gives each dimension in the first cell a cell of its own.
+fn split_dimensions((place, mut cells): CellLine) -> CellLine {
+    let first = cells.first().and_then(Value::as_str).unwrap_or_default();
+    let dimensions = first.split('\\').next().unwrap_or_default().split(',');
+    let dimensions: Vec<_> = dimensions.take(COLUMNS_MAX).map(Value::from).collect();
+    cells.splice(..cells.len().min(1), dimensions);
+    (place, cells)
 }
 
 fn next_line(

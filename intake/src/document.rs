@@ -12,6 +12,8 @@ use std::io::{Cursor, Read};
 
 /// The path of a document itself.
 const WHOLE: &str = ".";
+/// The column for the name of a record that is a member of an object.
+const KEY: &str = "key";
 /// An object with a longer path is not split into columns, each of which would repeat the path.
 const PATH_BYTES_MAX: usize = 256;
 /// From here on, a claim's number cannot hold every whole number.
@@ -261,7 +263,7 @@ fn records(
         }
     };
     let Some((_, at, _)) = chosen else {
-        return Ok((vec![fields.into()], None));
+        return Ok(keyed_records(fields));
     };
     let (path, list) = members.remove(at);
     let others: Vec<_> = members.iter().map(|(path, _)| path.as_str()).collect();
@@ -276,6 +278,34 @@ fn records(
         unreachable!("only lists have a length")
     };
     Ok((records, note))
+}
+
+/// The members of an object as records, if they are alike; otherwise the object itself.
+fn keyed_records(fields: Map<String, Value>) -> (Vec<Value>, Option<String>) {
+    let first = fields.values().next().and_then(Value::as_object);
+    let is_like_first = |record: &Value| {
+        record
+            .as_object()
+            .zip(first)
+            .is_some_and(|(record, first)| {
+                let shared = record.keys().filter(|name| first.contains_key(*name));
+                shared.count() >= 2 && !record.contains_key(KEY)
+            })
+    };
+    if fields.len() < 2 || !fields.values().all(is_like_first) {
+        return (vec![fields.into()], None);
+    }
+    let with_key = |(key, mut record): (String, Value)| {
+        if let Some(record) = record.as_object_mut() {
+            record.insert(KEY.to_owned(), key.into());
+        }
+        record
+    };
+    let note = format!(
+        "each member is a record, with its name as `{KEY}`; --records {WHOLE} reads the document \
+         as one"
+    );
+    (fields.into_iter().map(with_key).collect(), Some(note))
 }
 
 /// What is no object in an object or in those below it, each with its path.

@@ -27,7 +27,7 @@ const PREDICATES: [&str; 11] = [
     "series",
     "measure",
 ];
-const VALUES: [&str; 4] = ["value", "object", "observation", "obs value"];
+pub(crate) const VALUES: [&str; 4] = ["value", "object", "observation", "obs value"];
 const SOURCES: [&str; 5] = ["source", "reference", "citation", "origin", "publisher"];
 const DATES: [&str; 5] = ["date", "published", "as of", "updated", "timestamp"];
 /// Columns that always give the time that a row is about.
@@ -139,7 +139,14 @@ impl Mapping {
         };
         if self.predicate.is_some() || find(table, &VALUES).is_some() || has_one_measure {
             let named = self.spare(table, &UNITS).and_then(Template::of_column);
-            self.unit = self.unit.take().or(named);
+            // Beside a column `Value`, other numbers are codes or years.
+            let value = self
+                .spare(table, &VALUES)
+                .filter(|_| self.predicate.is_none());
+            match value.filter(|_| self.unit.is_none() && named.is_some()) {
+                Some(value) => self.columns.entry(value.to_owned()).or_default().unit = named,
+                None => self.unit = self.unit.take().or(named),
+            }
         }
         // `dose_unit` beside `dose`.
         for column in table
@@ -288,7 +295,7 @@ fn find<'t>(table: &'t Table, names: &[&str]) -> Option<&'t str> {
     names.find_map(|name| columns().find(|column| is_one_of(column, &[name])))
 }
 
-fn is_one_of(column: &str, names: &[&str]) -> bool {
+pub(crate) fn is_one_of(column: &str, names: &[&str]) -> bool {
     names.contains(&&*column.trim().to_lowercase().replace('_', " "))
 }
 

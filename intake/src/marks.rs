@@ -27,9 +27,9 @@ const AMONG_NUMBERS: [&str; 8] = [
     "not applicable",
 ];
 /// The flags of Eurostat, which are also those of most other offices.
-const FLAG_LETTERS: &[u8] = b"bcdefnprsuz";
+const FLAG_LETTERS: &[u8] = b"bcdefinprsuz";
 /// Units that consist of such letters.
-const NO_FLAGS: [&str; 6] = ["bn", "bps", "cd", "cr", "ns", "ps"];
+const NO_FLAGS: [&str; 8] = ["bn", "bps", "cd", "cr", "in", "ins", "ns", "ps"];
 const FLAG_BYTES_MAX: usize = 12;
 /// How many different texts of a column are remembered, and how much of each.
 const EXAMPLES_MAX: usize = 6;

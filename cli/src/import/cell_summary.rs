@@ -77,7 +77,8 @@ pub(super) fn warnings(counts: &CellCounts) -> Vec<String> {
     let more = mixed.len().saturating_sub(NAMED_MAX) as u64;
     let more = (more > 0).then(|| format!("and {}", counted(more, "more such predicate")));
     let hint = "if such a text stands for a missing value, undo the import and repeat it with \
-                --missing TEXT; --keep TEXT accepts it as a value";
+                --missing TEXT; --keep TEXT accepts it as a value, and --scale COLUMN=1 reads \
+                digits as a number";
     let hint = (!mixed.is_empty()).then(|| hint.to_owned());
     let lines = mixed.iter().take(NAMED_MAX).map(line);
     lines.chain(more).chain(hint).collect()

@@ -8,6 +8,7 @@ mod doubts;
 use crate::cell::{CellContext, CellReading, parts};
 use crate::cell_counts::{CellCounts, count};
 use crate::filter::RowFilter;
+use crate::guess::{VALUES, is_one_of};
 use crate::mapping::{MappedClaim, Mapping, MappingFault, RowRefusal};
 use crate::marks::{ValueKinds, holds_signs};
 use crate::plan::{ColumnRole, TablePlan, ValueColumn};
@@ -15,7 +16,7 @@ use crate::quantity::UnitTest;
 use crate::row_time::ClaimPeriod;
 use crate::scale::unscaled;
 use crate::table::{Row, Table, is_empty};
-use crate::template::{Template, plain};
+use crate::template::{Template, cell, plain};
 use crate::value::{CellStyle, holds_names};
 use dates::PeriodStyle;
 use serde_json::{Map, Value, json};
@@ -27,6 +28,8 @@ const PROPERTIES_MAX: usize = 10_000;
 const PREDICATE_BYTES_MAX: usize = 256;
 /// What stands for the further ones.
 const OTHER_PROPERTIES: &str = "(others)";
+/// The column in which SDMX gives the power of ten of a value.
+const MULTIPLIER_COLUMN: &str = "UNIT_MULT";
 /// How many entries the `meta` of a claim may have.
 const META_ENTRIES_MAX: usize = 32;
 
@@ -222,8 +225,12 @@ impl RowMapper {
             let factor = column.rule.scale.as_ref();
             let factor = factor.filter(|factor| value.is_number() && !factor.is_one());
             let unit = own_unit.or_else(|| unit(mapping, column, row, value.is_number()));
+            let unit = match multiplier(mapping, column, row).filter(|_| value.is_number()) {
+                Some(power) => Some(format!("10^{power} {}", unit.unwrap_or_default())),
+                None => unit,
+            };
             let notes = [
-                ("unit", unit),
+                ("unit", unit.map(|unit| unit.trim_end().to_owned())),
                 ("flag", flag),
                 ("scaled_by", factor.map(|one| one.as_str().to_owned())),
             ];
@@ -396,12 +403,22 @@ fn unit(mapping: &Mapping, column: &ValueColumn, row: &Row, is_number: bool) -> 
     if let Some(named) = column.heading.unit.clone().and_then(of_file) {
         return Some(named);
     }
-    let is_concerned = is_number || column.predicate.is_none();
+    let is_concerned = is_number && !column.is_name || column.predicate.is_none();
     mapping
         .unit
         .as_ref()
         .filter(|_| is_concerned)
         .and_then(filled)
+}
+
+/// The power of ten that a row of SDMX gives its observation, unless a person has seen to it.
+fn multiplier(mapping: &Mapping, column: &ValueColumn, row: &Row) -> Option<i8> {
+    let power: i8 = plain(cell(row, MULTIPLIER_COLUMN)?).parse().ok()?;
+    let is_observation = column.predicate.is_none() || is_one_of(&column.name, &VALUES);
+    let mut units = mapping.unit.iter().chain(&column.rule.unit);
+    let has_scale = column.rule.scale.is_some()
+        || units.any(|unit| unit.as_str().to_lowercase().contains("mult"));
+    (power != 0 && is_observation && !has_scale).then_some(power)
 }
 
 fn scaled(value: Value, column: &ValueColumn) -> Result<Value, RowRefusal> {

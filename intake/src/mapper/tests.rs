@@ -420,3 +420,37 @@ fn a_unit_in_a_cell_is_read_among_numbers_or_on_request() {
     let both = claims("name,cost (EUR)\na,1\nb,5 million\n", "");
     assert_eq!(both[1], "b cost \"5 million\" unit=EUR");
 }
+
+#[test]
+fn the_scales_of_statistical_offices_reach_the_values_and_nothing_else() {
+    let sdmx =
+        "REF_AREA,MEASURE,UNIT_MEASURE,OBS_VALUE,UNIT_MULT\nBE,POP,PS,11,3\nDE,POP,PS,83,0\n";
+    let expected = [
+        "BE POP 11 unit=10^3 PS unit_mult=3",
+        "DE POP 83 unit=PS unit_mult=0",
+    ];
+    assert_eq!(claims(sdmx, "subject = 't://{REF_AREA}'"), expected);
+
+    let fao = "Name,Rank,Unit,Value\nBE,7,1000 t,5\n";
+    assert_eq!(claims(fao, ""), ["BE rank 7", "BE value 5 unit=1000 t"]);
+    let coded = claims("Name,Area Code,Mass\nBE,255,5\n", "unit = 'kg'");
+    assert_eq!(coded, ["BE area_code 255", "BE mass 5 unit=kg"]);
+
+    let eurostat = "unit,geo\\TIME_PERIOD\t2019 \t2020 \nTHS,BE\t11.5 i\t: \nTHS,DE\t83 \t: c\n";
+    let expected = [
+        "BE t 11.5 flag=i period=2019 unit=THS",
+        "DE t 83 period=2019 unit=THS",
+    ];
+    assert_eq!(claims(eurostat, ""), expected);
+}
+
+#[test]
+fn members_that_are_alike_are_rows() {
+    let keyed = r#"{"BE":{"area":1,"size":2},"NO":{"area":3,"size":4}}"#;
+    assert_eq!(
+        claims(keyed, ""),
+        ["BE area 1", "BE size 2", "NO area 3", "NO size 4"]
+    );
+    let unlike = r#"{"a":{"host":1,"port":2},"b":{"port":3}}"#;
+    assert_eq!(table(unlike).rows().count(), 1);
+}
