@@ -130,6 +130,7 @@ def write_and_read(generated: GeneratedClient) -> None:
     assert told("record", claim["id"])
     assert told("impact", written["source"]["id"])
     assert told("gold_standards")["gold_standards"]
+    assert told("aliases")["aliases"][0]["kind"] == "subject"
     for name in ("predicates", "terms", "search", "health", "ready", "openapi"):
         told(name)
     told("export")
