@@ -37,19 +37,30 @@ impl SimilarityQuery {
     /// How like it a claim is, in millionths: of vectors the cosine, but at least 0, and of images
     /// the share of equal bits. Nothing of a claim that cannot be compared.
     pub fn likeness(&self, claim: &Assertion) -> Option<Millionths> {
+        let image = claim.visual_hash.as_ref().map(|found| &found.0);
+        self.measure(image, claim.vector.elements())
+    }
+
+    /// The same of an archived claim.
+    pub fn likeness_of_stored(&self, claim: &ArchivedAssertion) -> Option<Millionths> {
+        let image = claim.visual_hash.as_ref().map(|found| &found.0);
+        self.measure(image, claim.vector.elements())
+    }
+
+    fn measure(
+        &self,
+        image: Option<&[u8; 8]>,
+        elements: impl ExactSizeIterator<Item = f32>,
+    ) -> Option<Millionths> {
         match self {
             Self::Image { hash, .. } => {
-                let bits = bits_apart(&hash.0, &claim.visual_hash.as_ref()?.0);
-                Some(u64::from(64 - bits) * 1_000_000 / 64)
+                Some(u64::from(64 - bits_apart(&hash.0, image?)) * 1_000_000 / 64)
             }
-            Self::Vector { vector, .. } => {
-                let cosine = cosine(vector, claim.vector.elements())?;
-                Some(millionths(cosine))
-            }
+            Self::Vector { vector, .. } => cosine(vector, elements).map(millionths),
         }
     }
 
-    /// The same of a claim that is not archived.
+    /// As [`SimilarityQuery::fits`], of a claim that is not archived.
     pub fn fits_body(&self, claim: &Assertion) -> bool {
         self.is_near(
             claim.visual_hash.as_ref().map(|found| &found.0),

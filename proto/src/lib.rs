@@ -20,13 +20,14 @@ mod malformed;
 pub use convert::{
     AnswerReply, AnswerRequest, BequeathReply, BequeathRequest, BodiesPage, BodiesRequest,
     CallBack, CallRefusal, CompareReply, CompareRequest, ConfirmReply, ConfirmRequest, FetchReply,
-    FetchRequest, FindReply, FindRequest, FollowPage, FollowRequest, FoundRecord, FoundState,
-    GreetReply, GreetRequest, GreetedMembership, HeldRecord, HomeHints, HomeMark, HomeShortfall,
-    HomeSum, KeyUse, MessageHeader, NodeGreeting, NodeReport, NodeStanding, PeerLag, ProposeReply,
-    ProposeRequest, RaftKind, RaftReply, RaftRequest, RecordLoss, ReportRequest, RestingSums,
-    SalvagedRecords, ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, StoreReply,
-    StoreRequest, StoreVerdict, SyncQuestion, SyncReply, SyncRequest, TableReply, TableRequest,
-    UnnamedRecord, ValidMoments, VoteForm, WireAnswer, WireFinding, WirePlace, WireRecord,
+    FetchRequest, FindReply, FindRequest, FindTask, FollowPage, FollowRequest, FoundRecord,
+    FoundState, GreetReply, GreetRequest, GreetedMembership, HeldRecord, HomeHints, HomeMark,
+    HomeShortfall, HomeSum, KeyUse, MessageHeader, NodeGreeting, NodeReport, NodeStanding, PeerLag,
+    ProposeReply, ProposeRequest, RaftKind, RaftReply, RaftRequest, RecordLoss, ReportRequest,
+    RestingSums, SalvagedRecords, ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector,
+    StoreReply, StoreRequest, StoreVerdict, SyncQuestion, SyncReply, SyncRequest, TableReply,
+    TableRequest, UnnamedRecord, ValidMoments, VoteForm, WireAnswer, WireFinding, WirePlace,
+    WireRecord,
 };
 #[cfg(feature = "next")]
 pub use convert::{RaisedReply, RaisedRequest};

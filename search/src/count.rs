@@ -2,25 +2,24 @@
 
 use crate::find::ClaimFinder;
 use crate::index::SearchError;
-use crate::schema::{AGENT, HOME, PREDICATE, SOURCE, SUBJECT};
-use model::Home;
-use model::search::{ClaimSearch, CountedField};
+use crate::schema::{AGENT, PREDICATE, SOURCE, SUBJECT};
+use crate::visible::SearchScope;
+use model::search::{ClaimSearch, CountedField, SearchWeights};
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use tantivy::query::{EnableScoring, Query as _, Weight};
-use tantivy::{SegmentReader, TERMINATED};
+use tantivy::{DocId, SegmentReader};
 
 impl ClaimFinder {
     /// The first `max` names behind `after` in the order of their bytes, each with the number of
-    /// its claims in these homes that fit the search. Cost: a pass over those claims.
+    /// its claims that have every word of the search. Cost: a pass over those claims.
     ///
     /// # Errors
     ///
     /// [`SearchError`].
     pub fn count(
         &self,
-        search: &ClaimSearch,
-        homes: &dyn Fn(Home) -> bool,
+        search: (&ClaimSearch, Option<&SearchWeights>),
+        scope: SearchScope<'_>,
         (field, after, max): (CountedField, &str, usize),
     ) -> Result<Vec<(String, u64)>, SearchError> {
         let column = match field {
@@ -29,56 +28,39 @@ impl ClaimFinder {
             CountedField::Agent => AGENT,
             CountedField::Source => SOURCE,
         };
-        let query = self.clauses(search)?.with_all_words();
-        let claims = query.weight(EnableScoring::disabled_from_searcher(&self.searcher))?;
-        let mut all: BTreeMap<String, u64> = BTreeMap::new();
-        for part in self.searcher.segment_readers() {
-            // Each part names its first ones: so the first of all are whole.
-            for (name, count) in count_in(part, claims.as_ref(), homes, (column, after, max))? {
-                *all.entry(name).or_default() += count;
+        self.prepare(search, scope, |prepared| {
+            let mut all: BTreeMap<String, u64> = BTreeMap::new();
+            for part in &prepared.parts {
+                let claims = prepared
+                    .walk(part.segment, true)?
+                    .map(|claim| claim.document);
+                let claims = claims.filter(|document| part.has(*document));
+                // Each part names its first ones: so the first of all are whole.
+                for (name, count) in count_in(&part.segment.reader, claims, (column, after, max))? {
+                    *all.entry(name).or_default() += count;
+                }
             }
-        }
-        Ok(all.into_iter().take(max).collect())
+            Ok(all.into_iter().take(max).collect())
+        })
     }
 }
 
 fn count_in(
     part: &SegmentReader,
-    claims: &dyn Weight,
-    homes: &dyn Fn(Home) -> bool,
+    claims: impl Iterator<Item = DocId>,
     (column, after, max): (&str, &str, usize),
 ) -> Result<Vec<(String, u64)>, SearchError> {
     let Some(names) = part.fast_fields().str(column)? else {
         return Ok(Vec::new());
     };
-    let home_of = part.fast_fields().u64(HOME)?;
-    let is_asked: Vec<bool> = (0..Home::COUNT)
-        .map(|number| Home::from_number(number).is_some_and(homes))
-        .collect();
-    let is_asked = |home: u64| {
-        usize::try_from(home)
-            .ok()
-            .and_then(|home| is_asked.get(home))
-            .is_some_and(|is_asked| *is_asked)
-    };
     let mut counts = vec![0_u64; names.num_terms()];
-    let mut found = claims.scorer(part, 1.0)?;
-    let mut document = found.doc();
-    while document != TERMINATED {
-        let is_alive = part
-            .alive_bitset()
-            .is_none_or(|alive| alive.is_alive(document));
-        if is_alive && home_of.first(document).is_some_and(is_asked) {
-            for name in names.term_ords(document) {
-                let count = usize::try_from(name)
-                    .ok()
-                    .and_then(|name| counts.get_mut(name));
-                if let Some(count) = count {
-                    *count += 1;
-                }
-            }
+    for name in claims.flat_map(|document| names.term_ords(document)) {
+        if let Some(count) = usize::try_from(name)
+            .ok()
+            .and_then(|name| counts.get_mut(name))
+        {
+            *count += 1;
         }
-        document = found.advance();
     }
     let bounds = (Bound::Excluded(after), Bound::Unbounded);
     let (from, _) = names.dictionary().term_bounds_to_ord(bounds.0, bounds.1)?;

@@ -1,9 +1,27 @@
 //! The fields of a record that the index receives.
 
 use crate::dates;
-use crate::schema::{Fields, key, question_hash};
+use crate::schema::{ClaimLink, Fields, key, question_hash};
+use crate::vectors;
 use model::{AgentId, Home, RecordId, Stamp};
 use tantivy::TantivyDocument;
+
+/// The predicates whose values name their subject, without case, namespace, language and `_`.
+const LABELS: [&str; 11] = [
+    "name",
+    "label",
+    "title",
+    "preflabel",
+    "altlabel",
+    "fullname",
+    "displayname",
+    "commonname",
+    "officialname",
+    "nickname",
+    "alsoknownas",
+];
+/// A longer value is no name.
+const LABEL_BYTES_MAX: usize = 200;
 
 /// The value of a claim.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -25,6 +43,8 @@ pub struct ClaimText<'a> {
     pub home: Home,
     /// When it was accepted.
     pub accepted: Stamp,
+    /// The time that it gives itself, in milliseconds.
+    pub stated_ms: u64,
     /// What it is about.
     pub subject: &'a str,
     /// Which property.
@@ -37,6 +57,10 @@ pub struct ClaimText<'a> {
     pub agents: Vec<AgentId>,
     /// What it rests on.
     pub source: Option<RecordId>,
+    /// Its vector; empty if it has none.
+    pub vector: Vec<f32>,
+    /// The hash of its image.
+    pub image: Option<[u8; 8]>,
 }
 
 /// A source, as far as it can be searched.
@@ -56,14 +80,15 @@ pub struct SourceText<'a> {
 
 impl ClaimText<'_> {
     pub(crate) fn document(&self, fields: &Fields) -> TantivyDocument {
-        let mut document = TantivyDocument::new();
-        document.add_bytes(fields.id, &self.id.0);
-        document.add_u64(fields.key, key(&self.id));
+        let mut document = document_of(&self.id, fields);
         document.add_text(fields.words, self.subject);
         document.add_text(fields.words, self.predicate);
         match self.value {
             TextValue::Text(text) => {
                 document.add_text(fields.words, text);
+                if text.len() <= LABEL_BYTES_MAX && is_label(self.predicate) {
+                    document.add_text(fields.label, text);
+                }
                 if let Some(begins_at) = dates::begins_at(text) {
                     document.add_i64(fields.date, begins_at);
                 }
@@ -84,9 +109,30 @@ impl ClaimText<'_> {
         for agent in &self.agents {
             document.add_text(fields.agent, agent.to_string());
         }
-        if let Some(source) = self.source {
+        let mut links = vec![ClaimLink::Subject(self.subject)];
+        if let Some(source) = &self.source {
             document.add_text(fields.source, source.to_string());
+            links.push(ClaimLink::Source(source));
+            links.extend(
+                self.agents
+                    .iter()
+                    .map(|author| ClaimLink::Citation(source, author)),
+            );
         }
+        let image = self.image.map(Vec::from);
+        for (field, bytes) in [
+            (fields.vector, vectors::copy(&self.vector)),
+            (fields.image, image),
+        ] {
+            if let Some(bytes) = bytes {
+                document.add_bytes(field, &bytes);
+                links.push(ClaimLink::Likeness);
+            }
+        }
+        for link in links {
+            document.add_u64(fields.links, link.hash());
+        }
+        document.add_u64(fields.stated, self.stated_ms);
         document.add_u64(fields.home, self.home.number().into());
         document.add_u64(fields.accepted, self.accepted.to_bits());
         document
@@ -95,10 +141,7 @@ impl ClaimText<'_> {
 
 impl SourceText<'_> {
     pub(crate) fn document(&self, fields: &Fields) -> TantivyDocument {
-        let mut document = TantivyDocument::new();
-        document.add_bytes(fields.id, &self.id.0);
-        document.add_u64(fields.key, key(&self.id));
-        document.add_text(fields.source, self.id.to_string());
+        let mut document = document_of(&self.id, fields);
         for agent in self.agents {
             document.add_text(fields.agent, agent.to_string());
         }
@@ -107,4 +150,28 @@ impl SourceText<'_> {
         }
         document
     }
+}
+
+fn document_of(id: &RecordId, fields: &Fields) -> TantivyDocument {
+    let mut document = TantivyDocument::new();
+    document.add_u64(fields.key, key(id));
+    for (field, part) in fields.id.iter().zip(id.0.as_chunks().0) {
+        document.add_u64(*field, u64::from_be_bytes(*part));
+    }
+    document
+}
+
+/// Whether a predicate is like `name`, `rdfs:label`, `full_name` or `label_de`.
+fn is_label(predicate: &str) -> bool {
+    let name = predicate.rsplit([':', '/', '#']).next().unwrap_or_default();
+    let language = name
+        .rsplit_once(['_', '@', '-'])
+        .filter(|(_, code)| code.len() == 2);
+    let name = language.map_or(name, |(name, _)| name);
+    let letters = || {
+        name.bytes()
+            .filter(|byte| *byte != b'_')
+            .map(|byte| byte.to_ascii_lowercase())
+    };
+    LABELS.iter().any(|label| letters().eq(label.bytes()))
 }

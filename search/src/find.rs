@@ -1,29 +1,39 @@
 //! Finding claims, the best first.
 
-use crate::columns::SegmentColumns;
 use crate::index::SearchError;
-use crate::query::AnyQuery;
-use crate::ranking::{ClaimRank, TopQuestions};
+use crate::ranking::{RankedClaim, SCORE_ONE, TopQuestions, shown};
 use crate::schema::Fields;
-use model::search::{ClaimSearch, FoundClaim};
-use model::{Home, RecordId, Stamp};
+use crate::segment::OpenSegment;
+use crate::visible::{SearchScope, VisiblePart};
+use crate::walk::{ScoredClaim, SegmentWalk};
+use model::Stamp;
+use model::search::{ClaimSearch, FoundClaim, SearchRank, SearchWeights};
 use std::cmp::Reverse;
 use std::fmt;
 use std::sync::Arc;
-use tantivy::query::EnableScoring;
-use tantivy::schema::Value as _;
-use tantivy::{DocAddress, DocId, Searcher, TantivyDocument};
+use tantivy::Searcher;
 
 /// How many matches of a segment are gathered before they are ranked.
-const MATCHES_AT_ONCE: usize = 4_096;
+const MATCHES_AT_ONCE: usize = 2_048;
+/// The most memory that the copies of vectors take, but for those of one segment.
+const VECTOR_BYTES_MAX: usize = 4 << 30;
 
 /// One state of an index. Cheap to clone.
 #[derive(Clone)]
 pub struct ClaimFinder {
     pub(crate) searcher: Searcher,
     pub(crate) fields: Fields,
-    /// In the order of the searcher's segments.
-    columns: Arc<[SegmentColumns]>,
+    /// The one with the latest claim first.
+    pub(crate) segments: Arc<[Arc<OpenSegment>]>,
+    pub(crate) has_too_many_vectors: bool,
+}
+
+/// Ranks the claims of one segment.
+struct SegmentRanking<'a> {
+    part: &'a VisiblePart<'a>,
+    place: usize,
+    search: &'a ClaimSearch,
+    is_whole: bool,
 }
 
 impl fmt::Debug for ClaimFinder {
@@ -33,12 +43,35 @@ impl fmt::Debug for ClaimFinder {
 }
 
 impl ClaimFinder {
-    pub(crate) fn new(searcher: Searcher, fields: Fields) -> Result<Self, SearchError> {
-        let columns = searcher.segment_readers().iter().map(SegmentColumns::open);
+    /// Opens the segments that the state `before` does not have.
+    pub(crate) fn new(
+        searcher: Searcher,
+        fields: Fields,
+        before: Option<&Self>,
+    ) -> Result<Self, SearchError> {
+        let before = before.filter(|before| !before.has_too_many_vectors);
+        let mut segments = Vec::new();
+        let mut vector_bytes = 0;
+        for reader in searcher.segment_readers() {
+            let mut known = before.into_iter().flat_map(|before| before.segments.iter());
+            let known = known.find(|known| known.reader.segment_id() == reader.segment_id());
+            let segment = match known {
+                Some(known) if known.reader.num_docs() == reader.num_docs() => Arc::clone(known),
+                known => {
+                    let vectors = known.map(|known| Arc::clone(&known.vectors));
+                    let none = (vector_bytes > VECTOR_BYTES_MAX).then(Arc::default);
+                    Arc::new(OpenSegment::open(reader, fields, vectors.or(none))?)
+                }
+            };
+            vector_bytes += segment.vectors.bytes();
+            segments.push(segment);
+        }
+        segments.sort_by_key(|segment| Reverse(segment.accepted.max_value()));
         Ok(Self {
-            columns: columns.collect::<Result<_, _>>()?,
             searcher,
             fields,
+            segments: segments.into(),
+            has_too_many_vectors: vector_bytes > VECTOR_BYTES_MAX,
         })
     }
 
@@ -47,107 +80,121 @@ impl ClaimFinder {
         self.searcher.num_docs()
     }
 
-    /// The `wanted` questions in these homes with the claims that fit best: with every word before
-    /// others. Without words the latest come first.
+    /// No claim has a later stamp.
+    pub fn latest(&self) -> Stamp {
+        let first = self.segments.first();
+        first.map_or(Stamp::ZERO, |first| {
+            Stamp::from_bits(first.accepted.max_value())
+        })
+    }
+
+    /// The `wanted` questions with the claims that fit best: with every word before others. Without
+    /// words or a vector the latest come first.
     ///
     /// # Errors
     ///
     /// [`SearchError`].
     pub fn find(
         &self,
-        search: &ClaimSearch,
-        homes: &dyn Fn(Home) -> bool,
+        (search, weights): (&ClaimSearch, Option<&SearchWeights>),
+        scope: SearchScope<'_>,
         wanted: usize,
     ) -> Result<Vec<FoundClaim>, SearchError> {
-        let clauses = self.clauses(search)?;
-        let scoring = clauses.scoring(&self.searcher);
-        let mut top = TopQuestions::new(wanted);
-        self.rank((&clauses.with_all_words(), scoring), true, homes, &mut top)?;
-        if top.worst().is_none()
-            && let Some(query) = clauses.with_some_words()
-        {
-            self.rank((&query, scoring), false, homes, &mut top)?;
-        }
-        let best = top.best_first();
-        best.filter_map(|rank| self.found(rank).transpose())
-            .collect()
-    }
-
-    /// Offers the claims of a query to `top`.
-    ///
-    /// Of equal claims the latest wins. So segments, and batches of their matches, are gone over
-    /// backwards in time: else each claim would take the place of the one before.
-    fn rank(
-        &self,
-        (query, scoring): (&AnyQuery, EnableScoring<'_>),
-        is_whole: bool,
-        homes: &dyn Fn(Home) -> bool,
-        top: &mut TopQuestions,
-    ) -> Result<(), SearchError> {
-        let weight = query.weight(scoring)?;
-        let mut segments: Vec<_> = (0..).zip(self.columns.iter()).collect();
-        segments.sort_by_key(|(_, columns)| Reverse(columns.accepted.max_value()));
-        let mut matches = Vec::new();
-        for (number, columns) in segments {
-            let segment = self.searcher.segment_reader(number);
-            let mut threshold = score_to_beat(top);
-            let mut offer = |matches: &mut Vec<(DocId, f32)>| {
-                for (document, score) in matches.drain(..).rev() {
-                    let rank = ClaimRank {
-                        is_whole,
-                        score: thousandths(score),
-                        accepted: columns.accepted.first(document).unwrap_or(0),
-                        at: DocAddress::new(number, document),
+        self.prepare((search, weights), scope, |prepared| {
+            let mut top = TopQuestions::new(wanted);
+            for is_whole in [true, false] {
+                let is_due = match is_whole {
+                    true => search.below.is_none_or(|below| below.is_whole),
+                    false => prepared.has_partial_matches() && top.worst().is_none(),
+                };
+                for (place, part) in prepared.parts.iter().enumerate().filter(|_| is_due) {
+                    let is_newer = |worst: &SearchRank| {
+                        !search.is_scored() && worst.time > part.segment.accepted.max_value()
                     };
-                    if Some(rank) > top.worst()
-                        && !segment.is_deleted(document)
-                        && columns.home(document).is_some_and(homes)
-                        && let Some(question) = columns.question_hash.first(document)
-                    {
-                        top.offer(question, rank);
+                    if !top.worst().is_some_and(is_newer) {
+                        let ranking = SegmentRanking {
+                            part,
+                            place,
+                            search,
+                            is_whole,
+                        };
+                        ranking.offer_all(prepared.walk(part.segment, is_whole)?, &mut top);
                     }
                 }
-                score_to_beat(top)
-            };
-            weight.for_each_pruning(threshold, segment, &mut |document, score| {
-                matches.push((document, score));
-                if matches.len() == MATCHES_AT_ONCE {
-                    threshold = offer(&mut matches);
-                }
-                threshold
-            })?;
-            offer(&mut matches);
+            }
+            Ok(top
+                .best_first()
+                .filter_map(|best| self.found(best))
+                .collect())
+        })
+    }
+
+    fn found(&self, (rank, claim): (SearchRank, RankedClaim)) -> Option<FoundClaim> {
+        let (segment, document) = claim.at;
+        let segment = self.segments.get(segment)?;
+        Some(FoundClaim {
+            question: segment.question(document)?,
+            rank,
+            accepted: Stamp::from_bits(segment.accepted.first(document)?),
+            is_guess: claim.is_guess,
+        })
+    }
+}
+
+impl SegmentRanking<'_> {
+    /// Of equal claims the latest wins. So batches of matches are gone over backwards: else each
+    /// claim would take the place of the one before.
+    #[expect(clippy::cast_possible_truncation, reason = "it was a whole number")]
+    fn offer_all(&self, mut walk: SegmentWalk<'_>, top: &mut TopQuestions) {
+        let mut matches = Vec::new();
+        loop {
+            let worst = top.worst().filter(|worst| worst.is_whole == self.is_whole);
+            let least = worst.map_or(0, |worst| (worst.score() * SCORE_ONE as f32) as u32);
+            walk.skip_below(least);
+            let good = walk.by_ref().filter(|claim| claim.score >= least);
+            matches.extend(good.take(MATCHES_AT_ONCE));
+            if matches.is_empty() {
+                return;
+            }
+            matches
+                .drain(..)
+                .rev()
+                .for_each(|claim| self.offer(claim, top));
         }
-        Ok(())
     }
 
-    fn found(&self, rank: ClaimRank) -> Result<Option<FoundClaim>, SearchError> {
-        let columns = self.columns(rank.at);
-        let question = columns.and_then(|columns| columns.question(rank.at.doc_id));
-        let document: TantivyDocument = self.searcher.doc(rank.at)?;
-        let id = document.get_first(self.fields.id);
-        let id = id.and_then(|value| value.as_bytes()?.try_into().ok());
-        Ok(question.zip(id).map(|(question, id)| FoundClaim {
-            question,
-            id: RecordId(id),
-            is_whole: rank.is_whole,
-            score: rank.score as f32 / 1e3,
-            accepted: Stamp::from_bits(rank.accepted),
-        }))
+    fn offer(&self, claim: ScoredClaim, top: &mut TopQuestions) {
+        let (segment, document) = (self.part.segment, claim.document);
+        let times = if self.search.is_scored() {
+            &segment.stated
+        } else {
+            &segment.accepted
+        };
+        let Some(time) = times.first(document) else {
+            return; // a source
+        };
+        let order = (self.is_whole, shown(claim.score).to_bits(), time);
+        let order_of = |rank: &SearchRank| (rank.is_whole, rank.score_bits, rank.time);
+        let below = self.search.below.as_ref();
+        if top.worst().is_some_and(|worst| order < order_of(worst))
+            || below.is_some_and(|below| order > order_of(below))
+            || !self.part.has(document)
+        {
+            return;
+        }
+        let rank = SearchRank {
+            is_whole: self.is_whole,
+            score_bits: order.1,
+            time,
+            id: segment.id(document),
+        };
+        if below.is_none_or(|below| rank < *below) {
+            let ranked = RankedClaim {
+                question_hash: segment.question_hash.first(document).unwrap_or(0),
+                at: (self.place, document),
+                is_guess: claim.is_guess,
+            };
+            top.offer(rank, ranked);
+        }
     }
-
-    pub(crate) fn columns(&self, at: DocAddress) -> Option<&SegmentColumns> {
-        self.columns.get(usize::try_from(at.segment_ord).ok()?)
-    }
-}
-
-#[expect(clippy::cast_possible_truncation, reason = "scores are small")]
-fn thousandths(score: f32) -> u32 {
-    (score * 1e3 + 0.5) as u32
-}
-
-/// Claims with this score or less cannot be among the best. One that ties with the last still can.
-fn score_to_beat(top: &TopQuestions) -> f32 {
-    top.worst()
-        .map_or(f32::MIN, |worst| (worst.score as f32 - 1.0) / 1e3)
 }

@@ -1,4 +1,5 @@
-//! The folder of an index's files. They are never synced, since each start makes them anew.
+//! The folder of an index's files. They are never synced: a start checks them, and after a loss of
+//! power the log has all to make them anew.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Write};
@@ -28,6 +29,10 @@ impl UnsyncedFolder {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
             Ok(()) | Err(_) => fs::create_dir_all(path)?,
         }
+        Self::open(path)
+    }
+
+    pub(crate) fn open(path: &Path) -> tantivy::Result<Self> {
         Ok(Self {
             files: MmapDirectory::open(path)?,
             path: path.to_owned(),

@@ -4,13 +4,13 @@ use crate::document::{ClaimText, SourceText};
 use crate::find::ClaimFinder;
 use crate::folder::UnsyncedFolder;
 use crate::recent::RecentClaims;
-use crate::schema::{Fields, key, schema};
+use crate::schema::{Fields, VERSION, key, schema};
 use crate::words;
 use model::{RecordId, Stamp};
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use tantivy::indexer::{IndexWriterOptions, LogMergePolicy};
-use tantivy::{Index, IndexReader, IndexWriter, ReloadPolicy, Term};
+use tantivy::{Directory as _, Index, IndexReader, IndexWriter, ReloadPolicy, Term};
 
 /// How much memory new documents take until they are written to a file, in bytes.
 const MEMORY_BYTES: usize = 32 << 20;
@@ -19,14 +19,20 @@ const MERGED_DOCUMENTS_MAX: usize = 5_000_000;
 /// How many parts of the index are written anew at most for one commit.
 const MERGES_MAX: usize = 256;
 
-/// The index cannot be written or read. Make it anew.
+/// Why the index gives no answer.
 #[derive(Debug, thiserror::Error)]
-#[error("the text index does not work")]
-pub struct SearchError(#[from] tantivy::TantivyError);
+pub enum SearchError {
+    /// It cannot be written or read. Make it anew.
+    #[error("the text index does not work")]
+    Broken(#[from] tantivy::TantivyError),
+    /// Its vectors take more memory than it has for them. Words are still found.
+    #[error("the claims of a node have more vectors than it can search; add nodes to spread them")]
+    TooManyVectors,
+}
 
 impl From<std::io::Error> for SearchError {
     fn from(error: std::io::Error) -> Self {
-        Self(error.into())
+        Self::Broken(error.into())
     }
 }
 
@@ -35,6 +41,8 @@ pub struct ClaimIndex {
     writer: IndexWriter,
     reader: IndexReader,
     fields: Fields,
+    /// As of the last commit.
+    finder: ClaimFinder,
     recent: RecentClaims,
     /// Whether something was erased since the last commit.
     has_erased: bool,
@@ -56,10 +64,37 @@ impl ClaimIndex {
     ///
     /// [`SearchError`].
     pub fn create(folder: &Path) -> Result<Self, SearchError> {
-        let (schema, fields) = schema();
-        let index = Index::builder()
-            .schema(schema)
-            .open_or_create(UnsyncedFolder::create(folder)?)?;
+        let builder = Index::builder().schema(schema().0);
+        Self::of(&builder.open_or_create(UnsyncedFolder::create(folder)?)?)
+    }
+
+    /// Opens the index in a folder as of its last commit, with the note of that. Nothing if there is
+    /// none, or one of another version, or if a file is damaged. Cost: a read of all its files.
+    pub fn open(folder: &Path) -> Option<(Self, String)> {
+        let index = Index::open(UnsyncedFolder::open(folder).ok()?).ok()?;
+        let committed = index.load_metas().ok()?;
+        let note = committed
+            .payload?
+            .strip_prefix(VERSION)?
+            .strip_prefix(' ')?
+            .to_owned();
+        let segments = committed.segments.iter();
+        let segments: Vec<_> = segments.map(|segment| segment.id().uuid_string()).collect();
+        for entry in std::fs::read_dir(folder).ok()? {
+            let name = PathBuf::from(entry.ok()?.file_name());
+            if is_stray(&name, &segments) {
+                // A later erasure would not find it.
+                index.directory().delete(&name).ok()?;
+            } else if is_of_a_segment(&name) {
+                let is_whole = index.directory().validate_checksum(&name);
+                is_whole.ok().filter(|is_whole| *is_whole)?;
+            }
+        }
+        Some((Self::of(&index).ok()?, note))
+    }
+
+    fn of(index: &Index) -> Result<Self, SearchError> {
+        let (_, fields) = schema();
         index.tokenizers().register(words::NAME, words::analyzer());
         let options = IndexWriterOptions::builder()
             .memory_budget_per_thread(MEMORY_BYTES)
@@ -70,15 +105,17 @@ impl ClaimIndex {
         let mut merges = LogMergePolicy::default();
         merges.set_max_docs_before_merge(MERGED_DOCUMENTS_MAX);
         writer.set_merge_policy(Box::new(merges));
-        let reader = index
+        let reader: IndexReader = index
             .reader_builder()
             .reload_policy(ReloadPolicy::Manual)
             .try_into()?;
+        let finder = ClaimFinder::new(reader.searcher(), fields, None)?;
         Ok(Self {
             writer,
             reader,
             fields,
-            recent: RecentClaims::default(),
+            recent: RecentClaims::after(finder.latest()),
+            finder,
             has_erased: false,
             is_unswept: false,
         })
@@ -124,19 +161,33 @@ impl ClaimIndex {
         self.has_erased = true;
     }
 
-    /// Has everything found that was added, and nothing that was removed.
+    /// Treats all that was ever removed as erased.
+    pub fn erase_removed(&mut self) {
+        self.has_erased = true;
+    }
+
+    /// What was committed last.
+    pub fn finder(&self) -> ClaimFinder {
+        self.finder.clone()
+    }
+
+    /// Has everything found that was added, and nothing that was removed. [`ClaimIndex::open`]
+    /// gives the note back.
     ///
     /// # Errors
     ///
     /// [`SearchError`].
-    pub fn commit(&mut self) -> Result<ClaimFinder, SearchError> {
-        self.writer.commit()?;
+    pub fn commit(&mut self, note: &str) -> Result<ClaimFinder, SearchError> {
+        let mut commit = self.writer.prepare_commit()?;
+        commit.set_payload(&format!("{VERSION} {note}"));
+        commit.commit()?;
         if std::mem::take(&mut self.has_erased) {
             self.write_anew()?;
             self.is_unswept = true;
         }
         self.reader.reload()?;
-        ClaimFinder::new(self.reader.searcher(), self.fields)
+        self.finder = ClaimFinder::new(self.reader.searcher(), self.fields, Some(&self.finder))?;
+        Ok(self.finder())
     }
 
     /// Writes each part of the index that has removed documents without them.
@@ -164,16 +215,24 @@ impl ClaimIndex {
             self.writer.garbage_collect_files().wait()?;
             let index = self.writer.index();
             let parts = index.searchable_segment_metas()?;
-            // Each file of a part is called after it.
             let parts: Vec<_> = parts.iter().map(|part| part.id().uuid_string()).collect();
-            let is_old = |file: &Path| {
-                let name = file.to_string_lossy();
-                let of_a_part = name.bytes().take(32).all(|byte| byte.is_ascii_hexdigit());
-                of_a_part && !parts.iter().any(|part| name.starts_with(part))
-            };
             let files = index.directory().list_managed_files();
-            self.is_unswept = files.iter().any(|file| is_old(file));
+            self.is_unswept = files.iter().any(|file| is_stray(file, &parts));
         }
         Ok(!self.is_unswept)
     }
+}
+
+/// Each file of a segment is called after it.
+fn is_of_a_segment(file: &Path) -> bool {
+    file.to_string_lossy()
+        .bytes()
+        .take(32)
+        .all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// Whether a file is of another segment than these.
+fn is_stray(file: &Path, segments: &[String]) -> bool {
+    let name = file.to_string_lossy();
+    is_of_a_segment(file) && !segments.iter().any(|segment| name.starts_with(segment))
 }

@@ -1,29 +1,41 @@
-//! A full-text index over the claims of one node.
+//! An index of the words and vectors of one node's claims.
 //!
-//! Claims go in with [`ClaimIndex`], and [`ClaimFinder`] finds them by their words, by ranges of
-//! their values, and counts them by name. The index is derived and begins empty at each start: the
-//! node feeds it from the log. It never decides which claims count, and knows no other node.
+//! Claims go in with [`ClaimIndex`], and [`ClaimFinder`] finds them by words, vectors and ranges of
+//! values, and counts them by name. The index is derived: the node feeds it from the log. It never
+//! decides which claims count, and knows no other node.
 //!
-//! [Tantivy](https://docs.rs/tantivy) does the work. This crate says what a word is, and which
-//! words are near enough to another one.
+//! Invariant: a claim's rank depends only on the claim, the names of its subject, its source, and
+//! the [weights](model::search::SearchWeights) of the search. The weights come from the sum of all
+//! owners' [statistics](ClaimFinder::statistics), so a cluster ranks as one index would.
+//!
+//! [Tantivy](https://docs.rs/tantivy) keeps the dictionaries, postings and columns.
 
-mod columns;
 mod count;
 mod dates;
 mod document;
+mod filter;
 mod find;
 mod folder;
+mod forms;
 mod index;
-mod query;
+mod matches;
+mod phrase;
 mod ranking;
 mod recent;
 mod schema;
+mod segment;
+mod statistics;
 #[cfg(test)]
 mod tests;
 mod variants;
+mod vectors;
 mod visible;
+mod walk;
 mod words;
 
 pub use document::{ClaimText, SourceText, TextValue};
 pub use find::ClaimFinder;
 pub use index::{ClaimIndex, SearchError};
+pub use phrase::search_words;
+pub use statistics::weights;
+pub use visible::SearchScope;

@@ -25,6 +25,14 @@ struct ClaimGeneration {
 }
 
 impl RecentClaims {
+    /// For an index that has claims up to this stamp.
+    pub(crate) fn after(forgotten_to: Stamp) -> Self {
+        Self {
+            forgotten_to,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn note(&mut self, key: u64, stamp: Stamp) {
         if self.newer.keys.len() == GENERATION_CLAIMS {
             self.forgotten_to = self.forgotten_to.max(self.older.latest);

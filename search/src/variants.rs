@@ -1,157 +1,160 @@
-//! The words of an index that may stand for a word of a search.
+//! The words of a dictionary that may stand for a word of a search, and how much each counts.
 //!
-//! A word that occurs in the index matches itself and its inflections. Only a word that occurs in
-//! no field is taken as a prefix of others, or else as misspelt. For a confined search the index
-//! has only the words of its [visible part](crate::visible).
+//! Whether a word stands for another never depends on what else the dictionary has.
 
-use crate::find::ClaimFinder;
-use crate::index::SearchError;
-use crate::visible::VisiblePart;
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
-use tantivy::Term;
+use crate::forms::WordForms;
+use crate::words::is_unspaced;
+use model::search::WordMatching;
+use std::cell::OnceCell;
 use tantivy::postings::TermInfo;
 use tantivy::query::FuzzyTermQuery;
 use tantivy::schema::Field;
 use tantivy::termdict::TermDictionary;
+use tantivy::{Result, Term};
 
-/// The most other words of a field that may stand for one: those with the most claims.
-const VARIANTS_MAX: usize = 32;
-/// From so many characters on, a word has inflections.
-const INFLECTED_FROM: usize = 4;
-/// How many characters an inflection adds to a word.
-const INFLECTION_MAX: usize = 3;
+/// From so many characters on, a word may have an ending that no stemmer here knows,
+const LENGTHENED_FROM: usize = 4;
+/// of at most so many.
+const ENDING_MAX: usize = 3;
 /// From so many characters on, a word may be misspelt in one place, and in two.
 const MISSPELT_FROM: [usize; 2] = [4, 8];
-/// The weight of a word with the same beginning.
-const AS_BEGINNING: f32 = 0.5;
-/// The weight of a word that differs in one place, and in two.
-const AS_MISSPELT: [f32; 2] = [0.4, 0.2];
 
-/// A word of the index. The word that was asked for has the weight 1.
-pub(crate) struct WordVariant {
-    pub(crate) term: Term,
-    pub(crate) weight: f32,
+/// How a word of the index is related to the one that was asked for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum VariantKind {
+    Same,
+    /// `allergy` for `allergies`.
+    Form,
+    /// `c++` for `c`.
+    Signed,
+    /// It begins with the word. This and the next one are guesses.
+    Longer,
+    Misspelt,
 }
 
-/// Words, with the number of their claims.
-#[derive(Default)]
-struct WordCounts(BTreeMap<String, u64>);
-
-/// Counts a word of a dictionary.
-type CountWord<'a> = dyn FnMut(&str, &TermInfo) -> tantivy::Result<()> + 'a;
-
-impl ClaimFinder {
-    /// All that stands for a word, in claims, notes and sources.
-    pub(crate) fn variants(
-        &self,
-        word: &str,
-        visible: Option<&VisiblePart<'_>>,
-    ) -> Result<Vec<WordVariant>, SearchError> {
-        let length = word.chars().count();
-        let mut found = Vec::new();
-        for field in self.fields.of_words() {
-            let term = Term::from_field_text(field, word);
-            let occurs = match visible {
-                Some(visible) => !visible.with_term(&term)?.is_empty(),
-                None => self.searcher.doc_freq(&term)? > 0,
-            };
-            if occurs {
-                found.push(WordVariant { term, weight: 1.0 });
-            }
+impl VariantKind {
+    /// What one occurrence counts, in hundredths.
+    pub(crate) fn frequency(self) -> u32 {
+        match self {
+            Self::Same => 100,
+            Self::Form => 75,
+            Self::Signed | Self::Longer => 40,
+            Self::Misspelt => 30,
         }
-        if found.is_empty() {
-            found = self.longer(word, usize::MAX, visible)?;
-        } else if length >= INFLECTED_FROM {
-            found.extend(self.longer(word, length + INFLECTION_MAX, visible)?);
-        }
-        for (places, (from, weight)) in (1..).zip(MISSPELT_FROM.into_iter().zip(AS_MISSPELT)) {
-            if found.is_empty() && length >= from {
-                found = self.misspelt(word, (places, weight), visible)?;
-            }
-        }
-        Ok(found)
     }
 
-    /// Other words that begin with this one, up to a length.
-    fn longer(
-        &self,
-        word: &str,
-        length_max: usize,
-        visible: Option<&VisiblePart<'_>>,
-    ) -> Result<Vec<WordVariant>, SearchError> {
-        let end = format!("{word}{}", char::MAX);
-        self.most_frequent(AS_BEGINNING, visible, |dictionary, count| {
-            let mut words = dictionary.range().gt(word).lt(&end).into_stream()?;
-            while words.advance() {
-                let other = String::from_utf8_lossy(words.key());
-                if other.chars().count() <= length_max {
-                    count(&other, words.value())?;
-                }
-            }
-            Ok(())
-        })
-    }
-
-    /// Words that differ from this one in so many places.
-    fn misspelt(
-        &self,
-        word: &str,
-        (places, weight): (u8, f32),
-        visible: Option<&VisiblePart<'_>>,
-    ) -> Result<Vec<WordVariant>, SearchError> {
-        // The automaton is costly to build, and the same for all fields and segments.
-        let term = Term::from_field_text(self.fields.words, word);
-        let automaton = FuzzyTermQuery::new(term, places, true).automaton()?;
-        self.most_frequent(weight, visible, |dictionary, count| {
-            let mut words = dictionary.search(&automaton).into_stream()?;
-            while words.advance() {
-                count(&String::from_utf8_lossy(words.key()), words.value())?;
-            }
-            Ok(())
-        })
-    }
-
-    /// Of the words that `pick` takes from each dictionary, those with the most claims.
-    fn most_frequent(
-        &self,
-        weight: f32,
-        visible: Option<&VisiblePart<'_>>,
-        pick: impl Fn(&TermDictionary, &mut CountWord<'_>) -> tantivy::Result<()>,
-    ) -> Result<Vec<WordVariant>, SearchError> {
-        let mut found = Vec::new();
-        for field in self.fields.of_words() {
-            let mut counts = WordCounts::default();
-            for (number, segment) in (0..).zip(self.searcher.segment_readers()) {
-                let index = segment.inverted_index(field)?;
-                pick(index.terms(), &mut |word, info| {
-                    let claims = match visible {
-                        Some(visible) => {
-                            visible.with_word((number, field), (&index, info))?.len() as u64
-                        }
-                        None => info.doc_freq.into(),
-                    };
-                    counts.add(word, claims);
-                    Ok(())
-                })?;
-            }
-            found.extend(counts.most(field).map(|term| WordVariant { term, weight }));
-        }
-        Ok(found)
+    pub(crate) fn is_guess(self) -> bool {
+        self >= Self::Longer
     }
 }
 
-impl WordCounts {
-    fn add(&mut self, word: &str, claims: u64) {
-        if claims > 0 {
-            *self.0.entry(word.to_owned()).or_default() += claims;
+/// Adds the words of a dictionary that an automaton accepts.
+type MisspeltWords = Box<dyn Fn(&TermDictionary) -> Result<Vec<TermInfo>>>;
+
+/// A word of a search, and how freely it is matched.
+pub(crate) struct WordVariants<'a> {
+    forms: WordForms<'a>,
+    matching: WordMatching,
+    /// The variants that are looked up one by one.
+    listed: Vec<(String, VariantKind)>,
+    /// The automaton is costly to build, and the same for all fields and segments.
+    misspelt: OnceCell<Option<MisspeltWords>>,
+}
+
+impl<'a> WordVariants<'a> {
+    pub(crate) fn new(word: &'a str, matching: WordMatching) -> Self {
+        let forms = WordForms::of(word);
+        let of_kind = |words: Vec<String>, kind| words.into_iter().map(move |word| (word, kind));
+        let listed = of_kind(vec![word.to_owned()], VariantKind::Same)
+            .chain(of_kind(forms.irregular(), VariantKind::Form))
+            .chain(of_kind(forms.signed(), VariantKind::Signed));
+        Self {
+            listed: listed.collect(),
+            forms,
+            matching,
+            misspelt: OnceCell::new(),
         }
     }
 
-    fn most(self, field: Field) -> impl Iterator<Item = Term> {
-        let mut words: Vec<_> = self.0.into_iter().collect();
-        words.sort_by_key(|(_, claims)| Reverse(*claims));
-        let most = words.into_iter().take(VARIANTS_MAX);
-        most.map(move |(word, _)| Term::from_field_text(field, &word))
+    pub(crate) fn word(&self) -> &str {
+        self.forms.word
+    }
+
+    /// Whether this way of matching applies to the word. A number is never guessed at.
+    pub(crate) fn is_possible(&self) -> bool {
+        let word = self.word();
+        let may_be_misspelt = |from| self.forms.is_plain() && word.chars().count() >= from;
+        match self.matching {
+            WordMatching::Forms => true,
+            WordMatching::Beginning => {
+                let is_in_number = |one: char| one.is_numeric() || "+-.".contains(one);
+                let is_number = word.chars().all(is_in_number) && word.parse::<f64>().is_ok();
+                !is_number && !word.starts_with(is_unspaced)
+            }
+            WordMatching::OneTypo => may_be_misspelt(MISSPELT_FROM[0]),
+            WordMatching::TwoTypos => may_be_misspelt(MISSPELT_FROM[1]),
+        }
+    }
+
+    /// The variants that a dictionary has, each once.
+    pub(crate) fn among(&self, words: &TermDictionary) -> Result<Vec<(TermInfo, VariantKind)>> {
+        let mut found = Vec::new();
+        if words.num_terms() == 0 {
+            return Ok(found);
+        }
+        for (word, kind) in &self.listed {
+            found.extend(words.get(word)?.map(|info| (info, *kind)));
+        }
+        let is_completed = self.matching == WordMatching::Beginning;
+        if let Some(beginning) = (self.forms.beginning()).or(is_completed.then(|| self.word())) {
+            let end = format!("{beginning}{}", char::MAX);
+            let mut stream = words.range().ge(beginning).lt(&end).into_stream()?;
+            while stream.advance() {
+                let kind = str::from_utf8(stream.key())
+                    .ok()
+                    .and_then(|word| self.kind_of(word));
+                found.extend(kind.map(|kind| (stream.value().clone(), kind)));
+            }
+        }
+        if let Some(misspelt) = self.misspelt.get_or_init(|| self.automaton()) {
+            found.extend(
+                misspelt(words)?
+                    .into_iter()
+                    .map(|info| (info, VariantKind::Misspelt)),
+            );
+        }
+        found.sort_by_key(|(info, kind)| (info.postings_range.start, *kind));
+        found.dedup_by_key(|(info, _)| info.postings_range.start);
+        Ok(found)
+    }
+
+    /// How a word that begins like this one is related to it.
+    fn kind_of(&self, other: &str) -> Option<VariantKind> {
+        if self.forms.inflects_to(other) {
+            return Some(VariantKind::Form);
+        }
+        let ending = other.strip_prefix(self.word())?;
+        let is_inflected = self.word().chars().count() >= LENGTHENED_FROM
+            && ending.chars().count() <= ENDING_MAX
+            && ending.chars().all(char::is_alphabetic);
+        (is_inflected || self.matching == WordMatching::Beginning).then_some(VariantKind::Longer)
+    }
+
+    fn automaton(&self) -> Option<MisspeltWords> {
+        let places = match self.matching {
+            WordMatching::Forms | WordMatching::Beginning => return None,
+            WordMatching::OneTypo => 1,
+            WordMatching::TwoTypos => 2,
+        };
+        let term = Term::from_field_text(Field::from_field_id(0), self.word());
+        let automaton = FuzzyTermQuery::new(term, places, true).automaton().ok()?;
+        Some(Box::new(move |words| {
+            let mut found = Vec::new();
+            let mut stream = words.search(&automaton).into_stream()?;
+            while stream.advance() {
+                found.push(stream.value().clone());
+            }
+            Ok(found)
+        }))
     }
 }

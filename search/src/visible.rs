@@ -1,170 +1,115 @@
-//! The part of an index that a confined search may depend on: the claims on its subjects, and the
-//! sources that their own authors cite there.
+//! The part of an index that a search may depend on: the claims of the homes that were asked for,
+//! up to the time of the search, and for a confined search only those on its subjects.
 //!
-//! Which words stand for another, and how much a word weighs, follow from this part alone.
-//! Otherwise hits and scores would tell which words other claims have.
+//! Statistics and guesses follow from this part alone. Otherwise a cluster would count claims
+//! twice, and hits and scores would tell which words other claims have.
 
+use crate::filter;
 use crate::find::ClaimFinder;
 use crate::index::SearchError;
-use crate::query::{all_of, any_of, equal};
-use std::cell::RefCell;
-use std::collections::BTreeMap;
-use tantivy::index::InvertedIndexReader;
-use tantivy::postings::TermInfo;
-use tantivy::query::{Bm25StatisticsProvider, EnableScoring, Query};
-use tantivy::schema::{Field, IndexRecordOption};
-use tantivy::{DocAddress, DocId, DocSet, TERMINATED, Term};
+use crate::segment::{HomeCounts, OpenSegment};
+use model::search::ClaimSearch;
+use model::{Home, RecordId, Stamp};
+use std::fmt;
+use tantivy::DocId;
+use tantivy::query::EnableScoring;
 
-/// The documents that a search may depend on.
+/// What the node knows and the index does not.
+#[derive(Clone, Copy)]
+pub struct SearchScope<'a> {
+    /// Whether this node is to answer for a home.
+    pub homes: &'a dyn Fn(Home) -> bool,
+    /// Whether a claim was retracted. It is asked only of names of subjects.
+    pub is_retracted: &'a dyn Fn(&RecordId) -> bool,
+}
+
+impl fmt::Debug for SearchScope<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SearchScope").finish_non_exhaustive()
+    }
+}
+
+/// The visible claims of one segment.
 pub(crate) struct VisiblePart<'a> {
-    finder: &'a ClaimFinder,
-    /// For each segment and document, whether it is a claim on the subjects.
-    claims: Vec<Vec<bool>>,
-    claim_count: u64,
-    /// How many words these claims have in a field, as far as that was asked.
-    tokens: RefCell<BTreeMap<Field, u64>>,
-    /// Whether a source is visible, as far as that was asked.
-    sources: RefCell<BTreeMap<DocAddress, bool>>,
+    pub(crate) segment: &'a OpenSegment,
+    /// By the number of a home.
+    homes: Vec<bool>,
+    /// The bits of the last visible stamp, if the segment has later ones.
+    until: Option<u64>,
+    /// For a confined search, whether each document is on its subjects.
+    subjects: Option<Vec<bool>>,
 }
 
-impl<'a> VisiblePart<'a> {
-    /// The part with the claims that `subjects` finds. Cost: a pass over all documents.
-    pub(crate) fn of(finder: &'a ClaimFinder, subjects: &dyn Query) -> Result<Self, SearchError> {
-        let weight = subjects.weight(EnableScoring::disabled_from_searcher(&finder.searcher))?;
-        let mut claims = Vec::new();
-        for segment in finder.searcher.segment_readers() {
-            let mut visible = vec![false; place(segment.max_doc())];
-            weight.for_each_no_score(segment, &mut |documents| {
-                for document in documents {
-                    if let Some(is_visible) = visible.get_mut(place(*document)) {
-                        *is_visible = !segment.is_deleted(*document);
-                    }
-                }
-            })?;
-            claims.push(visible);
-        }
-        Ok(Self {
-            finder,
-            claim_count: claims.iter().flatten().copied().map(u64::from).sum(),
-            claims,
-            tokens: RefCell::default(),
-            sources: RefCell::default(),
-        })
-    }
-
-    /// The visible documents of a segment that have a word of `field`.
-    pub(crate) fn with_word(
+impl ClaimFinder {
+    /// A part for each segment. Cost: for a confined search, a pass over all documents.
+    pub(crate) fn visible(
         &self,
-        (segment, field): (u32, Field),
-        (index, word): (&InvertedIndexReader, &TermInfo),
-    ) -> tantivy::Result<Vec<DocAddress>> {
-        let postings = index.read_postings_from_terminfo(word, IndexRecordOption::Basic)?;
-        let mut visible = Vec::new();
-        for at in documents(postings).map(|document| DocAddress::new(segment, document)) {
-            let is_source = field == self.finder.fields.source_words;
-            if self.has_claim(at) || (is_source && self.has_source(at)?) {
-                visible.push(at);
+        search: &ClaimSearch,
+        scope: SearchScope<'_>,
+    ) -> Result<Vec<VisiblePart<'_>>, SearchError> {
+        let homes = (0..Home::COUNT).map(|home| Home::from_number(home).is_some_and(scope.homes));
+        let homes: Vec<_> = homes.collect();
+        let scoring = EnableScoring::disabled_from_searcher(&self.searcher);
+        let subjects = search
+            .is_confined
+            .then(|| filter::subjects(&self.fields, search));
+        let subjects = subjects.map(|query| query.weight(scoring)).transpose()?;
+        let mut parts = Vec::new();
+        for segment in self.segments.iter() {
+            let until = search.until.map(Stamp::to_bits);
+            let mut part = VisiblePart {
+                segment,
+                homes: homes.clone(),
+                until: until.filter(|until| *until < segment.accepted.max_value()),
+                subjects: None,
+            };
+            if let Some(subjects) = &subjects {
+                let visible = part
+                    .subjects
+                    .insert(vec![false; place(segment.reader.max_doc())]);
+                subjects.for_each_no_score(&segment.reader, &mut |documents| {
+                    for document in documents {
+                        if let Some(is_visible) = visible.get_mut(place(*document)) {
+                            *is_visible = true;
+                        }
+                    }
+                })?;
             }
+            parts.push(part);
         }
-        Ok(visible)
-    }
-
-    /// The visible documents that have a word.
-    pub(crate) fn with_term(&self, term: &Term) -> tantivy::Result<Vec<DocAddress>> {
-        let mut visible = Vec::new();
-        for (number, segment) in (0..).zip(self.finder.searcher.segment_readers()) {
-            let index = segment.inverted_index(term.field())?;
-            if let Some(word) = index.get_term_info(term)? {
-                visible.extend(self.with_word((number, term.field()), (&index, &word))?);
-            }
-        }
-        Ok(visible)
-    }
-
-    fn has_claim(&self, at: DocAddress) -> bool {
-        let segment = self.claims.get(place(at.segment_ord));
-        segment.and_then(|claims| claims.get(place(at.doc_id))) == Some(&true)
-    }
-
-    fn has_source(&self, at: DocAddress) -> tantivy::Result<bool> {
-        if let Some(known) = self.sources.borrow().get(&at) {
-            return Ok(*known);
-        }
-        let is_visible = self.is_cited_by_an_author(at)?;
-        self.sources.borrow_mut().insert(at, is_visible);
-        Ok(is_visible)
-    }
-
-    fn is_cited_by_an_author(&self, source: DocAddress) -> tantivy::Result<bool> {
-        let fields = self.finder.fields;
-        let searcher = &self.finder.searcher;
-        let columns = self.finder.columns(source);
-        let Some((columns, id)) = columns.zip(columns.and_then(|one| one.source(source.doc_id)))
-        else {
-            return Ok(false);
-        };
-        let authors = columns.agents(source.doc_id);
-        let by_an_author = any_of(authors.iter().map(|author| equal(fields.agent, author)));
-        let citing = all_of([equal(fields.source, &id), by_an_author].into_iter());
-        let citing = citing.weight(EnableScoring::disabled_from_searcher(searcher))?;
-        for (number, segment) in (0..).zip(searcher.segment_readers()) {
-            let mut found = documents(citing.scorer(segment, 1.0)?);
-            if found.any(|document| self.has_claim(DocAddress::new(number, document))) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        Ok(parts)
     }
 }
 
-impl Bm25StatisticsProvider for VisiblePart<'_> {
-    fn total_num_tokens(&self, field: Field) -> tantivy::Result<u64> {
-        if let Some(known) = self.tokens.borrow().get(&field) {
-            return Ok(*known);
-        }
-        let mut tokens = 1; // a mean length of zero would be divided by
-        if self.finder.fields.of_words().contains(&field) {
-            for (segment, claims) in self
-                .finder
-                .searcher
-                .segment_readers()
-                .iter()
-                .zip(&self.claims)
-            {
-                let lengths = segment.get_fieldnorms_reader(field)?;
-                let visible = (0..).zip(claims).filter(|(_, is_visible)| **is_visible);
-                let visible = visible.map(|(document, _)| u64::from(lengths.fieldnorm(document)));
-                tokens += visible.sum::<u64>();
-            }
-        }
-        self.tokens.borrow_mut().insert(field, tokens);
-        Ok(tokens)
+impl VisiblePart<'_> {
+    pub(crate) fn has(&self, document: DocId) -> bool {
+        let is_asked = |home| self.homes.get(home) == Some(&true);
+        self.has_in_any_home(document) && self.segment.home(document).is_some_and(is_asked)
     }
 
-    fn total_num_docs(&self) -> tantivy::Result<u64> {
-        Ok(self.claim_count.max(1))
+    /// The same, whichever home a claim has.
+    pub(crate) fn has_in_any_home(&self, document: DocId) -> bool {
+        let segment = self.segment;
+        (self.subjects.as_ref()).is_none_or(|all| all.get(place(document)) == Some(&true))
+            && !segment.reader.is_deleted(document)
+            && (self.until).is_none_or(|until| segment.accepted.first(document) <= Some(until))
     }
 
-    /// Other terms than the words of claims only filter, and add nothing to a score.
-    fn doc_freq(&self, term: &Term) -> tantivy::Result<u64> {
-        let fields = self.finder.fields;
-        match [fields.words, fields.notes].contains(&term.field()) {
-            true => Ok(self.with_term(term)?.len() as u64),
-            false => Ok(0),
-        }
+    /// Whether only homes decide what is visible, so that counts by home hold for other searches.
+    pub(crate) fn is_by_homes(&self) -> bool {
+        self.until.is_none() && self.subjects.is_none()
+    }
+
+    /// The sum over the homes that were asked for.
+    pub(crate) fn sum(&self, counts: &HomeCounts) -> u64 {
+        let asked = counts
+            .iter()
+            .zip(&self.homes)
+            .filter(|(_, is_asked)| **is_asked);
+        asked.map(|(count, _)| count).sum()
     }
 }
 
-fn documents(mut set: impl DocSet) -> impl Iterator<Item = DocId> {
-    std::iter::from_fn(move || {
-        let document = set.doc();
-        (document != TERMINATED).then(|| {
-            set.advance();
-            document
-        })
-    })
-}
-
-fn place(number: u32) -> usize {
+pub(crate) fn place(number: u32) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }

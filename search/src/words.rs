@@ -1,41 +1,57 @@
-//! Splits text into words, ignoring capitals and accents.
+//! Splits text into words, ignoring capitals, accents and vowel marks.
 //!
 //! Chinese, Japanese, Thai and others write no spaces between words. There each two characters that
-//! follow each other are a word.
+//! follow each other are a word. Signs are kept where they carry meaning: `c++`, `-40`, and beside
+//! their parts `373.15` and `ann@example.org`.
 
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
-use tantivy::tokenizer::{AsciiFoldingFilter, RemoveLongFilter, TextAnalyzer};
-use tantivy::tokenizer::{Token, TokenStream, Tokenizer};
+use tantivy::tokenizer::{AsciiFoldingFilter, TextAnalyzer, Token, TokenStream, Tokenizer};
 use unicode_segmentation::UnicodeSegmentation as _;
 
 /// Under this name the index knows [`analyzer`].
 pub(crate) const NAME: &str = "words";
-/// Longer words are left out, in bytes: hashes and the like.
-const BYTES_MAX: usize = 80;
+/// Longer words are cut, in bytes. A hash of 512 bits fits.
+const BYTES_MAX: usize = 160;
+/// What may stand behind a word, and before a number, as a part of it.
+pub(crate) const SUFFIXES: [&str; 4] = ["++", "+", "#", "-"];
+pub(crate) const SIGNS: [char; 2] = ['-', '+'];
+/// What joins the parts of a number, a version, a date or an address.
+const JOINERS: [char; 4] = ['.', '-', '_', '@'];
 
-/// Splits a text into words.
+/// Splits the text of a claim into words.
 pub(crate) fn analyzer() -> TextAnalyzer {
-    TextAnalyzer::builder(WordSplitter)
-        .filter(RemoveLongFilter::limit(BYTES_MAX))
+    analyzer_of(WordSplitter { is_claim: true })
+}
+
+/// The words of a search, in their order.
+pub(crate) fn words(text: &str) -> Vec<String> {
+    tokens(analyzer_of(WordSplitter { is_claim: false }), text)
+}
+
+/// A word without the sign before or behind it.
+pub(crate) fn unsigned(word: &str) -> &str {
+    word.trim_start_matches(SIGNS)
+        .trim_end_matches(['+', '#', '-'])
+}
+
+fn analyzer_of(splitter: WordSplitter) -> TextAnalyzer {
+    TextAnalyzer::builder(splitter)
         .filter(AsciiFoldingFilter)
         .build()
 }
 
-/// The words of a text, each once, in their order.
-pub(crate) fn words(text: &str) -> Vec<String> {
-    let mut analyzer = analyzer();
-    let mut stream = analyzer.token_stream(text);
+fn tokens(mut analyzer: TextAnalyzer, text: &str) -> Vec<String> {
     let mut words = Vec::new();
-    while let Some(token) = stream.next() {
-        if !words.contains(&token.text) {
-            words.push(token.text.clone());
-        }
-    }
+    let mut stream = analyzer.token_stream(text);
+    stream.process(&mut |token| words.push(token.text.clone()));
     words
 }
 
-#[derive(Clone, Debug)]
-struct WordSplitter;
+#[derive(Clone, Copy, Debug)]
+struct WordSplitter {
+    /// In a claim each Chinese character is a word too, so that it is found alone.
+    is_claim: bool,
+}
 
 /// The words of one text.
 struct WordStream {
@@ -48,7 +64,7 @@ impl Tokenizer for WordSplitter {
 
     fn token_stream<'a>(&'a mut self, text: &'a str) -> WordStream {
         WordStream {
-            words: split(text).into_iter(),
+            words: self.split(text).into_iter(),
             token: Token::default(),
         }
     }
@@ -56,9 +72,10 @@ impl Tokenizer for WordSplitter {
 
 impl TokenStream for WordStream {
     fn advance(&mut self) -> bool {
-        let Some(word) = self.words.next() else {
+        let Some(mut word) = self.words.next() else {
             return false;
         };
+        word.truncate(word.floor_char_boundary(BYTES_MAX));
         self.token.text = word;
         self.token.position = self.token.position.wrapping_add(1);
         true
@@ -73,77 +90,128 @@ impl TokenStream for WordStream {
     }
 }
 
-fn split(text: &str) -> Vec<String> {
-    if text.is_ascii() {
-        return text
-            .split(|character: char| !character.is_ascii_alphanumeric())
-            .filter(|word| !word.is_empty())
-            .map(str::to_ascii_lowercase)
-            .collect();
-    }
-    let mut words = Vec::new();
-    let mut word = String::new();
-    // The characters since the last space of a script that has none between words.
-    let mut run: Vec<&str> = Vec::new();
-    let text = folded(text);
-    for piece in text.graphemes(true) {
-        let first = piece.chars().next().filter(|first| first.is_alphanumeric());
-        let is_unspaced = first.is_some_and(is_unspaced);
-        if !is_unspaced {
-            pair(&mut run, &mut words);
+impl WordSplitter {
+    fn split(self, text: &str) -> Vec<String> {
+        let mut words = Vec::new();
+        if text.is_ascii() {
+            split_spaced(&text.to_ascii_lowercase(), &mut words);
+            return words;
         }
-        match first {
-            Some(_) if !is_unspaced => {
-                word.push_str(piece);
+        let text = folded(text);
+        let pieces: Vec<_> = text.graphemes(true).collect();
+        let is_unspaced = |piece: &&str| piece.starts_with(is_unspaced);
+        for run in pieces.chunk_by(|one, next| is_unspaced(one) == is_unspaced(next)) {
+            if !run.iter().all(is_unspaced) {
+                split_spaced(&run.concat(), &mut words);
                 continue;
             }
-            Some(_) => run.push(piece),
-            None => {}
+            let is_word =
+                |piece: &&&str| run.len() == 1 || self.is_claim && piece.starts_with(is_ideograph);
+            words.extend(run.iter().filter(is_word).map(|piece| (*piece).to_owned()));
+            words.extend(run.windows(2).map(<[&str]>::concat));
         }
-        words.extend(Some(std::mem::take(&mut word)).filter(|word| !word.is_empty()));
+        words
     }
-    pair(&mut run, &mut words);
-    words.extend(Some(word).filter(|word| !word.is_empty()));
-    words
 }
 
-/// The text in small letters, without the accents of European scripts, and with wide and narrow
-/// forms of a character as one.
+fn split_spaced(text: &str, words: &mut Vec<String>) {
+    let is_kept = |letter| is_letter(letter) || JOINERS.contains(&letter) || "+#,".contains(letter);
+    for chunk in text.split(|letter| !is_kept(letter)) {
+        let chunk = chunk.trim_end_matches(['.', ',']);
+        match is_grouped_number(chunk) {
+            true => split_chunk(&chunk.replace(',', ""), words),
+            false => chunk.split(',').for_each(|part| split_chunk(part, words)),
+        }
+    }
+}
+
+/// Whether a text is like `12,311,974` or `-1,200.5`.
+fn is_grouped_number(text: &str) -> bool {
+    let whole = unsigned(text).split('.').next().unwrap_or_default();
+    let has_digits = |group: &str, least| {
+        (least..=3).contains(&group.len()) && group.bytes().all(|byte| byte.is_ascii_digit())
+    };
+    whole.split_once(',').is_some_and(|(first, rest)| {
+        has_digits(first, 1) && rest.split(',').all(|group| has_digits(group, 3))
+    })
+}
+
+/// Adds the words of a text that has only letters, digits, signs and joiners.
+fn split_chunk(chunk: &str, words: &mut Vec<String>) {
+    let rest = chunk.trim_start_matches(|letter| !is_letter(letter));
+    let body = rest.trim_end_matches(|letter| !is_letter(letter));
+    let (before, behind) = (chunk.strip_suffix(rest), rest.strip_prefix(body));
+    let is_number = body.starts_with(|first: char| first.is_ascii_digit());
+    let sign = before.filter(|sign| is_number && sign.len() == 1 && sign.starts_with(SIGNS));
+    // A hyphen behind a longer word stands for a part that is left out: `pre- and post-war`.
+    let is_suffix = |suffix: &&str| SUFFIXES.contains(suffix) && (*suffix != "-" || body.len() < 3);
+    let (sign, suffix) = (sign.unwrap_or(""), behind.filter(is_suffix).unwrap_or(""));
+    let mut parts = body.split(|letter| !is_letter(letter)).peekable();
+    let is_joined = parts.peek() != Some(&body);
+    let is_whole = !is_joined
+        || !suffix.is_empty()
+        || body.contains(|letter: char| letter.is_ascii_digit() || letter == '@');
+    if is_joined {
+        words.extend(parts.filter(|part| !part.is_empty()).map(str::to_owned));
+    }
+    if is_whole && !body.is_empty() {
+        words.push([sign, body, suffix].concat());
+    }
+}
+
+/// The viramas of Indic scripts and the joiner of Persian are no letters, but stand within words.
+fn is_letter(letter: char) -> bool {
+    let is_indic_mark = ('\u{900}'..='\u{dff}').contains(&letter) && !"।॥".contains(letter);
+    letter.is_alphanumeric() || is_indic_mark || matches!(letter, '\u{200c}' | '\u{200d}')
+}
+
+/// The text in small letters, without accents and optional vowel marks, and with all forms of a
+/// character as one.
 fn folded(text: &str) -> String {
     let parts = DecomposingNormalizerBorrowed::new_nfkd().normalize(text);
-    let is_accent = |character: &char| ('\u{300}'..='\u{36f}').contains(character);
-    let plain: String = parts
-        .chars()
-        .filter(|character| !is_accent(character))
-        .flat_map(char::to_lowercase)
-        .collect();
+    let unify = |letter| match letter {
+        'ς' => 'σ',
+        '\u{2212}' => '-',
+        other => other,
+    };
+    let plain = parts.chars().filter(|letter| !is_optional_mark(*letter));
+    let plain: String = plain.flat_map(char::to_lowercase).map(unify).collect();
     ComposingNormalizerBorrowed::new_nfc()
         .normalize(&plain)
         .into_owned()
 }
 
-/// Thai, Lao, Burmese, Khmer, Japanese and Chinese.
-fn is_unspaced(character: char) -> bool {
+/// The accents of European scripts, the points of Hebrew, and the vowels and tatweel of Arabic.
+fn is_optional_mark(letter: char) -> bool {
     matches!(
-        u32::from(character),
-        0x0e00..=0x0eff
-            | 0x1000..=0x109f
-            | 0x1780..=0x17ff
-            | 0x3040..=0x30ff
-            | 0x3400..=0x4dbf
-            | 0x4e00..=0x9fff
-            | 0xf900..=0xfaff
-            | 0x20000..=0x3ffff
+        u32::from(letter),
+        0x300..=0x36f
+            | 0x591..=0x5bd
+            | 0x5bf
+            | 0x5c1..=0x5c2
+            | 0x5c4..=0x5c5
+            | 0x5c7
+            | 0x610..=0x61a
+            | 0x640
+            | 0x64b..=0x65f
+            | 0x670
     )
 }
 
-/// Makes words of a run: each two characters, or the only one.
-fn pair(run: &mut Vec<&str>, words: &mut Vec<String>) {
-    if let [only] = run.as_slice() {
-        words.push((*only).to_owned());
-    }
-    words.extend(run.windows(2).map(<[&str]>::concat));
-    run.clear();
+/// The letters of Thai, Lao, Burmese, Khmer, Japanese and Chinese.
+pub(crate) fn is_unspaced(letter: char) -> bool {
+    let is_of_script = matches!(
+        u32::from(letter),
+        0x0e00..=0x0eff | 0x1000..=0x109f | 0x1780..=0x17ff | 0x3040..=0x30ff
+    );
+    is_of_script && letter.is_alphanumeric() || is_ideograph(letter)
+}
+
+fn is_ideograph(letter: char) -> bool {
+    matches!(
+        u32::from(letter),
+        0x3400..=0x4dbf | 0x4e00..=0x9fff | 0xf900..=0xfaff | 0x20000..=0x3ffff
+    )
 }
 
 #[cfg(test)]
@@ -154,21 +222,27 @@ mod tests {
     fn a_word_is_the_same_however_it_is_written() {
         for (text, expected) in [
             ("geo://country/BO", "geo country bo"),
-            ("Boiling_point, 373.15 K", "boiling point 373 15 k"),
-            ("Málaga MALAGA Ma\u{301}laga", "malaga"),
+            ("Boiling_point, 373.15 K.", "boiling point 373 15 373.15 k"),
+            ("Málaga MALAGA Ma\u{301}laga", "malaga malaga malaga"),
             ("Straße Øresund Łódź", "strasse oresund lodz"),
-            ("Ελλάδα ΕΛΛΑΔΑ", "ελλαδα"),
-            ("Россия", "россия"),
+            ("οδός ΟΔΟΣ", "οδοσ οδοσ"),
+            ("مُحَمَّد שָׁלוֹם", "محمد שלום"),
             ("서울 한국", "서울 한국"),
             ("東京都", "東京 京都"),
             ("Tokyo（東京）", "tokyo 東京"),
             ("ﾄｳｷｮｳ", "トウ ウキ キョ ョウ"),
             ("水", "水"),
-            ("हिन्दी भाषा", "हिन्दी भाषा"),
+            ("हिन्दी भाषा।", "हिन्दी भाषा"),
+            ("C++, C#, A+ or AB-.", "c++ c# a+ or ab-"),
+            ("pre- and post-war -- -x", "pre and post war x"),
+            ("-40 \u{2212}40 3-4", "-40 -40 3 4 3-4"),
+            ("12,311,974 or 1,2", "12311974 or 1 2"),
+            ("<Ann@example.org>", "ann example org ann@example.org"),
             ("", ""),
-            ("—", ""),
+            ("— 🙂 +", ""),
         ] {
             assert_eq!(words(text).join(" "), expected, "{text}");
         }
+        assert_eq!(tokens(analyzer(), "喜欢猫").join(" "), "喜 欢 猫 喜欢 欢猫");
     }
 }

@@ -10,7 +10,7 @@ use super::ring::{Access, AccessDenied, KeyGrant, KeySigners};
 use super::scope::{KeyScope, SubjectScope};
 use super::write_limits::{in_order, unrefused};
 use crate::database::{
-    AnswerPage, AuditPage, AuditPlan, CountPlan, Database, DatabaseFuture, ExportPage,
+    AnswerPage, AuditPage, AuditPlan, CountPage, CountPlan, Database, DatabaseFuture, ExportPage,
     ExportPosition, Feed, FeedItem, FeedPlan, HiddenAncestors, QueryPlan, ReadError, RecordTrace,
     SearchPage, SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WholeList, WriteReceipt,
 };
@@ -269,12 +269,9 @@ impl<'a> GuardedDatabase<'a> {
     }
 
     /// As [`Database::count_claims`].
-    pub(crate) async fn count_claims(
-        self,
-        mut plan: CountPlan,
-    ) -> Result<Vec<(String, u64)>, RequestFault> {
+    pub(crate) async fn count_claims(self, mut plan: CountPlan) -> Result<CountPage, RequestFault> {
         if self.narrows_to_nothing(&mut plan.search)? {
-            return Ok(Vec::new());
+            return Ok(CountPage::default());
         }
         Ok(self.database.count_claims(plan).await?)
     }

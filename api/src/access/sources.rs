@@ -90,9 +90,10 @@ impl GuardedDatabase<'_> {
             field: CountedField::Source,
             after: String::new(),
             limit: NonZeroUsize::MIN,
+            waits: false,
         };
         let counted = self.count_claims(plan).await;
-        counted.is_ok_and(|counted| !counted.is_empty())
+        counted.is_ok_and(|counted| !counted.names.is_empty())
     }
 
     /// Whether a claim rests on a source, by this agent and on a subject of `within` that `counts`.

@@ -31,6 +31,13 @@ pub struct SearchHit<A = Answer> {
     pub score: Decimal,
     /// Whether that claim matches every search word, exactly or by a variant of it.
     pub all_words: bool,
+    /// True if it matches a word only as the beginning of a longer one, or as misspelt.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub guessed: bool,
+    /// With `vector`, its cosine with that claim's vector, if the claim has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>, nullable = false)]
+    pub similarity: Option<Decimal>,
     /// The id of that claim. It counts in the answer, though another one may have won.
     pub claim: String,
     /// The question with its answer, as `GET /v1/query` gives it.
@@ -59,7 +66,13 @@ pub struct SearchMeta {
     /// them back or an operator has accepted the loss.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
-    /// Where the next page begins; null on the last page.
+    /// True if the latest claims may be missing, because an index or a node has not caught up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub index_behind: bool,
+    /// The words that no claim has, and that were taken as beginnings or as misspelt.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub guessed_words: Vec<String>,
+    /// Where the next page begins; null on the last page. A page may be short, or even empty.
     pub cursor: Option<String>,
 }
 
@@ -75,6 +88,9 @@ pub struct Terms {
     /// them back or an operator has accepted the loss.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
+    /// True if the latest claims may be missing, because an index or a node has not caught up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub index_behind: bool,
     /// The `after` value for the next page; null on the last page.
     pub cursor: Option<String>,
 }

@@ -55,7 +55,7 @@ pub use repair::{
     RepairSteering, RepairTotals,
 };
 pub use reports::{ClusterGlance, ClusterReport, NodeReport, NodeReports, StatusReport};
-pub use search::{CountPlan, SearchPage, SearchPlan};
+pub use search::{CountPage, CountPlan, SearchPage, SearchPlan};
 pub use status::{CompactionReport, HttpObservation, NodeIdentity, NodeStatus, ReadinessPart};
 pub use trace::{GoldPage, HiddenAncestors, JudgingRecord, NamedEvidence, RecordTrace};
 pub use write::{
@@ -109,10 +109,7 @@ pub trait Database: Send + Sync + 'static {
     fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>>;
 
     /// Counts claims by name, in the order of the names' bytes.
-    fn count_claims(
-        &self,
-        plan: CountPlan,
-    ) -> DatabaseFuture<'_, Result<Vec<(String, u64)>, ReadError>>;
+    fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>>;
 
     /// The envelope of one record. `subject`, if the caller knows it, says where to look.
     fn record(

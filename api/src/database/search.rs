@@ -1,8 +1,8 @@
 //! Types of searches: by words, and by properties that claims share.
 
 use crate::access::SubjectScope;
-use model::Question;
-use model::search::{ClaimSearch, CountedField, FoundClaim};
+use model::Stamp;
+use model::search::{ClaimSearch, CountedField, FoundClaim, SearchWeights};
 use std::num::NonZeroUsize;
 
 /// What is searched for.
@@ -12,8 +12,10 @@ pub struct SearchPlan {
     pub search: ClaimSearch,
     /// The most questions.
     pub limit: NonZeroUsize,
-    /// Only those that fit less well than this one, which was found before.
-    pub after: Option<Question>,
+    /// Those of an earlier page.
+    pub weights: Option<SearchWeights>,
+    /// Whether to wait a moment for an index that lacks the latest claims.
+    pub waits: bool,
     /// If aliases are followed: between which subjects. A question is then found under the name
     /// that a list would show, whichever name the claim has.
     pub aliases: Option<SubjectScope>,
@@ -26,6 +28,14 @@ pub struct SearchPage {
     pub found: Vec<FoundClaim>,
     /// Whether there are more.
     pub has_more: bool,
+    /// Claims up to this time were searched.
+    pub as_of: Stamp,
+    /// What the scores rest on, if the search has words.
+    pub weights: Option<SearchWeights>,
+    /// The words that are matched by a guess.
+    pub guessed_words: Vec<String>,
+    /// Whether the latest claims may be missing.
+    pub is_behind: bool,
     /// The default lens of the cluster at the time of the search, if a node was asked.
     pub default_lens: Option<model::lens::Lens>,
 }
@@ -41,4 +51,15 @@ pub struct CountPlan {
     pub after: String,
     /// The most names.
     pub limit: NonZeroUsize,
+    /// Whether to wait a moment for an index that lacks the latest claims.
+    pub waits: bool,
+}
+
+/// Some of the names in use.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CountPage {
+    /// Each with the number of its claims, in the order of their bytes.
+    pub names: Vec<(String, u64)>,
+    /// Whether the latest claims may be missing.
+    pub is_behind: bool,
 }

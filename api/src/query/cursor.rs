@@ -3,6 +3,7 @@
 //! ```text
 //! hex of: version 1 | as_of 8, big-endian | digest 8 | length of the subject 2, big-endian
 //!         | subject | predicate
+//! for a search: version 2 | as_of 8 | digest 8 | rank 45 | weights, if it has words
 //! ```
 //!
 //! The cursor pins the time, so all pages show one moment. It also pins the digest of the
@@ -10,9 +11,11 @@
 //! only starts the page somewhere else.
 
 use model::record::{Predicate, Subject};
+use model::search::{SearchRank, SearchWeights};
 use model::{Question, Stamp, canonical, hex};
 
 const VERSION: u8 = 1;
+const SEARCH_VERSION: u8 = 2;
 const DIGEST_BYTES: usize = 8;
 
 /// What a cursor holds.
@@ -28,19 +31,10 @@ impl QueryCursor {
     /// The text for a query with this digest.
     pub(crate) fn print(&self, digest: &QueryDigest) -> String {
         let subject = self.after.subject.as_str().as_bytes();
-        let mut bytes = vec![VERSION];
-        bytes.extend_from_slice(&self.as_of.to_bits().to_be_bytes());
-        bytes.extend_from_slice(&digest.0);
-        bytes.extend_from_slice(
-            &u16::try_from(subject.len())
-                .unwrap_or(u16::MAX)
-                .to_be_bytes(),
-        );
-        bytes.extend_from_slice(subject);
-        bytes.extend_from_slice(self.after.predicate.as_str().as_bytes());
-        let mut text = Vec::with_capacity(bytes.len() * 2);
-        hex::push(&bytes, &mut text);
-        String::from_utf8(text).unwrap_or_default()
+        let length = u16::try_from(subject.len()).unwrap_or(u16::MAX);
+        let predicate = self.after.predicate.as_str().as_bytes();
+        let place = [&length.to_be_bytes(), subject, predicate].concat();
+        printed(VERSION, self.as_of, digest, &place)
     }
 
     /// The subject in the text of a cursor, whichever query it was printed for.
@@ -53,27 +47,72 @@ impl QueryCursor {
 
     /// Reads the text; `None` unless it was printed for a query with this digest.
     pub(crate) fn parse(text: &str, digest: &QueryDigest) -> Option<Self> {
-        let (pairs, rest) = text.as_bytes().as_chunks::<2>();
-        let pair = |pair: &[u8; 2]| hex::parse::<1>(str::from_utf8(pair).ok()?).map(|[byte]| byte);
-        let bytes: Vec<u8> = pairs
-            .iter()
-            .map(pair)
-            .collect::<Option<_>>()
-            .filter(|_| rest.is_empty())?;
-        let (&version, bytes) = bytes.split_first()?;
-        let (&as_of, bytes) = bytes.split_first_chunk::<8>()?;
-        let (&theirs, bytes) = bytes.split_first_chunk::<DIGEST_BYTES>()?;
-        let (&length, bytes) = bytes.split_first_chunk::<2>()?;
+        let (as_of, place) = parsed(VERSION, text, digest)?;
+        let (&length, bytes) = place.split_first_chunk::<2>()?;
         let (subject, predicate) =
             bytes.split_at_checked(usize::from(u16::from_be_bytes(length)))?;
-        (version == VERSION && theirs == digest.0).then_some(())?;
         let subject = Subject::new(str::from_utf8(subject).ok()?).ok()?;
         let predicate = Predicate::new(str::from_utf8(predicate).ok()?).ok()?;
         Some(Self {
-            as_of: Stamp::from_bits(u64::from_be_bytes(as_of)),
+            as_of,
             after: Question { subject, predicate },
         })
     }
+}
+
+/// What the cursor of a search holds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SearchCursor {
+    /// The moment that all pages are of.
+    pub(crate) as_of: Stamp,
+    /// The last rank of the page before.
+    pub(crate) below: SearchRank,
+    /// Those of the first page: a claim that reaches an owner late must not shift all scores.
+    pub(crate) weights: Option<SearchWeights>,
+}
+
+impl SearchCursor {
+    /// The text for a search with this digest.
+    pub(crate) fn print(&self, digest: &QueryDigest) -> String {
+        let mut place = self.below.to_bytes();
+        place.extend(self.weights.iter().flat_map(SearchWeights::to_bytes));
+        printed(SEARCH_VERSION, self.as_of, digest, &place)
+    }
+
+    /// Reads the text; `None` unless it was printed for a search with this digest.
+    pub(crate) fn parse(text: &str, digest: &QueryDigest) -> Option<Self> {
+        let (as_of, place) = parsed(SEARCH_VERSION, text, digest)?;
+        let (below, rest) = SearchRank::from_bytes(&place)?;
+        let weights = SearchWeights::from_bytes(rest);
+        (weights.is_some() || rest.is_empty()).then_some(Self {
+            as_of,
+            below,
+            weights,
+        })
+    }
+}
+
+fn printed(version: u8, as_of: Stamp, digest: &QueryDigest, place: &[u8]) -> String {
+    let bytes = [
+        &[version][..],
+        &as_of.to_bits().to_be_bytes(),
+        &digest.0,
+        place,
+    ]
+    .concat();
+    let mut text = Vec::with_capacity(bytes.len() * 2);
+    hex::push(&bytes, &mut text);
+    String::from_utf8(text).unwrap_or_default()
+}
+
+/// The time and the place in a cursor of this version and digest.
+fn parsed(version: u8, text: &str, digest: &QueryDigest) -> Option<(Stamp, Vec<u8>)> {
+    let (pairs, rest) = text.as_bytes().as_chunks::<2>();
+    let pair = |pair: &[u8; 2]| hex::parse::<1>(str::from_utf8(pair).ok()?).map(|[byte]| byte);
+    let bytes: Vec<u8> = pairs.iter().map(pair).collect::<Option<_>>()?;
+    let (as_of, bytes) = bytes.strip_prefix(&[version])?.split_first_chunk()?;
+    let place = bytes.strip_prefix(&digest.0).filter(|_| rest.is_empty())?;
+    Some((Stamp::from_bits(u64::from_be_bytes(*as_of)), place.to_vec()))
 }
 
 /// What tells one query from another.

@@ -80,10 +80,10 @@ parameters_of! {
     /// The parameters of `GET /v1/search`.
     SearchQuery: "q" "id" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "lens"
         "as_of" "valid_at" "half_life" "detail" "claims" "names" "limit" "cursor" "compare"
-        "tolerance" "aliases";
+        "tolerance" "aliases" "vector" "similarity" "wait";
     /// The parameters of `GET /v1/terms`.
     CountQuery: "by" "q" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "after"
-        "limit";
+        "limit" "wait";
     /// The parameters of `GET /v1/constraints`.
     ConstraintsQuery: "context" "aliases" "as_of" "valid_at" "half_life" "consistency";
 }
@@ -91,29 +91,44 @@ parameters_of! {
 /// The parameters of `GET /v1/query` as members of an object.
 pub(crate) struct QueryBody;
 
+/// The same for `GET /v1/search`.
+pub(crate) struct SearchBody;
+
 impl PartialSchema for QueryBody {
     fn schema() -> RefOr<Schema> {
-        let described = Query::NAMES
-            .iter()
-            .flat_map(|name| PARAMETERS.iter().find(|one| one.name == *name));
-        let properties = described.fold(ObjectBuilder::new(), |object, one| {
-            let schema: RefOr<Schema> = match one.name {
-                "vector" => RefOr::from(
-                    ArrayBuilder::new()
-                        .items(Object::with_type(Type::Number))
-                        .max_items(Some(4096)),
-                ),
-                _ => schema(&one.takes).into(),
-            };
-            object.property(one.name, schema)
-        });
-        properties
-            .additional_properties(Some(AdditionalProperties::<Schema>::FreeForm(false)))
-            .into()
+        body(Query::NAMES)
+    }
+}
+
+impl PartialSchema for SearchBody {
+    fn schema() -> RefOr<Schema> {
+        body(SearchQuery::NAMES)
     }
 }
 
 impl ToSchema for QueryBody {}
+
+impl ToSchema for SearchBody {}
+
+fn body(names: &[&str]) -> RefOr<Schema> {
+    let described = names
+        .iter()
+        .flat_map(|name| PARAMETERS.iter().find(|one| one.name == *name));
+    let properties = described.fold(ObjectBuilder::new(), |object, one| {
+        let schema: RefOr<Schema> = match one.name {
+            "vector" => RefOr::from(
+                ArrayBuilder::new()
+                    .items(Object::with_type(Type::Number))
+                    .max_items(Some(4096)),
+            ),
+            _ => schema(&one.takes).into(),
+        };
+        object.property(one.name, schema)
+    });
+    properties
+        .additional_properties(Some(AdditionalProperties::<Schema>::FreeForm(false)))
+        .into()
+}
 
 /// Which values a parameter takes, as JSON Schema can say it.
 enum Takes {
@@ -146,8 +161,9 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "q",
         takes: Takes::Text { bytes_max: 1024 },
-        what: "Words of subject, predicate, value, notes or source, in any order and language. \
-               Words that occur nowhere are treated as prefixes or as misspellings.",
+        what: "Words of subject, predicate, value, notes, source or the subject's name, in any \
+               order and form. Words that occur nowhere are treated as prefixes or as \
+               misspellings.",
     },
     Described {
         name: "id",
@@ -237,14 +253,20 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "vector",
         takes: Takes::Text { bytes_max: 65_536 },
-        what: "Only claims with a similar vector: up to 4,096 comma-separated numbers. The \
-               nearest thousand on each node are considered.",
+        what: "Only claims with a similar vector: up to 4,096 comma-separated numbers. A query \
+               considers the nearest thousand on each node. A search with words adds the cosine to \
+               their score.",
     },
     Described {
         name: "similarity",
         takes: Takes::Text { bytes_max: 32 },
         what: "The minimum cosine similarity between `vector` and a claim's vector, 0 to 1; 0.9 \
-               if not given.",
+               if not given, and 0 in a search.",
+    },
+    Described {
+        name: "wait",
+        takes: Takes::Words(TRUTH),
+        what: "With `false`, a search does not wait for the index to take in the latest claims.",
     },
     Described {
         name: "visual_hash",

@@ -20,9 +20,10 @@ pub(crate) use audit::{
     AuditQuery, AuditedRequestsQuery, asked_again, audit, audited_requests, encoded,
 };
 pub(crate) use constraints::{Binding, CONSTRAINTS_LENS, ConstraintsRequest, constraints};
-pub(crate) use cursor::{QueryCursor, QueryDigest};
+pub(crate) use cursor::{QueryCursor, QueryDigest, SearchCursor};
 pub(crate) use describe::{
-    ConstraintsQuery, CountQuery, LensedQuery, Query, QueryBody, SearchQuery, SkepticQuery,
+    ConstraintsQuery, CountQuery, LensedQuery, Query, QueryBody, SearchBody, SearchQuery,
+    SkepticQuery,
 };
 pub(crate) use feed::{FeedQuery, feed};
 pub(crate) use gold::{GoldQuery, curator, gold};
@@ -231,7 +232,7 @@ fn valid_at(text: &str) -> Option<ValidAt> {
 }
 
 fn selection(parameters: &QueryParameters) -> Result<QuestionSelection, RequestFault> {
-    let near = near(parameters)?;
+    let near = near(parameters, SIMILARITY_DEFAULT)?;
     let selection = QuestionSelection {
         near,
         subject: parameters.field("subject", |text| Subject::new(text))?,
@@ -288,7 +289,10 @@ fn filter(parameters: &QueryParameters) -> Result<ClaimFilter, RequestFault> {
 }
 
 /// What claims are to look like, if that is asked for.
-fn near(parameters: &QueryParameters) -> Result<Option<SimilarityQuery>, RequestFault> {
+fn near(
+    parameters: &QueryParameters,
+    similarity_default: u64,
+) -> Result<Option<SimilarityQuery>, RequestFault> {
     let vector = parameters.get(
         "vector",
         RefusalCode::OutOfRange,
@@ -331,7 +335,7 @@ fn near(parameters: &QueryParameters) -> Result<Option<SimilarityQuery>, Request
             "a hash to compare claims with",
         )),
         (Some(vector), None) => {
-            let similarity = similarity.map_or(SIMILARITY_DEFAULT, |least| {
+            let similarity = similarity.map_or(similarity_default, |least| {
                 least.millionths().unsigned_abs().into()
             });
             Ok(Some(SimilarityQuery::Vector { vector, similarity }))

@@ -1,8 +1,8 @@
 //! The parameters of searches.
 
 use super::{
-    CountQuery, QueryCursor, QueryDigest, QueryParameters, SearchQuery, describe, follows_aliases,
-    limit, named_lens, plan, refuse, time,
+    CountQuery, QueryDigest, QueryParameters, SearchCursor, SearchQuery, describe, follows_aliases,
+    limit, named_lens, near, plan, refuse, time,
 };
 use crate::access::SubjectScope;
 use crate::database::{CountPlan, QueryPlan, SearchPlan};
@@ -39,10 +39,10 @@ pub(crate) fn search(
 ) -> Result<SearchRequest, RequestFault> {
     let parameters = QueryParameters::parse(query, SearchQuery::NAMES)?;
     let lens = named_lens(&parameters)?;
-    let same_search = parameters.sorted_without(&["lens", "limit", "names", "cursor"]);
+    let same_search = parameters.sorted_without(&["lens", "limit", "names", "wait", "cursor"]);
     let digest = QueryDigest::of("search", &same_search);
     let cursor = match parameters.text("cursor") {
-        Some(text) => Some(QueryCursor::parse(text, &digest).ok_or(RequestFault::Cursor)?),
+        Some(text) => Some(SearchCursor::parse(text, &digest).ok_or(RequestFault::Cursor)?),
         None => None,
     };
     let limit = match parameters.text("limit") {
@@ -51,15 +51,19 @@ pub(crate) fn search(
     };
     let limit = limit.min(NonZeroUsize::new(FOUND_MAX).unwrap_or(limit));
     let mut terms = plan(&parameters, lens, NonZeroUsize::MIN)?;
+    terms.as_of = cursor.as_ref().map(|cursor| cursor.as_of).or(terms.as_of);
     terms.selection.follow_aliases = follows_aliases(&parameters)?;
     Ok(SearchRequest {
         plan: SearchPlan {
             search: ClaimSearch {
+                near: near(&parameters, 0)?,
                 until: terms.as_of,
+                below: cursor.as_ref().map(|cursor| cursor.below),
                 ..claims(&parameters)?
             },
             limit,
-            after: cursor.map(|cursor| cursor.after),
+            weights: cursor.and_then(|cursor| cursor.weights),
+            waits: waits(&parameters)?,
             aliases: (terms.selection.follow_aliases).then_some(SubjectScope::Every),
         },
         terms,
@@ -85,7 +89,12 @@ pub(crate) fn count(
         field: field.unwrap_or(CountedField::Predicate),
         after: parameters.text("after").unwrap_or_default().to_owned(),
         limit: limit(&parameters, settings)?,
+        waits: waits(&parameters)?,
     })
+}
+
+fn waits(parameters: &QueryParameters) -> Result<bool, RequestFault> {
+    Ok(parameters.text("wait").is_none() || parameters.is_wanted("wait")?)
 }
 
 /// Which claims are meant.
@@ -133,8 +142,7 @@ fn claims(parameters: &QueryParameters) -> Result<ClaimSearch, RequestFault> {
         after: since.map_or(Stamp::ZERO, |since| {
             Stamp::end_of_ms(since.ms().saturating_sub(1))
         }),
-        until: None,
-        is_confined: false,
+        ..ClaimSearch::default()
     })
 }
 

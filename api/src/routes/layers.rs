@@ -28,8 +28,8 @@ pub(crate) struct RequestPermit(
     #[expect(dead_code, reason = "held, never read")] Arc<(HeldPlace, Option<HeldPlace>)>,
 );
 
-/// A read whose parameters are in the body.
-const LONG_QUERY: &str = "/v1/query";
+/// The reads whose parameters may be in the body.
+const LONG_READS: [&str; 2] = ["/v1/query", "/v1/search"];
 
 /// Which requests are let through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,7 +150,8 @@ async fn admit(
         Ok(None) => take_place(app, admission, (client, now), request, next).await,
         Ok(Some(mut meter)) => {
             // A write's body may arrive slowly, and would hold up the client's other requests.
-            let is_read = request.method() == Method::GET || request.uri().path() == LONG_QUERY;
+            let is_read =
+                request.method() == Method::GET || LONG_READS.contains(&request.uri().path());
             let turn = match is_timed && is_read {
                 true => meter.turn(app).await,
                 false => Ok(None),

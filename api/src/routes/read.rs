@@ -87,6 +87,17 @@ pub(crate) async fn long_query(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, RequestFault> {
+    let query = parameters_in_body(&app, query, &headers, body).await?;
+    resolve(&app, who, QUERY, Some(&query), None).await
+}
+
+/// The query string that says what a body does.
+pub(super) async fn parameters_in_body(
+    app: &App,
+    query: Option<String>,
+    headers: &HeaderMap,
+    body: Body,
+) -> Result<String, RequestFault> {
     if query.is_some_and(|query| !query.is_empty()) {
         return Err(query::refuse(
             RefusalCode::UnknownField,
@@ -94,18 +105,16 @@ pub(crate) async fn long_query(
             "all parameters in the body",
         ));
     }
-    body::check_media_type(&headers, QUESTION)?;
-    let bytes = body::read(&app, app.settings.body_bytes_max, &headers, body).await?;
-    let query = if bytes.trim_ascii_start().starts_with(b"{") {
-        parse_question(&bytes).map_err(RequestFault::Body)?
-    } else {
-        String::from_utf8(bytes).or(Err(query::refuse(
-            RefusalCode::MalformedJson,
-            "body",
-            "a JSON object, or a form",
-        )))?
-    };
-    resolve(&app, who, QUERY, Some(&query), None).await
+    body::check_media_type(headers, QUESTION)?;
+    let bytes = body::read(app, app.settings.body_bytes_max, headers, body).await?;
+    if bytes.trim_ascii_start().starts_with(b"{") {
+        return parse_question(&bytes).map_err(RequestFault::Body);
+    }
+    String::from_utf8(bytes).or(Err(query::refuse(
+        RefusalCode::MalformedJson,
+        "body",
+        "a JSON object, or a form",
+    )))
 }
 
 /// How contested each question is: one row per value, with its share.

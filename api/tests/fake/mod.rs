@@ -249,14 +249,12 @@ impl Database for FakeDatabase {
                 found,
                 has_more,
                 default_lens: Some(model::lens::Rule::Recency.into()),
+                ..SearchPage::default()
             })
         })
     }
 
-    fn count_claims(
-        &self,
-        plan: CountPlan,
-    ) -> DatabaseFuture<'_, Result<Vec<(String, u64)>, ReadError>> {
+    fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>> {
         let counts = [("capital", 4), ("population", 2)];
         let behind = counts
             .into_iter()
@@ -265,7 +263,12 @@ impl Database for FakeDatabase {
         let counts = counts
             .map(|(name, count)| (name.to_owned(), count))
             .collect();
-        Box::pin(async move { Ok(counts) })
+        Box::pin(async move {
+            Ok(CountPage {
+                names: counts,
+                is_behind: false,
+            })
+        })
     }
 
     fn predicates(

@@ -301,13 +301,17 @@ async fn a_search_answers_with_a_found_claim_unless_it_no_longer_counts() {
         .first()
         .map(|excluded| page.answers[0].claims[excluded.claim].id);
     *http.fake.page.lock().unwrap() = Some(Ok(page));
-    let find = |id, score| {
+    let find = |id, score: f32| {
         let found = FoundClaim {
             question: question.clone(),
-            id,
-            is_whole: true,
-            score,
+            rank: model::search::SearchRank {
+                is_whole: true,
+                score_bits: score.to_bits(),
+                time: 0,
+                id,
+            },
             accepted: Stamp::ZERO,
+            is_guess: false,
         };
         *http.fake.found.lock().unwrap() = vec![found];
     };

@@ -5,7 +5,7 @@
 use crate::read::QueryCoordinator;
 use crate::read::error::to_client_error;
 use crate::read::owners::deadline_factor;
-use crate::read::scan::{self, ScanLimits, ScanResult, ScannedQuestion, ScannedRecord};
+use crate::read::scan::{self, ScanError, ScanLimits, ScanResult, ScannedQuestion, ScannedRecord};
 use crate::rpc::encoding::{self};
 use crate::rpc::{CallError, ScanItem as Next};
 use ::cluster::NodeId;
@@ -87,13 +87,25 @@ impl QueryCoordinator {
 
     /// Scans this node's own store.
     pub(crate) async fn scan_here(&self, request: ScanRequest) -> Result<ScanResult, ReadError> {
-        // A similarity scan may have to wait for others to read the log. It waits here, not in the
-        // pool that all reads share.
-        let is_of_likeness = matches!(request.selector, ScanSelector::Near(..));
-        let turn = if is_of_likeness {
-            self.caches.similar.turn().await
-        } else {
-            None
+        let again = matches!(request.selector, ScanSelector::Near(..)).then(|| request.clone());
+        let mut scanned = self.scan_store(request).await?;
+        if let (Err(ScanError::LoadingVectors), Some(request)) = (&scanned, again) {
+            let store = &self.node.store;
+            store.text.catch_up(&store.reader(), u64::MAX).await;
+            scanned = self.scan_store(request).await?;
+        }
+        scanned.map_err(|error| error.to_read_error())
+    }
+
+    async fn scan_store(
+        &self,
+        request: ScanRequest,
+    ) -> Result<Result<ScanResult, ScanError>, ReadError> {
+        // A similarity scan passes over all vectors. It waits for its turn here, not in the pool
+        // that all reads share.
+        let turn = match request.selector {
+            ScanSelector::Near(..) => Some(Arc::clone(&self.similarity_turn).lock_owned().await),
+            ScanSelector::Indexed(_) => None,
         };
         let caches = Arc::clone(&self.caches);
         let standing = self.node.standing(request.as_of);
@@ -105,8 +117,7 @@ impl QueryCoordinator {
             .store
             .read_until(scan)
             .await
-            .or(Err(ReadError::Fault))?
-            .map_err(|error| error.to_read_error())
+            .or(Err(ReadError::Fault))
     }
 
     async fn scan_there(

@@ -181,12 +181,23 @@ pub(crate) fn withdrawals(
     standing: &AuthorStanding,
     as_of: Stamp,
 ) -> Result<PostedRecords, ReadError> {
+    let counts = |record: &StoredRecord| is_global(record, standing);
+    retractions((reader, standing), (id, authors), as_of, &counts)
+}
+
+/// The same for any record, where `is_in_place` tells the retractions that are filed with it.
+pub(crate) fn retractions(
+    (reader, standing): (&StoreReader, &AuthorStanding),
+    (id, authors): (RecordId, &[AgentId]),
+    as_of: Stamp,
+    is_in_place: &dyn Fn(&StoredRecord) -> bool,
+) -> Result<PostedRecords, ReadError> {
     let retractions_of = |id: RecordId, judges: &[AgentId]| {
         let about = (ReferenceAnchor::from(&id), ReferenceKind::Retraction);
         let judges = standing.curators.iter().chain(judges);
         let times = (Stamp::ZERO, as_of);
         let mut said = said_by((reader, standing), about, judges, times, RETRACTIONS_MAX)?;
-        said.records.retain(|record| is_global(record, standing));
+        said.records.retain(is_in_place);
         Ok::<_, ReadError>(said)
     };
     let mut counting = retractions_of(id, authors)?;

@@ -11,6 +11,7 @@ pub(crate) mod by_name;
 pub(crate) mod coordinator;
 pub(crate) mod curated;
 pub(crate) mod error;
+mod find;
 pub(crate) mod gold;
 pub(crate) mod hint_scan;
 pub(crate) mod incremental_cache;
@@ -46,6 +47,8 @@ pub(crate) struct QueryCoordinator {
     answers: AnswerCache,
     /// What scans of this node's store keep for the next ones.
     caches: Arc<ReadCaches>,
+    /// One similarity scan runs at a time.
+    similarity_turn: Arc<tokio::sync::Mutex<()>>,
     /// Held while a large question is read by itself, so that one at a time takes so much memory.
     large_questions: Semaphore,
 }
@@ -53,11 +56,16 @@ pub(crate) struct QueryCoordinator {
 impl QueryCoordinator {
     /// With nothing cached yet.
     pub(crate) fn new(node: Arc<LocalNode>, replica: Arc<LocalReplica>) -> Self {
+        let caches = ReadCaches {
+            text: Some(Arc::clone(&node.store.text)),
+            ..ReadCaches::default()
+        };
         Self {
             node,
             replica,
             answers: AnswerCache::default(),
-            caches: Arc::default(),
+            caches: Arc::new(caches),
+            similarity_turn: Arc::default(),
             large_questions: Semaphore::new(1),
         }
     }

@@ -10,15 +10,17 @@ use crate::read::hint_scan::{HINTS_READ_MAX, question_of, scan_hints};
 use crate::read::judgements::is_under;
 use crate::read::learned::LearnedCache;
 use crate::read::predicates::defined;
-use crate::read::similar::SimilarClaims;
+use crate::read::similar::nearest_questions;
 use crate::read::standing_claims::StandingClaims;
 use crate::read::vote_counts::VoteCounts;
+use crate::store::text_index::TextIndex;
 use api::database::ReadError;
 use model::lens::{AuthorStanding, Cardinality, StoredBallot, VoteCount, VotePoll};
 use model::{AgentId, Home, Question, QuestionSelector, RecordId, Stamp};
 use proto::{ScanRequest, VoteForm};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
@@ -85,7 +87,8 @@ impl ScanLimits {
 pub(crate) struct ReadCaches {
     /// A question with more claims is answered from what each author said last.
     pub(crate) whole_claims_max: usize,
-    pub(crate) similar: SimilarClaims,
+    /// Without it, vectors are read from the log.
+    pub(crate) text: Option<Arc<TextIndex>>,
     pub(crate) polls: VoteCounts,
     pub(crate) outcomes: CuratedOutcomes,
     pub(crate) learned: LearnedCache,
@@ -96,7 +99,7 @@ impl Default for ReadCaches {
     fn default() -> Self {
         Self {
             whole_claims_max: WHOLE_CLAIMS_MAX,
-            similar: SimilarClaims::default(),
+            text: None,
             polls: VoteCounts::default(),
             outcomes: CuratedOutcomes::default(),
             learned: LearnedCache::default(),
@@ -166,9 +169,9 @@ pub(crate) enum ScanError {
     TooManyHints,
     /// A hint is damaged on disk, and its question is unknown.
     DamagedHint,
-    /// The vectors of this node's claims take more memory than it gives them.
-    TooManyVectors,
-    /// The vectors are still being read into memory.
+    /// The text index did not answer.
+    Search(search::SearchError),
+    /// The text index lacks more vectors than a search reads from the log.
     LoadingVectors,
 }
 
@@ -183,12 +186,8 @@ impl ScanError {
                 "more than {HINTS_READ_MAX} records are kept for other nodes; ask again when they \
                  have them, or with consistency=one"
             )),
-            Self::TooManyVectors => not_ready(
-                "the claims of a node have more vectors than it can search; add nodes to spread \
-                 them"
-                    .to_owned(),
-            ),
-            Self::LoadingVectors => not_ready("the vectors are being read into memory".to_owned()),
+            Self::Search(error) => crate::read::find::to_read_error(error),
+            Self::LoadingVectors => not_ready("the vectors are still being indexed".to_owned()),
             Self::DamagedHint => not_ready(
                 "a record kept for other nodes is damaged on disk; ask again when they have it, \
                  or with consistency=one"
@@ -219,7 +218,8 @@ pub(crate) fn scan(
         proto::ScanSelector::Near(near, scope) => {
             let wanted = usize::try_from(request.limit).unwrap_or(usize::MAX);
             let wanted = (&request.homes, wanted);
-            QuestionSource::Listed(caches.similar.questions(reader, (near, scope), wanted)?)
+            let indexes = (reader, caches.text.as_deref());
+            QuestionSource::Listed(nearest_questions(indexes, (near, scope), wanted)?)
         }
         proto::ScanSelector::Indexed(QuestionSelector::Origin(origin))
             if *origin == ReferenceAnchor::QUARANTINE.0 =>

@@ -1,28 +1,32 @@
-//! Searches: each owner has a text index of its claims, and the coordinator merges their hits.
+//! Searches a whole cluster as one index.
+//!
+//! Owners first say how many of their claims have each word. The sums decide how the words are
+//! matched and weighed, and with these weights each owner ranks its claims. So a claim has the same
+//! rank wherever it lies, and the coordinator only merges.
 
 use crate::read::QueryCoordinator;
 use crate::read::aliases::SubjectRows;
-use crate::read::owners::ATTEMPTS_MAX;
-use crate::rpc::CallError;
-use ::cluster::NodeId;
-use ::cluster::placement::homes;
-use ::cluster::replication::read::cover;
-use api::database::{CountPlan, ReadError, SearchPage, SearchPlan};
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
-use model::Home;
-use model::search::{ClaimSearch, FoundClaim, SubjectPart};
+use api::database::{CountPage, CountPlan, ReadError, SearchPage, SearchPlan};
+use model::search::{ClaimSearch, FoundClaim, SearchStatistics, SubjectPart, WordMatching};
+use model::{Home, Stamp};
 use proto::limits::FOUND_MAX;
-use proto::{FindReply, FindRequest, HomeSet};
+use proto::{FindReply, FindRequest, FindTask, HomeSet};
+use search::search_words;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The most questions that one search finds, on all its pages.
-const FOUND_IN_ALL_MAX: u32 = 1_024;
 /// The most subjects and prefixes in one request to an owner: so many fit into a message, however
 /// long they are.
 const REQUEST_SUBJECTS_MAX: usize = 1_024;
+
+/// The rounds of one search.
+struct SearchRounds<'a> {
+    coordinator: &'a Arc<QueryCoordinator>,
+    /// What the next round sends, but for its task and homes.
+    request: FindRequest,
+    is_behind: bool,
+}
 
 impl QueryCoordinator {
     /// Finds questions by what is claimed on them.
@@ -30,14 +34,10 @@ impl QueryCoordinator {
         self: &Arc<Self>,
         plan: SearchPlan,
     ) -> Result<SearchPage, ReadError> {
-        let as_of = plan.search.until.unwrap_or(model::Stamp::MAX);
-        let limit = plan.limit.get();
-        // One more tells whether another page follows.
-        let first = u32::try_from(limit.saturating_add(1)).unwrap_or(u32::MAX);
-        let wanted = match plan.after {
-            None => first.min(FOUND_IN_ALL_MAX),
-            Some(_) => FOUND_IN_ALL_MAX,
-        };
+        let as_of = plan.search.until.unwrap_or(Stamp::MAX);
+        let limit = plan.limit.get().min(FOUND_MAX as usize - 1);
+        let words = search_words(&plan.search.words);
+        let default_lens = Some(self.node.standing(as_of).lenses.default_lens);
         let mut rows = match &plan.aliases {
             Some(within) => {
                 let aliases = self.aliases_within(within, as_of).await?;
@@ -45,176 +45,151 @@ impl QueryCoordinator {
             }
             None => None,
         };
+        // One more tells whether another page follows.
+        let mut rounds = SearchRounds::new(self, plan.search.clone(), limit + 1, plan.waits);
+        rounds.request.weights = plan.weights;
+        rounds.weigh().await?;
         let searches = match &mut rows {
+            _ if is_hopeless(&plan.search) => Vec::new(),
             Some(rows) => under_all_names(&plan.search, rows),
             None => vec![plan.search.clone()],
         };
-        let mut found = self.find_best(&searches, wanted).await?;
-        if let Some(rows) = &mut rows {
-            let is_cut = wanted < FOUND_IN_ALL_MAX && found.len() == wanted as usize;
-            found = once_each(found, &plan.search, rows);
-            if is_cut && found.len() <= limit {
-                let all = self.find_best(&searches, FOUND_IN_ALL_MAX).await?;
-                found = once_each(all, &plan.search, rows);
-            }
-        }
-        if let Some(after) = plan.after {
-            let place = found.iter().position(|found| found.question == after);
-            found.drain(..place.map_or(0, |place| place + 1));
+        let mut found = Vec::new();
+        for search in searches {
+            let replies = rounds.ask(search, FindTask::Rank).await?;
+            found.extend(replies.into_iter().flat_map(|reply| reply.found));
+            found.sort_by_key(|found| Reverse(found.rank));
+            found.truncate(limit + 1);
         }
         let has_more = found.len() > limit;
         found.truncate(limit);
-        let default_lens = Some(self.node.standing(as_of).lenses.default_lens);
+        if let Some(rows) = &mut rows {
+            found = once_each(found, &plan.search, rows);
+        }
+        let weights = rounds.request.weights;
+        let weighed = words
+            .into_iter()
+            .zip(weights.iter().flat_map(|all| &all.words));
+        let guessed = weighed.filter(|(_, weight)| weight.matching != WordMatching::Forms);
         Ok(SearchPage {
             found,
             has_more,
+            as_of: rounds.request.search.until.unwrap_or(Stamp::ZERO),
+            guessed_words: guessed.map(|(word, _)| word).collect(),
+            weights,
+            is_behind: rounds.is_behind,
             default_lens,
         })
-    }
-
-    /// The best questions that any of the searches finds, the best first.
-    async fn find_best(
-        self: &Arc<Self>,
-        searches: &[ClaimSearch],
-        limit: u32,
-    ) -> Result<Vec<FoundClaim>, ReadError> {
-        let mut found = Vec::new();
-        for search in searches {
-            let request = FindRequest {
-                search: search.clone(),
-                homes: HomeSet::all(),
-                limit,
-                counted: None,
-            };
-            let replies = self.find_everywhere(request).await?;
-            found.extend(replies.into_iter().flat_map(|reply| reply.found));
-            found.sort_by(|one, other| best_first(one).cmp(&best_first(other)));
-            found.truncate(limit as usize);
-        }
-        Ok(found)
     }
 
     /// Counts claims by name.
     pub(crate) async fn count_claims(
         self: &Arc<Self>,
         plan: CountPlan,
-    ) -> Result<Vec<(String, u64)>, ReadError> {
+    ) -> Result<CountPage, ReadError> {
+        if is_hopeless(&plan.search) {
+            return Ok(CountPage::default());
+        }
         let limit = plan.limit.get();
-        let request = FindRequest {
-            search: plan.search,
-            homes: HomeSet::all(),
-            limit: u32::try_from(limit).unwrap_or(u32::MAX).min(FOUND_MAX),
-            counted: Some((plan.field, plan.after)),
-        };
+        let mut rounds = SearchRounds::new(self, plan.search.clone(), limit, plan.waits);
+        rounds.weigh().await?;
         let mut all: BTreeMap<String, u64> = BTreeMap::new();
         // Each owner names its first ones: so the first of all are whole.
-        for reply in self.find_everywhere(request).await? {
+        for reply in rounds
+            .ask(plan.search, FindTask::Count(plan.field, plan.after))
+            .await?
+        {
             for (name, claims) in reply.counts {
                 *all.entry(name).or_default() += claims;
             }
         }
-        Ok(all.into_iter().take(limit).collect())
+        Ok(CountPage {
+            names: all.into_iter().take(limit).collect(),
+            is_behind: rounds.is_behind,
+        })
+    }
+}
+
+/// Whether a search has only words that are none, like `?`.
+fn is_hopeless(search: &ClaimSearch) -> bool {
+    search.has_words() && search.near.is_none() && search_words(&search.words).is_empty()
+}
+
+impl<'a> SearchRounds<'a> {
+    fn new(
+        coordinator: &'a Arc<QueryCoordinator>,
+        search: ClaimSearch,
+        limit: usize,
+        waits: bool,
+    ) -> Self {
+        let fresh_since_ms = search.until.map_or(u64::MAX, Stamp::ms);
+        let request = FindRequest {
+            search,
+            homes: HomeSet::all(),
+            limit: u32::try_from(limit).unwrap_or(u32::MAX).min(FOUND_MAX),
+            task: FindTask::Rank,
+            weights: None,
+            fresh_since_ms: if waits { fresh_since_ms } else { 0 },
+        };
+        Self {
+            coordinator,
+            request,
+            is_behind: false,
+        }
     }
 
-    /// Asks few owners that hold all homes between them, each about homes of its own.
-    async fn find_everywhere(
-        self: &Arc<Self>,
-        request: FindRequest,
+    /// Finds the weights of the words, unless they are known.
+    async fn weigh(&mut self) -> Result<(), ReadError> {
+        let search = self.request.search.clone();
+        if self.request.weights.is_some() || search_words(&search.words).is_empty() {
+            return Ok(());
+        }
+        let mut statistics = SearchStatistics::default();
+        for reply in self.ask(search, FindTask::Weigh).await? {
+            statistics.add(reply.statistics);
+        }
+        self.request.weights = Some(search::weights(&self.request.search, &statistics));
+        Ok(())
+    }
+
+    /// One round. The first one fixes the time of all that follow.
+    async fn ask(
+        &mut self,
+        search: ClaimSearch,
+        task: FindTask,
     ) -> Result<Vec<FindReply>, ReadError> {
-        self.replica.must_answer()?;
-        if self.node.is_alone() {
-            return Ok(vec![self.find_here(request).await?]);
+        let until = self.request.search.until;
+        let request = FindRequest {
+            homes: homes_of(&search)
+                .filter(|_| task != FindTask::Weigh)
+                .unwrap_or(HomeSet::all()),
+            search: ClaimSearch { until, ..search },
+            task,
+            ..self.request.clone()
+        };
+        let replies = self.coordinator.find_everywhere(request).await?;
+        self.is_behind |= replies.iter().any(|reply| reply.is_behind);
+        if until.is_none() {
+            let node = &self.coordinator.node;
+            let now = node.store.reader().now(node.clock.wall_ms());
+            let latest = replies
+                .iter()
+                .filter_map(|reply| reply.latest)
+                .fold(now, Stamp::max);
+            self.request.search.until = Some(latest);
+            self.request.fresh_since_ms = self.request.fresh_since_ms.min(latest.ms());
         }
-        let mut replies = Vec::new();
-        let mut why = None;
-        let mut left: BTreeSet<Home> = homes().collect();
-        let mut failed: BTreeSet<NodeId> = BTreeSet::new();
-        for _ in 0..ATTEMPTS_MAX {
-            let table = self.node.table().ok_or_else(|| self.node.no_cluster())?;
-            let down = self.node.down();
-            let eligibility = |node: NodeId, home| {
-                let can_be_asked = !failed.contains(&node) && !down.contains(&node);
-                can_be_asked.then(|| self.replica.is_eligible(node, home))
-            };
-            let covered = cover(&table, left.iter().copied(), eligibility, |node| {
-                self.node.latency_us(node)
-            });
-            if let Some(home) = covered.left.first() {
-                return Err(self.nobody(*home, why));
-            }
-            let asks = covered.asks.into_iter().map(|(node, homes)| {
-                let request = FindRequest {
-                    homes: homes.iter().copied().collect(),
-                    ..request.clone()
-                };
-                async move { (node, homes, self.find_at(node, request).await) }
-            });
-            let mut asks: FuturesUnordered<_> = asks.collect();
-            while let Some((node, homes, reply)) = asks.next().await {
-                match reply {
-                    Ok(reply) => {
-                        left.retain(|home| !homes.contains(home));
-                        replies.push(reply);
-                    }
-                    Err(error) => {
-                        failed.insert(node);
-                        why = Some(error);
-                    }
-                }
-            }
-            if left.is_empty() {
-                return Ok(replies);
-            }
-        }
-        Err(why.unwrap_or(ReadError::Overloaded))
+        Ok(replies)
     }
+}
 
-    async fn find_at(
-        self: &Arc<Self>,
-        node: NodeId,
-        request: FindRequest,
-    ) -> Result<FindReply, ReadError> {
-        if node == self.node.id {
-            return self.find_here(request).await;
-        }
-        let deadline = self.node.settings.read_deadline;
-        let reply = self.node.peers.find(node, request, deadline).await;
-        reply.map_err(|why: CallError| ReadError::Unavailable {
-            who: format!("the text index of node {node} ({why})"),
-            retry_after_s: 1,
-        })
-    }
-
-    /// Finds claims in this node's own text index.
-    pub(crate) async fn find_here(&self, request: FindRequest) -> Result<FindReply, ReadError> {
-        let finder = self.node.store.text.finder()?;
-        let found = self.node.store.read(move |_| {
-            let FindRequest {
-                search,
-                homes,
-                limit,
-                counted,
-            } = request;
-            let is_asked = |home| homes.contains(home);
-            let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-            Ok(match counted {
-                Some((field, after)) => FindReply {
-                    counts: finder.count(&search, &is_asked, (field, &after, limit))?,
-                    ..FindReply::default()
-                },
-                None => FindReply {
-                    found: finder.find(&search, &is_asked, limit)?,
-                    ..FindReply::default()
-                },
-            })
-        });
-        let found: Result<_, search::SearchError> = found.await.or(Err(ReadError::Fault))?;
-        found.map_err(|error| {
-            let error = &error as &dyn std::error::Error;
-            tracing::error!(error, "a search failed");
-            ReadError::Fault
-        })
-    }
+/// The homes of a search that names each of its subjects.
+fn homes_of(search: &ClaimSearch) -> Option<HomeSet> {
+    let home = |part: &SubjectPart| match part {
+        SubjectPart::One(subject) => Some(Home::of(subject)),
+        SubjectPart::Beginning(_) => None,
+    };
+    (!search.subjects.is_empty()).then(|| search.subjects.iter().map(home).collect())?
 }
 
 /// The searches that together find the claims under all names of the subjects and the predicate
@@ -260,11 +235,4 @@ fn once_each(
         (known.insert(question.clone())).then_some(FoundClaim { question, ..found })
     };
     best_first.into_iter().filter_map(renamed).collect()
-}
-
-/// The order of hits, which does not depend on the node that found them.
-fn best_first(found: &FoundClaim) -> impl Ord + use<'_> {
-    // Scores are finite and not below zero: their bits have the same order.
-    let fit = (found.is_whole, found.score.max(0.0).to_bits());
-    (Reverse(fit), Reverse(found.accepted), &found.question)
 }

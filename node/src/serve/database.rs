@@ -20,14 +20,14 @@ use api::access::{
 };
 use api::database::{
     AcceptedLoss, AliasPlan, AnswerPage, AskedQuestion, AuditPage, AuditPlan, AuditedRequest,
-    BackupCopies, BackupSummary, ChangeError, ChangeReceipt, CompactionReport, CountPlan,
-    CountingAlias, CurrentAuthorities, Database, DatabaseFuture, DatedRuling, DefinedPredicate,
-    EraseError, ErasureOrder, ErasureReceipt, ExportPage, ExportPosition, Feed, FeedError,
-    FeedPlan, FileCopies, GoldPage, HttpObservation, LearningOrder, LearningReport, LoginError,
-    MembershipChange, NodeIdentity, NodeJudgement, NodeStatus, NodeView, OperatorRuling, QueryPlan,
-    ReadError, ReadinessPart, RecordError, RecordTrace, RepairStatus, RepairSteering,
-    ReportedFinding, SearchPage, SearchPlan, ServedRequest, Speaks, StoredEnvelope, SubjectErasure,
-    SubjectErasureOrder, SubmitError, SubmitTerms, Versions, WriteReceipt,
+    BackupCopies, BackupSummary, ChangeError, ChangeReceipt, CompactionReport, CountPage,
+    CountPlan, CountingAlias, CurrentAuthorities, Database, DatabaseFuture, DatedRuling,
+    DefinedPredicate, EraseError, ErasureOrder, ErasureReceipt, ExportPage, ExportPosition, Feed,
+    FeedError, FeedPlan, FileCopies, GoldPage, HttpObservation, LearningOrder, LearningReport,
+    LoginError, MembershipChange, NodeIdentity, NodeJudgement, NodeStatus, NodeView,
+    OperatorRuling, QueryPlan, ReadError, ReadinessPart, RecordError, RecordTrace, RepairStatus,
+    RepairSteering, ReportedFinding, SearchPage, SearchPlan, ServedRequest, Speaks, StoredEnvelope,
+    SubjectErasure, SubjectErasureOrder, SubmitError, SubmitTerms, Versions, WriteReceipt,
 };
 use model::lens::{Lens, Rule};
 use model::record::{Source, Subject};
@@ -116,10 +116,7 @@ impl Database for SharedDatabase {
         Box::pin(self.0.services.queries.search(plan))
     }
 
-    fn count_claims(
-        &self,
-        plan: CountPlan,
-    ) -> DatabaseFuture<'_, Result<Vec<(String, u64)>, ReadError>> {
+    fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>> {
         Box::pin(self.0.services.queries.count_claims(plan))
     }
 

@@ -328,8 +328,6 @@ impl RunningNode {
         tasks.spawn(world.tasks.watch("losses", decisions));
         warn_if_reachable(settings, &world, &services, &mut tasks);
         keep_renewing(certificate.as_ref(), &world, &state, &mut tasks);
-        let similarity = Arc::clone(&services.queries).follow_log();
-        tasks.spawn(world.tasks.watch("similarity-index", similarity));
         let readers_max = usize::try_from(settings.feed_readers_max).unwrap_or(usize::MAX);
         let relays = FeedRelays::new(services.clone(), readers_max, stop.clone());
         keep_learning(settings, &world, (&services, &relays), &mut tasks);

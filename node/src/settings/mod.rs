@@ -203,7 +203,8 @@ settings! {
     feed_readers_max: u64 = "1024", "feed.readers_max",
         SettingKind::Count { min: 0, max: 1_000_000 };
     /// Whether this node keeps a text index of its claims, in `search/` in data_dir, for
-    /// `stemedb search` and `stemedb show names`. The index is ready a moment after each start.
+    /// `stemedb search` and `stemedb show names`. Without it, only claims with a vector
+    /// or an image are indexed.
     search_enabled: bool = "true", "search.enabled", SettingKind::Switch;
     /// How much memory `stemedb learn` may use on this node for the questions that it compares. If
     /// they need more, it learns from a sample of them.

@@ -11,7 +11,8 @@ use crate::store::rebuild_pace::RebuildPace;
 use crate::store::reserve::DiskReserve;
 use crate::store::state::NodeState;
 use crate::store::tally::TallyFile;
-use crate::store::text_index::{TextIndex, TextIndexWorker, remove_indexes};
+use crate::store::text_index::TextIndex;
+use crate::store::text_indexer::TextIndexWorker;
 use crate::store::verifier::WaitingSubmissions;
 use crate::store::writer::StoreWriterTask;
 use crate::world::{BlockingLoop, BlockingWorkers, World};
@@ -117,13 +118,14 @@ pub(crate) fn start_loops(
         blocking_pool: BlockingPool::new(READS_IN_FLIGHT_MAX, workers.clone()),
         stamper,
         state: Arc::clone(state),
-        text: Arc::new(TextIndex::new(has_text_index(settings, workers))),
+        text: Arc::new(TextIndex::new(
+            settings.search_enabled && has_indexer(workers),
+        )),
     };
     Ok((loops, local))
 }
 
-/// Starts the loop that feeds the text index, if the node is to have one. If it ends, only searches
-/// are refused.
+/// Starts the loop that feeds the text index. If it ends, only searches are refused.
 pub(crate) fn start_text_index(
     settings: &Settings,
     world: &World,
@@ -131,20 +133,8 @@ pub(crate) fn start_text_index(
     stop: watch::Receiver<bool>,
 ) -> Result<Option<BlockingLoop>, io::Error> {
     let folder = settings.data_dir.join(TEXT_INDEX_FOLDER);
-    if !has_text_index(settings, &world.workers) {
-        // No erasure would reach the files of an earlier start.
-        let removed = match world.workers {
-            BlockingWorkers::Threads => remove_indexes(&folder, None),
-            BlockingWorkers::Inline(_) => Ok(()),
-        };
-        match removed {
-            Ok(()) => local.text.note_no_files(),
-            Err(error) => tracing::error!(
-                %error,
-                folder = %folder.display(),
-                "cannot remove the old text index, so erasures cannot finish; remove it and restart"
-            ),
-        }
+    if !has_indexer(&world.workers) {
+        local.text.note_no_files();
         return Ok(None);
     }
     let worker = TextIndexWorker {
@@ -161,8 +151,8 @@ pub(crate) fn start_text_index(
 }
 
 /// Its library has threads of its own, which no simulation can hold still.
-fn has_text_index(settings: &Settings, workers: &BlockingWorkers) -> bool {
-    settings.search_enabled && matches!(workers, BlockingWorkers::Threads)
+fn has_indexer(workers: &BlockingWorkers) -> bool {
+    matches!(workers, BlockingWorkers::Threads)
 }
 
 /// Starts a loop of the node. If the loop panics, the node stops: otherwise it would go on taking

@@ -16,5 +16,7 @@ pub(crate) mod reserve;
 pub(crate) mod state;
 pub(crate) mod tally;
 pub(crate) mod text_index;
+mod text_indexer;
+mod text_tail;
 pub(crate) mod verifier;
 pub(crate) mod writer;

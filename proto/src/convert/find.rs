@@ -7,8 +7,12 @@ use crate::homes::HomeSet;
 use crate::limits::{FOUND_MAX, TEXT_BYTES_MAX};
 use crate::malformed::{FieldFault, MalformedMessage};
 use crate::{Message, MessageHeader, wire};
-use model::record::{Predicate, Subject};
-use model::search::{ClaimSearch, CountedField, FoundClaim, SubjectPart};
+use model::near::SimilarityQuery;
+use model::record::{Predicate, Subject, Vector};
+use model::search::{
+    ClaimSearch, CountedField, FoundClaim, SearchRank, SearchStatistics, SearchWeights,
+    SubjectPart, WordCount, WordMatching,
+};
 use model::{AgentId, RecordId, Stamp};
 
 /// Asks for claims.
@@ -20,17 +24,40 @@ pub struct FindRequest {
     pub homes: HomeSet,
     /// The most questions or names, 1 to [`FOUND_MAX`].
     pub limit: u32,
-    /// Whether they are only counted: by what, and behind which name.
-    pub counted: Option<(CountedField, String)>,
+    /// What is wanted of them.
+    pub task: FindTask,
+    /// Those of the whole cluster; without them the node takes its own.
+    pub weights: Option<SearchWeights>,
+    /// The node waits a moment unless its index had all claims at some time after this one, in
+    /// milliseconds since the Unix epoch. With 0 it never waits.
+    pub fresh_since_ms: u64,
 }
 
-/// What was found: one of the two is empty.
+/// What is wanted of the claims of a search.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FindTask {
+    /// The best questions.
+    Rank,
+    /// The statistics of the words.
+    Weigh,
+    /// Their numbers by this field, for the names behind this one.
+    Count(CountedField, String),
+}
+
+/// What was found; what the task does not ask for is empty.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FindReply {
     /// Questions, the best first.
     pub found: Vec<FoundClaim>,
     /// Names with the number of their claims, in the order of their bytes.
     pub counts: Vec<(String, u64)>,
+    /// Of the homes that were asked for.
+    pub statistics: SearchStatistics,
+    /// No claim of the index has a later stamp. An earlier release leaves it out, and knows no
+    /// weights, ranks, vectors or waiting.
+    pub latest: Option<Stamp>,
+    /// Whether the index lacks the latest claims.
+    pub is_behind: bool,
 }
 
 impl Message for FindRequest {
@@ -39,6 +66,7 @@ impl Message for FindRequest {
     fn seal(self, header: &MessageHeader) -> Self::Wire {
         let ClaimSearch {
             words,
+            near,
             ids,
             subjects,
             predicate,
@@ -49,10 +77,19 @@ impl Message for FindRequest {
             after,
             until,
             is_confined,
+            below,
         } = self.search;
-        let (counted, counted_after) = match self.counted {
-            Some((field, after)) => (counted_into_wire(field), after),
-            None => (wire::CountedName::Unspecified, String::new()),
+        let weigh = self.task == FindTask::Weigh;
+        let (counted, counted_after) = match self.task {
+            FindTask::Count(field, after) => (counted_into_wire(field), after),
+            FindTask::Rank | FindTask::Weigh => (wire::CountedName::Unspecified, String::new()),
+        };
+        let (vector, similarity) = match near {
+            Some(SimilarityQuery::Vector { vector, similarity }) => {
+                (vector.as_slice().to_vec(), similarity)
+            }
+            // Images are looked for by scans.
+            Some(SimilarityQuery::Image { .. }) | None => (Vec::new(), 0),
         };
         wire::FindRequest {
             header: header.into_wire(),
@@ -71,6 +108,14 @@ impl Message for FindRequest {
             ids: put_ids(ids.as_flattened()),
             accepted_until: until.map(Stamp::to_bits),
             confined: is_confined,
+            weigh,
+            weights: self
+                .weights
+                .map_or_else(Vec::new, |weights| weights.to_bytes()),
+            below: below.map_or_else(Vec::new, |below| below.to_bytes()),
+            vector,
+            similarity,
+            fresh_since_ms: self.fresh_since_ms,
         }
     }
 
@@ -94,9 +139,20 @@ impl Message for FindRequest {
         let (ids, []) = ends.as_chunks() else {
             return Err(FieldFault::OutOfRange.of("ids"));
         };
+        let elements: Vec<_> = wire.vector.into_iter().map(f64::from).collect();
+        let near = unless_empty(&elements, "vector", |elements| {
+            let (vector, similarity) = (Vector::new(elements).ok()?, wire.similarity);
+            Some(SimilarityQuery::Vector { vector, similarity })
+        })?;
+        let below = unless_empty(&wire.below, "below", |bytes| {
+            let (below, rest) = SearchRank::from_bytes(bytes)?;
+            rest.is_empty().then_some(below)
+        })?;
         Ok(Self {
             search: ClaimSearch {
                 words: wire.words,
+                near,
+                below,
                 ids: ids.to_vec(),
                 subjects: subjects_from_wire(wire.subjects)?,
                 predicate,
@@ -110,9 +166,24 @@ impl Message for FindRequest {
             },
             homes: HomeSet::from_wire(&wire.homes, "homes")?,
             limit: wire.limit,
-            counted: counted_from_wire(wire.counted)?.map(|field| (field, wire.counted_after)),
+            task: match counted_from_wire(wire.counted)? {
+                Some(field) => FindTask::Count(field, wire.counted_after),
+                None if wire.weigh => FindTask::Weigh,
+                None => FindTask::Rank,
+            },
+            weights: unless_empty(&wire.weights, "weights", SearchWeights::from_bytes)?,
+            fresh_since_ms: wire.fresh_since_ms,
         })
     }
+}
+
+fn unless_empty<Element, T>(
+    elements: &[Element],
+    name: &'static str,
+    read: impl FnOnce(&[Element]) -> Option<T>,
+) -> Result<Option<T>, MalformedMessage> {
+    let read = || read(elements).ok_or_else(|| FieldFault::OutOfRange.of(name));
+    (!elements.is_empty()).then(read).transpose()
 }
 
 pub(super) fn subjects_into_wire(parts: Vec<SubjectPart>) -> Vec<wire::SubjectSpan> {
@@ -168,13 +239,27 @@ impl Message for FindReply {
     fn seal(self, header: &MessageHeader) -> Self::Wire {
         let found = |found: FoundClaim| wire::FoundClaim {
             question: Some(question_into_wire(found.question)),
-            id: found.id.0.to_vec(),
-            whole: found.is_whole,
-            score: found.score,
+            id: found.rank.id.0.to_vec(),
+            whole: found.rank.is_whole,
+            score: found.rank.score(),
             accepted: found.accepted.to_bits(),
+            time: Some(found.rank.time),
+            guess: found.is_guess,
+        };
+        let word = |count: Option<WordCount>| {
+            count.map_or_else(wire::WordCount::default, |count| wire::WordCount {
+                matching: Some(count.matching as u32),
+                claims: count.claims,
+                labels: count.labels,
+            })
         };
         wire::FindReply {
             header: header.into_wire(),
+            latest: self.latest.map(Stamp::to_bits),
+            behind: self.is_behind,
+            claims: self.statistics.claims,
+            length: self.statistics.length,
+            words: self.statistics.words.into_iter().map(word).collect(),
             found: self.found.into_iter().map(found).collect(),
             counts: self
                 .counts
@@ -194,10 +279,22 @@ impl Message for FindReply {
             }
             Ok(FoundClaim {
                 question: question_from_wire(required(found.question, "found.question")?)?,
-                id: RecordId(fixed(&found.id, "found.id")?),
-                is_whole: found.whole,
-                score: found.score,
+                rank: SearchRank {
+                    is_whole: found.whole,
+                    score_bits: found.score.abs().to_bits(),
+                    time: found.time.unwrap_or(found.accepted),
+                    id: RecordId(fixed(&found.id, "found.id")?),
+                },
                 accepted: Stamp::from_bits(found.accepted),
+                is_guess: found.guess,
+            })
+        };
+        within(wire.words.len(), SearchWeights::WORDS_MAX, "words")?;
+        let word = |count: wire::WordCount| {
+            Some(WordCount {
+                matching: *WordMatching::ALL.get(usize::try_from(count.matching?).ok()?)?,
+                claims: count.claims,
+                labels: count.labels,
             })
         };
         let count = |count: wire::NameCount| {
@@ -205,6 +302,13 @@ impl Message for FindReply {
             Ok((count.name, count.claims))
         };
         Ok(Self {
+            statistics: SearchStatistics {
+                claims: wire.claims,
+                length: wire.length,
+                words: wire.words.into_iter().map(word).collect(),
+            },
+            latest: wire.latest.map(Stamp::from_bits),
+            is_behind: wire.behind,
             found: wire
                 .found
                 .into_iter()
@@ -232,7 +336,18 @@ mod tests {
             search: ClaimSearch::default(),
             homes: [Home::GLOBAL].into_iter().collect(),
             limit: 1,
-            counted: None,
+            task: FindTask::Rank,
+            weights: None,
+            fresh_since_ms: 0,
+        }
+    }
+
+    fn rank(id: RecordId, is_whole: bool, score: f32) -> SearchRank {
+        SearchRank {
+            is_whole,
+            score_bits: score.abs().to_bits(),
+            time: 5,
+            id,
         }
     }
 
@@ -281,8 +396,19 @@ mod tests {
                     after,
                     until,
                     is_confined: agent.is_some(),
+                    near: source.map(|_| SimilarityQuery::Vector {
+                        vector: Vector::new(&[0.5, -1.0]).unwrap(),
+                        similarity: 7,
+                    }),
+                    below: source.map(|id| rank(RecordId(id), true, 1.5)),
                 },
-                counted,
+                task: match counted {
+                    Some((field, after)) => FindTask::Count(field, after),
+                    None if agent.is_some() => FindTask::Weigh,
+                    None => FindTask::Rank,
+                },
+                weights: SearchWeights::from_bytes(&[0, 0, 0, 9, 0, 0, 1, 2, 3, 1]),
+                fresh_since_ms: after.to_bits(),
                 ..request()
             }
         }));
@@ -295,13 +421,34 @@ mod tests {
         );
         let found = found.prop_map(|(subject, predicate, id, fit, accepted)| FoundClaim {
             question: Question { subject, predicate },
-            id,
-            is_whole: fit.0,
-            score: fit.1,
+            rank: rank(id, fit.0, fit.1),
+            is_guess: !fit.0,
             accepted,
         });
         let replies = (vec(found, 0..4), vec(("[a-z]{0,9}", any::<u64>()), 0..4));
-        laws::holds(replies.prop_map(|(found, counts)| FindReply { found, counts }));
+        laws::holds(replies.prop_map(|(found, counts)| {
+            let word = |matching| WordCount {
+                matching,
+                claims: 2,
+                labels: 1,
+            };
+            let words = WordMatching::ALL
+                .map(word)
+                .map(Some)
+                .into_iter()
+                .chain([None]);
+            FindReply {
+                latest: found.first().map(|found| found.accepted),
+                is_behind: counts.is_empty(),
+                statistics: SearchStatistics {
+                    claims: 3,
+                    length: 9,
+                    words: words.collect(),
+                },
+                found,
+                counts,
+            }
+        }));
     }
 
     #[test]

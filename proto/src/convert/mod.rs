@@ -36,7 +36,7 @@ pub use compare::{
 };
 pub use confirm::{ConfirmReply, ConfirmRequest};
 pub use fetch::{FetchReply, FetchRequest};
-pub use find::{FindReply, FindRequest};
+pub use find::{FindReply, FindRequest, FindTask};
 pub use follow::{FollowPage, FollowRequest, HomeMark};
 pub use greet::{
     CallBack, GreetReply, GreetRequest, GreetedMembership, NodeGreeting, NodeStanding,

@@ -1746,6 +1746,25 @@ pub struct FindRequest {
     /// Whether claims outside of `subjects` must not change what is found.
     #[prost(bool, tag = "55")]
     pub confined: bool,
+    /// Whether only the statistics of the words are asked for.
+    #[prost(bool, tag = "56")]
+    pub weigh: bool,
+    /// As `SearchWeights::to_bytes` has them; empty for those of the node's own index.
+    #[prost(bytes = "vec", tag = "57")]
+    pub weights: ::prost::alloc::vec::Vec<u8>,
+    /// Only claims ranked lower, as `SearchRank::to_bytes` has it; empty for all.
+    #[prost(bytes = "vec", tag = "58")]
+    pub below: ::prost::alloc::vec::Vec<u8>,
+    /// Claims with a vector like this one fit too; empty for none.
+    #[prost(float, repeated, tag = "59")]
+    pub vector: ::prost::alloc::vec::Vec<f32>,
+    /// The least cosine, in millionths.
+    #[prost(uint64, tag = "60")]
+    pub similarity: u64,
+    /// The node waits a moment unless its index had all claims at some time after this one, in
+    /// milliseconds since the Unix epoch. With 0 it never waits.
+    #[prost(uint64, tag = "61")]
+    pub fresh_since_ms: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SubjectSpan {
@@ -1781,6 +1800,33 @@ pub struct FindReply {
     /// In the order of their names.
     #[prost(message, repeated, tag = "3")]
     pub counts: ::prost::alloc::vec::Vec<NameCount>,
+    /// No claim of the index has a later stamp. A node that leaves it out ignored the fields of the
+    /// request from `weigh` on.
+    #[prost(fixed64, optional, tag = "4")]
+    pub latest: ::core::option::Option<u64>,
+    /// The index lacks the latest claims.
+    #[prost(bool, tag = "5")]
+    pub behind: bool,
+    /// How many claims there are, and how many words these have.
+    #[prost(uint64, tag = "6")]
+    pub claims: u64,
+    #[prost(uint64, tag = "7")]
+    pub length: u64,
+    /// For each word of the search.
+    #[prost(message, repeated, tag = "8")]
+    pub words: ::prost::alloc::vec::Vec<WordCount>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WordCount {
+    /// The first way in which a claim has the word, by its place in `WordMatching::ALL`; left out if
+    /// none has it.
+    #[prost(uint32, optional, tag = "1")]
+    pub matching: ::core::option::Option<u32>,
+    #[prost(uint64, tag = "2")]
+    pub claims: u64,
+    /// How many of these name their subject with it.
+    #[prost(uint64, tag = "3")]
+    pub labels: u64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FoundClaim {
@@ -1797,6 +1843,12 @@ pub struct FoundClaim {
     /// Its stamp.
     #[prost(fixed64, tag = "5")]
     pub accepted: u64,
+    /// What orders claims of one score; the stamp if left out.
+    #[prost(fixed64, optional, tag = "6")]
+    pub time: ::core::option::Option<u64>,
+    /// It has a word only by a guess.
+    #[prost(bool, tag = "7")]
+    pub guess: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NameCount {

@@ -72,9 +72,32 @@ impl StoreReader {
             generation,
         })
     }
+
+    /// Goes on where a tail of this store with this [span](StoreTail::span) ended, also after a
+    /// restart. Nothing if the log no longer reaches that far.
+    ///
+    /// # Errors
+    ///
+    /// As [`StoreReader::log_tail`].
+    pub fn resumed_tail(
+        &self,
+        [began, position]: [LogPosition; 2],
+    ) -> Result<Option<StoreTail>, ReadError> {
+        let now = self.log_tail()?;
+        Ok((position <= now.began).then(|| StoreTail {
+            tail: self.shared.log.tail(position),
+            began,
+            ..now
+        }))
+    }
 }
 
 impl StoreTail {
+    /// Where it began, and the position before which it has handed out everything.
+    pub fn span(&self) -> [LogPosition; 2] {
+        [self.began, self.tail.position()]
+    }
+
     /// Where the news end at the moment, for [`StoreTail::next`]. Cost: none to speak of.
     ///
     /// # Errors

@@ -1,12 +1,20 @@
 //! Tests which claims a search finds, and which it does not.
 
-use crate::{ClaimFinder, ClaimIndex, ClaimText, SourceText, TextValue};
+mod cluster;
+mod language;
+mod reopening;
+
+use crate::{ClaimFinder, ClaimIndex, ClaimText, SearchScope, SourceText, TextValue};
 use model::record::{Predicate, Subject};
 use model::search::{ClaimSearch, CountedField, FoundClaim, SubjectPart};
 use model::{AgentId, Home, RecordId, Stamp};
 use std::path::Path;
 
 const SOURCE: RecordId = RecordId([0xee; 32]);
+const ALL: SearchScope<'static> = SearchScope {
+    homes: &|_| true,
+    is_retracted: &|_| false,
+};
 
 fn id(number: u8) -> RecordId {
     RecordId([number; 32])
@@ -28,6 +36,9 @@ fn claim<'a>(
         notes: Vec::new(),
         agents: vec![AgentId([1; 32])],
         source: None,
+        stated_ms: number.into(),
+        vector: Vec::new(),
+        image: None,
     }
 }
 
@@ -62,13 +73,13 @@ fn filled(folder: &Path) -> (ClaimIndex, ClaimFinder) {
         agents: &[AgentId([1; 32])],
     };
     index.add_source(&source).unwrap();
-    let finder = index.commit().unwrap();
+    let finder = index.commit("").unwrap();
     (index, finder)
 }
 
 /// The questions that are found, the best first.
 fn found(finder: &ClaimFinder, search: &ClaimSearch) -> Vec<String> {
-    let found = finder.find(search, &|_| true, 10).unwrap();
+    let found = finder.find((search, None), ALL, 10).unwrap();
     let question = |found: &FoundClaim| {
         let question = &found.question;
         format!("{} {}", question.subject, question.predicate)
@@ -108,8 +119,9 @@ fn a_claim_is_found_by_its_words_its_notes_and_its_source() {
             &["drug://aspirin founded", "geo://city/Paris founded"],
         ),
         ("nowhere", &[]),
+        ("—", &[]),
         (
-            "—",
+            " ",
             &[
                 "geo://country/JP capital",
                 "drug://aspirin founded",
@@ -135,7 +147,7 @@ fn a_confined_search_finds_and_scores_alike_whatever_other_subjects_have() {
         ..claim(8, "geo://note", "text", Text("lindqvistxxxx okonkwa"))
     };
     index.add(&own).unwrap();
-    let before = index.commit().unwrap();
+    let before = index.commit("").unwrap();
     let hidden = Text("Lindqvist Okonkwo, capital capital of layoffs");
     index.add(&claim(9, "hr://b", "next", hidden)).unwrap();
     let source = SourceText {
@@ -146,7 +158,7 @@ fn a_confined_search_finds_and_scores_alike_whatever_other_subjects_have() {
         agents: &[AgentId([7; 32])],
     };
     index.add_source(&source).unwrap();
-    let after = index.commit().unwrap();
+    let after = index.commit("").unwrap();
     for (asked, hits) in [
         ("lindqvist", 1),
         ("okonkwo", 1),
@@ -162,7 +174,7 @@ fn a_confined_search_finds_and_scores_alike_whatever_other_subjects_have() {
                 is_confined,
                 ..words(asked)
             };
-            finder.find(&search, &|_| true, 10).unwrap()
+            finder.find((&search, None), ALL, 10).unwrap()
         };
         assert_eq!(find(&after, true).len(), hits, "{asked}");
         assert_eq!(find(&before, true), find(&after, true), "{asked}");
@@ -252,8 +264,20 @@ fn a_search_is_narrowed_by_shared_properties_of_claims() {
         ["drug://aspirin founded"]
     );
     let elsewhere = |home: Home| home != Home::of_bytes(b"geo://country/BO");
-    assert_eq!(finder.find(&words("sucre"), &elsewhere, 10).unwrap(), []);
-    assert_eq!(finder.find(&none(), &|_| true, 2).unwrap().len(), 2);
+    assert_eq!(
+        finder
+            .find(
+                (&words("sucre"), None),
+                SearchScope {
+                    homes: &elsewhere,
+                    ..ALL
+                },
+                10
+            )
+            .unwrap(),
+        []
+    );
+    assert_eq!(finder.find((&none(), None), ALL, 2).unwrap().len(), 2);
 }
 
 #[test]
@@ -262,7 +286,7 @@ fn claims_are_counted_by_name() {
     let (mut index, finder) = filled(folder.path());
     let counted = |finder: &ClaimFinder, search: &ClaimSearch, field, after: &str, max| {
         let counted = finder
-            .count(search, &|_| true, (field, after, max))
+            .count((search, None), ALL, (field, after, max))
             .unwrap();
         let print = |(name, count): &(String, u64)| format!("{name}={count}");
         counted.iter().map(print).collect::<Vec<_>>().join(" ")
@@ -300,7 +324,7 @@ fn claims_are_counted_by_name() {
         ))
         .unwrap();
     index.remove(&id(6));
-    let finder = index.commit().unwrap();
+    let finder = index.commit("").unwrap();
     assert_eq!(
         counted(&finder, &all, predicates, "", 2),
         "capital=5 founded=1"
@@ -318,7 +342,7 @@ fn an_erased_claim_is_in_no_file() {
     };
     assert!(has(b"city/Paris"), "the test looks for it as it is written");
     index.erase(&id(5));
-    let finder = index.commit().unwrap();
+    let finder = index.commit("").unwrap();
     assert!(index.sweep().unwrap());
     assert_eq!(found(&finder, &words("lutetia")), Vec::<String>::new());
     assert_eq!(
@@ -350,21 +374,21 @@ fn a_search_finds_the_same_claims_as_a_scan() {
         claim.id.0[..8].copy_from_slice(&number.to_be_bytes());
         index.add(&claim).unwrap();
         if number % 100 == 0 {
-            index.commit().unwrap(); // so there are several parts
+            index.commit("").unwrap(); // so there are several parts
         }
     }
-    let finder = index.commit().unwrap();
+    let finder = index.commit("").unwrap();
     for (one, first) in WORDS.iter().enumerate() {
         for (other, second) in WORDS.iter().enumerate().skip(one) {
             let asked = words(&format!("{first} {second}"));
-            let found = finder.find(&asked, &|_| true, 1_000).unwrap();
-            let best = finder.find(&asked, &|_| true, 7).unwrap();
+            let found = finder.find((&asked, None), ALL, 1_000).unwrap();
+            let best = finder.find((&asked, None), ALL, 7).unwrap();
             assert_eq!(
                 best,
                 found[..found.len().min(7)],
                 "none of the best is skipped"
             );
-            let whole = found.iter().filter(|found| found.is_whole);
+            let whole = found.iter().filter(|found| found.rank.is_whole);
             let mut whole: Vec<_> = whole
                 .map(|found| found.question.subject.to_string())
                 .collect();
@@ -386,16 +410,16 @@ fn of_claims_that_fit_as_well_the_latest_are_found_first() {
         let subject = format!("s://{number:02}");
         let mut claim = claim(0, &subject, "p", TextValue::Text("blocked"));
         claim.id.0[0] = number;
-        claim.accepted = Stamp::from_bits(1_000 + u64::from(number) * 7 % 50);
+        claim.stated_ms = 1_000 + u64::from(number) * 7 % 50;
         index.add(&claim).unwrap();
         if number % 10 == 0 {
-            index.commit().unwrap(); // so there are several parts
+            index.commit("").unwrap(); // so there are several parts
         }
     }
-    let finder = index.commit().unwrap();
-    let found = finder.find(&words("blocked"), &|_| true, 20).unwrap();
-    let accepted: Vec<_> = found.iter().map(|found| found.accepted.to_bits()).collect();
-    assert_eq!(accepted, (1_030..1_050).rev().collect::<Vec<_>>());
+    let finder = index.commit("").unwrap();
+    let found = finder.find((&words("blocked"), None), ALL, 20).unwrap();
+    let times: Vec<_> = found.iter().map(|found| found.rank.time).collect();
+    assert_eq!(times, (1_030..1_050).rev().collect::<Vec<_>>());
 }
 
 #[test]
@@ -406,10 +430,10 @@ fn a_question_with_many_claims_hides_no_other() {
         let subject = if number == 1 { "s://quiet" } else { "s://busy" };
         let mut claim = claim(0, subject, "p", TextValue::Text("warm"));
         claim.id.0[..8].copy_from_slice(&number.to_be_bytes());
-        claim.accepted = Stamp::from_bits(number);
+        (claim.accepted, claim.stated_ms) = (Stamp::from_bits(number), number);
         index.add(&claim).unwrap();
     }
-    let finder = index.commit().unwrap();
+    let finder = index.commit("").unwrap();
     for asked in ["warm", ""] {
         assert_eq!(found(&finder, &words(asked)), ["s://busy p", "s://quiet p"]);
     }
@@ -431,6 +455,6 @@ fn a_word_of_a_claim_is_no_misspelt_word_of_a_source() {
     index
         .add(&claim(8, "s://a", "name", TextValue::Text("Andrés")))
         .unwrap();
-    let finder = index.commit().unwrap();
+    let finder = index.commit("").unwrap();
     assert_eq!(found(&finder, &words("andres")), ["s://a name"]);
 }

@@ -1,0 +1,194 @@
+//! Finding questions by words and by ranges of values, and the lists of names in use.
+
+mod page;
+
+use super::audit::{AuditedQuestion, noted};
+use super::describe::{LongQueryProblems, QueryProblems};
+use super::read::parameters_in_body;
+use super::served::Requester;
+use super::{App, DescribedRoutes};
+use crate::answer::{CountedTerm, SearchAnswer, SearchMeta, SearchResult, Terms};
+use crate::problem::RequestFault;
+use crate::query::{self, CountQuery, SearchBody, SearchCursor, SearchQuery, SearchRequest};
+use axum::Json;
+use axum::body::Body;
+use axum::extract::RawQuery;
+use axum::http::HeaderMap;
+use axum::response::Response;
+use futures_util::{StreamExt as _, stream};
+use model::RecordId;
+use model::lens::LensSettings;
+use model::search::{CountedField, SubjectPart};
+use page::{FoundPage, PageRequest};
+use std::sync::Arc;
+use utoipa_axum::routes;
+
+/// The most questions of one search that are answered at once, and names of sources that are looked
+/// up.
+const IN_FLIGHT_MAX: usize = 8;
+const SEARCH: &str = "/v1/search";
+
+/// The routes of this file.
+pub(super) fn routes() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .routes(routes!(search, long_search))
+        .routes(routes!(terms))
+}
+
+/// Search claims by their words, their vectors, and ranges of their values.
+///
+/// Finds the questions with the best claims, and answers each like `GET /v1/query`. Replaced and
+/// retracted claims do not match. Every node gives the same hits in the same order, and all pages
+/// are as of the first.
+#[utoipa::path(
+    get, path = "/v1/search", tag = "read", params(SearchQuery),
+    responses(
+        (
+            status = 200,
+            description = "One page of questions with their answers.",
+            body = SearchAnswer
+        ),
+        QueryProblems,
+    ),
+)]
+pub(crate) async fn search(
+    app: App,
+    who: Requester,
+    RawQuery(query): RawQuery,
+) -> Result<Response, RequestFault> {
+    found(&app, who, query.as_deref()).await
+}
+
+/// The same search with its parameters in the body, for a long vector.
+#[utoipa::path(
+    post, path = "/v1/search", tag = "read", request_body = SearchBody,
+    responses(
+        (
+            status = 200,
+            description = "One page of questions with their answers.",
+            body = SearchAnswer
+        ),
+        LongQueryProblems,
+    ),
+)]
+pub(crate) async fn long_search(
+    app: App,
+    who: Requester,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, RequestFault> {
+    let query = parameters_in_body(&app, query, &headers, body).await?;
+    found(&app, who, Some(&query)).await
+}
+
+async fn found(app: &App, who: Requester, query: Option<&str>) -> Result<Response, RequestFault> {
+    let SearchRequest {
+        plan,
+        terms,
+        digest,
+        parameters,
+    } = query::search(query, &app.settings)?;
+    let limit = plan.limit;
+    let subject = match plan.search.subjects.as_slice() {
+        [SubjectPart::One(subject)] => Some(subject.clone()),
+        _ => None,
+    };
+    let request = PageRequest {
+        app,
+        plan,
+        terms: &terms,
+        digest: &digest,
+    };
+    let FoundPage {
+        hits,
+        facts,
+        next,
+        first,
+    } = Box::pin(request.page()).await?;
+    let cursor = next.map(|below| SearchCursor {
+        as_of: first.as_of,
+        below,
+        weights: first.weights,
+    });
+    let lens = terms.lens.or(first.default_lens);
+    let lens = lens.unwrap_or(LensSettings::FOUNDED.default_lens);
+    let question = AuditedQuestion {
+        route: SEARCH,
+        parameters: &parameters,
+        filled_in: &[("limit", limit.to_string())],
+        lens,
+        subject: subject.as_ref(),
+    };
+    let result = SearchResult { hits };
+    let answers: Vec<_> = result
+        .hits
+        .iter()
+        .map(|hit| Arc::clone(&hit.answer))
+        .collect();
+    let meta = SearchMeta {
+        lens: lens.as_str().into(),
+        sources: app.sources_of(&answers).await?,
+        agents: app.agents_of(&parameters, &answers).await?,
+        may_be_incomplete: app.has_lost_records(),
+        index_behind: first.is_behind,
+        guessed_words: first.guessed_words,
+        cursor: cursor.map(|cursor| cursor.print(&digest)),
+    };
+    let facts = facts.unwrap_or_default();
+    let result = serde_json::to_vec(&result).or(Err(RequestFault::Internal))?;
+    noted(app, who, &question, facts, (vec![result.into()], &meta))
+}
+
+/// List the subjects, predicates, agents or sources in use, with the number of their claims.
+#[utoipa::path(
+    get, path = "/v1/terms", tag = "read", params(CountQuery),
+    responses((status = 200, description = "One page of names.", body = Terms), QueryProblems),
+)]
+pub(crate) async fn terms(
+    app: App,
+    RawQuery(query): RawQuery,
+) -> Result<Json<Terms>, RequestFault> {
+    let plan = query::count(query.as_deref(), &app.settings)?;
+    let by = plan.field;
+    let limit = plan.limit.get();
+    let page = app.database()?.count_claims(plan).await?;
+    let counted = page.names;
+    let is_full = counted.len() == limit;
+    let cursor = counted.last().filter(|_| is_full);
+    let cursor = cursor.map(|(name, _)| name.clone());
+    let described = counted.into_iter().map(|counted| term(&app, by, counted));
+    let terms = stream::iter(described).buffered(IN_FLIGHT_MAX);
+    Ok(Json(Terms {
+        by: by.as_str().into(),
+        terms: terms.collect().await,
+        may_be_incomplete: app.has_lost_records(),
+        index_behind: page.is_behind,
+        cursor,
+    }))
+}
+
+async fn term(app: &App, by: CountedField, (name, claims): (String, u64)) -> CountedTerm {
+    let source = RecordId::from_hex(&name).filter(|_| by == CountedField::Source);
+    let source = match source {
+        Some(id) => app.source(id).await,
+        None => None,
+    };
+    let term = CountedTerm {
+        name,
+        claims,
+        title: None,
+        url: None,
+        source_class: None,
+    };
+    let Some(source) = source else {
+        return term;
+    };
+    let text = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
+    CountedTerm {
+        title: text(source.title.as_str()),
+        url: text(source.url.as_str()),
+        source_class: Some(source.source_class.clone()),
+        ..term
+    }
+}

@@ -1,0 +1,217 @@
+//! One page of a search: goes down the ranking, and keeps each question at the rank of its best
+//! claim that counts.
+//!
+//! An index does not know which claims count. So a question is answered when it first comes up. If
+//! its claim no longer counts, the question waits for the rank of its best claim that does. If a
+//! better claim counts, the question was on an earlier page.
+
+use super::IN_FLIGHT_MAX;
+use crate::answer::{self, Decimal, PrintedAnswer, SearchHit};
+use crate::database::{ClaimView, QueryPlan, SearchPage, SearchPlan};
+use crate::problem::RequestFault;
+use crate::query::QueryDigest;
+use crate::routes::App;
+use crate::routes::audit::AnswerFacts;
+use crate::routes::read::ask;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use model::search::{ClaimSearch, FoundClaim, SearchRank, SubjectPart};
+use model::{Question, RecordId, Stamp};
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
+
+/// A page ends early, with a cursor, after so many matches.
+const MATCHES_MAX: usize = 8_192;
+/// The most matches that are fetched at once.
+const BATCH_MAX: NonZeroUsize = NonZeroUsize::new(1_024).unwrap();
+/// Among how many of the claims on a question the best one is looked for.
+const CANDIDATES_MAX: usize = 16 * ClaimSearch::IDS_MAX;
+
+/// A search, and how its matches are answered.
+pub(super) struct PageRequest<'a> {
+    pub(super) app: &'a App,
+    pub(super) plan: SearchPlan,
+    pub(super) terms: &'a QueryPlan,
+    pub(super) digest: &'a QueryDigest,
+}
+
+/// Some of what was found, with the answers.
+#[derive(Default)]
+pub(super) struct FoundPage {
+    pub(super) hits: Vec<SearchHit<PrintedAnswer>>,
+    pub(super) facts: Option<AnswerFacts>,
+    /// The rank below which the next page begins, if more may follow.
+    pub(super) next: Option<SearchRank>,
+    /// The first batch of matches, without them. Its time and weights are those of all pages.
+    pub(super) first: SearchPage,
+}
+
+/// A question with its answer, at the rank of its best claim that counts.
+struct AnsweredMatch {
+    rank: SearchRank,
+    hit: SearchHit<PrintedAnswer>,
+    facts: AnswerFacts,
+    as_of: Stamp,
+}
+
+impl PageRequest<'_> {
+    pub(super) async fn page(mut self) -> Result<FoundPage, RequestFault> {
+        let limit = self.plan.limit.get();
+        let is_first_page = self.plan.search.below.is_none();
+        // Some matching claims were replaced since.
+        self.plan.limit = self.plan.limit.saturating_add(limit);
+        let mut batch = self.app.database()?.search(self.plan.clone()).await?;
+        let mut page = FoundPage {
+            first: SearchPage {
+                found: Vec::new(),
+                ..batch.clone()
+            },
+            ..FoundPage::default()
+        };
+        self.plan.search.until = Some(batch.as_of);
+        self.plan.weights = batch.weights.clone();
+        let mut seen = BTreeSet::new();
+        let mut waiting = BTreeMap::new();
+        let mut matches = 0;
+        loop {
+            let last = batch.found.last().map(|last| last.rank);
+            let end = last.filter(|_| batch.has_more);
+            matches += batch.found.len();
+            batch
+                .found
+                .retain(|found| seen.insert(found.question.clone()));
+            let mut rest = batch.found.as_slice();
+            loop {
+                // No question is asked while those before it may be enough.
+                let least = if matches > 2 * limit {
+                    IN_FLIGHT_MAX
+                } else {
+                    1
+                };
+                let count = least.max(limit - page.hits.len());
+                let (now, later) = rest.split_at(count.min(rest.len()));
+                rest = later;
+                let asked: Vec<_> = now
+                    .iter()
+                    .map(|it| self.answer(it, is_first_page))
+                    .collect();
+                let answered = stream::iter(asked).buffered(IN_FLIGHT_MAX);
+                let answered: Vec<_> = answered.try_collect().await?;
+                waiting.extend(answered.into_iter().flatten().map(|it| (it.rank, it)));
+                // No question that is still to come ranks above this.
+                let unseen = rest.first().map(|next| next.rank).or(end);
+                while page.hits.len() < limit
+                    && let Some(best) = waiting.last_entry().filter(|it| Some(*it.key()) >= unseen)
+                {
+                    page.add(best.remove());
+                }
+                if page.hits.len() == limit {
+                    page.next = page
+                        .next
+                        .filter(|_| unseen.is_some() || !waiting.is_empty());
+                    return Ok(page);
+                }
+                if rest.is_empty() {
+                    break;
+                }
+            }
+            if end.is_none() || matches >= MATCHES_MAX {
+                page.next = end;
+                return Ok(page);
+            }
+            self.plan.search.below = end;
+            self.plan.limit = self.plan.limit.saturating_add(matches).min(BATCH_MAX);
+            batch = self.app.database()?.search(self.plan.clone()).await?;
+        }
+    }
+
+    /// Answers a question that comes up for the first time on this page. Nothing if no matching
+    /// claim counts, or one of an earlier page.
+    async fn answer(
+        &self,
+        found: &FoundClaim,
+        is_first_page: bool,
+    ) -> Result<Option<AnsweredMatch>, RequestFault> {
+        let mut question = self.terms.clone();
+        question.selection.subject = Some(found.question.subject.clone());
+        question.selection.predicate = Some(found.question.predicate.clone());
+        let page = ask(self.app, question.clone().unrelayed()).await?;
+        let candidates = page.answers.iter().flat_map(|answer| answer.candidates());
+        let candidates: Vec<_> = candidates.filter(|claim| self.may_match(claim)).collect();
+        let ids: Vec<_> = candidates.iter().map(|claim| claim.id).collect();
+        let best = match ids.contains(&found.rank.id) && (is_first_page || ids.len() == 1) {
+            true => Some(found.clone()),
+            false => self.best_of(&found.question, &ids).await?,
+        };
+        let Some(best) = best.filter(|best| best.rank <= found.rank) else {
+            return Ok(None);
+        };
+        let claim = candidates.iter().find(|claim| claim.id == best.rank.id);
+        let near = self.plan.search.near.as_ref().zip(claim);
+        let similarity = near.and_then(|(near, claim)| near.likeness(&claim.assertion));
+        let (as_of, facts) = (page.as_of, AnswerFacts::of(&page));
+        let bytes_max = self.app.settings.answer_bytes_max;
+        let printed = answer::render(&question, self.digest, page, bytes_max);
+        let claims_from = printed
+            .meta
+            .more_claims
+            .first()
+            .map(|more| more.claims_from);
+        let answer = printed.result.answers.into_iter().next();
+        Ok(answer.map(|answer| AnsweredMatch {
+            rank: best.rank,
+            hit: SearchHit {
+                score: Decimal((f64::from(best.rank.score()) * 1e3).round() / 1e3),
+                all_words: best.rank.is_whole,
+                guessed: best.is_guess,
+                similarity: similarity.map(|millionths| Decimal(millionths as f64 / 1e6)),
+                claim: best.rank.id.to_string(),
+                answer,
+                claims_from,
+            },
+            facts,
+            as_of,
+        }))
+    }
+
+    /// Whether a claim meets the conditions that can be told here. An index compares only copies of
+    /// vectors, and lets through some that are not near enough.
+    fn may_match(&self, claim: &ClaimView) -> bool {
+        let search = &self.plan.search;
+        let is_among = |[first, last]: &[RecordId; 2]| (*first..=*last).contains(&claim.id);
+        let near = search.near.as_ref().filter(|_| !search.has_words());
+        (search.ids.is_empty() || search.ids.iter().any(is_among))
+            && near.is_none_or(|near| near.fits_body(&claim.assertion))
+    }
+
+    /// The one of these claims on a question that fits best, if any fits.
+    async fn best_of(
+        &self,
+        question: &Question,
+        ids: &[RecordId],
+    ) -> Result<Option<FoundClaim>, RequestFault> {
+        let mut best = Vec::new();
+        let ids = ids.get(..CANDIDATES_MAX).unwrap_or(ids);
+        for ids in ids.chunks(ClaimSearch::IDS_MAX) {
+            let mut plan = self.plan.clone();
+            plan.limit = NonZeroUsize::MIN;
+            plan.search.ids = ids.iter().map(|id| [*id; 2]).collect();
+            plan.search.subjects = vec![SubjectPart::One(question.subject.clone())];
+            plan.search.below = None;
+            let found = self.app.database()?.search(plan).await?.found;
+            best.extend(found.into_iter().find(|found| ids.contains(&found.rank.id)));
+        }
+        Ok(best.into_iter().max_by_key(|found| found.rank))
+    }
+}
+
+impl FoundPage {
+    fn add(&mut self, answered: AnsweredMatch) {
+        self.facts = Some(match self.facts.take() {
+            Some(facts) => facts.and(answered.facts),
+            None => answered.facts,
+        });
+        self.first.as_of = self.first.as_of.max(answered.as_of);
+        self.next = Some(answered.rank);
+        self.hits.push(answered.hit);
+    }
+}

@@ -1,0 +1,226 @@
+//! One text index, and how far it has read the log.
+//!
+//! Each commit notes that place, so that a later start reads only what came since.
+
+use model::RecordId;
+use model::record::ArchivedObject;
+use search::{ClaimIndex, ClaimText, SearchError, SourceText, TextValue};
+use serde::{Deserialize, Serialize};
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use storage::log::LogPosition;
+use storage::store::{ReadError, StoreChange, StoreReader, StoreTail, TailError};
+use storage::stored::StoredRecord;
+
+/// How many records are read at a time while the index is made.
+const RECORDS_AT_ONCE: usize = 2_000;
+/// As much of what a source says can be found, in bytes.
+const CONTENT_BYTES_MAX: usize = 64 << 10;
+
+/// An index, and how far it is.
+pub(super) struct FollowingIndex {
+    pub(super) index: ClaimIndex,
+    pub(super) folder: PathBuf,
+    /// How many records it has read since this start.
+    pub(super) records: u64,
+    has_words: bool,
+    /// What is new since it was begun.
+    tail: StoreTail,
+    /// While it is being filled: where to read on.
+    filling: Option<LogPosition>,
+    /// Whether it has something to commit.
+    is_changed: bool,
+}
+
+/// What a commit reflects.
+#[derive(Serialize, Deserialize)]
+struct CommitNote {
+    store_id: [u8; 16],
+    has_words: bool,
+    /// The bits of [`StoreTail::span`].
+    span: [u64; 2],
+    /// How many records were erased. After a further erasure that the index did not see, it is made
+    /// anew: the log may have been compacted since.
+    erased: u64,
+}
+
+/// Why an index cannot go on.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum IndexFailure {
+    #[error(transparent)]
+    Search(#[from] SearchError),
+    #[error(transparent)]
+    Tail(#[from] TailError),
+}
+
+impl From<ReadError> for IndexFailure {
+    fn from(error: ReadError) -> Self {
+        Self::Tail(error.into())
+    }
+}
+
+impl FollowingIndex {
+    /// An empty index, to be filled.
+    pub(super) fn begin(
+        reader: &StoreReader,
+        folder: PathBuf,
+        has_words: bool,
+    ) -> Result<Self, IndexFailure> {
+        let tail = reader.log_tail()?;
+        Ok(Self {
+            index: ClaimIndex::create(&folder)?,
+            folder,
+            records: 0,
+            has_words,
+            tail,
+            filling: Some(LogPosition::START),
+            is_changed: true,
+        })
+    }
+
+    /// The index that a folder holds, if it is whole and reflects a part of this store's log.
+    pub(super) fn resume(
+        reader: &StoreReader,
+        folder: PathBuf,
+        has_words: bool,
+    ) -> Result<Option<Self>, ReadError> {
+        reader.log_tail()?; // before the costly part, and until the store has counted its erasures
+        let Some((mut index, note)) = ClaimIndex::open(&folder) else {
+            return Ok(None);
+        };
+        let fits = |note: &CommitNote| {
+            (note.store_id, note.has_words, note.erased)
+                == (reader.store_id(), has_words, reader.counts().erased)
+        };
+        let Some(note) = serde_json::from_str(&note).ok().filter(fits) else {
+            return Ok(None);
+        };
+        // The last start may have ended between an erasure and the removal of its words.
+        if note.erased > 0 {
+            index.erase_removed();
+        }
+        let tail = reader.resumed_tail(note.span.map(LogPosition::from_bits))?;
+        Ok(tail.map(|tail| Self {
+            index,
+            folder,
+            records: 0,
+            has_words,
+            tail,
+            filling: None,
+            is_changed: note.erased > 0,
+        }))
+    }
+
+    /// Whether no home was handed over since it was begun: the claims of one stay in an index.
+    pub(super) fn is_current(&self) -> bool {
+        self.tail.vouch(&|_| true).is_ok()
+    }
+
+    /// It has all records before this position.
+    pub(super) fn position(&self) -> LogPosition {
+        let [_, position] = self.tail.span();
+        position
+    }
+
+    /// Adds some of the records that were there when it was begun. Returns whether it has all.
+    pub(super) fn fill(&mut self, reader: &StoreReader) -> Result<bool, IndexFailure> {
+        let Some(from) = self.filling else {
+            return Ok(true);
+        };
+        let mut left = RECORDS_AT_ONCE;
+        let mut outcome = Ok(());
+        let read = reader.export(from, &mut |record| {
+            outcome = self.add(&record);
+            left -= 1;
+            if left == 0 || outcome.is_err() {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        })?;
+        outcome?;
+        let is_whole = left > 0;
+        self.filling = Some(read.next).filter(|_| !is_whole);
+        Ok(is_whole)
+    }
+
+    /// Takes what is new in the log, and commits it.
+    pub(super) fn follow(&mut self, reader: &StoreReader) -> Result<(), IndexFailure> {
+        let erased = reader.counts().erased;
+        let end = self.tail.end()?;
+        while let Some(changes) = self.tail.next(end, &|_| true)? {
+            for change in changes {
+                self.is_changed = true;
+                match change {
+                    StoreChange::Record(record) => self.take(&record)?,
+                    StoreChange::Erased(erased) => self.index.erase(&erased.id),
+                }
+            }
+        }
+        if std::mem::take(&mut self.is_changed) {
+            let note = CommitNote {
+                store_id: reader.store_id(),
+                has_words: self.has_words,
+                span: self.tail.span().map(LogPosition::to_bits),
+                erased,
+            };
+            self.index
+                .commit(&serde_json::to_string(&note).unwrap_or_default())?;
+        }
+        Ok(())
+    }
+
+    /// Adds a record that came, or came again under another stamp.
+    fn take(&mut self, record: &StoredRecord) -> Result<(), IndexFailure> {
+        if record.source().is_some() || self.index.may_have(&record.id(), record.stamp()) {
+            self.index.remove(&record.id());
+        }
+        self.add(record)
+    }
+
+    fn add(&mut self, record: &StoredRecord) -> Result<(), IndexFailure> {
+        self.records += 1;
+        let is_wanted = |claim: &ClaimText<'_>| {
+            self.has_words || !claim.vector.is_empty() || claim.image.is_some()
+        };
+        if let Some(claim) = claim_text(record).filter(is_wanted) {
+            self.index.add(&claim)?;
+        }
+        if let Some(source) = record.source().filter(|_| self.has_words) {
+            let content = source.body.content.as_str();
+            let end = content.floor_char_boundary(CONTENT_BYTES_MAX);
+            self.index.add_source(&SourceText {
+                id: record.id(),
+                title: source.body.title.as_str(),
+                address: source.body.url.as_str(),
+                content: content.get(..end).unwrap_or_default(),
+                agents: &record.agents(),
+            })?;
+        }
+        Ok(())
+    }
+}
+
+fn claim_text(record: &StoredRecord) -> Option<ClaimText<'_>> {
+    let claim = &record.assertion()?.body;
+    let value = match &claim.object {
+        ArchivedObject::Text(text) => TextValue::Text(text.as_str()),
+        ArchivedObject::Reference(subject) => TextValue::Text(subject.as_str()),
+        ArchivedObject::Number(number) => TextValue::Number(number.get()),
+        ArchivedObject::Boolean(boolean) => TextValue::Boolean(*boolean),
+    };
+    Some(ClaimText {
+        id: record.id(),
+        home: record.home(),
+        accepted: record.stamp(),
+        stated_ms: claim.timestamp.ms(),
+        subject: claim.subject.as_str(),
+        predicate: claim.predicate.as_str(),
+        value,
+        notes: claim.meta.pairs().collect(),
+        agents: record.agents(),
+        source: claim.source_hash.as_ref().map(RecordId::from),
+        vector: claim.vector.elements().collect(),
+        image: claim.visual_hash.as_ref().map(|hash| hash.0),
+    })
+}

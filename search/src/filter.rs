@@ -1,0 +1,73 @@
+//! The conditions of a search that have to hold, and add nothing to a score.
+
+use crate::schema::{ClaimLink, Fields, key};
+use model::Stamp;
+use model::search::{ClaimSearch, SubjectPart};
+use std::ops::Bound::Included;
+use tantivy::Term;
+use tantivy::query::{BooleanQuery, InvertedIndexRangeQuery, Query, RangeQuery, TermQuery};
+use tantivy::schema::{Field, IndexRecordOption};
+
+type AnyQuery = Box<dyn Query>;
+
+/// The claims that meet all conditions; nothing if there are none.
+pub(crate) fn conditions(fields: &Fields, search: &ClaimSearch) -> Option<AnyQuery> {
+    let ids = search.ids.iter().map(|ends| -> AnyQuery {
+        let [first, last] = ends.map(|id| Term::from_field_u64(fields.key, key(&id)));
+        match first == last {
+            true => equal(first),
+            false => Box::new(InvertedIndexRangeQuery::new(
+                Included(first),
+                Included(last),
+            )),
+        }
+    });
+    let text = |field, text: &str| equal(Term::from_field_text(field, text));
+    let later = [search.after.to_bits().saturating_add(1), u64::MAX];
+    let all = [
+        (!search.ids.is_empty()).then(|| any_of(ids)),
+        (!search.subjects.is_empty()).then(|| subjects(fields, search)),
+        (search.predicate.as_ref()).map(|name| text(fields.predicate, name.as_str())),
+        search.agent.map(|id| text(fields.agent, &id.to_string())),
+        search
+            .source
+            .map(|id| linked(fields, ClaimLink::Source(&id))),
+        (search.numbers).map(|ends| between(fields.number, ends, Term::from_field_f64)),
+        (search.dates).map(|ends| between(fields.date, ends, Term::from_field_i64)),
+        (search.after > Stamp::ZERO).then(|| between(fields.accepted, later, Term::from_field_u64)),
+    ];
+    let all: Vec<_> = all.into_iter().flatten().collect();
+    (!all.is_empty()).then(|| -> AnyQuery { Box::new(BooleanQuery::intersection(all)) })
+}
+
+/// The claims on the subjects that a search names.
+pub(crate) fn subjects(fields: &Fields, search: &ClaimSearch) -> AnyQuery {
+    any_of(search.subjects.iter().map(|part| match part {
+        SubjectPart::One(subject) => linked(fields, ClaimLink::Subject(subject.as_str())),
+        SubjectPart::Beginning(prefix) => {
+            let last = format!("{prefix}{}", char::MAX);
+            between(
+                fields.subject,
+                [prefix.as_str(), &last],
+                Term::from_field_text,
+            )
+        }
+    }))
+}
+
+fn linked(fields: &Fields, link: ClaimLink<'_>) -> AnyQuery {
+    equal(Term::from_field_u64(fields.links, link.hash()))
+}
+
+fn equal(term: Term) -> AnyQuery {
+    Box::new(TermQuery::new(term, IndexRecordOption::Basic))
+}
+
+fn between<T>(field: Field, ends: [T; 2], term: fn(Field, T) -> Term) -> AnyQuery {
+    let [first, last] = ends.map(|end| Included(term(field, end)));
+    Box::new(RangeQuery::new(first, last))
+}
+
+fn any_of(queries: impl Iterator<Item = AnyQuery>) -> AnyQuery {
+    Box::new(BooleanQuery::union(queries.collect()))
+}

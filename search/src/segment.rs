@@ -1,0 +1,158 @@
+//! One segment of the index, opened once for all searches.
+
+use crate::index::SearchError;
+use crate::schema::{
+    ACCEPTED, AGENT, ClaimLink, Fields, HOME, ID_PARTS, PREDICATE, QUESTION, STATED, SUBJECT,
+};
+use crate::vectors::SegmentVectors;
+use model::record::{Predicate, Subject};
+use model::{AgentId, Home, Question, RecordId};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use tantivy::columnar::{Column, StrColumn};
+use tantivy::fieldnorm::FieldNormReader;
+use tantivy::index::InvertedIndexReader;
+use tantivy::postings::TermInfo;
+use tantivy::schema::IndexRecordOption;
+use tantivy::{DocId, SegmentReader, Term};
+
+/// A number for each home.
+pub(crate) type HomeCounts = [u64; Home::COUNT as usize];
+
+/// A segment with its columns. A source has no values but its id and its authors.
+pub(crate) struct OpenSegment {
+    pub(crate) reader: SegmentReader,
+    pub(crate) fields: Fields,
+    pub(crate) accepted: Column<u64>,
+    pub(crate) stated: Column<u64>,
+    pub(crate) question_hash: Column<u64>,
+    /// How many words each claim has.
+    pub(crate) lengths: FieldNormReader,
+    pub(crate) vectors: Arc<SegmentVectors>,
+    /// By home, how many claims there are, and how many words these have.
+    pub(crate) totals: [HomeCounts; 2],
+    /// By home, how many claims have a word, for some of the frequent ones.
+    pub(crate) frequent: Mutex<BTreeMap<String, Arc<HomeCounts>>>,
+    id: Vec<Column<u64>>,
+    home: Column<u64>,
+    subject: Option<StrColumn>,
+    predicate: Option<StrColumn>,
+    agents: Option<StrColumn>,
+}
+
+impl OpenSegment {
+    /// Cost: a pass over its documents, and a read of its vectors unless they are `known`.
+    pub(crate) fn open(
+        reader: &SegmentReader,
+        fields: Fields,
+        known: Option<Arc<SegmentVectors>>,
+    ) -> Result<Self, SearchError> {
+        let columns = reader.fast_fields();
+        let id = ID_PARTS.iter().map(|name| columns.u64(name));
+        let mut segment = Self {
+            reader: reader.clone(),
+            fields,
+            accepted: columns.u64(ACCEPTED)?,
+            stated: columns.u64(STATED)?,
+            question_hash: columns.u64(QUESTION)?,
+            lengths: reader.get_fieldnorms_reader(fields.words)?,
+            vectors: known.clone().unwrap_or_default(),
+            totals: [[0; _]; 2],
+            frequent: Mutex::default(),
+            id: id.collect::<Result<_, _>>()?,
+            home: columns.u64(HOME)?,
+            subject: columns.str(SUBJECT)?,
+            predicate: columns.str(PREDICATE)?,
+            agents: columns.str(AGENT)?,
+        };
+        segment.totals = segment.totals_of(reader.doc_ids_alive());
+        if known.is_none() {
+            let documents = segment.linked(&[ClaimLink::Likeness.hash()])?;
+            segment.vectors = Arc::new(SegmentVectors::read(reader, &fields, &documents)?);
+        }
+        Ok(segment)
+    }
+
+    /// As [`OpenSegment::totals`], of these documents.
+    pub(crate) fn totals_of(&self, documents: impl Iterator<Item = DocId>) -> [HomeCounts; 2] {
+        let [mut claims, mut words]: [HomeCounts; 2] = [[0; _]; 2];
+        for document in documents {
+            if let Some(home) = self.home(document)
+                && let Some((claims, words)) = claims.get_mut(home).zip(words.get_mut(home))
+            {
+                *claims += 1;
+                *words += u64::from(self.lengths.fieldnorm(document));
+            }
+        }
+        [claims, words]
+    }
+
+    /// The documents with any of these links, ascending.
+    pub(crate) fn linked(&self, links: &[u64]) -> Result<Vec<DocId>, SearchError> {
+        let index = self.reader.inverted_index(self.fields.links)?;
+        let mut documents = Vec::new();
+        for link in links {
+            let term = Term::from_field_u64(self.fields.links, *link);
+            if let Some(info) = index.get_term_info(&term)? {
+                add_documents(&index, &info, &mut documents)?;
+            }
+        }
+        documents.sort_unstable();
+        documents.dedup();
+        Ok(documents)
+    }
+
+    /// The number of a claim's home.
+    pub(crate) fn home(&self, document: DocId) -> Option<usize> {
+        self.home.first(document)?.try_into().ok()
+    }
+
+    pub(crate) fn id(&self, document: DocId) -> RecordId {
+        let mut id = [0; RecordId::LENGTH];
+        for (part, column) in id.as_chunks_mut().0.iter_mut().zip(&self.id) {
+            *part = column.first(document).unwrap_or(0).to_be_bytes();
+        }
+        RecordId(id)
+    }
+
+    pub(crate) fn subject(&self, document: DocId) -> Option<String> {
+        texts(self.subject.as_ref()?, document).next()
+    }
+
+    pub(crate) fn question(&self, document: DocId) -> Option<Question> {
+        let predicate = texts(self.predicate.as_ref()?, document).next()?;
+        Some(Question {
+            subject: Subject::new(self.subject(document)?).ok()?,
+            predicate: Predicate::new(predicate).ok()?,
+        })
+    }
+
+    pub(crate) fn agents(&self, document: DocId) -> impl Iterator<Item = AgentId> {
+        let ids = self
+            .agents
+            .iter()
+            .flat_map(move |column| texts(column, document));
+        ids.filter_map(|id| AgentId::from_hex(&id))
+    }
+}
+
+/// Appends the documents that have a term.
+pub(crate) fn add_documents(
+    index: &InvertedIndexReader,
+    term: &TermInfo,
+    documents: &mut Vec<DocId>,
+) -> Result<(), SearchError> {
+    let mut blocks = index.read_block_postings_from_terminfo(term, IndexRecordOption::Basic)?;
+    while !blocks.docs().is_empty() {
+        documents.extend_from_slice(blocks.docs());
+        blocks.advance();
+    }
+    Ok(())
+}
+
+fn texts(column: &StrColumn, document: DocId) -> impl Iterator<Item = String> {
+    column.term_ords(document).filter_map(|ordinal| {
+        let mut text = String::new();
+        column.ord_to_str(ordinal, &mut text).ok()?.then_some(text)
+    })
+}

@@ -1,0 +1,167 @@
+//! Small copies of vectors, a byte an element, and the hashes of images.
+//!
+//! A segment's copies are read into memory once, and a search compares its vector with all of them.
+//! The products are of integers, so every node gets the same cosine.
+
+use crate::index::SearchError;
+use crate::schema::Fields;
+use model::lens::Millionths;
+use model::near::{SimilarityQuery, bits_apart};
+use std::collections::BTreeMap;
+use tantivy::schema::Value as _;
+use tantivy::{DocId, SegmentReader, TantivyDocument};
+
+/// How much less alike a copy may seem than its vector is.
+const COPY_ERROR: Millionths = 20_000;
+
+/// The vectors and images of one segment.
+#[derive(Default)]
+pub(crate) struct SegmentVectors {
+    /// By the number of elements.
+    vectors: BTreeMap<usize, CopiedVectors>,
+    images: CopiedVectors,
+}
+
+/// Copies of one length, by ascending document.
+#[derive(Default)]
+struct CopiedVectors {
+    documents: Vec<DocId>,
+    lengths: Vec<f32>,
+    elements: Vec<u8>,
+}
+
+/// What claims are compared with.
+pub(crate) struct WantedLikeness {
+    /// A copy, or the hash of an image.
+    elements: Vec<u8>,
+    /// That of the copy; nothing for an image.
+    length: Option<f32>,
+    /// The least likeness of a match.
+    pub(crate) least: f32,
+}
+
+/// The claims of a segment that can be compared with a vector or an image, in their order.
+pub(crate) struct ComparedClaims<'a> {
+    pub(crate) documents: &'a [DocId],
+    copies: &'a CopiedVectors,
+    wanted: &'a WantedLikeness,
+}
+
+/// The copy of a vector; nothing if it has no direction.
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "elements are at most 127 by then"
+)]
+pub(crate) fn copy(elements: &[f32]) -> Option<Vec<u8>> {
+    let largest = elements
+        .iter()
+        .fold(0.0, |most: f32, element| most.max(element.abs()));
+    let copied = |element: &f32| ((element / largest * 127.0).round() as i8).cast_unsigned();
+    largest
+        .is_normal()
+        .then(|| elements.iter().map(copied).collect())
+}
+
+fn product(one: &[u8], other: &[u8]) -> f32 {
+    let element = |byte: &u8| i32::from(byte.cast_signed());
+    let products = one
+        .iter()
+        .zip(other)
+        .map(|(one, other)| element(one) * element(other));
+    products.sum::<i32>() as f32
+}
+
+impl SegmentVectors {
+    /// Reads those of these documents, which ascend.
+    pub(crate) fn read(
+        segment: &SegmentReader,
+        fields: &Fields,
+        documents: &[DocId],
+    ) -> Result<Self, SearchError> {
+        let mut all = Self::default();
+        let store = segment.get_store_reader(1)?;
+        for number in documents {
+            let document: TantivyDocument = store.get(*number)?;
+            let bytes = |field| document.get_first(field)?.as_bytes();
+            if let Some(vector) = bytes(fields.vector) {
+                all.vectors
+                    .entry(vector.len())
+                    .or_default()
+                    .push(*number, vector);
+            }
+            if let Some(image) = bytes(fields.image) {
+                all.images.push(*number, image);
+            }
+        }
+        all.vectors
+            .values_mut()
+            .for_each(|copies| copies.elements.shrink_to_fit());
+        Ok(all)
+    }
+
+    /// The memory that the elements take.
+    pub(crate) fn bytes(&self) -> usize {
+        self.vectors
+            .values()
+            .map(|copies| copies.elements.len())
+            .sum()
+    }
+
+    pub(crate) fn compared<'a>(&'a self, wanted: &'a WantedLikeness) -> Option<ComparedClaims<'a>> {
+        let copies = match wanted.length {
+            Some(_) => self.vectors.get(&wanted.elements.len())?,
+            None => &self.images,
+        };
+        Some(ComparedClaims {
+            documents: &copies.documents,
+            copies,
+            wanted,
+        })
+    }
+}
+
+impl CopiedVectors {
+    fn push(&mut self, document: DocId, elements: &[u8]) {
+        self.documents.push(document);
+        self.lengths.push(product(elements, elements).sqrt());
+        self.elements.extend_from_slice(elements);
+    }
+}
+
+impl WantedLikeness {
+    /// Nothing for a vector without a direction.
+    pub(crate) fn of(near: &SimilarityQuery) -> Option<Self> {
+        Some(match near {
+            SimilarityQuery::Image { hash, bits_max } => Self {
+                elements: hash.0.to_vec(),
+                length: None,
+                least: 1.0 - *bits_max as f32 / 64.0,
+            },
+            SimilarityQuery::Vector { vector, similarity } => {
+                let elements = copy(vector.as_slice())?;
+                Self {
+                    length: Some(product(&elements, &elements).sqrt()),
+                    least: (*similarity as f32 - COPY_ERROR as f32) / 1e6,
+                    elements,
+                }
+            }
+        })
+    }
+}
+
+impl ComparedClaims<'_> {
+    /// Of the claim at this place among the documents: the cosine, or the share of equal bits.
+    pub(crate) fn likeness(&self, place: usize) -> Option<f32> {
+        let wanted = self.wanted.elements.as_slice();
+        let elements = self
+            .copies
+            .elements
+            .get(place * wanted.len()..)?
+            .get(..wanted.len())?;
+        let Some(length) = self.wanted.length else {
+            let bits = bits_apart(wanted.try_into().ok()?, elements.try_into().ok()?);
+            return Some(1.0 - bits as f32 / 64.0);
+        };
+        Some(product(wanted, elements) / (length * self.copies.lengths.get(place)?))
+    }
+}
