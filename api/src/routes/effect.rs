@@ -145,30 +145,50 @@ fn of_retraction(
     let signers = retraction.authors.as_slice();
     let is_ours =
         |body: &RecordBody| matches!(body, RecordBody::Retraction(it) if **it == *retraction);
-    let mut judged = traced.retractions.iter();
-    if judged.any(|judged| judged.counts && is_ours(judged.record.envelope.body())) {
-        let is_by_author = (target.authors().as_slice().iter()).any(|one| signers.contains(one));
-        let sets_aside = Retraction::quarantined(retraction.reason.as_str()).is_some();
-        return WriteEffect::of(
-            true,
-            match sets_aside && !is_by_author {
-                true => "It quarantines its target until a curator releases it.",
-                false => "It retracts its target.",
-            },
-        );
+    let (ours, others): (Vec<_>, Vec<_>) =
+        (traced.retractions.iter()).partition(|judged| is_ours(judged.record.envelope.body()));
+    let is_by_author = (target.authors().as_slice().iter()).any(|one| signers.contains(one));
+    if let Some(ours) = ours.iter().find(|judged| judged.counts) {
+        let was_retracted = others.iter().any(|other| {
+            let is_final = matches!(
+                other.record.envelope.body(),
+                RecordBody::Retraction(it) if !sets_aside(it)
+            );
+            is_final && other.counts && other.record.received_at < ours.record.received_at
+        });
+        let explanation = if was_retracted {
+            "Its target was already retracted."
+        } else if sets_aside(retraction) && !is_by_author {
+            "It quarantines its target until a curator releases it."
+        } else {
+            "It retracts its target."
+        };
+        return WriteEffect::of(true, explanation);
     }
     let [subject, _] = target.subjects();
     let subject = subject.filter(|_| target.home() != Home::GLOBAL);
     if retraction.subject.as_ref() != subject {
-        return WriteEffect::none("its subject differs from its target's");
+        return WriteEffect::none(match subject {
+            Some(subject) => format!("its subject differs from its target's, which is {subject}"),
+            None => "its subject differs from its target's, which has none".to_owned(),
+        });
+    }
+    let is_entitled = is_by_author || database.curators().of(signers).any(|it| it.takes(target));
+    if is_entitled && !ours.is_empty() && target.assertion().is_some() {
+        return WriteEffect::none("this retraction was itself retracted");
     }
     let is_divisible = target.subjects() == [None, None] && !is_predicate_alias(target);
     match confined_to(database, signers).filter(|_| is_divisible) {
         Some(prefixes) => {
             WriteEffect::of(true, format!("It retracts its target under {prefixes}."))
         }
+        None if is_by_author => WriteEffect::none("its target still counts"),
         None => WriteEffect::none("you are neither its author nor a curator"),
     }
+}
+
+fn sets_aside(retraction: &Retraction) -> bool {
+    Retraction::quarantined(retraction.reason.as_str()).is_some()
 }
 
 #[expect(
