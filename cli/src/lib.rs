@@ -125,11 +125,7 @@ fn act(
         signing::key_folder::KeyFolder::default_path(|name| std::env::var(name).ok())
     });
     let reach = |url: &str| {
-        let file = at.access_key_file.as_deref();
-        let key = match at.acts_for_others {
-            true => AccessKey::named(file)?,
-            false => AccessKey::find(file, url, &keys)?,
-        };
+        let key = AccessKey::find(at.access_key_file.as_deref(), url, &keys)?;
         Ok::<_, CommandFailure>(NodeClient::trusting(url, at.ca.as_deref())?.with_key(key))
     };
     let client = || reach(&at.url);
@@ -149,7 +145,7 @@ fn act(
         Show(Completions { shell }) | Former(Old::Completions { shell }) => {
             show::completions::completions(shell, console)
         }
-        Mcp(it) => it.run(at.clone(), &keys, node),
+        Mcp(it) => it.run(at.clone(), &keys),
 
         Assert(it) => it.run(&client()?, &keys, console),
         Retract(it) => it.run(&client()?, &keys, console),

@@ -45,6 +45,7 @@ mod limits;
 mod login;
 mod long_questions;
 mod lost_log;
+mod mcp;
 #[path = "support/pem.rs"]
 mod pem;
 mod quarantine;

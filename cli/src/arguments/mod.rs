@@ -127,10 +127,6 @@ pub struct NodeArguments {
         hide_env_values = true
     )]
     pub access_key_file: Option<PathBuf>,
-    /// Whether the command acts for other clients. It then sends only a key that was named, never
-    /// that of the machine or of a login.
-    #[arg(skip)]
-    pub acts_for_others: bool,
 }
 
 /// The commands of `stemedb`.

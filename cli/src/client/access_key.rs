@@ -75,6 +75,15 @@ impl AccessKey {
         Ok(Some(Self { token, is_local }))
     }
 
+    /// The key that a client sent to be passed on. Never a machine's: the node would take the
+    /// client for an operator on its machine.
+    pub(crate) fn of_client(token: &str) -> Option<Self> {
+        matches!(AccessToken::parse(token)?, AccessToken::Key(..)).then(|| Self {
+            token: token.to_owned(),
+            is_local: false,
+        })
+    }
+
     /// The key with which somebody is logged in.
     pub(crate) fn of_login(token: String) -> Self {
         let is_local = false;

@@ -178,7 +178,7 @@ impl ContestedQuestion {
 }
 
 impl ContestedCursor {
-    fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let json = URL_SAFE_NO_PAD.decode(text).ok();
         let cursor = json.and_then(|json| serde_json::from_slice(&json).ok());
         cursor.ok_or_else(|| "expected a cursor that `contested` printed".to_owned())

@@ -1,124 +1,235 @@
 //! Answers as agents read them: few lines, with values as JSON, so that a text is told apart from a
-//! number. A value is cut only where the answer would be too long.
+//! number. They have no id, since no tool takes one.
 
+use super::authors::AuthorNames;
+use super::size::{BYTES_MAX, MENTION_BYTES_MAX, cut};
+use super::statements::{ClaimList, RankedStatements, said_at};
 use crate::output::escaping::{harmless, printable};
-use crate::output::text::{grouped, short};
-use crate::query::labels::{labelled, listed, other_periods, with_stated_names};
-use crate::query::{ClaimPlace, certainty, placed};
-use api::answer::{Answer, Claim, Meta, QueryAnswer};
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use crate::output::text::grouped;
+use crate::query::certainty;
+use crate::query::labels::{labelled, listed, other_periods};
+use api::answer::{Answer, Claim, Decided, Excluded, Meta};
 
-/// The most bytes of an answer: an agent has to read all of it.
-const BYTES_MAX: usize = 12 << 10;
-/// Values are cut no further once they are shorter than this.
-const VALUE_BYTES_MIN: usize = 200;
-/// The most claims that are named as supporting: they must not push out those that oppose.
+/// The most statements that are named as supporting: they must not push out those that oppose.
 const SUPPORTERS_MAX: usize = 10;
-/// Ends a line or a value that is not whole.
-const CUT: &str = "[…]";
+/// The most statements that one line names.
+const MENTIONED_MAX: usize = 3;
+/// What an agent reads if a node has lost records.
+pub(super) const INCOMPLETE: &str = "This may be incomplete: the database has lost records.";
+/// What an agent reads if the text index lacks acknowledged writes.
+pub(super) const INDEX_BEHIND: &str =
+    "The index is behind, so the latest claims may be missing: `ask` has them.";
 
-/// As much of an answer as an agent is to read, with how much is left out.
-pub(super) fn bounded(mut text: String) -> String {
-    let end = text.floor_char_boundary(BYTES_MAX);
-    let left_out = text.len() - end;
-    if left_out > 0 {
-        text.truncate(end);
-        let left_out = grouped(left_out as u64);
-        text.push_str(&format!(
-            "…\n{left_out} more bytes are left out: ask for less"
-        ));
-    }
-    text
-}
+/// Writes the answers of one page.
+#[derive(Clone, Copy)]
+pub(super) struct AgentReply<'a>(pub(super) AuthorNames<'a>);
 
-/// What holds: of one question with who supports it and what it overruled, of several in a line
-/// each.
-pub(super) fn held(answered: &QueryAnswer, names: &BTreeMap<String, String>) -> String {
-    let reply = AgentReply {
-        meta: &answered.meta,
-        names,
-    };
-    let text = match answered.result.answers.as_slice() {
-        [] => "There are no claims on that.".to_owned(),
-        [answer] => fitted(|value_bytes_max| reply.one(answer, value_bytes_max)),
-        answers => page(answers.iter().map(|answer| reply.brief(answer)).collect()),
-    };
-    reply.with_warnings(text)
-}
-
-/// The lines that `write` makes, with values as long as there is room for: a long value must not
-/// push out who says it, and what it overruled.
-fn fitted(write: impl Fn(usize) -> Vec<String>) -> String {
-    let mut value_bytes_max = BYTES_MAX;
-    loop {
-        let text = joined(&write(value_bytes_max));
-        if text.len() <= BYTES_MAX || value_bytes_max < VALUE_BYTES_MIN {
-            return bounded(text);
-        }
-        value_bytes_max = value_bytes_max * 3 / 4;
-    }
-}
-
-/// A line for each question. Long lines are cut and none is dropped, since a cursor goes on behind
-/// the last.
-fn page(mut lines: Vec<String>) -> String {
-    if lines.iter().map(String::len).sum::<usize>() > BYTES_MAX {
-        let share = BYTES_MAX / lines.len();
-        for line in lines.iter_mut().filter(|line| line.len() > share) {
-            line.truncate(line.floor_char_boundary(share.saturating_sub(CUT.len())));
-            line.push_str(CUT);
-        }
-        lines.push(format!(
-            "Lines with {CUT} are cut: ask for that property only"
-        ));
-    }
-    joined(&lines)
-}
-
-/// The lines, in which no name or reason can begin a line of its own.
-fn joined(lines: &[String]) -> String {
-    let lines: Vec<_> = lines.iter().map(|line| harmless(line)).collect();
-    lines.join("\n")
-}
-
-/// Every claim, the latest first, with what became of it.
-pub(super) fn history(answered: &QueryAnswer, names: &BTreeMap<String, String>) -> String {
-    let reply = AgentReply {
-        meta: &answered.meta,
-        names,
-    };
-    let mut claims = Vec::new();
-    for answer in &answered.result.answers {
-        let counting = answer.candidates().iter();
-        claims.extend(counting.map(|claim| (claim, "counts")));
-        let excluded = answer.excluded().iter();
-        claims.extend(excluded.map(|excluded| (&excluded.claim, excluded.explanation.as_str())));
-    }
-    if claims.is_empty() {
-        return "There were never any claims on that.".to_owned();
-    }
-    claims.sort_by_key(|(claim, _)| Reverse(claim.timestamp));
-    reply.with_warnings(fitted(|value_bytes_max| {
-        let line = |(claim, what): &(&Claim, &str)| {
-            format!("{}: {what}", reply.claim(claim, value_bytes_max))
+impl AgentReply<'_> {
+    /// What holds, why, who supports it and what it overruled.
+    pub(super) fn full(self, answer: &Answer, value_bytes_max: usize) -> Vec<String> {
+        let line = |what: &str, list: &ClaimList<'_>| {
+            format!("{what}: {}", self.statement(list, value_bytes_max))
         };
-        claims.iter().map(line).collect()
-    }))
+        let (subject, predicate) = answer.question();
+        let ranked = ranked(answer);
+        let mut lines = vec![format!("{subject} {predicate}")];
+        let mut held = ranked.held.iter();
+        lines.push(
+            held.next()
+                .map_or_else(|| "nothing holds".to_owned(), |it| line("holds", it)),
+        );
+        lines.extend(held.map(|list| line("holds as well", list)));
+        // Before the lists that may be long, and so are cut.
+        if let Some(decided) = answer.decided().filter(|it| needs_reasons(it)) {
+            lines.push(self.why(decided));
+            lines.extend(certainty(decided, |agent| self.0.agent(agent)));
+        }
+        let named = ranked.supporting.iter().take(SUPPORTERS_MAX);
+        lines.extend(named.map(|list| line("supports", list)));
+        if ranked.supporting.len() > SUPPORTERS_MAX {
+            let more = grouped((ranked.supporting.len() - SUPPORTERS_MAX) as u64);
+            lines.push(format!("{more} more support it: see the history"));
+        }
+        lines.extend(ranked.overruled.iter().map(|list| line("overruled", list)));
+        lines.extend(periods(answer));
+        let excluded = answer.excluded().iter();
+        let excluded = excluded.filter(|one| one.reason != "not_valid").count();
+        if excluded > 0 {
+            let excluded = grouped(excluded as u64);
+            lines.push(format!(
+                "{excluded} more in the history, replaced or not counting"
+            ));
+        }
+        lines
+    }
+
+    /// What holds, in one line.
+    pub(super) fn brief(self, answer: &Answer) -> String {
+        let (subject, predicate) = answer.question();
+        let ranked = ranked(answer);
+        let held = ranked.held.iter().map(|list| {
+            let time = time(list);
+            let day = time.split_once('T').map_or("", |(day, _)| day);
+            format!("{} ({}, {day})", values(list, BYTES_MAX), self.who(list))
+        });
+        let count = |lists: &[ClaimList<'_>], what| {
+            (!lists.is_empty()).then(|| format!("{} {what}", grouped(lists.len() as u64)))
+        };
+        let remarks = [
+            ranked.held.is_empty().then(|| "nothing holds".to_owned()),
+            count(&ranked.supporting, "more supporting"),
+            count(&ranked.overruled, "overruled"),
+            answer
+                .decided()
+                .filter(|it| is_tie(it))
+                .map(|_| "a tie".to_owned()),
+            answer.decision().map(|_| "decided by a curator".to_owned()),
+            periods(answer),
+        ];
+        let parts: Vec<_> = held.chain(remarks.into_iter().flatten()).collect();
+        format!("{subject} {predicate}: {}", parts.join("; "))
+    }
+
+    pub(super) fn why(self, decided: &Decided) -> String {
+        let why = format!("why: {}", decided.explanation);
+        match &decided.winner {
+            Some(winner) => self.0.in_sentence(&why, winner),
+            None => why,
+        }
+    }
+
+    /// Values, author, time and how sure the author is.
+    pub(super) fn statement(self, list: &[&Claim], value_bytes_max: usize) -> String {
+        let confidences = list.iter().map(|claim| claim.confidence.get());
+        let least = confidences.clone().fold(1.0, f64::min);
+        let most = confidences.fold(0.0, f64::max);
+        let sure = match least < most {
+            true => format!("{least} to {most}"),
+            false => least.to_string(),
+        };
+        let values = values(list, value_bytes_max);
+        format!(
+            "{values} ({}, {}, confidence {sure})",
+            self.who(list),
+            time(list)
+        )
+    }
+
+    /// The first few statements, each with its author.
+    pub(super) fn mention(self, lists: &[ClaimList<'_>]) -> String {
+        let named = lists.iter().take(MENTIONED_MAX);
+        let named = named.map(|it| format!("{} ({})", values(it, MENTION_BYTES_MAX), self.who(it)));
+        let more = lists.len().saturating_sub(MENTIONED_MAX);
+        let more = (more > 0).then(|| format!("and {} more", grouped(more as u64)));
+        named.chain(more).collect::<Vec<_>>().join(", ")
+    }
+
+    fn who(self, list: &[&Claim]) -> String {
+        list.first()
+            .map(|claim| self.0.of(claim))
+            .unwrap_or_default()
+    }
 }
 
-/// What the lines of one reply are written with.
-struct AgentReply<'a> {
-    meta: &'a Meta,
-    names: &'a BTreeMap<String, String>,
+/// The statements of an answer. A default lens always picks a winner.
+pub(super) fn ranked(answer: &Answer) -> RankedStatements<'_> {
+    answer
+        .decided()
+        .map(RankedStatements::of)
+        .unwrap_or_default()
 }
 
-/// The claims of an answer that came out so. A default lens always picks a winner.
-fn claims(answer: &Answer, wanted: ClaimPlace) -> Vec<&Claim> {
-    let placed = answer.decided().into_iter().flat_map(placed);
-    placed
-        .filter_map(|(claim, place)| (place == wanted).then_some(claim))
-        .collect()
+pub(super) fn is_tie(decided: &Decided) -> bool {
+    decided.support.tie == Some(true)
+}
+
+/// One value, or several as a list. Values are cut before any is left out.
+pub(super) fn values(list: &[&Claim], bytes_max: usize) -> String {
+    let share = (bytes_max / list.len().max(1)).max(MENTION_BYTES_MAX);
+    let value = |claim: &&Claim| {
+        let value = printable(&claim.object.value().to_string(), false).into_owned();
+        labelled(cut(value, share), Some(claim))
+    };
+    if let [only] = list {
+        return value(only);
+    }
+    let mut shown = Vec::new();
+    let mut bytes = 0;
+    for text in list.iter().map(value) {
+        if bytes > bytes_max {
+            shown.push(format!(
+                "… {} more",
+                grouped((list.len() - shown.len()) as u64)
+            ));
+            break;
+        }
+        bytes += text.len() + ", ".len();
+        shown.push(text);
+    }
+    format!("[{}]", shown.join(", "))
+}
+
+/// Why a claim does not count.
+pub(super) fn fate(excluded: &Excluded) -> String {
+    let what = match &*excluded.reason {
+        "outdated" | "superseded" => "replaced",
+        "retracted" => "retracted",
+        "quarantined" => "quarantined by a curator",
+        "source_withdrawn" => "its source was withdrawn",
+        "superseded_epoch" => "its epoch was superseded",
+        _ => &excluded.explanation,
+    };
+    match excluded.retraction_reason.as_deref() {
+        None | Some("") => what.to_owned(),
+        Some(reason) => format!("{what}: {reason}"),
+    }
+}
+
+/// How to get the next page.
+pub(super) fn more(cursor: Option<&str>) -> Option<String> {
+    cursor.map(|cursor| format!("There is more: ask again with the cursor {cursor}"))
+}
+
+/// What else there is to know of a page.
+pub(super) fn warnings(meta: &Meta) -> impl Iterator<Item = String> {
+    let warnings = [
+        (meta.may_be_incomplete, INCOMPLETE),
+        (
+            !meta.damaged.is_empty(),
+            "Some claims are left out because they are damaged.",
+        ),
+        (
+            !meta.abridged.is_empty(),
+            "Only the newest claims are looked at.",
+        ),
+        (
+            !meta.more_claims.is_empty(),
+            "Only the strongest claims are listed.",
+        ),
+    ];
+    let warnings = warnings.into_iter().filter(|(applies, _)| *applies);
+    more(meta.cursor.as_deref())
+        .into_iter()
+        .chain(warnings.map(|(_, it)| it.to_owned()))
+}
+
+/// An answer, and the notes that follow it however long it is.
+pub(super) fn with_notes(answer: String, notes: impl IntoIterator<Item = String>) -> String {
+    let notes = notes.into_iter().map(|note| harmless(&note));
+    std::iter::once(answer)
+        .chain(notes)
+        .collect::<Vec<_>>()
+        .join("\n")
+}
+
+/// Whether there is more to say than that one author says so.
+fn needs_reasons(decided: &Decided) -> bool {
+    let is_calibrated = decided.support.confidence_kind.as_deref() == Some("probability");
+    let mut others = decided.beside.iter().chain(&decided.runners_up);
+    let has_rivals = |winner: &Claim| others.any(|other| other.authors != winner.authors);
+    decided.winner.as_ref().is_some_and(has_rivals)
+        || is_calibrated
+        || decided.support.decision.is_some()
 }
 
 /// For which other times there are claims, if there are any.
@@ -128,237 +239,13 @@ fn periods(answer: &Answer) -> Option<String> {
         .then(|| format!("ask with valid_at for the claims for {}", listed(&periods)))
 }
 
-impl AgentReply<'_> {
-    fn one(&self, answer: &Answer, value_bytes_max: usize) -> Vec<String> {
-        let line = |what: &str, claim| format!("{what}: {}", self.claim(claim, value_bytes_max));
-        let (subject, predicate) = answer.question();
-        let mut lines = vec![format!("{subject} {predicate}")];
-        match claims(answer, ClaimPlace::Winner).pop() {
-            Some(winner) => lines.push(line("holds", winner)),
-            None => lines.push("nothing holds".to_owned()),
-        }
-        let beside = claims(answer, ClaimPlace::Beside).into_iter();
-        lines.extend(beside.map(|claim| line("holds as well", claim)));
-        // Before the lists that may be long, and so are cut.
-        if let Some(decided) = answer.decided() {
-            lines.push(format!("why: {}", decided.explanation));
-            lines.extend(certainty(decided, |agent| self.name(agent)));
-        }
-        let supporting = claims(answer, ClaimPlace::Supporting);
-        let opposing = claims(answer, ClaimPlace::Opposing);
-        let named = supporting.iter().take(SUPPORTERS_MAX);
-        lines.extend(named.map(|claim| line("supports", claim)));
-        if supporting.len() > SUPPORTERS_MAX {
-            let more = grouped((supporting.len() - SUPPORTERS_MAX) as u64);
-            lines.push(format!("{more} more support it: see the history"));
-        }
-        lines.extend(opposing.iter().map(|claim| line("overruled", claim)));
-        lines.extend(periods(answer));
-        let excluded = answer.excluded().iter();
-        let excluded = excluded.filter(|one| one.reason != "not_valid").count();
-        if excluded > 0 {
-            let excluded = grouped(excluded as u64);
-            lines.push(format!(
-                "{excluded} more were replaced or do not count: see the history"
-            ));
-        }
-        lines
-    }
-
-    fn brief(&self, answer: &Answer) -> String {
-        let (subject, predicate) = answer.question();
-        let held = claims(answer, ClaimPlace::Winner).pop().map_or_else(
-            || "nothing holds".to_owned(),
-            |winner| self.claim(winner, BYTES_MAX),
-        );
-        let beside = claims(answer, ClaimPlace::Beside).into_iter();
-        let held = std::iter::once(held).chain(beside.map(|claim| self.claim(claim, BYTES_MAX)));
-        let count = |place, what| {
-            let claims = claims(answer, place);
-            (!claims.is_empty()).then(|| format!("{} {what}", grouped(claims.len() as u64)))
-        };
-        let is_tie = answer.decided().and_then(|decided| decided.support.tie) == Some(true);
-        let remarks = [
-            count(ClaimPlace::Supporting, "more supporting"),
-            count(ClaimPlace::Opposing, "overruled"),
-            is_tie.then(|| "a tie".to_owned()),
-            answer.decision().map(|_| "decided by a curator".to_owned()),
-            periods(answer),
-        ];
-        let parts: Vec<_> = held.chain(remarks.into_iter().flatten()).collect();
-        format!("{subject} {predicate}: {}", parts.join("; "))
-    }
-
-    /// An agent by its name here, else by what it calls itself, with its key.
-    fn name(&self, agent: &str) -> String {
-        match (self.names.get(agent), self.meta.agents.get(agent)) {
-            (Some(known), _) => known.clone(),
-            (None, Some(name)) if !name.is_empty() => format!("{name} {}", short(agent)),
-            (None, _) => short(agent),
-        }
-    }
-
-    /// Value, author, time and how sure the author is.
-    fn claim(&self, claim: &Claim, value_bytes_max: usize) -> String {
-        let mut value = printable(&claim.object.value().to_string(), false).into_owned();
-        if value.len() > value_bytes_max {
-            let whole = grouped(value.len() as u64);
-            value.truncate(value.floor_char_boundary(value_bytes_max));
-            value.push_str(&format!("{CUT} of {whole} bytes"));
-        }
-        let value = labelled(value, Some(claim));
-        let authors: Vec<_> = claim.authors.iter().map(|agent| self.name(agent)).collect();
-        let second = i64::try_from(claim.timestamp / 1000).unwrap_or_default();
-        let time = jiff::Timestamp::from_second(second).map(|time| time.to_string());
-        let sure = claim.confidence;
-        format!(
-            "{value} ({}, {}, confidence {sure})",
-            with_stated_names(authors.join(" and "), claim),
-            time.unwrap_or_default()
-        )
-    }
-
-    /// An answer with what else there is to know of it.
-    fn with_warnings(&self, answer: String) -> String {
-        let meta = self.meta;
-        let cursor = meta.cursor.as_ref();
-        let more =
-            cursor.map(|cursor| format!("There is more: ask again with the cursor {cursor}"));
-        let warning = |count: usize, what: &str| (count > 0).then(|| what.to_owned());
-        let damaged = warning(
-            meta.damaged.len(),
-            "Some claims are left out because they are damaged.",
-        );
-        let abridged = warning(meta.abridged.len(), "Only the newest claims are looked at.");
-        let cut = warning(
-            meta.more_claims.len(),
-            "Only the strongest claims are listed.",
-        );
-        let lost = meta
-            .may_be_incomplete
-            .then(|| "This may be incomplete: the database has lost records.".to_owned());
-        let lines = [Some(answer), more, lost, damaged, abridged, cut]
-            .into_iter()
-            .flatten();
-        lines.collect::<Vec<_>>().join("\n")
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::query::samples::completed;
-    use serde_json::{Value, json};
-
-    fn claim(value: &Value, timestamp: u64) -> Value {
-        json!({
-            "object": {"type": "Text", "value": value},
-            "authors": ["0a".repeat(32)],
-            "timestamp": timestamp,
-            "confidence": 0.5,
-        })
-    }
-
-    fn names() -> BTreeMap<String, String> {
-        BTreeMap::from([("0a".repeat(32), "ann".to_owned())])
-    }
-
-    #[test]
-    fn an_answer_has_whole_values_and_what_was_overruled() {
-        let long = "word ".repeat(100);
-        let one = json!({
-            "subject": "a://b",
-            "predicate": "is",
-            "winner": claim(&json!(long), 1_000),
-            "beside": [],
-            "runners_up": [claim(&json!("7\n"), 2_000)],
-            "explanation": "It is.",
-            "excluded": [{}],
-        });
-        let reply = |answers: &[&Value]| {
-            completed(json!({"result": {"answers": answers}, "meta": {"cursor": "x"}}))
-        };
-        let expected = format!(
-            r#"a://b is
-holds: "{long}" (ann, 1970-01-01T00:00:01Z, confidence 0.5)
-why: It is.
-overruled: "7\n" (ann, 1970-01-01T00:00:02Z, confidence 0.5)
-1 more were replaced or do not count: see the history
-There is more: ask again with the cursor x"#
-        );
-        assert_eq!(held(&reply(&[&one]), &names()), expected);
-        let many = held(&reply(&[&one; 100]), &names());
-        assert_eq!(many.matches("a://b is").count(), 100);
-        assert!(many.len() < BYTES_MAX + 300 && many.ends_with("the cursor x"));
-        let both = held(&reply(&[&one, &one]), &names());
-        assert_eq!(both.lines().count(), 3);
-        assert!(both.contains("; 1 overruled\n"), "{both}");
-        assert_eq!(
-            held(&completed(json!({"result": {"answers": []}})), &names()),
-            "There are no claims on that."
-        );
-    }
-
-    #[test]
-    fn those_who_agree_are_not_overruled() {
-        let mut variant = claim(&json!("sucre"), 3_000);
-        variant["stance"] = json!("supporting");
-        let one = json!({
-            "subject": "a://b",
-            "predicate": "is",
-            "winner": claim(&json!("Sucre"), 1_000),
-            "runners_up": [claim(&json!("Sucre"), 2_000), variant],
-            "explanation": "It is.",
-            "confidence": 1,
-            "confidence_kind": "share",
-        });
-        let reply = |answers: &[&Value]| completed(json!({"result": {"answers": answers}}));
-        expect_test::expect![[r#"
-            a://b is
-            holds: "Sucre" (ann, 1970-01-01T00:00:01Z, confidence 0.5)
-            why: It is.
-            Confidence: a share of 100.0 % of the evidence.
-            supports: "Sucre" (ann, 1970-01-01T00:00:02Z, confidence 0.5)
-            supports: "sucre" (ann, 1970-01-01T00:00:03Z, confidence 0.5)"#]]
-        .assert_eq(&held(&reply(&[&one]), &names()));
-        let both = held(&reply(&[&one, &one]), &names());
-        assert!(both.ends_with("0.5); 2 more supporting"), "{both}");
-    }
-
-    #[test]
-    fn a_long_value_is_cut_and_its_author_and_rivals_stay() {
-        let one = json!({"winner": claim(&json!("x".repeat(20_000)), 1_000),
-            "runners_up": [claim(&json!("short"), 2_000)], "explanation": "It is."});
-        let held = held(&completed(json!({"result": {"answers": [one]}})), &names());
-        assert!(held.len() <= BYTES_MAX);
-        assert!(held.contains("x[…] of 20,002 bytes (ann, "), "{held}");
-        assert!(held.contains("overruled: \"short\"") && held.contains("why: It is."));
-    }
-
-    #[test]
-    fn a_history_begins_with_the_latest() {
-        let excluded =
-            json!({"explanation": "She changed her mind.", "claim": claim(&json!("early"), 1_000)});
-        let reply = json!({
-            "result": {
-                "answers": [{"candidates": [claim(&json!("late"), 5_000)], "excluded": [excluded]}],
-            },
-        });
-        let history = history(&completed(reply), &names());
-        let lines: Vec<_> = history.lines().collect();
-        assert_eq!(lines.len(), 2);
-        assert!(lines[0].starts_with("\"late\" ") && lines[0].ends_with(": counts"));
-        assert!(lines[1].starts_with("\"early\" ") && lines[1].ends_with("her mind."));
-    }
-
-    #[test]
-    fn a_long_answer_says_how_much_it_leaves_out() {
-        let long = bounded("é".repeat(10_000));
-        assert!(long.len() < BYTES_MAX + 100);
-        assert!(
-            long.ends_with("é…\n7,712 more bytes are left out: ask for less"),
-            "{long}"
-        );
-        assert_eq!(bounded("a".to_owned()), "a");
-    }
+/// When the last of these claims was made.
+fn time(list: &[&Claim]) -> String {
+    let ms = list
+        .iter()
+        .map(|claim| said_at(claim))
+        .max()
+        .unwrap_or_default();
+    let time = jiff::Timestamp::from_second(i64::try_from(ms / 1000).unwrap_or_default());
+    time.map(|time| time.to_string()).unwrap_or_default()
 }

@@ -10,6 +10,7 @@ import sys
 from mcp import Client, StdioServerParameters
 
 PROGRAM, NODE, KEYS = sys.argv[1:]
+READING = {"ask", "search", "contested", "history", "subjects", "words"}
 APOLLO = {"subject": "project://apollo", "property": "deadline"}
 
 
@@ -39,7 +40,7 @@ async def finds(agent: Client, what: str, tool: str, **given: object) -> None:
 async def talk(ann: Client, bob: Client) -> None:
     """What two agents do with a memory, in the order in which they would."""
     names = {tool.name for tool in (await ann.list_tools()).tools}
-    assert names == {"remember", "ask", "search", "contested", "history", "forget", "words"}, names
+    assert names == READING | {"remember", "forget"}, names
 
     await call(ann, "remember", **APOLLO, value="2027-01-15", confidence=0.9)
     await call(bob, "remember", **APOLLO, value="2027-03-01", confidence=0.6)

@@ -1,0 +1,97 @@
+//! The tools over streamable HTTP: which requests are taken, and with which access key.
+
+use super::{AgentMemory, McpCommand};
+use crate::client::access_key::AccessKey;
+use crate::failure::CommandFailure;
+use axum::http::HeaderMap;
+use axum::http::header::AUTHORIZATION;
+use rmcp::transport::streamable_http_server::session::never::NeverSessionManager;
+use rmcp::transport::streamable_http_server::{StreamableHttpServerConfig, StreamableHttpService};
+use std::io;
+use std::net::{Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+use tokio::net::TcpListener;
+
+/// Where the tools are.
+const PATH: &str = "/mcp";
+/// What a client does that the node does not admit.
+pub(super) const KEY_HINT: &str = "Send an access key as `Authorization: Bearer sdb_…`";
+
+/// Serves until the process is ended.
+pub(super) async fn serve(
+    memory: AgentMemory,
+    address: SocketAddr,
+    command: &McpCommand,
+) -> io::Result<()> {
+    let listener = TcpListener::bind(address).await?;
+    let address = listener.local_addr()?;
+    let service = StreamableHttpService::new(
+        move || Ok(memory.clone()),
+        Arc::new(NeverSessionManager::default()),
+        config(command),
+    );
+    #[expect(clippy::print_stdout, reason = "scripts read where it listens")]
+    {
+        println!("http://{address}{PATH}");
+    }
+    let router = axum::Router::new().nest_service(PATH, service);
+    axum::serve(listener, router).await
+}
+
+/// The access key that a request brings, if it brings one.
+///
+/// Anything else in its place is refused, lest a mistyped key get the rights of the server's. Only
+/// a password is passed over: it is meant for a proxy in front.
+pub(super) fn client_key(headers: &HeaderMap) -> Result<Option<AccessKey>, CommandFailure> {
+    let refused = || CommandFailure::Refused(format!("that is not an access key. {KEY_HINT}"));
+    let mut values = headers.get_all(AUTHORIZATION).iter();
+    let Some(value) = values.next() else {
+        return Ok(None);
+    };
+    let value = value.to_str().ok().filter(|_| values.next().is_none());
+    match value.and_then(|value| value.split_once(' ')) {
+        Some((scheme, _)) if scheme.eq_ignore_ascii_case("basic") => Ok(None),
+        Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => {
+            AccessKey::of_client(token.trim())
+                .map(Some)
+                .ok_or_else(refused)
+        }
+        _ => Err(refused()),
+    }
+}
+
+/// Takes requests to this machine and to each `--host`. A request of a web page must also come from
+/// one of these hosts, or from an `--origin`.
+fn config(command: &McpCommand) -> StreamableHttpServerConfig {
+    let config = StreamableHttpServerConfig::default();
+    let hosts = config.allowed_hosts.iter().chain(&command.host);
+    let hosts: Vec<_> = hosts.cloned().collect();
+    let own = hosts.iter().flat_map(|host| origins_of(host));
+    let origins: Vec<_> = own.chain(command.origin.clone()).collect();
+    config
+        .with_allowed_hosts(hosts)
+        .with_allowed_origins(origins)
+        .enforce_origin_validation()
+        .with_legacy_session_mode(false)
+        .with_json_response(true)
+}
+
+/// The origins of pages on a host: at any port, unless the host names one.
+fn origins_of(host: &str) -> [String; 2] {
+    let authority = match host.parse::<Ipv6Addr>() {
+        Ok(ip) => format!("[{ip}]:*"),
+        Err(_) if host.contains(':') && !host.ends_with(']') => host.to_owned(),
+        Err(_) => format!("{host}:*"),
+    };
+    ["http", "https"].map(|scheme| format!("{scheme}://{authority}"))
+}
+
+/// An origin with its port spelt out: without one it would match every port.
+pub(super) fn origin(text: &str) -> Result<String, String> {
+    let read = || {
+        let url = url::Url::parse(text).ok()?;
+        let port = url.port_or_known_default()?;
+        Some(format!("{}://{}:{port}", url.scheme(), url.host_str()?))
+    };
+    read().ok_or_else(|| "an origin, like https://app.example.com".to_owned())
+}
