@@ -54,7 +54,7 @@ def main() -> None:
             lambda number: model.encode(questions[number]),
         )
         memory = Memory("bench", embed=model.encode)
-        timed("StemeDB: say", FACTS, lambda number: memory.say(*facts[number]))
+        timed("StemeDB: say", FACTS, lambda number: memory.say(*facts[number], check=False))
         timed("StemeDB: find by meaning", 500, lambda number: memory.similar(questions[number]))
         vector = {"model": MODEL, "embedding_dims": 384}
         store = {"path": f"{work}/qdrant", "embedding_model_dims": 384, "on_disk": True}
@@ -75,7 +75,11 @@ def main() -> None:
             lambda number: other.search(questions[number], filters={"user_id": "bench"}),
         )
         plain = Memory("bench")
-        timed("StemeDB without vectors: say", FACTS, lambda number: plain.say(*facts[number]))
+        timed(
+            "StemeDB without vectors: say",
+            FACTS,
+            lambda number: plain.say(*facts[number], check=False),
+        )
         timed("StemeDB without vectors: ask", FACTS, lambda number: plain.ask(*facts[number][:2]))
 
 

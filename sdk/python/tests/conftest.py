@@ -1,6 +1,7 @@
 """What tests are given: `check.py` starts a node for them, and says where it is."""
 
 import os
+import socket
 from collections.abc import Iterator
 
 import pytest
@@ -11,6 +12,14 @@ from stemedb import Memory
 def stemedb() -> str:
     """Return the program."""
     return os.environ["STEMEDB"]
+
+
+@pytest.fixture
+def no_node() -> Iterator[str]:
+    """Yield the address of a port that is reserved, and refuses connections."""
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        yield f"http://127.0.0.1:{reserved.getsockname()[1]}"
 
 
 @pytest.fixture

@@ -406,9 +406,9 @@ def test_an_abridged_answer_comes_with_a_warning(ann: Memory, subject: str) -> N
     ]
 
 
-def test_the_next_node_is_asked_where_one_is_down(subject: str) -> None:
+def test_the_next_node_is_asked_where_one_is_down(subject: str, no_node: str) -> None:
     async def ask() -> list[Answer]:
-        nodes = ["http://127.0.0.1:9", os.environ["STEMEDB_URL"]]
+        nodes = [no_node, os.environ["STEMEDB_URL"]]
         async with AsyncMemory("ann", url=nodes) as memory:
             assert (await memory.say(subject, "is", 1)).copies == 1
         # Of requests that fail at once each goes on to the next node, and none past it.
@@ -418,10 +418,15 @@ def test_the_next_node_is_asked_where_one_is_down(subject: str) -> None:
     assert [answer.value for answer in asyncio.run(ask())] == [1] * 4
 
 
-def test_an_error_names_the_node_that_does_not_answer(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_error_names_the_node_that_does_not_answer(
+    monkeypatch: pytest.MonkeyPatch, no_node: str
+) -> None:
     monkeypatch.setattr("stemedb.nodes._TRIES_MAX", 2)
-    nobody = Memory("ann", url="http://127.0.0.1:9")
-    with nobody as memory, pytest.raises(UnavailableError, match="9 does not answer"):
+    nobody = Memory("ann", url=no_node)
+    with (
+        nobody as memory,
+        pytest.raises(UnavailableError, match=f"^{no_node} does not answer: .*`stemedb serve`.*$"),
+    ):
         memory.say("test://x", "is", 1)
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 import re
 from collections import defaultdict
-from dataclasses import asdict, dataclass, field, fields
+from dataclasses import asdict, dataclass, field, fields, replace
+from functools import cache
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from stemedb.values import Value, from_ms, from_object
@@ -16,8 +17,11 @@ if TYPE_CHECKING:
 
     import pandas as pd
 
+    from stemedb.keys import LocalNames
+
 _SHORT_ID = 8
 _NOBODY = "There are no claims on that."
+_AGENT = re.compile(r"“[^”]*”|agent ([0-9a-f]{8})\b")
 _ACTING = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]")
 
 
@@ -59,6 +63,8 @@ class Claim:
     """If the cluster has learned it: its author was right so often, of so many questions."""
     unit: str = ""
     """The unit of a number: its own, else that of its predicate."""
+    position: int | None = None
+    """Its place in its author's list, from 0."""
 
     def __str__(self) -> str:
         """Return the value, who says so and when."""
@@ -121,6 +127,10 @@ class Answer:
     decision: Decision | None = None
     spread: Spread | None = None
     """That of a median."""
+    match: Claim | None = None
+    """Of a search, the claim that matched. It may be overruled."""
+    guessed: bool = False
+    """Of a search, whether the match rests on a prefix or a misspelling."""
 
     @property
     def value(self) -> Value | None:
@@ -134,7 +144,7 @@ class Answer:
 
     @property
     def values(self) -> list[Value]:
-        """All values that hold side by side."""
+        """All values that hold side by side, those of a list in its order."""
         return [claim.value for claim in self._held]
 
     @property
@@ -144,7 +154,12 @@ class Answer:
 
     @property
     def _held(self) -> tuple[Claim, ...]:
-        return (self.winner, *self.beside) if self.winner else self.beside
+        if not (winner := self.winner):
+            return self.beside
+        held = (winner, *self.beside)
+        if all(claim.position is None for claim in held):
+            return held
+        return tuple(sorted(held, key=lambda one: (one.agents != winner.agents, list_order(one))))
 
     def __bool__(self) -> bool:
         """Whether anything holds."""
@@ -215,6 +230,18 @@ class Receipt:
     """On how many disks it is, at least."""
     signed_by: tuple[dict[str, Any], ...] = field(default=(), repr=False)
     """With `signed=True`, the nodes that have it on their disks, each with its signature."""
+    holds: bool | None = field(default=None, compare=False)
+    """Whether all that was said holds now. `None` if that was not checked or cannot be read."""
+    answer: Answer | None = field(default=None, repr=False, compare=False)
+    """The answer to the question after the write."""
+
+    def __str__(self) -> str:
+        """Return whether the claim holds, and if not, who holds what."""
+        if self.holds is None:
+            return "stored"
+        if self.holds:
+            return "stored, and it holds"
+        return f"stored, but it does not hold: {self.answer}"
 
     @property
     def id(self) -> str:
@@ -257,9 +284,11 @@ class Answers(list[Answered], Generic[Answered]):
 class Reader:
     """Reads the answers of a node, with the names that agents and sources have."""
 
-    def __init__(self, names: Mapping[str, str], meta: Mapping[str, Any] | None = None) -> None:
+    def __init__(
+        self, names: LocalNames | Mapping[str, str], meta: Mapping[str, Any] | None = None
+    ) -> None:
         """`names` are those that are known here; `meta` is that of the answer."""
-        self._names = names
+        self._known = cache(names.get)
         self._agents: Mapping[str, str] = (meta or {}).get("agents", {})
         self._sources: Mapping[str, Any] = (meta or {}).get("sources", {})
 
@@ -290,15 +319,18 @@ class Reader:
             why_not=why_not["explanation"],
             record=(record["right"], record["of"]) if record else None,
             unit=claim.get("unit", ""),
+            position=_list_position(claim),
         )
 
     def answer(self, answer: Mapping[str, Any]) -> Answer:
         """Read what a lens decided."""
-        if "beside" not in answer:
+        if "runners_up" not in answer:
             raise ValueError(
                 "this lens decides nothing: `history` and `contested` show what is said"
             )
-        winner, beside, others = answer["winner"], answer["beside"], answer["runners_up"]
+        winner, beside, others = answer["winner"], answer.get("beside", []), answer["runners_up"]
+        if winner:
+            beside, others = _as_listed(winner, beside, others)
         held = [winner, *beside] if winner else beside
         read = {claim["id"]: self.claim(answer, claim) for claim in [*held, *others]}
         rows = defaultdict[int | None, list[Claim]](list)
@@ -308,7 +340,7 @@ class Reader:
         return Answer(
             subject=answer["subject"],
             predicate=answer["predicate"],
-            why=answer["explanation"],
+            why=self._with_names(answer["explanation"], [*held, *others]),
             winner=read[winner["id"]] if winner else None,
             beside=tuple(read[claim["id"]] for claim in beside),
             overruled=tuple(read[claim["id"]] for claim in others if not _supports(claim, held)),
@@ -323,6 +355,21 @@ class Reader:
             decision=self._decision(answer),
             spread=Spread(*(spread[one.name] for one in fields(Spread))) if spread else None,
         )
+
+    def hit(self, hit: Mapping[str, Any]) -> Answer:
+        """Read the answer of a search hit, with the claim that matched."""
+        whole = hit["answer"]
+        if (similarity := hit.get("similarity")) is not None:
+            for claim in [
+                whole.get("winner"),
+                *whole.get("beside", ()),
+                *whole.get("runners_up", ()),
+            ]:
+                if claim and (claim["id"] == hit["claim"] or claim is whole["winner"]):
+                    claim["similarity"] = similarity
+        answer = self.answer(whole)
+        match = next((claim for claim in answer.claims if claim.id == hit["claim"]), None)
+        return replace(answer, match=match, guessed=hit.get("guessed", False))
 
     def history(self, answer: Mapping[str, Any]) -> list[Claim]:
         """Read all that was said, the latest first."""
@@ -355,13 +402,46 @@ class Reader:
             challenged=decision["challenged"],
         )
 
+    def _with_names(self, explanation: str, claims: list[Any]) -> str:
+        """Put the names that are known here in place of short ids, except in quoted values."""
+        agents = {agent[:_SHORT_ID]: agent for claim in claims for agent in claim["authors"]}
+        return _AGENT.sub(
+            lambda found: (found[1] in agents and self._known(agents[found[1]])) or found[0],
+            explanation,
+        )
+
     def _name(self, agent: str) -> str:
         """Return the name of an agent, with the key of a stranger, who may take any name."""
-        if known := self._names.get(agent):
+        if known := self._known(agent):
             return known
         short = f"{agent[:_SHORT_ID]}…"
         own = self._agents.get(agent)
         return f"{own} ({short})" if own else short
+
+
+def list_order(claim: Claim) -> tuple[datetime, int]:
+    """Return the sort key of a list's claims. A value that was said alone comes first."""
+    return claim.said_at, -1 if claim.position is None else claim.position
+
+
+def _list_position(claim: Mapping[str, Any]) -> int | None:
+    position = claim.get("meta", {}).get("position", "")
+    return int(position) if position.isdecimal() else None
+
+
+def _as_listed(winner: Any, beside: list[Any], others: list[Any]) -> tuple[list[Any], list[Any]]:
+    """Put the winner's own list beside it, with repeated values, in place of others' claims."""
+    listed = [
+        claim
+        for claim in [*beside, *others]
+        if claim["authors"] == winner["authors"]
+        and _list_position(claim) is not None
+        and _supports(claim, [winner, *beside])
+    ]
+    rows = [claim.get("value_row", claim["object"]) for claim in listed]
+    held = listed + [one for one in beside if one.get("value_row", one["object"]) not in rows]
+    ids = {claim["id"] for claim in held}
+    return held, [claim for claim in [*beside, *others] if claim["id"] not in ids]
 
 
 def _supports(claim: Mapping[str, Any], held: list[Any]) -> bool:

@@ -7,6 +7,8 @@ import os
 import threading
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from stemedb.errors import StemeError
+
 if TYPE_CHECKING:
     from collections.abc import Coroutine
     from concurrent.futures import Future
@@ -30,4 +32,7 @@ def begin(work: Coroutine[Any, Any, Result]) -> Future[Result]:
 
 def finish(work: Coroutine[Any, Any, Result]) -> Result:
     """Have this done there, and wait until it is."""
-    return begin(work).result()
+    try:
+        return begin(work).result()
+    except StemeError as error:
+        raise error.with_traceback(None) from None  # the other thread's frames only hide it

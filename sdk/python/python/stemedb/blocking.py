@@ -56,14 +56,16 @@ class Memory:
         *,
         confidence: float = 0.5,
         signed: bool = False,
-        meaning: str | None = None,
+        meaning: str | Sequence[str] | None = None,
+        check: bool = True,
         **fields: Any,
     ) -> Receipt:
         """Say what holds, in place of what this agent said before. Values of a list hold together.
 
         With `signed` the nodes sign the receipt, which then proves that they have the claim.
         `meaning` is what `embed` makes a vector of, if that is not the claim itself; with an empty
-        one there is none. `fields` are others of the claim, such as `source_class`.
+        one there is none; a list has one for each value. With `check` the receipt says whether the
+        claim holds, which costs a read. `fields` are others of the claim, such as `valid_to`.
         """
         said = self.behind.say(
             subject,
@@ -72,18 +74,34 @@ class Memory:
             confidence=confidence,
             signed=signed,
             meaning=meaning,
+            check=check,
             **fields,
         )
         return finish(said)
 
-    def say_all(self, claims: Iterable[tuple[str, str, Value | Sequence[Value]]]) -> list[Receipt]:
+    def add(
+        self, subject: str, predicate: str, value: Value | Sequence[Value], **fields: Any
+    ) -> Receipt:
+        """Append values to this agent's list, unless they are in it. `fields` are those of `say`.
+
+        An agent without a list of its own starts from the values that hold, and states them too.
+        """
+        return finish(self.behind.add(subject, predicate, value, **fields))
+
+    def remove(self, subject: str, predicate: str, value: Value | Sequence[Value]) -> int:
+        """Take values out of this agent's list. Return how many were in it."""
+        return finish(self.behind.remove(subject, predicate, value))
+
+    def say_all(
+        self, claims: Iterable[tuple[str, str, Value | Sequence[Value]]], *, check: bool = False
+    ) -> list[Receipt]:
         """Say many things in few requests, each a subject, a predicate and a value.
 
         If some are refused, the first of them is raised, and the others are stored.
         """
 
         async def say() -> list[Receipt]:
-            said = [asyncio.ensure_future(self.behind.say(*claim)) for claim in claims]
+            said = [asyncio.ensure_future(self.behind.say(*claim, check=check)) for claim in claims]
             await asyncio.gather(*said, return_exceptions=True)
             return [one.result() for one in said]
 
@@ -108,11 +126,11 @@ class Memory:
         return _each(self.behind.known(prefix, **terms))
 
     def search(self, words: str, *, limit: int = 10, **terms: Any) -> Answers[Answer]:
-        """Find questions by the words of their claims, the best first."""
+        """Find questions by the words of their claims, and with `embed` also by meaning."""
         return finish(self.behind.search(words, limit=limit, **terms))
 
     def similar(
-        self, text: str, *, limit: int = 10, similarity: float = 0.3, **terms: Any
+        self, text: str | Sequence[float], *, limit: int = 10, similarity: float = 0.3, **terms: Any
     ) -> Answers[Answer]:
         """Find questions by what their claims mean, the nearest first. It needs `embed`."""
         found = self.behind.similar(text, limit=limit, similarity=similarity, **terms)

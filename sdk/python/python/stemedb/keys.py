@@ -20,6 +20,8 @@ _HEADING = "# A StemeDB secret key: its holder can sign as this agent."
 _NAME = "# name: "
 _READABLE_MAX = 48
 _SEED = re.compile("[0-9a-f]{64}")
+_NAMES_MAX = 10_000
+_in_process: dict[str, str] = {}
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +89,29 @@ def keys_in(folder: Path) -> dict[str, AgentKey]:
             continue
         keys[key.id] = key
     return keys
+
+
+class LocalNames:
+    """The names of the agents of this process, and of those with a key in the key folder."""
+
+    def __init__(self, own: AgentKey) -> None:
+        """Make the name of `own` known to the other memories of this process."""
+        self._own, self._folder = own, key_folder()
+        self._files = list[Path]()
+        self._in_folder = dict[str, str]()
+        if own.name and len(_in_process) < _NAMES_MAX:
+            _in_process[own.id] = own.name
+
+    def get(self, agent: str) -> str | None:
+        """Return the name of an agent, also if its key was made a moment ago."""
+        if agent == self._own.id:
+            return self._own.name or "me"
+        if name := _in_process.get(agent) or self._in_folder.get(agent):
+            return name
+        if (files := sorted(self._folder.glob("*.key"))) != self._files:
+            self._files = files
+            self._in_folder = {key.id: key.name for key in keys_in(self._folder).values()}
+        return self._in_folder.get(agent)
 
 
 def find_key(name: str | None) -> AgentKey:

@@ -9,7 +9,9 @@ from __future__ import annotations
 import asyncio
 import json
 import operator
+import re
 from typing import TYPE_CHECKING, Any
+from urllib.parse import quote, unquote
 
 from langgraph.store.base import (
     BaseStore,
@@ -35,10 +37,12 @@ if TYPE_CHECKING:
     from stemedb.answers import Answer
 
 _ROOT = "langgraph://"
+_ESCAPED = re.compile(r"[%/\x00-\x1f\x7f-\x9f]")
 _LENS = "recency"
 _DELETED = "null"
 """What stands for an item that was deleted."""
-_HITS_MAX = 1000
+_HITS_MAX = 10_000
+_VECTORS_MAX = 16
 _COMPARISONS = {
     "$eq": operator.eq,
     "$ne": operator.ne,
@@ -55,8 +59,9 @@ class StemeStore(BaseStore):
     `search` with a `query` goes by meaning if the memory has `embed`, else by words.
     """
 
-    def __init__(self, memory: Memory | None = None) -> None:
-        """Use this memory, or that of the default agent."""
+    def __init__(self, memory: Memory | None = None, *, fields: Iterable[str] = ()) -> None:
+        """Use this memory, or the default agent's. `fields` are the paths to embed, else all."""
+        self._fields = list(fields)
         self._memory = (memory or Memory()).behind
 
     def batch(self, ops: Iterable[Op]) -> list[Result]:
@@ -87,45 +92,69 @@ class StemeStore(BaseStore):
     async def _put(self, op: PutOp) -> None:
         subject = _subject(op.namespace)
         if op.value is None:
-            await self._memory.say(subject, op.key, _DELETED, meaning="")
+            await self._memory.say(subject, op.key, _DELETED, meaning="", check=False)
             return
         text = to_json(op.value)
-        meaning = text
-        if op.index is not None:
-            texts = [get_text_at_path(op.value, path) for path in op.index or ()]
-            meaning = "\n".join(text for found in texts for text in found)
-        await self._memory.say(subject, op.key, text, meaning=meaning)
+        paths = self._fields if op.index is None else op.index or ()
+        found = [one for path in paths for one in get_text_at_path(op.value, path) if one]
+        if op.index is None and not self._fields:
+            found = [text]
+        # A claim has one vector, so the item is stated once for each indexed text.
+        rest = "\n".join(found[_VECTORS_MAX - 1 :])
+        meanings = [*found[: _VECTORS_MAX - 1], *filter(None, [rest])]
+        if not meanings or not self._memory.embed:
+            meanings = [""]
+        values = [text] * len(meanings)
+        await self._memory.say(subject, op.key, values, meaning=meanings, check=False)
 
     async def _search(self, op: SearchOp) -> list[SearchItem]:
+        """Return the items that match the query, and then the others, as LangGraph's stores do."""
         terms: dict[str, Any] = {"prefix": _subject(op.namespace_prefix), "lens": _LENS}
-        wanted, items = op.offset + op.limit, list[SearchItem]()
-        if op.query:
-            limit = _HITS_MAX if op.filter else wanted
-            if not self._memory.embed:
-                for answer in await self._memory.search(op.query, limit=limit, **terms):
+        wanted = op.offset + op.limit
+        items = await self._ranked(op, terms) if op.query else []
+        ranked = {(item.namespace, item.key) for item in items}
+        if len(items) < wanted:
+            async for answer in self._memory.known(**terms):
+                if (_namespace(answer.subject), answer.predicate) not in ranked:
                     items += _found(answer, op.filter)
-                return items[op.offset : wanted]
-            return (await self._similar(op, terms))[op.offset : wanted]
-        async for answer in self._memory.known(**terms):
-            items += _found(answer, op.filter)
-            if len(items) >= wanted:
-                break
+                if len(items) >= wanted:
+                    break
         return items[op.offset : wanted]
 
-    async def _similar(self, op: SearchOp, terms: dict[str, Any]) -> list[SearchItem]:
-        """Find items by meaning, but for those that have changed or were deleted since."""
-        wanted, limit = op.offset + op.limit, _HITS_MAX if op.filter else op.offset + op.limit
+    async def _ranked(self, op: SearchOp, terms: dict[str, Any]) -> list[SearchItem]:
+        """Find items by their present values, and widen the search until enough pass the filter."""
+        wanted = limit = op.offset + op.limit
         while True:
-            limit = min(limit, _HITS_MAX)
-            hits = await self._memory.similar(str(op.query), limit=limit, **terms)
-            now = (self._memory.ask(hit.subject, hit.predicate, lens=_LENS) for hit in hits)
-            items = list[SearchItem]()
-            for hit, answer in zip(hits, await asyncio.gather(*now), strict=True):
-                if answer.winner and hit.winner and answer.winner.id == hit.winner.id:
-                    items += _found(hit, op.filter)
-            if len(items) >= wanted or len(hits) < limit or limit == _HITS_MAX:
-                return items
-            limit *= 4
+            if self._memory.embed:
+                hits = await self._memory.similar(str(op.query), limit=limit, similarity=0, **terms)
+            else:
+                hits = await self._memory.search(str(op.query), limit=limit, **terms)
+            current = (hit for hit in hits if hit.match not in hit.overruled)
+            items = [item for hit in current for item in _found(hit, op.filter)]
+            if len(items) >= wanted or len(hits) < limit or limit >= _HITS_MAX:
+                break
+            limit = min(limit * 4, _HITS_MAX)
+        if self._memory.embed and len(items) < wanted:
+            items += await self._opposite(op, terms, hits)
+        return items
+
+    async def _opposite(
+        self, op: SearchOp, terms: dict[str, Any], near: list[Answer]
+    ) -> list[SearchItem]:
+        """Find the items with a negative cosine, which nodes return only for the negated vector."""
+        assert self._memory.embed
+        vector = [-number for number in await asyncio.to_thread(self._memory.embed, str(op.query))]
+        hits = await self._memory.similar(vector, limit=_HITS_MAX, similarity=0, **terms)
+        seen = {(hit.subject, hit.predicate) for hit in near}
+        far = (
+            hit
+            for hit in hits[::-1]
+            if (hit.subject, hit.predicate) not in seen and hit.match not in hit.overruled
+        )
+        items = [item for hit in far for item in _found(hit, op.filter)]
+        for item in items:
+            item.score = -(item.score or 0)
+        return items
 
     async def _namespaces(self, op: ListNamespacesOp) -> list[tuple[str, ...]]:
         found = set()
@@ -139,13 +168,13 @@ class StemeStore(BaseStore):
 
 
 def _subject(namespace: tuple[str, ...]) -> str:
-    escaped = (part.replace("%", "%25").replace("/", "%2F") for part in namespace)
+    escaped = (_ESCAPED.sub(lambda found: quote(found[0], safe=""), part) for part in namespace)
     return _ROOT + "".join(f"{part}/" for part in escaped)
 
 
 def _namespace(subject: str) -> tuple[str, ...]:
     parts = subject.removeprefix(_ROOT).removesuffix("/").split("/")
-    return tuple(part.replace("%2F", "/").replace("%25", "%") for part in parts)
+    return tuple(map(unquote, parts))
 
 
 def _item(answer: Answer) -> Item | None:
@@ -162,17 +191,31 @@ def _item(answer: Answer) -> Item | None:
 
 def _found(answer: Answer, wanted: Mapping[str, Any] | None) -> list[SearchItem]:
     item = _item(answer)
-    if not item or not all(_fits(item.value.get(key), one) for key, one in (wanted or {}).items()):
+    if not item or not all(_fits(_at(item.value, key), one) for key, one in (wanted or {}).items()):
         return []
     times = {"created_at": item.created_at, "updated_at": item.updated_at}
     score = answer.winner.similarity if answer.winner else None
     return [SearchItem(item.namespace, item.key, item.value, **times, score=score)]
 
 
+def _at(value: Any, path: str) -> Any:
+    """Return the member of this name, else the one at this dotted path."""
+    if not isinstance(value, dict):
+        return None
+    if path in value or "." not in path:
+        return value.get(path)
+    first, rest = path.split(".", 1)
+    return _at(value.get(first), rest)
+
+
 def _fits(value: Any, wanted: Any) -> bool:
-    """Whether a value is the one that is wanted, or compares with it like `{"$gt": 3}`."""
-    if not isinstance(wanted, dict) or not wanted.keys() <= _COMPARISONS.keys():
-        return bool(value == wanted)
+    """Whether a value is the one wanted, has its members, or compares like `{"$gt": 3}`."""
+    if not isinstance(wanted, dict):
+        return bool(value == (list(wanted) if isinstance(wanted, tuple) else wanted))
+    if not wanted.keys() <= _COMPARISONS.keys():
+        return isinstance(value, dict) and all(
+            _fits(_at(value, key), one) for key, one in wanted.items()
+        )
     try:
         return all(_COMPARISONS[how](value, other) for how, other in wanted.items())
     except TypeError:

@@ -8,17 +8,19 @@ import time
 import warnings
 from collections import OrderedDict
 from contextlib import aclosing
+from dataclasses import replace
+from datetime import date
 from typing import TYPE_CHECKING, Any, Self
 from weakref import WeakKeyDictionary
 
 import httpx
 
 from stemedb import _model
-from stemedb.answers import Answer, Answers, Claim, Conflict, Reader, Receipt
-from stemedb.errors import RefusedError, UnavailableError
-from stemedb.keys import AgentKey, find_key, key_folder, keys_in
-from stemedb.nodes import Nodes, default_access_key, default_nodes, forget_closed
-from stemedb.values import Value, nfc, to_object, to_time, to_values, to_vector
+from stemedb.answers import Answer, Answers, Claim, Conflict, Reader, Receipt, list_order
+from stemedb.errors import RefusedError, StemeError, UnavailableError
+from stemedb.keys import AgentKey, LocalNames, find_key
+from stemedb.nodes import Nodes, default_access_key, default_nodes, forget_closed, unreachable
+from stemedb.values import Value, nfc, to_ms, to_object, to_time, to_values, to_vector
 from stemedb.writes import WriteQueue
 
 if TYPE_CHECKING:
@@ -32,6 +34,14 @@ _SEARCH_PAGE = 100
 _WORDS_BYTES_MAX = 1024
 _TAKEN_BACK = ("retracted", "quarantined")
 _KIND_RANKS = {"substance": 0, "near_numbers": 1, "spelling": 2}
+_TIME_FIELDS = ("timestamp", "valid_from", "valid_to")
+_CHECKED_CLAIMS = 20
+"""The check of a write first reads this many claims besides its own, and not the whole history."""
+_LIST_LOCKS = 64
+_NEAREST_MAX = 1000
+_ANSWER_TERMS = ("lens", "as_of", "valid_at", "half_life", "compare", "tolerance", "aliases")
+"""The terms that say how a question is resolved. The others select the claims that match."""
+_UNSUPPORTED = (404, 405)
 _FEED_TRIES_MAX = 8
 _TOLD_MAX = 50_000
 """A feed remembers so many claims: after a fail-over the next node tells the last ones again."""
@@ -63,8 +73,7 @@ class AsyncMemory:
         self.key = key or find_key(name)
         self._nodes = Nodes(urls or default_nodes(), access_key or default_access_key(), transport)
         self.embed = embed
-        self._names = {known.id: known.name for known in keys_in(key_folder()).values()}
-        self._names[self.key.id] = self.key.name or "me"
+        self._names = LocalNames(self.key)
         self._said: dict[tuple[str, str], int] = {}
         self._said_last = 0
         self._loops = WeakKeyDictionary[asyncio.AbstractEventLoop, _LoopState]()
@@ -77,16 +86,23 @@ class AsyncMemory:
         *,
         confidence: float = 0.5,
         signed: bool = False,
-        meaning: str | None = None,
+        meaning: str | Sequence[str] | None = None,
+        check: bool = True,
         **fields: Any,
     ) -> Receipt:
         """Say what holds, in place of what this agent said before. Values of a list hold together.
 
         With `signed` the nodes sign the receipt, which then proves that they have the claim.
         `meaning` is what `embed` makes a vector of, if that is not the claim itself; with an empty
-        one there is none. `fields` are others of the claim, such as `source_class`.
+        one there is none; a list has one for each value. With `check` the receipt says whether the
+        claim holds, which costs a read. `fields` are others of the claim, such as `valid_to`.
         """
         values = to_values(value)
+        meta = fields.pop("meta", None) or {}
+        first = int(meta.get("position", 0)) if _is_list(value) else None
+        meanings = [meaning] * len(values) if isinstance(meaning, str | None) else meaning
+        times = {name: fields.pop(name, None) for name in _TIME_FIELDS}
+        fields |= {name: to_ms(name, one) for name, one in times.items() if one is not None}
         if signed and len(values) > 1:
             raise ValueError("a signed receipt is for one value")
         body = {
@@ -100,9 +116,11 @@ class AsyncMemory:
             **fields,
         }
         records = []
-        for one in values:
+        for place, (one, meant) in enumerate(zip(values, meanings, strict=True)):
             stated = {**body, "object": to_object(one)}
-            text = f"{subject} {predicate} {one}" if meaning is None else meaning
+            if notes := meta if first is None else {**meta, "position": str(first + place)}:
+                stated["meta"] = notes
+            text = f"{subject} {predicate} {one}" if meant is None else meant
             if self.embed and text and "vector" not in fields:
                 stated["vector"] = await self._vector(text)
             records.append(self._sign(stated))
@@ -114,12 +132,53 @@ class AsyncMemory:
                 )
         else:
             results = await asyncio.gather(*map(self._state().writes.write, records))
-        return Receipt(
+        receipt = Receipt(
             ids=tuple(result["id"] for result in results),
             received_at=max((result["received_at"] for result in results), key=_stamp),
             copies=min(result["copies"] for result in results),
             signed_by=tuple(results[0].get("signed_by", ())),
         )
+        return await self._checked(receipt, subject, predicate) if check else receipt
+
+    async def add(
+        self, subject: str, predicate: str, value: Value | Sequence[Value], **fields: Any
+    ) -> Receipt:
+        """Append values to this agent's list, unless they are in it. `fields` are those of `say`.
+
+        An agent without a list of its own starts from the values that hold, and states them too.
+        """
+        async with self._state().lists[hash((nfc(subject), nfc(predicate))) % _LIST_LOCKS]:
+            own = await self._own_list(subject, predicate)
+            before = [one.value for one in own] or (await self.ask(subject, predicate)).values
+            new = list[Value]()
+            for one in to_values(value):
+                if to_object(one) not in map(to_object, [*before, *new]):
+                    new.append(one)
+            if not own:
+                return await self.say(subject, predicate, [*before, *new], **fields)
+            if not new:
+                ids = tuple(claim.id for claim in own)
+                stored = Receipt(ids, max((one.received_at for one in own), key=_stamp), copies=1)
+                return await self._checked(stored, subject, predicate)
+            # Claims of one timestamp hold together, so concurrent additions all stay. The position
+            # of a removed value is not used again: the same claim would still be retracted.
+            said = await self.history(subject, predicate, agent=self.key.id)
+            last = own[-1]
+            end = 1 + max(one.position or 0 for one in said if one.said_at == last.said_at)
+            meta = {**(fields.pop("meta", None) or {}), "position": str(end)}
+            fields = {"timestamp": last.said_at, "confidence": last.confidence, **fields}
+            return await self.say(subject, predicate, new, meta=meta, **fields)
+
+    async def remove(self, subject: str, predicate: str, value: Value | Sequence[Value]) -> int:
+        """Take values out of this agent's list. Return how many were in it."""
+        unwanted = [to_object(one) for one in to_values(value)]
+        async with self._state().lists[hash((nfc(subject), nfc(predicate))) % _LIST_LOCKS]:
+            own = await self._own_list(subject, predicate)
+            count = sum(to_object(claim.value) in unwanted for claim in own)
+            if count:
+                # Without the last value, the list before this one would count again.
+                await self.forget(subject, predicate, value if count < len(own) else None)
+            return count
 
     async def ask(
         self,
@@ -152,32 +211,31 @@ class AsyncMemory:
             yield reader.answer(answer)
 
     async def search(self, words: str, *, limit: int = 10, **terms: Any) -> Answers[Answer]:
-        """Find questions by the words of their claims, the best first."""
+        """Find questions by the words of their claims, and with `embed` also by meaning."""
         # Only the first words count, and nodes refuse a long text.
         terms["q"] = nfc(words).encode()[:_WORDS_BYTES_MAX].decode(errors="ignore")
-        found = Answers[Answer]()
-        while len(found) < limit:
-            terms["limit"] = min(limit - len(found), _SEARCH_PAGE)
-            reply = await self._query("/v1/search", **terms)
-            reader = Reader(self._names, reply["meta"])
-            _warn_of_parts(reply)
-            found.extend(reader.answer(hit["answer"]) for hit in reply["result"]["hits"])
-            terms["cursor"] = reply["meta"]["cursor"]
-            if not terms["cursor"]:
-                break
-        return found
+        if self.embed and words.strip() and any(vector := await self._vector(words)):
+            try:
+                return await _first(self._hits(limit, {"vector": vector} | terms), limit)
+            except RefusedError as refusal:
+                if refusal.problem.get("status") not in _UNSUPPORTED:
+                    raise
+        terms.pop("similarity", None)
+        return await _first(self._hits(limit, terms), limit)
 
     async def similar(
-        self, text: str, *, limit: int = 10, similarity: float = 0.3, **terms: Any
+        self, text: str | Sequence[float], *, limit: int = 10, similarity: float = 0.3, **terms: Any
     ) -> Answers[Answer]:
         """Find questions by what their claims mean, the nearest first. It needs `embed`."""
         if not self.embed:
             raise ValueError("this memory has no `embed`, which makes vectors of texts")
-        terms |= {"similarity": str(similarity), "limit": limit}
-        reply = await self._query("/v1/query", vector=await self._vector(text), **terms)
-        _warn_of_parts(reply)
-        reader = Reader(self._names, reply["meta"])
-        return Answers(map(reader.answer, reply["result"]["answers"]))
+        vector = await self._vector(text) if isinstance(text, str) else to_vector(text)
+        terms |= {"similarity": str(similarity), "vector": vector}
+        try:
+            return await _first(self._hits(limit, terms), limit)
+        except RefusedError:
+            # Queries take vectors in earlier releases too, and have filters that search lacks.
+            return await _first(self._nearest(limit, terms), limit)
 
     async def history(
         self, subject: str, predicate: str | None = None, **terms: Any
@@ -263,8 +321,9 @@ class AsyncMemory:
         return str(reply["meta"]["as_of"])
 
     async def _follow(self, cursor: str, terms: dict[str, Any]) -> AsyncIterator[Claim]:
-        told, attempt, reader = OrderedDict[str, None](), 0, Reader(self._names)
+        told, attempt = OrderedDict[str, None](), 0
         cursor = await self.now() if cursor == "now" else cursor
+        failure = UnavailableError("no node answers the feed")
         while attempt < _FEED_TRIES_MAX:
             node = self._nodes.first
             try:
@@ -280,14 +339,17 @@ class AsyncMemory:
                         record = item["record"]
                         verify_record(record)
                         about = {"id": item["id"], "received_at": item["received_at"]}
-                        yield reader.claim(record, record | about)
+                        yield Reader(self._names).claim(record, record | about)
                 if terms["follow"] == "false":
                     return
-            except (httpx.TransportError, UnavailableError):
-                pass  # the next node goes on from the cursor
+            except httpx.TransportError as error:
+                failure = unreachable(node, error)
+            except UnavailableError as error:
+                failure = error
+            # The next node goes on from the cursor.
             await self._nodes.leave(node, attempt)
             attempt += 1
-        raise UnavailableError("no node answers the feed")
+        raise failure
 
     async def close(self) -> None:
         """Send what waits, and close all connections."""
@@ -307,10 +369,68 @@ class AsyncMemory:
         """Close it."""
         await self.close()
 
-    async def _query(self, path: str, *, as_of: Time | None = None, **terms: Any) -> Any:
-        asked = {name: nfc(term) if isinstance(term, str) else term for name, term in terms.items()}
-        if as_of is not None:
-            asked["as_of"] = to_time(as_of)
+    async def _checked(self, receipt: Receipt, subject: str, predicate: str) -> Receipt:
+        """Add whether the claims hold. The write stands even if they cannot be read."""
+        ids = set(receipt.ids)
+        for terms in ({"claims": len(ids) + _CHECKED_CLAIMS}, {"consistency": "all"}):
+            try:
+                reply = await self._query(
+                    "/v1/query", subject=subject, predicate=predicate, **terms
+                )
+                for told in reply["result"]["answers"]:
+                    answer = Reader(self._names, reply["meta"]).answer(told)
+                    counted = {claim.id for claim in answer.claims}
+                    if ids <= counted | {one["claim"]["id"] for one in told["excluded"]}:
+                        held = counted - {claim.id for claim in answer.overruled}
+                        return replace(receipt, holds=ids <= held, answer=answer)
+            except (StemeError, ValueError):
+                break
+        return receipt
+
+    async def _own_list(self, subject: str, predicate: str) -> list[Claim]:
+        said = await self.history(subject, predicate, agent=self.key.id, valid_at=None)
+        return sorted((claim for claim in said if claim.state == "counts"), key=list_order)
+
+    async def _hits(self, limit: int, terms: dict[str, Any]) -> AsyncIterator[Answer]:
+        """Yield the answers of a search over all its pages, which may be short or empty."""
+        terms = terms | {"limit": min(limit, _SEARCH_PAGE)}
+        while True:
+            reply = await self._query("/v1/search", **terms)
+            _warn_of_parts(reply)
+            for answer in filter(
+                None, map(Reader(self._names, reply["meta"]).hit, reply["result"]["hits"])
+            ):
+                yield answer
+            if not (cursor := reply["meta"]["cursor"]):
+                return
+            terms["cursor"] = cursor
+
+    async def _nearest(self, limit: int, terms: dict[str, Any]) -> AsyncIterator[Answer]:
+        """Yield what a query by vector finds. It resolves only the near claims, so ask again."""
+        resolving = {name: terms[name] for name in _ANSWER_TERMS if name in terms}
+        seen = set[tuple[str, str]]()
+        while True:
+            limit = min(limit, _NEAREST_MAX)
+            reply = await self._query("/v1/query", **terms, limit=limit)
+            _warn_of_parts(reply)
+            for near in map(Reader(self._names, reply["meta"]).answer, reply["result"]["answers"]):
+                if not near or (near.subject, near.predicate) in seen:
+                    continue
+                seen.add((near.subject, near.predicate))
+                match = max(near.claims, key=lambda claim: claim.similarity or 0)
+                whole = await self._query(
+                    "/v1/query", subject=near.subject, predicate=near.predicate, **resolving
+                )
+                for told in whole["result"]["answers"]:
+                    hit = {"answer": told, "claim": match.id, "similarity": match.similarity}
+                    if answer := Reader(self._names, whole["meta"]).hit(hit):
+                        yield answer
+            if len(reply["result"]["answers"]) < limit or limit == _NEAREST_MAX:
+                return
+            limit *= 4
+
+    async def _query(self, path: str, **terms: Any) -> Any:
+        asked = {name: _term(term) for name, term in terms.items() if term is not None}
         # A vector is too long for an address.
         send = self._nodes.post if "vector" in asked else self._nodes.get
         try:
@@ -379,6 +499,27 @@ class _LoopState:
     def __init__(self, nodes: Nodes) -> None:
         self.writes = WriteQueue(nodes)
         self.model = asyncio.Lock()
+        self.lists = [asyncio.Lock() for _ in range(_LIST_LOCKS)]
+
+
+def _is_list(value: object) -> bool:
+    return not isinstance(value, Value) and getattr(value, "ndim", 1) > 0
+
+
+def _term(term: Any) -> Any:
+    """Return a parameter as nodes take it, in an address and in a body."""
+    if isinstance(term, bool):
+        return str(term).lower()
+    if isinstance(term, date):
+        return to_time(term)
+    return nfc(term) if isinstance(term, str) else term
+
+
+async def _first(answers: AsyncIterator[Answer], limit: int) -> Answers[Answer]:
+    found = Answers[Answer]()
+    while len(found) < limit and (answer := await anext(answers, None)) is not None:
+        found.append(answer)
+    return found
 
 
 def _hottest(conflicts: list[Conflict], limit: int) -> list[Conflict]:
@@ -425,6 +566,8 @@ def _warn_of_parts(reply: dict[str, Any]) -> None:
     """Warn of each answer that does not count, or does not list, all claims."""
     if reply["meta"].get("may_be_incomplete"):
         warnings.warn("the answer may be incomplete: a node has lost records", stacklevel=3)
+    if reply["meta"].get("index_behind"):
+        warnings.warn("the search may miss the latest claims: an index is behind", stacklevel=3)
     hits = reply["result"].get("hits", ())
     cut = [hit["answer"] for hit in hits if "claims_from" in hit]
     for one in reply["meta"].get("abridged", ()):

@@ -164,8 +164,7 @@ class Nodes:
                 async with turns:
                     response = await client.request(method, url + path, **given)
             except httpx.TransportError as error:
-                why = str(error) or type(error).__name__
-                failure = UnavailableError(f"{url} does not answer: {why}")
+                failure = unreachable(url, error)
             else:
                 if response.is_success:
                     return response
@@ -175,6 +174,14 @@ class Nodes:
                 failure, asked_to_wait = refusal, response.headers.get("retry-after")
             await self.leave(url, attempt, asked_to_wait)
         raise failure
+
+
+def unreachable(url: str, error: httpx.TransportError) -> UnavailableError:
+    """Return the error for a node that does not answer, with what to do if none runs."""
+    why = str(error) or type(error).__name__
+    if isinstance(error, httpx.ConnectError) and "SSL" not in why:
+        why = "start a node with `stemedb serve`, or set STEMEDB_URL to one that runs"
+    return UnavailableError(f"{url} does not answer: {why}")
 
 
 def forget_closed(kept: MutableMapping[asyncio.AbstractEventLoop, Any]) -> None:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 import time
+from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Any
 
 from agents.memory import SessionABC
@@ -14,12 +16,24 @@ from stemedb.blocking import Memory
 from stemedb.values import to_json
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from agents.items import TResponseInputItem
     from agents.memory import SessionSettings
 
+    from stemedb.answers import Answer
+
+_PIECE_BYTES_MAX = 60_000
+"""Below the limit of a value, and below that of a record even if every character is escaped."""
+_PIECE = re.compile(r"(?P<item>(?P<turn>item-\d+)-\d+)-\d+-of-(?P<pieces>\d+)")
+
 
 class StemeSession(SessionABC):
-    """Keeps the items of one conversation in a memory. An item has 64 KiB of JSON at most."""
+    """Keeps the items of one conversation in a memory.
+
+    A turn is stored as several claims, each a piece of an item's JSON. Their predicates say how
+    many there are, and a turn is read only if all of them have arrived.
+    """
 
     session_settings: SessionSettings | None = None
 
@@ -47,9 +61,9 @@ class StemeSession(SessionABC):
             items = await self._items()
             if not items:
                 return None
-            name, item = items[-1]
+            names, item = items[-1]
             popped: TResponseInputItem = item
-            await self._memory.forget(self._subject, name)
+            await asyncio.gather(*(self._memory.forget(self._subject, name) for name in names))
             return popped
 
         return await asyncio.wrap_future(begin(pop()))
@@ -58,22 +72,49 @@ class StemeSession(SessionABC):
         """Remove all items."""
         await asyncio.wrap_future(begin(self._memory.forget(self._subject)))
 
-    async def _items(self) -> list[tuple[str, Any]]:
-        """Return the items, each with the property that has it: these are in the order of time."""
+    async def _items(self) -> list[tuple[list[str], Any]]:
+        """Return the items of whole turns in the order of time, each with its predicates."""
         terms = {"subject": self._subject, "agent": self._memory.key.id, "lens": "recency"}
-        answers = [answer async for answer in self._memory.known(**terms) if answer]
-        return [(answer.predicate, json.loads(str(answer.value))) for answer in answers]
+        answers = [answer async for answer in self._memory.known(**terms)]
+        names = [_PIECE.fullmatch(answer.predicate) for answer in answers]
+        # A retracted piece has an empty answer, and so still counts as arrived.
+        arrived = Counter(name["turn"] for name in names if name)
+        items: dict[str, list[Answer]] = defaultdict(list)
+        for answer, name in zip(answers, names, strict=True):
+            if not name:
+                items[answer.predicate].append(answer)  # an item of an earlier release
+            elif arrived[name["turn"]] == int(name["pieces"]):
+                items[name["item"]].append(answer)
+        return [
+            (
+                [one.predicate for one in pieces],
+                json.loads("".join(str(one.value) for one in pieces)),
+            )
+            for pieces in items.values()
+            if all(pieces)
+        ]
 
     async def _add(self, items: list[TResponseInputItem]) -> None:
-        first = max(time.time_ns(), self._last_ns + 1)
-        self._last_ns = first + len(items)
+        self._last_ns = max(time.time_ns(), self._last_ns + 1)
+        pieces = {
+            f"item-{self._last_ns:020}-{place:06}-{part:06}": piece
+            for place, item in enumerate(items)
+            for part, piece in enumerate(_pieces(to_json(item)))
+        }
         said = (
             self._memory.say(
-                self._subject,
-                f"item-{first + place:020}",
-                to_json(item),
-                meaning="",
+                self._subject, f"{name}-of-{len(pieces)}", piece, meaning="", check=False
             )
-            for place, item in enumerate(items)
+            for name, piece in pieces.items()
         )
         await asyncio.gather(*said)
+
+
+def _pieces(text: str) -> Iterator[str]:
+    """Cut a text between characters into pieces that fit a claim."""
+    start = 0
+    while start < len(text):
+        longest = text[start : start + _PIECE_BYTES_MAX].encode()[:_PIECE_BYTES_MAX]
+        piece = longest.decode(errors="ignore")
+        yield piece
+        start += len(piece)

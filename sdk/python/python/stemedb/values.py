@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 import struct
 from collections.abc import Iterable, Mapping
-from datetime import UTC, date, datetime
+from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from math import isfinite
 from typing import Any, TypeAlias
 from unicodedata import normalize
+
+_DAY_LENGTH = len("2027-01-15")
 
 
 class Subject(str):
@@ -88,6 +90,23 @@ def to_time(time: Time) -> str:
     # A pandas.Timestamp without a zone knows no local time.
     moment: datetime = time.to_pydatetime() if hasattr(time, "to_pydatetime") else time
     return moment.astimezone(UTC).isoformat().replace("+00:00", "Z")
+
+
+def to_ms(field: str, time: Time | int) -> int:
+    """Return milliseconds since the Unix epoch. A day means its beginning in UTC."""
+    if isinstance(time, str):
+        try:
+            time = (
+                date.fromisoformat(time)
+                if len(time) <= _DAY_LENGTH
+                else datetime.fromisoformat(time)
+            )
+        except ValueError:
+            raise ValueError(f"{field}: expected a day or an ISO 8601 time: {time!r}") from None
+    if not isinstance(time, date):
+        return time
+    moment = to_time(time) if isinstance(time, datetime) else f"{time}T00:00Z"
+    return (datetime.fromisoformat(moment) - from_ms(0)) // timedelta(milliseconds=1)
 
 
 def from_ms(ms: int) -> datetime:
