@@ -6,7 +6,7 @@
  *     const memory = new Memory(["http://127.0.0.1:18180"], await AgentKey.create());
  *     await memory.say("project://x", "deadline", "2027-01-15");
  *     const answer = await memory.ask("project://x", "deadline");
- *     console.log(answer.winner.object.value, answer.explanation);
+ *     console.log(answer.value, answer.explanation);
  *
  * @module
  */
@@ -18,10 +18,16 @@ const PKCS8_FIRST = bytesOf("302e020100300506032b657004220420");
 const TRIES_MAX = 6;
 const FIRST_PAUSE_MS = 100;
 const DEADLINE_MS = 30_000;
+const TIME_FIELDS = ["timestamp", "valid_from", "valid_to"];
+/** The most records that one call sends at once. */
+const WRITES_MAX = 16;
 
 /**
- * @typedef {string | number | boolean | Date | { subject: string }} Value
- *   A date becomes a text, and `{ subject }` a reference.
+ * @import { AgentKey as Signer } from "./stemedb.d.ts"
+ * @import { Answer, Fields, HistoryClaim, Hit, Receipt, Terms, Value } from "./stemedb.d.ts"
+ */
+
+/**
  * @typedef {{ agent_id: string, signature: string }} Signature
  * @typedef {Record<string, unknown>} Body What a record says: an envelope without its signatures.
  * @typedef {Uint8Array<ArrayBuffer>} Bytes
@@ -121,7 +127,7 @@ export function recordId(body) {
  * A body with the signatures of its authors, as nodes take it.
  *
  * @param {Body} body without `authors`
- * @param {AgentKey[]} keys
+ * @param {Signer[]} keys
  * @returns {Promise<Body & { authors: string[], signatures: Signature[] }>}
  */
 export async function sign(body, ...keys) {
@@ -184,6 +190,69 @@ function withStances(answer) {
   return answer;
 }
 
+/**
+ * Adds `value` and `list` to an answer. The winner's own list gives their order.
+ *
+ * @param {any} answer
+ */
+function withValues(answer) {
+  if (!answer) return answer;
+  const { winner, beside = [], runners_up = [] } = withStances(answer);
+  if (!winner) return { ...answer, value: undefined, list: [] };
+  /** @type {any[]} */
+  const [held, all] = [[winner, ...beside], [winner, ...beside, ...runners_up]];
+  const isListed = (/** @type {any} */ claim) =>
+    claim === winner || (String(claim.authors) === String(winner.authors) &&
+      (held.includes(claim) || (claim.stance === "supporting" && positionOf(claim) >= 0)));
+  const rowOf = (/** @type {any} */ claim) => claim.value_row ?? canonical(claim.object);
+  const listed = all.filter(isListed).sort(byListOrder);
+  const rows = new Set(listed.map(rowOf));
+  const others = held.filter((/** @type {any} */ claim) => !rows.has(rowOf(claim)));
+  return { ...answer, value: valueOf(winner), list: [...listed, ...others].map(valueOf) };
+}
+
+/** A claim's place in its list. A value that was said alone comes first.
+ * @param {any} claim */
+function positionOf(claim) {
+  return /^\d+$/.test(claim.meta?.position) ? Number(claim.meta.position) : -1;
+}
+
+/** @param {any} one @param {any} other */
+function byListOrder(one, other) {
+  return one.timestamp - other.timestamp || positionOf(one) - positionOf(other);
+}
+
+/** @param {any} claim @returns {Value} */
+function valueOf({ object }) {
+  return object.type === "Reference" ? { subject: object.value } : object.value;
+}
+
+/** @param {Value} value @returns {string} the same for equal values */
+function keyOf(value) {
+  return canonical(objectOf(value));
+}
+
+/** @param {Terms} terms */
+function queryOf(terms) {
+  const query = new URLSearchParams();
+  for (const [name, term] of Object.entries(terms)) {
+    if (term === undefined) continue;
+    query.set(name, term instanceof Date ? term.toISOString() : String(term).normalize());
+  }
+  return query;
+}
+
+/** Fields with their times in milliseconds since the Unix epoch.
+ * @param {Fields} fields @returns {Body} */
+function withTimes(fields) {
+  const times = TIME_FIELDS.filter((name) => fields[name] !== undefined).map((name) => {
+    const ms = new Date(/** @type {Date | string | number} */ (fields[name])).getTime();
+    if (Number.isNaN(ms)) throw new TypeError(`${name}: expected a date or a time`);
+    return [name, ms];
+  });
+  return { ...fields, ...Object.fromEntries(times) };
+}
+
 /** What an agent knows and says, on the nodes of one cluster. */
 export class Memory {
   #nodes;
@@ -192,11 +261,13 @@ export class Memory {
   /** The time of the last record on each question, while the clock has not passed `#latest`. */
   #said = new Map();
   #latest = 0;
+  /** Changes of lists read before they write, so they take turns. @type {Promise<unknown>} */
+  #listChange = Promise.resolve();
 
   /**
    * @param {string | string[]} nodes addresses like `http://127.0.0.1:18180`; the next one is asked
    *   where one fails
-   * @param {AgentKey} key
+   * @param {Signer} key
    * @param {{ accessKey?: string }} [options] the access key of a cluster that asks for one
    */
   constructor(nodes, key, { accessKey } = {}) {
@@ -206,25 +277,138 @@ export class Memory {
   }
 
   /**
-   * Says what holds, in place of what this agent said before.
+   * Says what holds, in place of what this agent said before. Values of a list hold together.
    *
    * @param {string} subject
    * @param {string} predicate
-   * @param {Value} value
-   * @param {Body} [more] other fields of the claim, such as `confidence` and `source_class`
-   * @returns {Promise<string>} the id of the claim
+   * @param {Value | readonly Value[]} value
+   * @param {Fields} [more] other fields of the claim, such as `confidence` and `valid_to`
+   * @returns {Promise<string>} the id of the claim, or of a list's first
    */
   async say(subject, predicate, value, more = {}) {
-    return await this.#write("/v1/assert", {
-      kind: "assertion",
-      subject: subject.normalize(),
-      predicate: predicate.normalize(),
-      object: objectOf(value),
-      confidence: 0.5,
-      source_class: "community",
-      lifecycle: "proposed",
-      ...more,
+    return (await this.#state(subject, predicate, value, more))[0];
+  }
+
+  /**
+   * Like `say`, and then reads whether the claim holds.
+   *
+   * @param {string} subject
+   * @param {string} predicate
+   * @param {Value | readonly Value[]} value
+   * @param {Fields} [more]
+   * @returns {Promise<Receipt>}
+   */
+  async write(subject, predicate, value, more = {}) {
+    return await this.#receipt(
+      subject,
+      predicate,
+      await this.#state(subject, predicate, value, more),
+    );
+  }
+
+  /**
+   * Appends values to this agent's list, unless they are in it. An agent without a list of its own
+   * starts from the values that hold, and states them too.
+   *
+   * @param {string} subject
+   * @param {string} predicate
+   * @param {Value | readonly Value[]} value
+   * @param {Fields} [more]
+   * @returns {Promise<Receipt>}
+   */
+  add(subject, predicate, value, more = {}) {
+    return this.#changeList(subject, predicate, async (own, said) => {
+      const last = own.at(-1);
+      const before = last ? own.map(valueOf) : (await this.ask(subject, predicate))?.list ?? [];
+      const known = new Set(before.map(keyOf));
+      const added = [value].flat().filter((one) => !known.has(keyOf(one)) && known.add(keyOf(one)));
+      if (!last) return await this.write(subject, predicate, [...before, ...added], more);
+      if (!added.length) return await this.#receipt(subject, predicate, own.map(({ id }) => id));
+      // Claims of one timestamp hold together, so concurrent additions all stay. The position of a
+      // removed value is not used again: the same claim would still be retracted.
+      const { timestamp, confidence } = last;
+      const taken = said.filter((claim) => claim.timestamp === timestamp).map(positionOf);
+      const meta = { ...more.meta, position: String(1 + Math.max(0, ...taken)) };
+      return await this.write(subject, predicate, added, { timestamp, confidence, ...more, meta });
     });
+  }
+
+  /**
+   * Takes values out of this agent's list.
+   *
+   * @param {string} subject
+   * @param {string} predicate
+   * @param {Value | readonly Value[]} value
+   * @returns {Promise<number>} how many were in it
+   */
+  remove(subject, predicate, value) {
+    return this.#changeList(subject, predicate, async (own) => {
+      const unwanted = [value].flat().map(keyOf);
+      const count = own.filter((claim) => unwanted.includes(keyOf(claim.value))).length;
+      // Without the last value, the list before this one would count again.
+      if (count) await this.forget(subject, predicate, count < own.length ? value : undefined);
+      return count;
+    });
+  }
+
+  /**
+   * Retracts what this agent said of a subject, or of a predicate or value of it.
+   *
+   * @param {string} subject
+   * @param {string} [predicate]
+   * @param {Value | readonly Value[]} [value]
+   * @param {{ reason?: string }} [options]
+   * @returns {Promise<number>} how many claims were retracted
+   */
+  async forget(subject, predicate, value, { reason = "" } = {}) {
+    const unwanted = value === undefined ? undefined : [value].flat().map(keyOf);
+    const said = await this.history(subject, predicate, { agent: this.#key.id });
+    const retractions = said
+      .filter(({ state, authors }) =>
+        !["retracted", "quarantined"].includes(state) && authors.length === 1
+      )
+      .filter((claim) => unwanted?.includes(keyOf(claim.value)) ?? true)
+      .map(({ id }) => ({
+        kind: "retraction",
+        target: id,
+        subject: subject.normalize(),
+        reason,
+        timestamp: Date.now(),
+      }));
+    return (await this.#sendAll("/v1/retract", retractions)).length;
+  }
+
+  /**
+   * All that was ever said, the latest first, and why it counts no more.
+   *
+   * @param {string} subject
+   * @param {string} [predicate]
+   * @param {Terms} [terms] of `GET /v1/query`
+   * @returns {Promise<HistoryClaim[]>}
+   */
+  async history(subject, predicate, terms = {}) {
+    const asked = { lens: "none", valid_at: "any", subject, predicate, ...terms };
+    const claims = [];
+    let cursor;
+    do {
+      const { result, meta } = await this.#request(`/v1/query?${queryOf({ ...asked, cursor })}`);
+      if (meta.damaged?.length) throw new StemeError("a claim is damaged on the disk of a node");
+      for (const { subject, predicate, candidates, excluded } of result.answers) {
+        const counting = candidates.map((/** @type {any} */ claim) => ({ claim }));
+        for (const { claim, reason = "counts", explanation = "" } of [...counting, ...excluded]) {
+          claims.push({
+            ...claim,
+            subject,
+            predicate,
+            value: valueOf(claim),
+            state: reason,
+            why_not: explanation,
+          });
+        }
+      }
+      cursor = meta.cursor;
+    } while (cursor);
+    return claims.sort((one, other) => other.timestamp - one.timestamp);
   }
 
   /**
@@ -235,18 +419,15 @@ export class Memory {
    *
    * @param {string} subject
    * @param {string} predicate
-   * @param {Record<string, string | number>} [terms] of `GET /v1/query`, such as `lens` and `as_of`
-   * @returns {Promise<any>}
+   * @param {Terms} [terms] of `GET /v1/query`, such as `lens` and `as_of`
+   * @returns {Promise<Answer | undefined>}
    */
   async ask(subject, predicate, terms = {}) {
-    const query = new URLSearchParams({
-      subject: subject.normalize(),
-      predicate: predicate.normalize(),
-    });
-    for (const [name, value] of Object.entries(terms)) query.set(name, String(value));
-    const { result, meta } = await this.#request(`/v1/query?${query}`);
+    const { result, meta } = await this.#request(
+      `/v1/query?${queryOf({ subject, predicate, ...terms })}`,
+    );
     const claims_from = meta.more_claims?.[0]?.claims_from;
-    const answer = withStances(result.answers[0]);
+    const answer = withValues(result.answers[0]);
     return claims_from ? { ...answer, claims_from } : answer;
   }
 
@@ -254,14 +435,23 @@ export class Memory {
    * Questions by the words of their claims, each with its answer, the best first.
    *
    * @param {string} words
-   * @param {Record<string, string | number>} [terms] of `GET /v1/search`
-   * @returns {Promise<any[]>}
+   * @param {Terms} [terms] of `GET /v1/search`
+   * @returns {Promise<Hit[]>}
    */
   async search(words, terms = {}) {
-    const query = new URLSearchParams({ q: words });
-    for (const [name, value] of Object.entries(terms)) query.set(name, String(value));
-    const { hits } = (await this.#request(`/v1/search?${query}`)).result;
-    for (const hit of hits) withStances(hit.answer);
+    const hits = [];
+    const wanted = Number(terms.limit ?? 1);
+    let cursor = terms.cursor;
+    // A page may be short or empty although more follows.
+    do {
+      /** @type {Terms[string]} */
+      const limit = terms.limit && Math.min(wanted - hits.length, 100);
+      const { result, meta } = await this.#request(
+        `/v1/search?${queryOf({ q: words, ...terms, limit, cursor })}`,
+      );
+      for (const hit of result.hits) hits.push({ ...hit, answer: withValues(hit.answer) });
+      cursor = meta.cursor;
+    } while (cursor && hits.length < wanted);
     return hits;
   }
 
@@ -272,25 +462,94 @@ export class Memory {
    * @param {string} subject what the claim is about
    * @param {string} [reason]
    * @returns {Promise<string>} the id of the retraction
+   * @throws {StemeError} with the code `no_effect` if it is stored and retracts nothing
    */
   async retract(claim, subject, reason = "") {
-    return await this.#write("/v1/retract", {
-      kind: "retraction",
-      target: claim,
-      subject: subject.normalize(),
-      reason,
+    const body = { kind: "retraction", target: claim, subject: subject.normalize(), reason };
+    const signed = JSON.stringify(await sign({ ...body, timestamp: Date.now() }, this.#key));
+    const { id, effect } = await this.#request("/v1/retract?effect=true", signed).catch((error) => {
+      if (error.problem?.field !== "effect") throw error;
+      return this.#request("/v1/retract", signed); // a node of an earlier release
     });
+    if (effect?.counts === false) {
+      throw new StemeError(effect.explanation, { code: "no_effect", id });
+    }
+    return id;
   }
 
   /**
-   * @param {string} path
-   * @param {Body} body
-   * @returns {Promise<string>} the id of the record
+   * @param {string} subject
+   * @param {string} predicate
+   * @param {Value | readonly Value[]} value
+   * @param {Fields} more
    */
-  async #write(path, body) {
-    const envelope = await sign({ timestamp: this.#moment(body), ...body }, this.#key);
-    // A record has the same id each time, so it may be sent again.
-    return (await this.#request(path, JSON.stringify(envelope))).id;
+  async #state(subject, predicate, value, more) {
+    const objects = [value].flat().map(objectOf);
+    if (!objects.length) throw new TypeError("an empty list is not a value: use `forget`");
+    const question = { subject: subject.normalize(), predicate: predicate.normalize() };
+    const usual = { confidence: 0.5, source_class: "community", lifecycle: "proposed" };
+    const body = {
+      kind: "assertion",
+      ...question,
+      ...usual,
+      timestamp: this.#moment(question),
+      ...withTimes(more),
+    };
+    const first = Number(more.meta?.position ?? 0);
+    const claims = objects.map((object, at) => ({
+      object,
+      ...body,
+      meta: Array.isArray(value) ? { ...more.meta, position: String(first + at) } : more.meta,
+    }));
+    // One bad value must not leave half a list.
+    for (const object of objects) checkObject(object, "object");
+    return await this.#sendAll("/v1/assert", claims);
+  }
+
+  /** @param {string} subject @param {string} predicate @param {string[]} ids
+   * @returns {Promise<Receipt>} */
+  async #receipt(subject, predicate, ids) {
+    // The write stands even if its question cannot be read.
+    const answer = await this.ask(subject, predicate).catch(() => undefined);
+    const claims = [answer?.winner ?? [], answer?.beside ?? [], answer?.runners_up ?? []].flat();
+    const seen = [...claims, ...(answer?.excluded ?? []).map(({ claim }) => claim)];
+    const isSeen = ids.every((id) => seen.some((claim) => claim.id === id));
+    const holds = ids.every((id) =>
+      claims.some((one) => one.id === id && one.stance !== "opposing")
+    );
+    return { id: ids[0], ids, holds: isSeen ? holds : undefined, answer };
+  }
+
+  /**
+   * @template T
+   * @param {string} subject
+   * @param {string} predicate
+   * @param {(own: HistoryClaim[], said: HistoryClaim[]) => Promise<T>} change is given this agent's
+   *   list, and all its claims on the question
+   */
+  #changeList(subject, predicate, change) {
+    const changed = this.#listChange.then(async () => {
+      const said = await this.history(subject, predicate, {
+        agent: this.#key.id,
+        valid_at: undefined,
+      });
+      return await change(said.filter(({ state }) => state === "counts").sort(byListOrder), said);
+    });
+    this.#listChange = changed.catch(() => {});
+    return changed;
+  }
+
+  /** @param {string} path @param {Body[]} bodies @returns {Promise<string[]>} the records' ids */
+  async #sendAll(path, bodies) {
+    const ids = [];
+    for (let at = 0; at < bodies.length; at += WRITES_MAX) {
+      // A record has the same id each time, so it may be sent again.
+      const sent = bodies.slice(at, at + WRITES_MAX).map(async (body) =>
+        (await this.#request(path, JSON.stringify(await sign(body, this.#key)))).id
+      );
+      ids.push(...await Promise.all(sent));
+    }
+    return ids;
   }
 
   /** Of two claims on a question the later one counts, also if both are of one millisecond.
@@ -357,6 +616,9 @@ function objectOf(value) {
   if (typeof value === "string") return { type: "Text", value: value.normalize() };
   if (typeof value === "number") return { type: "Number", value };
   if (typeof value === "boolean") return { type: "Boolean", value };
+  if (typeof value?.subject !== "string") {
+    throw new TypeError("a value is a string, a number, a boolean, a Date or { subject }");
+  }
   return { type: "Reference", value: value.subject.normalize() };
 }
 
