@@ -136,7 +136,9 @@ impl SearchCommand {
         let has_periods = is_last && add_other_periods(client, parameters, &mut found)?;
         let SearchAnswer { result, meta } = found;
         warn_of_loss(console, meta.may_be_incomplete)?;
-        if result.hits.is_empty() {
+        if result.hits.is_empty() && meta.cursor.is_some() {
+            console.line("The best matches no longer count.")?;
+        } else if result.hits.is_empty() {
             console.line("There are no claims like that.")?;
         } else {
             let names = KeyFolder::new(keys, true).names();
@@ -146,6 +148,15 @@ impl SearchCommand {
         }
         if has_periods {
             let hint = "Some of these are not valid now; --valid-at chooses a period.";
+            console.line(console.paint(TextTone::Dim, hint))?;
+        }
+        if !meta.guessed_words.is_empty() {
+            let words = harmless(&meta.guessed_words.join(", "));
+            let hint = format!("No claim has {words}: longer or similar words were taken.");
+            console.line(console.paint(TextTone::Dim, &hint))?;
+        }
+        if meta.index_behind {
+            let hint = "The index is behind: the latest claims may be missing.";
             console.line(console.paint(TextTone::Dim, hint))?;
         }
         if let Some(cursor) = meta.cursor {

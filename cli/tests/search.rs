@@ -209,3 +209,69 @@ fn only_claims_that_count_in_the_answer_are_found() {
         }
     }
 }
+
+/// The claims and scores of all pages, each page from the next of these nodes.
+fn pages(clients: &[NodeClient], words: &str) -> Vec<Vec<(Value, Value)>> {
+    let mut query = vec![("q", words.to_owned()), ("limit", "7".to_owned())];
+    let mut pages = Vec::new();
+    for client in clients.iter().cycle() {
+        let page = client.get("/v1/search", &query).unwrap().taken().unwrap();
+        let hits = page["result"]["hits"].as_array().unwrap().iter();
+        pages.push(
+            hits.map(|hit| (hit["claim"].clone(), hit["score"].clone()))
+                .collect(),
+        );
+        let Some(cursor) = page["meta"]["cursor"].as_str() else {
+            break;
+        };
+        query.truncate(2);
+        query.push(("cursor", cursor.to_owned()));
+    }
+    pages
+}
+
+#[test]
+fn a_cluster_has_the_pages_of_one_node_also_with_a_node_down_and_after_a_restart() {
+    const WORDS: [&str; 5] = ["alder", "alders", "birch", "cedar", "hazel"];
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    let mut single = ProcessCluster::start_with(1, &LONG_DEADLINES);
+    // Three authors on 40 questions: a third of the claims is replaced.
+    let lines = (0..180_usize).map(|number| {
+        let words = (0..=number % 4).map(|at| WORDS[(number * number + at * at) % WORDS.len()]);
+        let (subject, words) = (
+            format!("test://{}", number % 40),
+            Vec::from_iter(words).join(" "),
+        );
+        let author = key(u8::try_from(number % 3).unwrap());
+        envelope_json(claim(&author, &subject, "is", &words, number as u64 + 1).envelope())
+    });
+    let lines = Vec::from_iter(lines).join(&b'\n');
+    for client in [&cluster.clients[0], &single.clients[0]] {
+        let all = [("ack", "all".to_owned())];
+        client
+            .post("/v1/records", &all, "application/x-ndjson", &lines)
+            .unwrap();
+    }
+    let asked = ["alder", "birch hazel", "ceder", "haz oak"];
+    let expected = asked.map(|words| pages(&single.clients, words));
+    assert!(expected.iter().all(|pages| pages.len() > 2));
+    assert_eq!(asked.map(|words| pages(&cluster.clients, words)), expected);
+
+    cluster.terminate(2);
+    assert_eq!(
+        asked.map(|words| pages(&cluster.clients[..2], words)),
+        expected
+    );
+
+    single.kill(0);
+    single.run(0);
+    until("the index is open", || {
+        found(&single.clients[0], &[]).map(drop)
+    });
+    assert!(
+        single
+            .said(0)
+            .contains("the text index of the last start is in use")
+    );
+    assert_eq!(asked.map(|words| pages(&single.clients, words)), expected);
+}
