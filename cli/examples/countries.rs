@@ -63,7 +63,7 @@ fn ask(url: &str, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), C
     let client = NodeClient::new(url)?;
     say(
         console,
-        &format!("A node is running at {url}. Four packages make claims about 250 countries:"),
+        &format!("A node is running at {url}. Four packages make claims about 252 countries:"),
     )?;
     let import = ImportCommand {
         file: CLAIMS.into(),

@@ -122,7 +122,7 @@ fn a_demo_loses_nothing_and_leaves_three_nodes_which_it_starts_again_until_its_t
     let report = demo.wait_for("the report", |line| line["running"].is_array());
     assert_eq!(
         (&report["imported"], &report["imported_found"]),
-        (&6477.into(), &report["imported_claims"]),
+        (&6729.into(), &report["imported_claims"]),
         "{report}"
     );
     assert!(report["imported_claims"].as_u64() > Some(6_400), "{report}");

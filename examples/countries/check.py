@@ -45,6 +45,7 @@ def main():
         client = start_with_claims(program, processes)
         answered = answers(client)
         compared = {question: comparison(client, *question) for question in NAMED}
+        found = best_hit(client, "capital+of+Bolivia")
     wrong = [
         question
         for question in expected.keys() | answered.keys()
@@ -64,7 +65,8 @@ def main():
     for question in misjudged:
         say(f"{' '.join(question)}: expected {NAMED[question]}, answered {compared[question]}")
     say(f"{len(NAMED)} questions by the default comparison; {len(misjudged)} answered otherwise")
-    sys.exit(bool(wrong or misjudged))
+    say(f"a search for the capital of Bolivia finds {' '.join(found)}")
+    sys.exit(bool(wrong or misjudged or found != ("geo://country/BO", "capital")))
 
 
 def computed():
@@ -139,6 +141,14 @@ def comparison(client, subject, predicate):
     found = json.loads(said)["result"]["answers"][0]["conflict"]
     groups = [{claim["object"]["value"] for claim in row["claims"]} for row in found["values"]]
     return found.get("kind"), sorted(groups, key=min)
+
+
+def best_hit(client: int, words: str) -> tuple[str, str]:
+    """The question that a search finds first."""
+    status, said = get(client, f"/v1/search?q={words}", 60)
+    assert status == 200, said
+    answer = json.loads(said)["result"]["hits"][0]["answer"]
+    return answer["subject"], answer["predicate"]
 
 
 def same(computed, answered):

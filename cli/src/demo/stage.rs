@@ -159,7 +159,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
 
     /// Imports the countries through the first node.
     fn import(&mut self) -> Result<ImportedClaims, CommandFailure> {
-        self.say("Four packages make claims about 250 countries")?;
+        self.say("Four packages make claims about 252 countries")?;
         let folder = self.nodes.folder().to_owned();
         let file = folder.join("countries.ndjson.gz");
         let sources = folder.join("sources.toml");
