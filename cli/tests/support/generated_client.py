@@ -125,6 +125,7 @@ def write_and_read(generated: GeneratedClient) -> None:
         ]
         assert answers[0]["subject"] == claim["subject"], answers
     told("long_query", body=models.QueryBody.from_dict({"subject": claim["subject"]}))
+    told("long_search", body=models.SearchBody.from_dict({"q": claim["predicate"]}))
     told("constraints", context=claim["subject"])
     assert told("trace", claim["id"])["record"]["id"] == claim["id"]
     assert told("record", claim["id"])
