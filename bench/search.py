@@ -2,7 +2,8 @@
 """How long searches take, and what the text index costs a node.
 
 Imports made-up claims twice, without the index and with it, and then searches at a steady rate: for
-some words of a claim, for the beginning of a word, and for a misspelt one.
+some words of a claim, for the beginning of a word, and for a misspelt one. Then restarts the node,
+after a stop and after a kill, and times how soon it searches again.
 
     bench/search.py                     a million claims, 100 searches a second; 4 min
     bench/search.py --claims 100000
@@ -11,6 +12,7 @@ some words of a claim, for the beginning of a word, and for a misspelt one.
 import argparse
 import json
 import random
+import signal
 import statistics
 import sys
 import tempfile
@@ -21,7 +23,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
-from nodes import FJALL, HOST, Processes, fail, find_stemedb, get, run, start_alone, until
+from nodes import HOST, Processes, fail, find_stemedb, get, run, start_alone, until
 
 SYLLABLES = (
     "ba be bi bo da de di do fa ga ka ke ki ko la le li lo ma me mi mo "
@@ -103,6 +105,9 @@ def main() -> None:
             f"{options.rate} searches/s: median {statistics.median(waited):.1f} ms, "
             f"p99 {statistics.quantiles(waited, n=100)[-1]:.1f} ms"
         )
+        for ending in (signal.SIGTERM, signal.SIGKILL):
+            took = restart(program, processes, ending, searches[0])
+            print(f"after {ending.name}: searches again {took:.1f} s after its start")
 
 
 def asked(said: list[str], chance: random.Random) -> str:
@@ -119,8 +124,24 @@ def start(program: Path, processes: Processes, has_index: bool) -> int:
     for name in list(processes.running):
         processes.running[name].terminate()
         processes.running.pop(name).wait()
-    settings = FJALL | {"STEMEDB_SEARCH_ENABLED": str(has_index).lower()}
+    settings = {"STEMEDB_SEARCH_ENABLED": str(has_index).lower()}
     return start_alone(program, processes, f"node index {has_index}", settings)["BIND"]
+
+
+def restart(program: Path, processes: Processes, ending: signal.Signals, words: str) -> float:
+    """The seconds from the next start of the node until a search has hits."""
+    name, process = processes.running.popitem()
+    process.send_signal(ending)
+    process.wait()
+    begun = time.perf_counter()
+    port = start_alone(program, processes, name)["BIND"]
+
+    def why_not() -> str | None:
+        status, said = get(port, f"/v1/search?q={urllib.parse.quote(words)}", 60)
+        return None if status == 200 and json.loads(said)["result"]["hits"] else str(said[:300])
+
+    until("the node searches", why_not, processes)
+    return time.perf_counter() - begun
 
 
 def whole(port: int, path: str, least: int) -> bool:
