@@ -215,7 +215,13 @@ fn pages(clients: &[NodeClient], words: &str) -> Vec<Vec<(Value, Value)>> {
     let mut query = vec![("q", words.to_owned()), ("limit", "7".to_owned())];
     let mut pages = Vec::new();
     for client in clients.iter().cycle() {
-        let page = client.get("/v1/search", &query).unwrap().taken().unwrap();
+        let mut page = Value::Null;
+        until("the indexes have all claims", || {
+            let found = client.get("/v1/search", &query).unwrap().taken();
+            page = found.map_err(|why| why.to_string())?;
+            let is_current = page["meta"]["index_behind"] != true;
+            is_current.then_some(()).ok_or("behind".to_owned())
+        });
         let hits = page["result"]["hits"].as_array().unwrap().iter();
         pages.push(
             hits.map(|hit| (hit["claim"].clone(), hit["score"].clone()))

@@ -118,11 +118,12 @@ impl QueryCoordinator {
     /// Finds claims in this node's own text index.
     pub(crate) async fn find_here(&self, request: FindRequest) -> Result<FindReply, ReadError> {
         let store = &self.node.store;
-        let needs_words = request.search.has_words() || request.search.near.is_none();
-        store.text.claims(needs_words)?;
+        if request.search.has_words() || request.search.near.is_none() {
+            store.text.must_have_words()?;
+        }
         let since_ms = request.fresh_since_ms;
         let is_behind = !store.text.catch_up(&store.reader(), since_ms).await;
-        let finder = store.text.claims(needs_words)?.finder;
+        let finder = store.text.claims()?.finder;
         let as_of = request.search.until.unwrap_or(Stamp::MAX);
         let standing = self.node.standing(as_of);
         let found = store.read(move |reader| {

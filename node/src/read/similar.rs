@@ -31,7 +31,7 @@ pub(crate) fn nearest_questions(
     (homes, wanted): (&HomeSet, usize),
 ) -> Result<BTreeSet<Question>, ScanError> {
     let wanted = wanted.min(FOUND_MAX);
-    let indexed = index.and_then(|index| index.claims(false).ok());
+    let indexed = index.and_then(|index| index.claims().ok());
     let mut found = Vec::new();
     let mut take = |record: StoredRecord| {
         let measured = measured(&record, near).filter(|_| homes.contains(record.home()));

@@ -61,22 +61,31 @@ impl TextIndex {
         }
     }
 
-    /// What can be found now; `needs_words` unless only vectors and images are compared.
+    /// What can be found now.
     ///
     /// # Errors
     ///
     /// [`ReadError::NotReady`] unless the index is whole.
-    pub(crate) fn claims(&self, needs_words: bool) -> Result<IndexedClaims, ReadError> {
-        let what = match &*self.state.borrow() {
-            _ if needs_words && !self.has_words => {
-                "this node has no text index (`search.enabled`)".to_owned()
-            }
-            TextIndexState::Whole(claims) => return Ok(claims.clone()),
-            TextIndexState::Filling(records) => {
-                format!("the text index is being built: it has {records} records")
-            }
-        };
-        Err(ReadError::NotReady { what })
+    pub(crate) fn claims(&self) -> Result<IndexedClaims, ReadError> {
+        match &*self.state.borrow() {
+            TextIndexState::Whole(claims) => Ok(claims.clone()),
+            TextIndexState::Filling(records) => Err(ReadError::NotReady {
+                what: format!("the text index is being built: it has {records} records"),
+            }),
+        }
+    }
+
+    /// Checks that this node finds words.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::NotReady`] if it indexes only vectors and images.
+    pub(crate) fn must_have_words(&self) -> Result<(), ReadError> {
+        self.has_words
+            .then_some(())
+            .ok_or_else(|| ReadError::NotReady {
+                what: "this node has no text index (`search.enabled`)".to_owned(),
+            })
     }
 
     /// Waits until the index has all that the store has now, or had at `since_ms`. Returns whether

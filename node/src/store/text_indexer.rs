@@ -25,8 +25,9 @@ const QUICK_STEP_MAX: Duration = Duration::from_millis(250);
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// How long it waits after a failure.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(30);
-/// How much its threads yield to others: as `nice` counts.
-const NICENESS: i32 = 19;
+/// How much its threads yield to others: as `nice` counts. Searches wait for them, so on a busy
+/// machine they keep a tenth of another thread's share.
+const NICENESS: i32 = 10;
 
 /// Feeds the index, on a thread of its own.
 #[derive(Debug)]
