@@ -5,7 +5,7 @@ use crate::marks::{ValueKinds, may_be_missing, split_flag};
 use crate::quantity::{UnitTest, split_unit};
 use crate::table::is_empty;
 use crate::template::plain;
-use crate::value::{AmbiguousCell, CellStyle, any_number, sole_number, typed, without_blanks};
+use crate::value::{AmbiguousCell, CellStyle, any_number, sole_number, typed, without_spaces};
 use serde_json::Value;
 use std::borrow::Cow;
 
@@ -88,7 +88,7 @@ impl CellContext<'_> {
     }
 
     fn number(self, digits: &str) -> Result<Option<Value>, AmbiguousCell> {
-        let joined = without_blanks(digits);
+        let joined = without_spaces(digits);
         Ok(sole_number(joined.as_deref().unwrap_or(digits), self.style)?.map(Value::from))
     }
 
@@ -111,7 +111,7 @@ impl CellContext<'_> {
         let is_open = || {
             // A phone number has three digits in its first group, too.
             let first = text.chars().take_while(char::is_ascii_digit).count();
-            split_flag(text).is_some() || first == 3 && without_blanks(text).is_some()
+            split_flag(text).is_some() || first == 3 && without_spaces(text).is_some()
         };
         if may_be_missing(text) {
             return;

@@ -622,8 +622,8 @@ fn a_format_is_not_mistaken_by_its_beginning() {
         claims("t", "Base price,Name\n1,a\n"),
         ["t://a base_price 1 t"]
     );
-    let blanks = " ".repeat(100_000);
-    let lines = format!("{{\"name\":\"a\",{blanks}\"v\":1}}\n{{\"name\":\"b\",\"v\":2}}\n");
+    let spaces = " ".repeat(100_000);
+    let lines = format!("{{\"name\":\"a\",{spaces}\"v\":1}}\n{{\"name\":\"b\",\"v\":2}}\n");
     assert_eq!(claims("t", lines), ["t://a v 1 t", "t://b v 2 t"]);
 }
 

@@ -6,8 +6,8 @@ use serde_json::{Number, Value};
 use std::borrow::Cow;
 use std::fmt::Display;
 
-/// Blanks in groups of digits. Without a fraction behind them they may be those of a phone number.
-const BLANKS: [char; 4] = [' ', '\u{a0}', '\u{202f}', '\u{2009}'];
+/// Spaces in groups of digits. Without a fraction behind them they may be those of a phone number.
+const SPACES: [char; 4] = [' ', '\u{a0}', '\u{202f}', '\u{2009}'];
 
 /// How cells are written.
 #[derive(Clone, Copy, Debug, Default)]
@@ -121,10 +121,10 @@ pub(crate) fn sole_number(text: &str, style: CellStyle) -> Result<Option<Number>
     }
 }
 
-/// A text as a number to compare with, which may have a flag or blanks between its digits.
+/// A text as a number to compare with, which may have a flag or spaces between its digits.
 pub(crate) fn any_number(text: &str, style: CellStyle) -> Option<f64> {
     let text = split_flag(text).map_or(text, |(number, _)| number);
-    let joined = without_blanks(text);
+    let joined = without_spaces(text);
     let text = joined.as_deref().unwrap_or(text);
     let [point, comma] = readings(text);
     let number = match style.decimal_comma {
@@ -135,15 +135,15 @@ pub(crate) fn any_number(text: &str, style: CellStyle) -> Option<f64> {
     number?.as_f64()
 }
 
-/// A whole number in groups of three digits, like `1 234 567`, without its blanks.
-pub(crate) fn without_blanks(text: &str) -> Option<String> {
+/// A whole number in groups of three digits, like `1 234 567`, without its spaces.
+pub(crate) fn without_spaces(text: &str) -> Option<String> {
     let is_digits = |group: &str| group.bytes().all(|byte| byte.is_ascii_digit());
-    let (first, rest) = text.split_once(BLANKS)?;
+    let (first, rest) = text.split_once(SPACES)?;
     let first = first.strip_prefix(['-', '\u{2212}']).unwrap_or(first);
     let is_first = (1..=3).contains(&first.len()) && is_digits(first) && !first.starts_with('0');
-    let mut groups = rest.split(BLANKS);
+    let mut groups = rest.split(SPACES);
     let is_grouped = is_first && groups.all(|group| group.len() == 3 && is_digits(group));
-    is_grouped.then(|| text.replace(BLANKS, ""))
+    is_grouped.then(|| text.replace(SPACES, ""))
 }
 
 /// A text as a number with a decimal point, and as one with a decimal comma.
@@ -214,8 +214,8 @@ fn number(text: &str, style: CellStyle) -> Option<Number> {
 /// both kinds stays as it is.
 fn plain(text: &str, style: CellStyle) -> Cow<'_, str> {
     let (comma, group) = style.marks();
-    let has_blanks = text.contains(comma);
-    let is_group = |letter| matches!(letter, '\'' | '’') || has_blanks && BLANKS.contains(&letter);
+    let has_spaces = text.contains(comma);
+    let is_group = |letter| matches!(letter, '\'' | '’') || has_spaces && SPACES.contains(&letter);
     let is_wide = |letter| ('０'..='９').contains(&letter) || matches!(letter, '．' | '，' | '－');
     if style.is_name || text.contains(group) || !text.contains(|one| is_group(one) || is_wide(one))
     {

@@ -143,10 +143,10 @@ fn scored_pairs(things: &[NamedThing], score_min: f64) -> Vec<ScoredPair> {
         candidates.extend(others.map(|other| [place.min(other), place.max(other)]));
     }
     let scored = candidates.into_iter().filter_map(|places @ [one, other]| {
-        let (likeness, reason) = names::likeness(&words[one], &words[other]);
+        let (similarity, reason) = names::similarity(&words[one], &words[other]);
         let values = columns.evidence(&things[one], &things[other]);
-        let likeness = likeness.clamp(0.02, 0.98);
-        let odds = likeness / (1.0 - likeness) * values.log_odds.exp();
+        let similarity = similarity.clamp(0.02, 0.98);
+        let odds = similarity / (1.0 - similarity) * values.log_odds.exp();
         let score = odds / (1.0 + odds);
         (score >= score_min).then(|| {
             let reason = match (values.agreeing, values.compared) {

@@ -53,8 +53,8 @@ pub(super) fn blocking_keys(words: &[NameWord]) -> Vec<String> {
     keys
 }
 
-/// The likeness of two names from 0 to 1, and its reason.
-pub(super) fn likeness(one: &[NameWord], other: &[NameWord]) -> (f64, &'static str) {
+/// The similarity of two names from 0 to 1, and its reason.
+pub(super) fn similarity(one: &[NameWord], other: &[NameWord]) -> (f64, &'static str) {
     if one.is_empty() || other.is_empty() || numbers(one) != numbers(other) {
         return (0.0, "the names differ");
     }
@@ -105,14 +105,14 @@ fn covered(one: &[NameWord], other: &[NameWord]) -> (f64, f64) {
     for (place, word) in one.iter().enumerate() {
         let mut spans = other.iter().filter_map(|short| spelt_out(short, one));
         let is_acronym = spelt_out(word, other).is_some() || spans.any(|it| it.contains(&place));
-        let alike = other.iter().map(|other| word_likeness(word, other));
+        let alike = other.iter().map(|other| word_similarity(word, other));
         sums.0 += word.weight * alike.fold(if is_acronym { 0.75 } else { 0.0 }, f64::max);
         sums.1 += word.weight;
     }
     sums
 }
 
-fn word_likeness(one: &NameWord, other: &NameWord) -> f64 {
+fn word_similarity(one: &NameWord, other: &NameWord) -> f64 {
     if one.text == other.text {
         return 1.0;
     }
