@@ -50,6 +50,7 @@ pub use mapping::{ColumnRule, MappedClaim, Mapping, MappingFault, PeriodRule, Ro
 pub use marks::ValueKinds;
 pub use quantity::UnitTest;
 pub use rdf::RenamedPredicate;
+pub use row_time::PERIOD_META_KEY;
 pub use scale::ScaleFactor;
 pub use table::{Row, Table, TableError, TableLayout};
 pub use template::Template;

@@ -5,6 +5,9 @@ use crate::table::{Row, Table};
 use crate::value::AmbiguousCell;
 use dates::{PeriodStyle, ReadDay, day, period, split_time, validity_ms};
 
+/// Where a claim with a validity names its period.
+pub const PERIOD_META_KEY: &str = "period";
+
 /// A period as a claim has it.
 #[derive(Clone, Debug)]
 pub(crate) struct ClaimPeriod {

@@ -4,12 +4,10 @@ use super::NodeClient;
 use super::whole_answer::whole_query;
 use crate::failure::CommandFailure;
 use api::answer::{Answer, Claim, QueryAnswer};
+use intake::PERIOD_META_KEY;
 use model::{AgentId, RecordId, Timestamp};
 use node::text_input::composed;
 use std::collections::BTreeMap;
-
-/// Where a claim with a validity names its period.
-pub(crate) const PERIOD_META_KEY: &str = "period";
 
 /// A claim that one agent signed alone.
 #[derive(Clone, Debug, PartialEq, Eq)]

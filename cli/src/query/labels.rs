@@ -3,6 +3,7 @@
 
 use crate::output::text::{date, harmless};
 use api::answer::{Answer, Claim};
+use intake::PERIOD_META_KEY;
 use model::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -33,7 +34,11 @@ impl ClaimPeriod {
     pub(crate) fn of(claim: &Claim) -> Self {
         let from = claim.valid_from.unwrap_or(0);
         let period = Self::between(from, claim.valid_to.unwrap_or(u64::MAX));
-        match claim.meta.get("period").filter(|_| period.is_bounded()) {
+        match claim
+            .meta
+            .get(PERIOD_META_KEY)
+            .filter(|_| period.is_bounded())
+        {
             Some(name) => Self {
                 name: name.clone(),
                 ..period

@@ -16,6 +16,7 @@ use api::answer::{
     NamedSource, Position, QueryAnswer, Unanswered, Votes,
 };
 use comfy_table::{Attribute, Cell, CellAlignment, Color, ColumnConstraint, Table};
+use intake::PERIOD_META_KEY;
 use model::Timestamp;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
@@ -76,7 +77,7 @@ impl ReadableAnswer for QueryAnswer {
             let is_folded = |one: &&Excluded| {
                 show.is_by_value
                     && one.reason == "not_valid"
-                    && one.claim.meta.contains_key("period")
+                    && one.claim.meta.contains_key(PERIOD_META_KEY)
             };
             let excluded: Vec<_> = answer
                 .excluded()

@@ -13,7 +13,7 @@ use crate::mapping::{MappedClaim, Mapping, MappingFault, RowRefusal};
 use crate::marks::{ValueKinds, holds_signs};
 use crate::plan::{ColumnRole, TablePlan, ValueColumn};
 use crate::quantity::UnitTest;
-use crate::row_time::ClaimPeriod;
+use crate::row_time::{ClaimPeriod, PERIOD_META_KEY};
 use crate::scale::unscaled;
 use crate::table::{Row, Table, is_empty};
 use crate::template::{Template, cell, plain};
@@ -280,7 +280,8 @@ impl RowMapper {
         let of_row = of_row.transpose()?;
         let claims = reading.statements.into_iter().map(|statement| {
             let period = statement.period.as_ref().or(of_row.as_ref());
-            let named = period.map(|period| ("period".to_owned(), period.text.clone().into()));
+            let named =
+                period.map(|period| (PERIOD_META_KEY.to_owned(), period.text.clone().into()));
             if let Some(period) = period {
                 counts.note_period(period.valid_from_ms, &period.text);
             }
@@ -328,7 +329,7 @@ impl RowMapper {
             ("confidence", mapping.confidence.map(Value::from)),
             ("valid_from", period.map(|one| one.valid_from_ms.into())),
             ("valid_to", period.map(|one| one.valid_to_ms.into())),
-            ("meta", period.map(|one| json!({"period": one.text}))),
+            ("meta", period.map(|one| json!({PERIOD_META_KEY: one.text}))),
         ];
         fill_in(&mut claim, defaults);
         Ok(claim)
