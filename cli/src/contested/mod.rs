@@ -455,12 +455,15 @@ impl ContestedCommand {
         let file = file.transpose()?;
         let mut rows = ContestedRows::default();
         while let Some(answers) = survey.page()? {
-            show.sources.append(&mut survey.sources.clone());
-            show.agents.append(&mut survey.agents.clone());
+            let mut conflicts = Vec::new();
             for found in answers {
-                for conflict in self.conflicts(found, survey, &show.names)? {
-                    rows.push(&conflict, &show)?;
-                }
+                conflicts.extend(self.conflicts(found, survey, &show.names)?);
+            }
+            // Each page brings the names that its rows need.
+            show.sources = std::mem::take(&mut survey.sources);
+            show.agents = std::mem::take(&mut survey.agents);
+            for conflict in &conflicts {
+                rows.push(conflict, &show)?;
             }
         }
         let format = RowFormat::Csv { is_raw: self.raw };
