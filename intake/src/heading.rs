@@ -16,6 +16,21 @@ const REFERENCE_WORDS: [&str; 11] = [
 ];
 /// Before these it is one, too.
 const REFERENCE_NOUNS: [&str; 4] = ["prices", "dollars", "ppp", "usd"];
+/// In parentheses these say how values came about, and are no unit.
+const STATUS_WORDS: [&str; 12] = [
+    "historical",
+    "estimate",
+    "estimates",
+    "estimated",
+    "projection",
+    "projections",
+    "projected",
+    "forecast",
+    "provisional",
+    "preliminary",
+    "revised",
+    "actual",
+];
 
 /// The parts of a column's name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,14 +48,16 @@ pub(crate) struct ColumnHeading {
 
 impl ColumnHeading {
     /// Reads a name as a property, with the unit in parentheses behind it: `Max dose (mg)` is
-    /// `max_dose` in mg.
+    /// `max_dose` in mg. In `Population (historical)` they hold a flag.
     pub(crate) fn plain(name: &str) -> Self {
         let is_year = |text: &str| text.len() == 4 && text.bytes().all(|one| one.is_ascii_digit());
         let parts = in_parentheses(name);
         let parts = parts.filter(|(name, unit)| !name.is_empty() && !is_year(unit));
+        let inside = parts.map(|(_, inside)| inside);
         Self {
             predicate: snake_case(parts.map_or(name, |(name, _)| name)),
-            unit: parts.map(|(_, unit)| unit.to_owned()),
+            unit: inside.filter(|text| !is_status(text)).map(str::to_owned),
+            flag: inside.filter(|text| is_status(text)).map(str::to_owned),
             rest: name.to_owned(),
             ..Self::default()
         }
@@ -54,7 +71,8 @@ impl ColumnHeading {
         let inside = in_parentheses(&rest).filter(|(before, _)| before.is_empty());
         let inside = inside.map(|(_, inside)| inside);
         let word = inside.unwrap_or(&rest);
-        let heading = if is_flag(word) || word == "*" || word.starts_with("est.") {
+        let is_mark = is_flag(word) || word == "*" || word.starts_with("est.");
+        let heading = if is_mark || inside.is_some_and(is_status) {
             Self {
                 flag: Some(word.to_owned()),
                 ..Self::default()
@@ -87,6 +105,15 @@ pub(crate) fn snake_case(name: &str) -> String {
         .map(str::to_lowercase)
         .collect();
     words.join("_")
+}
+
+fn is_status(text: &str) -> bool {
+    let is_known = |word: &str| {
+        STATUS_WORDS
+            .iter()
+            .any(|one| word.eq_ignore_ascii_case(one))
+    };
+    text.split(' ').all(is_known)
 }
 
 /// What stands before the parentheses at the end of a name, and what in them.
@@ -169,6 +196,13 @@ fn a_name_is_split_into_property_unit_period_and_flag() {
         ("2023 (p)", "||2023|p"),
         ("2023e", "||2023|e"),
         ("2023 est.", "||2023|est."),
+        ("2030 (projected)", "||2030|projected"),
+        ("Population (historical)", "population|||historical"),
+        (
+            "Births (Historical estimates)",
+            "births|||Historical estimates",
+        ),
+        ("Herd (estimated head)", "herd|estimated head||"),
         ("Population 2019", "population||2019|"),
         ("2019 Population", "population||2019|"),
         ("pop.2019", "pop||2019|"),
