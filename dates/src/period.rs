@@ -4,6 +4,7 @@
 use crate::{DateOrder, ReadDay, day};
 use jiff::ToSpan as _;
 use jiff::civil::{Date, ISOWeekDate, Weekday};
+use std::collections::BTreeSet;
 
 /// No period has a longer name.
 const TEXT_BYTES_MAX: usize = 48;
@@ -42,16 +43,24 @@ pub struct PeriodStyle {
     pub has_split_years: bool,
     /// Whether 2015-2020 ends where 2020 begins, as it must if 2020-2025 follows it.
     pub shares_ends: bool,
+    /// Whether 800 and 1 are years, as in a series that reaches from such years to later ones.
+    pub has_early_years: bool,
 }
 
 impl PeriodStyle {
     /// The style that these periods of one table show.
     pub fn of(texts: &[&str], order: Option<DateOrder>) -> Self {
         let is_no_month = |text: &&str| split_years(text).is_some() && single(text, None).is_none();
+        // Only whole centuries show it: 201 may be a slip for 2019, and 19 may stand for it.
+        let centuries = texts.iter().filter_map(|text| early_year(text));
+        let centuries: BTreeSet<_> = centuries
+            .filter(|year| year % 100 == 0 && *year > 0)
+            .collect();
         let style = Self {
             order,
             has_split_years: texts.iter().any(is_no_month),
             shares_ends: false,
+            has_early_years: centuries.len() > 1 && texts.iter().any(|text| year(text).is_some()),
         };
         let ranges: Vec<_> = texts.iter().filter_map(|text| ends(text, style)).collect();
         let is_followed = |(first, last): &(Period, Period)| {
@@ -70,6 +79,9 @@ pub fn period(text: &str, style: PeriodStyle) -> Option<Period> {
     let text = text.trim();
     if text.len() > TEXT_BYTES_MAX {
         return None;
+    }
+    if let Some(year) = early_year(text).filter(|_| style.has_early_years) {
+        return months(year, 1, 12);
     }
     let (first, last) = ends(text, style)?;
     let end = match style.shares_ends && first != last {
@@ -173,6 +185,10 @@ fn year(digits: &str) -> Option<i16> {
     number(digits).filter(|year| digits.len() == 4 && *year > 999)
 }
 
+fn early_year(digits: &str) -> Option<i16> {
+    number(digits).filter(|_| digits.len() < 4)
+}
+
 /// That part of a year, from 1, where each part has `length` months.
 fn months(year: i16, part: i16, length: i16) -> Option<Period> {
     let month = part.checked_sub(1)?.checked_mul(length)?.checked_add(1)?;
@@ -229,5 +245,14 @@ mod tests {
         assert_eq!(read(&["2015-2020", "2020"]), "2015-01-01 2021-01-01");
         assert_eq!(read(&["2011-12", "2011-11"]), "2011-12-01 2012-01-01");
         assert_eq!(read(&["2011-12", "2012-13"]), "2011-01-01 2012-01-01");
+    }
+
+    #[test]
+    fn a_short_number_is_a_year_only_in_a_series_through_the_centuries() {
+        let series = read(&["1", "100", "200", "1900"]);
+        assert_eq!(series.as_deref(), Some("0001-01-01 0002-01-01"));
+        assert_eq!(read(&["19", "20", "2021"]), None);
+        assert_eq!(read(&["200", "201", "2021"]), None);
+        assert_eq!(read(&["100", "200", "300"]), None);
     }
 }

@@ -213,6 +213,12 @@ impl Mapping {
                 .sample()
                 .filter_map(|row| template.fill(row))
                 .collect();
+            let mut texts: Vec<_> = texts.iter().map(String::as_str).collect();
+            // Long series begin thousands of years earlier.
+            if PeriodStyle::of(&texts, None).has_early_years {
+                let is_early = |year: i32| year < i32::from(*COLUMN_YEARS.start());
+                texts.retain(|text| !text.parse().is_ok_and(is_early));
+            }
             let read = texts
                 .iter()
                 .filter_map(|text| period(text, PeriodStyle::default()));

@@ -33,7 +33,10 @@ impl ClaimPeriod {
             }
             Some(ReadDay::Day(_)) | None => RowRefusal {
                 field: field.to_owned(),
-                expected: "a period as in 2019, 2019-Q1, 2019-03 or 2015-2020",
+                expected: match text.parse::<i32>() {
+                    Ok(..0) => "a year from 0 on (--where leaves out earlier rows)",
+                    Ok(_) | Err(_) => "a period as in 2019, 2019-Q1, 2019-03 or 2015-2020",
+                },
                 found: Some(format!("{text:?}")),
             },
         })

@@ -74,6 +74,22 @@ fn values(name: &str, cells: &[&str]) -> (String, CellCounts) {
     (values.collect::<Vec<_>>().join("|"), counts)
 }
 
+#[test]
+fn a_series_may_begin_before_the_year_1000() {
+    let text = "Entity,Year,Population (historical)\n\
+        Chad,-1000,1\nChad,0,2\nChad,100,3\nChad,200,4\nChad,1900,5\n";
+    assert_eq!(
+        claims(text, ""),
+        [
+            "{Year}: a year from 0 on (--where leaves out earlier rows)",
+            "Chad population 2 flag=historical period=0",
+            "Chad population 3 flag=historical period=100",
+            "Chad population 4 flag=historical period=200",
+            "Chad population 5 flag=historical period=1900",
+        ]
+    );
+}
+
 const WORLD_BANK: &str = "Country Name,Indicator Name,1960,2019 [YR2019],\n\
     Aruba,Births,54,..,\nChad,Births,,16,\nEritrea,Births,..,,\n";
 
