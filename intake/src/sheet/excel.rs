@@ -1,5 +1,6 @@
 //! The formats of Excel: xlsx, xlsb and xls.
 
+use super::excel_95::with_padded_formats;
 use super::grid::{CellPosition, SheetGrid, number};
 use super::{SheetEntry, has_password};
 use crate::moment::{at_time, clock, written_time};
@@ -48,6 +49,7 @@ impl ExcelBook {
 
     /// Opens xls, or says what else the compound file is.
     pub(super) fn compound(file: Bytes) -> Result<Self, TableError> {
+        let file = with_padded_formats(file);
         let mut options = XlsOptions::default();
         options.max_cells = XLS_CELLS_MAX;
         let has_stream = |name: &str| {

@@ -1,6 +1,7 @@
 //! Workbooks: xlsx, xlsb, xls and ods. This chooses the sheet, and makes a table of its cells.
 
 mod excel;
+mod excel_95;
 mod grid;
 mod open_document;
 

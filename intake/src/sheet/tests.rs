@@ -226,6 +226,48 @@ fn xls_is_read_like_xlsx() {
     assert_noted(&table, "Old (hidden)");
 }
 
+/// A workbook of Excel 95 with a column that has 1.5 in this format.
+fn xls_95(format: &str) -> Vec<u8> {
+    let record = |kind: u16, body: &[u8]| {
+        let length = u16::try_from(body.len()).unwrap();
+        [&kind.to_le_bytes(), &length.to_le_bytes(), body].concat()
+    };
+    let mut book = record(0x809, &[0, 5, 5, 0, 0, 0, 0, 0]);
+    book.extend(record(0x42, &1252_u16.to_le_bytes()));
+    let mut sheet = record(0x809, &[0, 5, 16, 0, 0, 0, 0, 0]);
+    sheet.extend(record(0x204, &[0, 0, 0, 0, 0, 0, 1, 0, b'v']));
+    let cell = [&[1, 0, 0, 0, 0, 0][..], &1.5_f64.to_le_bytes()].concat();
+    sheet.extend(record(0x203, &cell));
+    let head = [164, 0, format.len().try_into().unwrap()];
+    book.extend(record(0x41e, &[&head, format.as_bytes()].concat()));
+    book.extend(record(0xe0, &[&[0, 0, 164][..], &[0; 13]].concat()));
+    book.extend(record(0x85, &[0, 4, 0, 0, 0, 0, 1, b's']));
+    book.extend(record(0xa, &[]));
+    book.resize(0x400, 0);
+    book.extend([sheet, record(0xa, &[])].concat());
+    book.resize(0x1000, 0);
+    // The sample's stream follows the header of its compound file.
+    let mut file = include_bytes!("../../samples/towns.xls").to_vec();
+    file[512..][..book.len()].copy_from_slice(&book);
+    file
+}
+
+#[test]
+fn formats_of_excel_95_tell_dates_from_numbers() {
+    let cases = [
+        ("GENERAL", json!(1.5)),
+        ("[Red]0.00", json!(1.5)),
+        ("\"days \"0", json!(1.5)),
+        ("0.00E+00", json!(1.5)),
+        ("MM/YY", json!("1900-01-01T12:00:00Z")),
+        ("[h]:mm", json!("36:00:00")),
+    ];
+    for (format, expected) in cases {
+        let table = read(xls_95(format)).unwrap();
+        assert_eq!(cells(&table), json!([[expected]]), "{format}");
+    }
+}
+
 #[test]
 fn ods_is_read_like_xlsx() {
     let rows = "<table-row number-rows-repeated='2'><table-cell/></table-row>\
