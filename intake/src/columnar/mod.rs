@@ -9,7 +9,7 @@ mod shape;
 mod types;
 
 use self::column::LeafColumn;
-use self::pages::{ParquetBytes, column_pages};
+use self::pages::{ParquetBytes, column_pages, understates_sizes};
 use self::shape::{RecordShape, RowAssembly};
 use crate::contained::contained;
 use crate::document;
@@ -160,9 +160,17 @@ impl ParquetRows {
             return Ok(true);
         }
         let held_bytes = Arc::default();
+        let writer = self.metadata.file_metadata().created_by();
+        let is_understated = writer.is_some_and(understates_sizes);
         for (number, kind) in &self.shape.leaves {
             let chunk = group.column(*number);
-            let pages = column_pages(&self.file, chunk, self.rows_left, &held_bytes)?;
+            let pages = column_pages(
+                &self.file,
+                chunk,
+                is_understated,
+                self.rows_left,
+                &held_bytes,
+            )?;
             let reader = get_column_reader(chunk.column_descr_ptr(), pages);
             let column = LeafColumn::new(chunk.column_descr_ptr(), *kind, reader);
             self.columns.push(column);

@@ -16,6 +16,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 const PAGES_BYTES_MAX: u64 = 1 << 30;
 /// The most values in a dictionary, or in a page of lists, which may all belong to one row.
 const PAGE_VALUES_MAX: u32 = 1 << 24;
+/// The most that the header of a dictionary takes.
+const DICTIONARY_HEADER_BYTES_MAX: i64 = 100;
 
 trait SeekableFile: Read + Seek + Send {}
 
@@ -96,13 +98,32 @@ impl ChunkReader for ParquetBytes {
     }
 }
 
+/// Whether a writer left the header of a dictionary out of its column's size, as parquet-mr did
+/// before 1.2.9.
+pub(super) fn understates_sizes(writer: &str) -> bool {
+    let Some(rest) = writer.strip_prefix("parquet-mr") else {
+        return false;
+    };
+    let numbers = rest.trim_start_matches(" version ").split(['.', '-', ' ']);
+    let version = numbers.map_while(|number| number.parse::<u32>().ok());
+    version.lt([1, 2, 9])
+}
+
 /// The pages of a column in a row group. All its columns share `held_bytes`.
 pub(super) fn column_pages(
     file: &ParquetBytes,
     chunk: &ColumnChunkMetaData,
+    is_understated: bool,
     rows: usize,
     held_bytes: &Arc<AtomicU64>,
 ) -> Result<Box<dyn PageReader>> {
+    // Some writers give the offset 0 for a dictionary that does not exist.
+    let dictionary = chunk.dictionary_page_offset().filter(|offset| *offset != 0);
+    let spare_bytes = i64::from(is_understated) * DICTIONARY_HEADER_BYTES_MAX;
+    let chunk = &(chunk.clone().into_builder())
+        .set_dictionary_page_offset(dictionary)
+        .set_total_compressed_size(chunk.compressed_size().saturating_add(spare_bytes))
+        .build()?;
     let name = chunk.column_path().string();
     let bytes = ColumnBytes {
         file: file.clone(),
@@ -115,6 +136,7 @@ pub(super) fn column_pages(
         pages: SerializedPageReader::new(Arc::new(bytes), chunk, rows, None)?,
         name,
         has_lists: chunk.column_descr().max_rep_level() > 0,
+        values_left: is_understated.then(|| chunk.num_values()),
     }))
 }
 
@@ -194,11 +216,27 @@ struct CountedPages {
     pages: SerializedPageReader<ColumnBytes>,
     name: String,
     has_lists: bool,
+    /// Tells where the column ends, if its size does not.
+    values_left: Option<i64>,
+}
+
+impl CountedPages {
+    fn has_ended(&self) -> bool {
+        self.values_left.is_some_and(|left| left <= 0)
+    }
 }
 
 impl PageReader for CountedPages {
     fn get_next_page(&mut self) -> Result<Option<Page>> {
+        if self.has_ended() {
+            return Ok(None);
+        }
         let page = self.pages.get_next_page()?;
+        if let (Some(left), Some(page)) = (&mut self.values_left, &page)
+            && page.is_data_page()
+        {
+            *left -= i64::from(page.num_values());
+        }
         let is_held = |page: &&Page| self.has_lists || matches!(page, Page::DictionaryPage { .. });
         if page.as_ref().filter(is_held).map(Page::num_values) > Some(PAGE_VALUES_MAX) {
             let why = format!(
@@ -212,7 +250,10 @@ impl PageReader for CountedPages {
     }
 
     fn peek_next_page(&mut self) -> Result<Option<PageMetadata>> {
-        self.pages.peek_next_page()
+        match self.has_ended() {
+            true => Ok(None),
+            false => self.pages.peek_next_page(),
+        }
     }
 
     fn skip_next_page(&mut self) -> Result<()> {
@@ -220,7 +261,7 @@ impl PageReader for CountedPages {
     }
 
     fn at_record_boundary(&mut self) -> Result<bool> {
-        self.pages.at_record_boundary()
+        Ok(self.has_ended() || self.pages.at_record_boundary()?)
     }
 }
 

@@ -6,6 +6,7 @@ use parquet::data_type::{
     ByteArrayType, DataType, FixedLenByteArrayType, FloatType, Int32Type, Int64Type, Int96,
     Int96Type,
 };
+use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaDataReader, ParquetMetaDataWriter};
 use parquet::file::properties::WriterProperties;
 use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::parser::parse_message_type;
@@ -224,4 +225,49 @@ fn no_damaged_byte_makes_the_reader_panic() {
         read(file).is_err()
     };
     assert!((4..file.len()).filter(is_refused).count() > 100);
+}
+
+/// A file with the numbers 7 and 8, whose footer describes them as `change` has it.
+fn misdescribed(writer: &str, change: fn(ColumnChunkMetaData) -> ColumnChunkMetaData) -> Vec<u8> {
+    let schema = parse_message_type("message m { required int32 v; }").unwrap();
+    let settings = WriterProperties::builder().set_created_by(writer.to_owned());
+    let file = SerializedFileWriter::new(Vec::new(), schema.into(), settings.build().into());
+    let mut file = file.unwrap();
+    let mut group = file.next_row_group().unwrap();
+    let mut column = group.next_column().unwrap().unwrap();
+    let typed = column.typed::<Int32Type>();
+    typed.write_batch(&[7, 8], None, None).unwrap();
+    column.close().unwrap();
+    group.close().unwrap();
+    let mut file = file.into_inner().unwrap();
+    let footer = ParquetMetaDataReader::new().parse_and_finish(&bytes::Bytes::from(file.clone()));
+    let mut footer = footer.unwrap().into_builder();
+    let mut groups = footer.take_row_groups();
+    groups[0].columns_mut()[0] = change(groups[0].column(0).clone());
+    let footer = footer.set_row_groups(groups).build();
+    ParquetMetaDataWriter::new(&mut file, &footer)
+        .finish()
+        .unwrap();
+    file
+}
+
+#[test]
+fn known_faults_of_writers_are_read() {
+    let expected = json!([{"v": 7}, {"v": 8}]);
+    let at_zero = misdescribed("parquet-mr version 1.12.0", |chunk| {
+        let chunk = chunk.into_builder().set_data_page_offset(4);
+        chunk.set_dictionary_page_offset(Some(0)).build().unwrap()
+    });
+    assert_eq!(records(read(at_zero).unwrap()), expected);
+    let short = |writer| {
+        misdescribed(writer, |chunk| {
+            let bytes = chunk.compressed_size() - 14;
+            let chunk = chunk.into_builder().set_total_compressed_size(bytes);
+            chunk.build().unwrap()
+        })
+    };
+    for writer in ["parquet-mr", "parquet-mr version 1.2.8 (build 0)"] {
+        assert_eq!(records(read(short(writer)).unwrap()), expected);
+    }
+    assert!(read(short("parquet-mr version 1.12.0")).is_err());
 }
