@@ -1,10 +1,6 @@
-//! The tools over streamable HTTP: which requests are taken, and with which access key.
+//! The tools over streamable HTTP: which requests are taken.
 
 use super::{AgentMemory, McpCommand};
-use crate::client::access_key::AccessKey;
-use crate::failure::CommandFailure;
-use axum::http::HeaderMap;
-use axum::http::header::AUTHORIZATION;
 use rmcp::transport::streamable_http_server::session::never::NeverSessionManager;
 use rmcp::transport::streamable_http_server::{StreamableHttpServerConfig, StreamableHttpService};
 use std::io;
@@ -14,8 +10,6 @@ use tokio::net::TcpListener;
 
 /// Where the tools are.
 const PATH: &str = "/mcp";
-/// What a client does that the node does not admit.
-pub(super) const KEY_HINT: &str = "Send an access key as `Authorization: Bearer sdb_…`";
 
 /// Serves until the process is ended.
 pub(super) async fn serve(
@@ -36,28 +30,6 @@ pub(super) async fn serve(
     }
     let router = axum::Router::new().nest_service(PATH, service);
     axum::serve(listener, router).await
-}
-
-/// The access key that a request brings, if it brings one.
-///
-/// Anything else in its place is refused, lest a mistyped key get the rights of the server's. Only
-/// a password is passed over: it is meant for a proxy in front.
-pub(super) fn client_key(headers: &HeaderMap) -> Result<Option<AccessKey>, CommandFailure> {
-    let refused = || CommandFailure::Refused(format!("that is not an access key. {KEY_HINT}"));
-    let mut values = headers.get_all(AUTHORIZATION).iter();
-    let Some(value) = values.next() else {
-        return Ok(None);
-    };
-    let value = value.to_str().ok().filter(|_| values.next().is_none());
-    match value.and_then(|value| value.split_once(' ')) {
-        Some((scheme, _)) if scheme.eq_ignore_ascii_case("basic") => Ok(None),
-        Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => {
-            AccessKey::of_client(token.trim())
-                .map(Some)
-                .ok_or_else(refused)
-        }
-        _ => Err(refused()),
-    }
 }
 
 /// Takes requests to this machine and to each `--host`. A request of a web page must also come from

@@ -8,6 +8,7 @@ mod arguments;
 mod ask;
 mod authors;
 mod call;
+mod client_key;
 mod contested;
 mod forget;
 mod hints;
@@ -32,6 +33,7 @@ use arguments::ToolArguments;
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use call::{SubjectLocks, ToolCall};
+use client_key::{KEY_HINT, client_key};
 use node::clock::SystemClock;
 use node::world::BlockingWorkers;
 use rmcp::model::{
@@ -160,7 +162,7 @@ impl AgentMemory {
     /// The key for one call. A shared server never lends that of the machine or of a login.
     fn access_key(&self, headers: &HeaderMap) -> Result<Option<AccessKey>, CommandFailure> {
         let file = self.at.access_key_file.as_deref();
-        match http::client_key(headers)? {
+        match client_key(headers)? {
             Some(key) => Ok(Some(key)),
             None if self.is_shared => AccessKey::named(file),
             None => AccessKey::find(file, &self.at.url, &self.keys),
@@ -177,7 +179,7 @@ impl AgentMemory {
         }
         let advice = message.rfind("Name a key with");
         match advice.filter(|_| self.is_shared && message.ends_with(MACHINE_HINT)) {
-            Some(advice) => format!("{}{}", message.split_at(advice).0, http::KEY_HINT),
+            Some(advice) => format!("{}{KEY_HINT}", message.split_at(advice).0),
             None => message,
         }
     }
