@@ -199,16 +199,7 @@ impl NodeClient {
         path: &str,
         parameters: &[(&str, String)],
     ) -> Result<NodeReply, CommandFailure> {
-        TURNS.run(retry::sleep, || match self.get(path, parameters) {
-            Ok(
-                reply @ NodeReply {
-                    status: 429,
-                    retry_after: wait @ Some(_),
-                    ..
-                },
-            ) => Attempt::failed(Ok(reply), wait),
-            reply => Attempt::Final(reply),
-        })
+        in_turn(|| self.get(path, parameters))
     }
 
     /// The same, and what authors call themselves, which a node of an earlier release does not
@@ -385,6 +376,22 @@ impl NodeClient {
             error => format!("no answer from {base}: {error}"),
         })
     }
+}
+
+/// Sends a request that is safe to repeat. Over a limit of its key, it waits for its turn.
+pub(crate) fn in_turn(
+    send: impl Fn() -> Result<NodeReply, CommandFailure>,
+) -> Result<NodeReply, CommandFailure> {
+    TURNS.run(retry::sleep, || match send() {
+        Ok(
+            reply @ NodeReply {
+                status: 429,
+                retry_after: wait @ Some(_),
+                ..
+            },
+        ) => Attempt::failed(Ok(reply), wait),
+        reply => Attempt::Final(reply),
+    })
 }
 
 /// Warns, once in a process, if the node marks an answer because records are lost.

@@ -74,15 +74,15 @@ impl ToolArguments {
         for ToolField {
             name,
             about,
-            kind,
             is_required,
+            ..
         } in fields
         {
             match given.get(*name) {
                 None if *is_required => return Err(usage(format!("{name} is missing: {about}"))),
                 // A list of subjects would become one subject with brackets in its name.
                 Some(Value::Array(_) | Value::Object(_))
-                    if *name != "words" && matches!(kind, FieldKind::Text) =>
+                    if ["subject", "property"].contains(name) =>
                 {
                     return Err(usage(format!("{name}: expected one text")));
                 }

@@ -5,7 +5,7 @@ use super::answers::AgentReply;
 use super::authors::AuthorNames;
 use crate::client::typed::understood;
 use crate::client::whole_answer::whole;
-use crate::client::{NodeClient, describe};
+use crate::client::{NodeClient, describe, in_turn};
 use crate::failure::CommandFailure;
 use crate::query::reply;
 use crate::query::source_titles::SourceTitles;
@@ -112,7 +112,9 @@ impl ToolCall<'_> {
         for batch in records.chunks(RECORDS_MAX) {
             let mut lines = batch.join(&b'\n');
             lines.push(b'\n');
-            let reply = (self.client).post("/v1/records", &[], "application/x-ndjson", &lines)?;
+            let post = || (self.client).post("/v1/records", &[], "application/x-ndjson", &lines);
+            // The reads before it may have used up the rate of the key.
+            let reply = in_turn(post)?;
             if !reply.is_success() {
                 return Err(reply.refusal());
             }

@@ -56,8 +56,11 @@ const TOOLS_KEPT_MS: u64 = 3_600_000;
 /// How long the start waits to learn whether there is a node.
 const PROBE_WAIT_MAX: Duration = Duration::from_secs(1);
 /// What tools call the fields that refusals name.
-const FIELD_NAMES: [(&str, &str); 2] =
-    [("predicate: ", "property: "), ("object.value: ", "value: ")];
+const FIELD_NAMES: [(&str, &str); 3] = [
+    ("predicate: ", "property: "),
+    ("object.value: ", "value: "),
+    ("text: ", "reason: "),
+];
 /// What agents read before they use a tool.
 const INSTRUCTIONS: &str = "A memory that many agents share. Each says what it holds true; \
                             nothing is overwritten, and contradictions stay visible. Subjects \
