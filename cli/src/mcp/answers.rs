@@ -2,31 +2,47 @@
 //! number. They have no id, since no tool takes one.
 
 use super::authors::AuthorNames;
-use super::size::{BYTES_MAX, MENTION_BYTES_MAX, cut};
-use super::statements::{ClaimList, RankedStatements, said_at};
-use crate::output::escaping::{harmless, printable};
+use super::size::{BYTES_MAX, MENTION_BYTES_MAX, cut, fitted, page};
+use super::statements::{CONFIDENCE_DEFAULT, ClaimList, RankedStatements, said_at, with_fates};
+use crate::output::escaping::printable;
 use crate::output::text::grouped;
 use crate::query::certainty;
 use crate::query::labels::{labelled, listed, other_periods};
-use api::answer::{Answer, Claim, Decided, Excluded, Meta};
+use api::answer::{Answer, Claim, Decided};
 
 /// The most statements that are named as supporting: they must not push out those that oppose.
 const SUPPORTERS_MAX: usize = 10;
 /// The most statements that one line names.
 const MENTIONED_MAX: usize = 3;
-/// What an agent reads if a node has lost records.
-pub(super) const INCOMPLETE: &str = "This may be incomplete: the database has lost records.";
-/// What an agent reads if the text index lacks acknowledged writes.
-pub(super) const INDEX_BEHIND: &str =
-    "The index is behind, so the latest claims may be missing: `ask` has them.";
 
 /// Writes the answers of one page.
 #[derive(Clone, Copy)]
 pub(super) struct AgentReply<'a>(pub(super) AuthorNames<'a>);
 
 impl AgentReply<'_> {
+    /// What holds: of one question in full, of several in a line each.
+    pub(super) fn held(self, answers: &[&Answer]) -> String {
+        match answers {
+            [] => "There are no claims on that.".to_owned(),
+            [answer] => fitted(|value_bytes_max| self.full(answer, value_bytes_max)),
+            answers => page(answers.iter().map(|answer| self.brief(answer)).collect()),
+        }
+    }
+
+    /// Every statement, the latest first, with what became of it; nothing if there is none.
+    pub(super) fn history(self, answers: &[Answer]) -> Option<String> {
+        let statements = with_fates(answers);
+        let lines = |value_bytes_max| {
+            let line = |(list, fate): &(ClaimList<'_>, String)| {
+                format!("{}: {fate}", self.statement(list, value_bytes_max))
+            };
+            statements.iter().map(line).collect()
+        };
+        (!statements.is_empty()).then(|| fitted(lines))
+    }
+
     /// What holds, why, who supports it and what it overruled.
-    pub(super) fn full(self, answer: &Answer, value_bytes_max: usize) -> Vec<String> {
+    fn full(self, answer: &Answer, value_bytes_max: usize) -> Vec<String> {
         let line = |what: &str, list: &ClaimList<'_>| {
             format!("{what}: {}", self.statement(list, value_bytes_max))
         };
@@ -70,7 +86,15 @@ impl AgentReply<'_> {
         let held = ranked.held.iter().map(|list| {
             let time = time(list);
             let day = time.split_once('T').map_or("", |(day, _)| day);
-            format!("{} ({}, {day})", values(list, BYTES_MAX), self.who(list))
+            let sure = Some(confidence(list)).filter(|it| *it != CONFIDENCE_DEFAULT.to_string());
+            let sure = sure
+                .map(|it| format!(", confidence {it}"))
+                .unwrap_or_default();
+            format!(
+                "{} ({}, {day}{sure})",
+                values(list, BYTES_MAX),
+                self.who(list)
+            )
         });
         let count = |lists: &[ClaimList<'_>], what| {
             (!lists.is_empty()).then(|| format!("{} {what}", grouped(lists.len() as u64)))
@@ -78,11 +102,14 @@ impl AgentReply<'_> {
         let remarks = [
             ranked.held.is_empty().then(|| "nothing holds".to_owned()),
             count(&ranked.supporting, "more supporting"),
-            count(&ranked.overruled, "overruled"),
-            answer
-                .decided()
-                .filter(|it| is_tie(it))
-                .map(|_| "a tie".to_owned()),
+            // Chance has picked the winner of a tie, so its rivals matter as much.
+            match answer.decided().is_some_and(is_tie) {
+                true => Some(format!(
+                    "a tie, against {}",
+                    self.mention(&ranked.overruled)
+                )),
+                false => count(&ranked.overruled, "overruled"),
+            },
             answer.decision().map(|_| "decided by a curator".to_owned()),
             periods(answer),
         ];
@@ -99,14 +126,8 @@ impl AgentReply<'_> {
     }
 
     /// Values, author, time and how sure the author is.
-    pub(super) fn statement(self, list: &[&Claim], value_bytes_max: usize) -> String {
-        let confidences = list.iter().map(|claim| claim.confidence.get());
-        let least = confidences.clone().fold(1.0, f64::min);
-        let most = confidences.fold(0.0, f64::max);
-        let sure = match least < most {
-            true => format!("{least} to {most}"),
-            false => least.to_string(),
-        };
+    fn statement(self, list: &[&Claim], value_bytes_max: usize) -> String {
+        let sure = confidence(list);
         let values = values(list, value_bytes_max);
         format!(
             "{values} ({}, {}, confidence {sure})",
@@ -169,59 +190,6 @@ pub(super) fn values(list: &[&Claim], bytes_max: usize) -> String {
     format!("[{}]", shown.join(", "))
 }
 
-/// Why a claim does not count.
-pub(super) fn fate(excluded: &Excluded) -> String {
-    let what = match &*excluded.reason {
-        "outdated" | "superseded" => "replaced",
-        "retracted" => "retracted",
-        "quarantined" => "quarantined by a curator",
-        "source_withdrawn" => "its source was withdrawn",
-        "superseded_epoch" => "its epoch was superseded",
-        _ => &excluded.explanation,
-    };
-    match excluded.retraction_reason.as_deref() {
-        None | Some("") => what.to_owned(),
-        Some(reason) => format!("{what}: {reason}"),
-    }
-}
-
-/// How to get the next page.
-pub(super) fn more(cursor: Option<&str>) -> Option<String> {
-    cursor.map(|cursor| format!("There is more: ask again with the cursor {cursor}"))
-}
-
-/// What else there is to know of a page.
-pub(super) fn warnings(meta: &Meta) -> impl Iterator<Item = String> {
-    let warnings = [
-        (meta.may_be_incomplete, INCOMPLETE),
-        (
-            !meta.damaged.is_empty(),
-            "Some claims are left out because they are damaged.",
-        ),
-        (
-            !meta.abridged.is_empty(),
-            "Only the newest claims are looked at.",
-        ),
-        (
-            !meta.more_claims.is_empty(),
-            "Only the strongest claims are listed.",
-        ),
-    ];
-    let warnings = warnings.into_iter().filter(|(applies, _)| *applies);
-    more(meta.cursor.as_deref())
-        .into_iter()
-        .chain(warnings.map(|(_, it)| it.to_owned()))
-}
-
-/// An answer, and the notes that follow it however long it is.
-pub(super) fn with_notes(answer: String, notes: impl IntoIterator<Item = String>) -> String {
-    let notes = notes.into_iter().map(|note| harmless(&note));
-    std::iter::once(answer)
-        .chain(notes)
-        .collect::<Vec<_>>()
-        .join("\n")
-}
-
 /// Whether there is more to say than that one author says so.
 fn needs_reasons(decided: &Decided) -> bool {
     let is_calibrated = decided.support.confidence_kind.as_deref() == Some("probability");
@@ -235,8 +203,18 @@ fn needs_reasons(decided: &Decided) -> bool {
 /// For which other times there are claims, if there are any.
 fn periods(answer: &Answer) -> Option<String> {
     let periods = other_periods(answer);
-    (!periods.is_empty())
-        .then(|| format!("ask with valid_at for the claims for {}", listed(&periods)))
+    (!periods.is_empty()).then(|| format!("valid_at finds other periods: {}", listed(&periods)))
+}
+
+/// How sure the author of these claims is.
+fn confidence(list: &[&Claim]) -> String {
+    let confidences = list.iter().map(|claim| claim.confidence.get());
+    let least = confidences.clone().fold(1.0, f64::min);
+    let most = confidences.fold(0.0, f64::max);
+    match least < most {
+        true => format!("{least} to {most}"),
+        false => least.to_string(),
+    }
 }
 
 /// When the last of these claims was made.
@@ -248,4 +226,120 @@ fn time(list: &[&Claim]) -> String {
         .unwrap_or_default();
     let time = jiff::Timestamp::from_second(i64::try_from(ms / 1000).unwrap_or_default());
     time.map(|time| time.to_string()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mcp::notes::{warnings, with_notes};
+    use crate::query::samples::completed;
+    use api::answer::QueryAnswer;
+    use expect_test::expect;
+    use serde_json::{Value, json};
+    use std::collections::BTreeMap;
+
+    const AGENTS: [&str; 3] = ["ann", "bob", "cyd"];
+
+    fn claim(agent: usize, value: &str, timestamp: u64) -> Value {
+        json!({
+            "object": {"type": "Text", "value": value},
+            "authors": [agent.to_string().repeat(64)],
+            "timestamp": timestamp,
+            "confidence": 0.5,
+        })
+    }
+
+    fn written(answers: &[&Value], write: impl Fn(AgentReply<'_>, &[Answer]) -> String) -> String {
+        let page = json!({"result": {"answers": answers}, "meta": {"cursor": "x"}});
+        let QueryAnswer { result, meta } = completed(page);
+        let name = |(agent, name): (usize, &str)| (agent.to_string().repeat(64), name.to_owned());
+        let local: BTreeMap<_, _> = AGENTS.into_iter().enumerate().map(name).collect();
+        let reply = AgentReply(AuthorNames {
+            local: &local,
+            published: &meta.agents,
+            sources: &meta.sources,
+        });
+        with_notes(write(reply, &result.answers), warnings(&meta))
+    }
+
+    fn held(answers: &[&Value]) -> String {
+        written(answers, |reply, answers| {
+            reply.held(&answers.iter().collect::<Vec<_>>())
+        })
+    }
+
+    #[test]
+    fn an_answer_has_whole_values_and_what_was_overruled() {
+        let long = "word ".repeat(100);
+        let one = json!({
+            "subject": "a://b",
+            "predicate": "is",
+            "winner": claim(0, &long, 1_000),
+            "runners_up": [claim(1, "7\n", 2_000)],
+            "explanation": "It is.",
+            "excluded": [{}],
+        });
+        expect![[r#"
+            a://b is
+            holds: "LONG" (ann, 1970-01-01T00:00:01Z, confidence 0.5)
+            why: It is.
+            overruled: "7\n" (bob, 1970-01-01T00:00:02Z, confidence 0.5)
+            1 more in the history, replaced or not counting
+            There is more: ask again with the cursor x"#]]
+        .assert_eq(&held(&[&one]).replace(&long, "LONG"));
+        let many = held(&[&one; 100]);
+        assert_eq!(many.matches("a://b is").count(), 100);
+        assert!(many.len() < BYTES_MAX + 300 && many.ends_with("the cursor x"));
+        let both = held(&[&one, &one]);
+        assert_eq!(both.lines().count(), 3);
+        assert!(both.contains("; 1 overruled\n"), "{both}");
+        assert!(held(&[]).starts_with("There are no claims on that.\n"));
+    }
+
+    #[test]
+    fn those_who_agree_are_not_overruled() {
+        let mut variant = claim(2, "sucre", 3_000);
+        variant["stance"] = json!("supporting");
+        let one = json!({
+            "subject": "a://b",
+            "predicate": "is",
+            "winner": claim(0, "Sucre", 1_000),
+            "runners_up": [claim(1, "Sucre", 2_000), variant],
+            "explanation": "It is.",
+            "confidence": 1,
+            "confidence_kind": "share",
+        });
+        expect![[r#"
+            a://b is
+            holds: "Sucre" (ann, 1970-01-01T00:00:01Z, confidence 0.5)
+            why: It is.
+            Confidence: a share of 100.0 % of the evidence.
+            supports: "Sucre" (bob, 1970-01-01T00:00:02Z, confidence 0.5)
+            supports: "sucre" (cyd, 1970-01-01T00:00:03Z, confidence 0.5)
+            There is more: ask again with the cursor x"#]]
+        .assert_eq(&held(&[&one]));
+        let both = held(&[&one, &one]);
+        assert!(both.contains("01); 2 more supporting\n"), "{both}");
+    }
+
+    #[test]
+    fn a_long_value_is_cut_and_its_author_and_rivals_stay() {
+        let one = json!({"winner": claim(0, &"x".repeat(20_000), 1_000),
+            "runners_up": [claim(1, "short", 2_000)], "explanation": "It is."});
+        let held = held(&[&one]);
+        assert!(held.len() <= BYTES_MAX);
+        assert!(held.contains("x[…] of 20,002 bytes (ann, "), "{held}");
+        assert!(held.contains("overruled: \"short\"") && held.contains("why: It is."));
+    }
+
+    #[test]
+    fn a_history_begins_with_the_latest() {
+        let early = json!({"explanation": "She changed her mind.", "claim": claim(0, "a", 1_000)});
+        let one = json!({"candidates": [claim(0, "b", 5_000)], "excluded": [early]});
+        expect![[r#"
+            "b" (ann, 1970-01-01T00:00:05Z, confidence 0.5): counts
+            "a" (ann, 1970-01-01T00:00:01Z, confidence 0.5): She changed her mind.
+            There is more: ask again with the cursor x"#]]
+        .assert_eq(&written(&[&one], |reply, it| reply.history(it).unwrap()));
+    }
 }

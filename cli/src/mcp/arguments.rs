@@ -184,3 +184,76 @@ fn typed(value: &Value) -> Result<Object, CommandFailure> {
 fn usage(message: String) -> CommandFailure {
     CommandFailure::Usage(message)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mcp::tools::TOOLS;
+    use serde_json::json;
+
+    fn checked(tool: &str, given: Value) -> Result<ToolArguments, String> {
+        let tool = TOOLS.iter().find(|known| known.name == tool).unwrap();
+        let given = serde_json::from_value(given).unwrap();
+        ToolArguments::checked(tool.fields, given).map_err(|failure| failure.to_string())
+    }
+
+    #[test]
+    fn a_value_keeps_the_type_that_it_was_sent_with() {
+        let values = |value: Value| {
+            let given = json!({"subject": "a", "property": "b", "value": value});
+            checked("remember", given).unwrap().values()
+        };
+        let typed = values(json!(["7", 5.0, true, ""])).unwrap();
+        assert!(matches!(
+            typed.as_slice(),
+            [
+                Object::Text(_),
+                Object::Number(_),
+                Object::Boolean(true),
+                Object::Text(_)
+            ]
+        ));
+        for wrong in [json!([]), json!([["a"]]), json!([null]), json!({"a": 1})] {
+            assert!(
+                values(wrong)
+                    .unwrap_err()
+                    .to_string()
+                    .starts_with("value: ")
+            );
+        }
+    }
+
+    #[test]
+    fn arguments_are_read_as_models_write_them() {
+        for (limit, expected) in [
+            (json!(5.0), Some(5)),
+            (json!("5"), Some(5)),
+            (json!(1_000), Some(LIMIT_MAX)),
+            (json!(""), Some(10)),
+            (json!(null), Some(10)),
+            (json!(0), None),
+            (json!(1.5), None),
+        ] {
+            let given = checked("search", json!({"words": ["a", "b"], "limit": limit}));
+            assert_eq!(given.unwrap().limit(10).ok(), expected, "{limit}");
+        }
+        assert!(checked("forget", json!({"subject": "a", "reason": {"code": 1}})).is_ok());
+    }
+
+    #[test]
+    fn a_wrong_call_is_refused_with_the_cause() {
+        for (given, expected) in [
+            (
+                json!({}),
+                "subject is missing: What it is about, like project://apollo",
+            ),
+            (
+                json!({"subject": "a", "predicate": "b"}),
+                "there is no field predicate, only subject, property, as_of, valid_at, cursor",
+            ),
+            (json!({"subject": ["a"]}), "subject: expected one text"),
+        ] {
+            assert_eq!(checked("ask", given).err().as_deref(), Some(expected));
+        }
+    }
+}

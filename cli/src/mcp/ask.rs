@@ -1,21 +1,19 @@
 //! The tools `ask` and `history`.
 
-use super::answers::{fate, warnings, with_notes};
 use super::arguments::ToolArguments;
 use super::call::{ToolCall, about, with};
 use super::hints;
-use super::size::{fitted, page};
-use super::statements::{ADDED_META_KEY, ClaimList, in_order, said_at};
+use super::notes::{warnings, with_notes};
 use crate::failure::CommandFailure;
 use crate::query::labels::other_periods;
+use crate::query::survey::counting;
 use api::answer::Answer;
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
 /// The most properties in one answer.
 const QUESTIONS_MAX: usize = 50;
 /// The most pages that are read while all their claims were retracted.
 const PAGES_MAX: usize = 20;
+const NONE_BY_THEN: &str = "There were no claims on that by then.";
 
 /// What holds: of one question with who supports it and what it overruled, of several in a line
 /// each.
@@ -35,11 +33,13 @@ pub(super) fn ask(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, 
     let shown: Vec<_> = answers
         .filter(|it| property.is_some() || is_known(it))
         .collect();
-    let reply = call.reply(&found.meta);
+    let is_now = ["as_of", "valid_at"]
+        .iter()
+        .all(|it| given.text(it).is_none());
     let text = match shown.as_slice() {
-        [] => "There are no claims on that.".to_owned(),
-        [answer] => fitted(|value_bytes_max| reply.full(answer, value_bytes_max)),
-        answers => page(answers.iter().map(|answer| reply.brief(answer)).collect()),
+        [] if given.text("as_of").is_some() => NONE_BY_THEN.to_owned(),
+        [answer] if is_now && let Some(text) = last_held(call, answer)? => text,
+        answers => call.reply(&found.meta).held(answers),
     };
     let is_a_miss = !shown.into_iter().any(is_known) && given.text("cursor").is_none();
     let hints = is_a_miss.then(|| hints::for_miss(call, &subject, property.as_deref()));
@@ -59,43 +59,40 @@ pub(super) fn history(
     let mut terms = [about(&subject, Some(&property)), given.parameters()].concat();
     terms.extend([("lens", "none".to_owned()), ("valid_at", "any".to_owned())]);
     let found = call.query(terms)?;
-    let statements = statements(&found.result.answers);
-    if statements.is_empty() {
-        let hints = hints::for_miss(call, &subject, Some(&property));
-        let text = "There were never any claims on that.".to_owned();
-        return Ok(with_notes(
-            text,
-            hints.into_iter().chain(warnings(&found.meta)),
-        ));
-    }
-    let reply = call.reply(&found.meta);
-    let text = fitted(|value_bytes_max| {
-        let line = |(list, fate): &(ClaimList<'_>, String)| {
-            format!("{}: {fate}", reply.statement(list, value_bytes_max))
-        };
-        statements.iter().map(line).collect()
-    });
-    Ok(with_notes(text, warnings(&found.meta)))
+    let nothing = match given.text("as_of") {
+        Some(_) => NONE_BY_THEN,
+        None => "There were never any claims on that.",
+    };
+    let (text, hints) = match call.reply(&found.meta).history(&found.result.answers) {
+        Some(text) => (text, Vec::new()),
+        None => (
+            nothing.to_owned(),
+            hints::for_miss(call, &subject, Some(&property)),
+        ),
+    };
+    Ok(with_notes(
+        text,
+        hints.into_iter().chain(warnings(&found.meta)),
+    ))
+}
+
+/// What held in the latest period that is over, if nothing holds now.
+fn last_held(call: &ToolCall<'_>, answer: &Answer) -> Result<Option<String>, CommandFailure> {
+    let past = other_periods(answer).into_iter();
+    let past = past.filter(|period| period.to <= call.now().ms());
+    let latest = past.max_by_key(|period| period.to);
+    let Some(period) = latest.filter(|_| counting(answer).is_empty()) else {
+        return Ok(None);
+    };
+    let then = call.query_in(answer, &period)?;
+    let answers: Vec<_> = then.result.answers.iter().collect();
+    let held = call.reply(&then.meta).held(&answers);
+    Ok(Some(format!(
+        "Nothing holds now. In the latest period:\n{held}"
+    )))
 }
 
 /// Whether something holds, now or at another time.
 fn is_known(answer: &Answer) -> bool {
     answer.decided().is_some_and(|it| it.winner.is_some()) || !other_periods(answer).is_empty()
-}
-
-/// The claims that were made together and came to the same end, the latest first.
-fn statements(answers: &[Answer]) -> Vec<(ClaimList<'_>, String)> {
-    let counting = answers.iter().flat_map(Answer::candidates);
-    let counting = counting.map(|claim| (claim, "counts".to_owned()));
-    let excluded = answers.iter().flat_map(Answer::excluded);
-    let mut lists = BTreeMap::<_, ClaimList<'_>>::new();
-    for (claim, fate) in counting.chain(excluded.map(|it| (&it.claim, fate(it)))) {
-        let when = Reverse((said_at(claim), claim.meta.contains_key(ADDED_META_KEY)));
-        let key = (when, &claim.authors, &claim.source_hash, fate);
-        lists.entry(key).or_default().push(claim);
-    }
-    let lists = lists.into_iter();
-    lists
-        .map(|((.., fate), list)| (in_order(list), fate))
-        .collect()
 }

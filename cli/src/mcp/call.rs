@@ -7,11 +7,13 @@ use crate::client::typed::understood;
 use crate::client::whole_answer::whole;
 use crate::client::{NodeClient, describe, in_turn};
 use crate::failure::CommandFailure;
+use crate::query::labels::{ClaimPeriod, time_parameter};
 use crate::query::reply;
 use crate::query::source_titles::SourceTitles;
-use api::answer::{Claim, Meta, QueryAnswer};
+use api::answer::{Answer, Claim, Meta, QueryAnswer};
 use model::Timestamp;
 use node::clock::NodeClock as _;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -76,6 +78,18 @@ impl ToolCall<'_> {
         understood(self.get("/v1/query", terms)?)
     }
 
+    /// The question of an answer, answered for another period.
+    pub(super) fn query_in(
+        &self,
+        answer: &Answer,
+        period: &ClaimPeriod,
+    ) -> Result<QueryAnswer, CommandFailure> {
+        let (subject, property) = answer.question();
+        let mut terms = about(subject, Some(property));
+        terms.push(("valid_at", time_parameter(period.moment())));
+        self.query(terms)
+    }
+
     /// A page with all of the agent's claims, whether they count or not.
     pub(super) fn own_claims(
         &self,
@@ -104,6 +118,22 @@ impl ToolCall<'_> {
             reply = self.client.get_in_turn("/v1/query", &terms)?;
         }
         understood(reply.taken()?)
+    }
+
+    /// Asks the text index on the side: without waiting for it, and with nothing for a failure.
+    pub(super) fn glance<A: DeserializeOwned>(
+        &self,
+        path: &str,
+        mut terms: RequestTerms,
+    ) -> Option<A> {
+        terms.push(("wait", "false".to_owned()));
+        let mut reply = self.client.get(path, &terms).ok()?;
+        // Earlier releases never wait.
+        if reply.refuses("wait") {
+            terms.pop();
+            reply = self.client.get(path, &terms).ok()?;
+        }
+        understood(reply.taken().ok()?).ok()
     }
 
     /// Sends signed records in their order, and fails unless the node takes all.

@@ -1,8 +1,9 @@
 //! The tool `contested`: the findings of the command of that name, in a line each.
 
-use super::answers::{INCOMPLETE, more, values, with_notes};
+use super::answers::values;
 use super::arguments::ToolArguments;
 use super::call::{ToolCall, about};
+use super::notes::{INCOMPLETE, more, with_notes};
 use super::size::{MENTION_BYTES_MAX, page};
 use super::statements::by_author;
 use crate::client::typed::understood;

@@ -59,7 +59,8 @@ pub(super) fn forget(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
     if left.is_empty() {
         left = hints::for_miss(call, &subject, property.as_deref());
     }
-    left.insert(0, "you have no such claim.".to_owned());
+    let refusal = "you have no such claim, and can forget only your own.";
+    left.insert(0, refusal.to_owned());
     Err(CommandFailure::Refused(left.join(" ")))
 }
 

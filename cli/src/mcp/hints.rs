@@ -1,13 +1,13 @@
 //! Points out the names in use that are near a new one.
 //!
 //! It reads a few pages of questions from the store: all of a small memory, and of a large one
-//! those whose subjects begin like the new one. Only if these are not all and have nothing near
-//! does it ask the text index. If a request fails, there is none.
+//! those whose subjects begin like the new one. Only if these have nothing near does it ask the
+//! text index, without waiting for it. If a request fails, there is no hint.
 
 use super::call::{RequestTerms, ToolCall, about};
 use super::similar::{self, NameLikeness, words};
-use crate::client::typed::understood;
-use api::answer::{SearchAnswer, Terms};
+use crate::query::survey::counting;
+use api::answer::{Claim, SearchAnswer, SearchHit, Terms};
 use std::collections::BTreeSet;
 
 /// The most questions that are read of one subject, and of one prefix.
@@ -18,6 +18,8 @@ const NEIGHBOURS_MAX: usize = 40;
 const NEAR_MAX: usize = 3;
 /// The most properties of a subject that a hint lists.
 const LISTED_MAX: usize = 30;
+/// The properties that say what a subject is called.
+const LABELS: [&str; 3] = ["name", "label", "title"];
 
 /// What an agent should know who is about to write on this question.
 pub(super) fn for_write(call: &ToolCall<'_>, subject: &str, property: &str) -> Vec<String> {
@@ -42,7 +44,7 @@ pub(super) fn for_miss(call: &ToolCall<'_>, subject: &str, property: Option<&str
     let Some(property) = property.filter(|it| !known.is_empty() && !known.contains(*it)) else {
         return Vec::new();
     };
-    if let Some(near) = nearest(property, known, similar::of_properties) {
+    if let Some(near) = nearest(property, known, similar::of_sibling_properties) {
         return vec![format!("Did you mean the property {near}?")];
     }
     let mut listed: Vec<_> = known.iter().take(LISTED_MAX).map(String::as_str).collect();
@@ -92,14 +94,15 @@ impl<'a> NameLookup<'a> {
         let (call, subject) = (self.call, self.subject);
         let near = |names: &BTreeSet<String>| nearest(subject, names, similar::of_subjects);
         let others = self.others();
-        if others.is_whole {
-            return near(&others.subjects);
-        }
         let mut known = others.subjects.clone();
-        for prefix in prefixes(subject) {
-            known.extend(sample(call, vec![("prefix", prefix)], NEIGHBOURS_MAX).subjects);
+        if !others.is_whole {
+            for prefix in prefixes(subject) {
+                known.extend(sample(call, vec![("prefix", prefix)], NEIGHBOURS_MAX).subjects);
+            }
         }
-        near(&known).or_else(|| near(&indexed_subjects(call, subject)?))
+        let has_labels = LABELS.iter().any(|it| others.properties.contains(*it));
+        let may_be_indexed = !others.is_whole || has_labels;
+        near(&known).or_else(|| may_be_indexed.then(|| near_in_index(call, subject))?)
     }
 
     /// Those of the subject, else those of others unless one of these has this very property.
@@ -111,7 +114,8 @@ impl<'a> NameLookup<'a> {
         if self.own.properties.contains(property) {
             return None;
         }
-        if let Some(near) = near(&self.own.properties) {
+        let siblings = &self.own.properties;
+        if let Some(near) = nearest(property, siblings, similar::of_sibling_properties) {
             return Some(near);
         }
         let call = self.call;
@@ -199,30 +203,36 @@ fn sample(call: &ToolCall<'_>, mut terms: RequestTerms, limit: usize) -> NameSam
     }
 }
 
-fn indexed_subjects(call: &ToolCall<'_>, subject: &str) -> Option<BTreeSet<String>> {
+/// The near subjects that the text index finds, else those whose label is the subject's name.
+fn near_in_index(call: &ToolCall<'_>, subject: &str) -> Option<String> {
     let name = words(split(subject).1).join(" ");
     // No typo is looked for in a number, and the prefixes have found its other styles.
     name.contains(char::is_alphabetic).then_some(())?;
-    let terms = [
-        ("q", name),
+    let terms = vec![
+        ("q", name.clone()),
         ("limit", NEIGHBOURS_MAX.to_string()),
         ("valid_at", "any".to_owned()),
         ("detail", "brief".to_owned()),
         ("claims", "1".to_owned()),
     ];
-    let found = call.client.get("/v1/search", &terms).ok()?.taken().ok()?;
-    let hits = understood::<SearchAnswer>(found).ok()?.result.hits;
-    Some(
-        hits.iter()
-            .map(|hit| hit.answer.question().0.to_owned())
-            .collect(),
-    )
+    let hits = call
+        .glance::<SearchAnswer>("/v1/search", terms)?
+        .result
+        .hits;
+    let subject_of = |hit: &SearchHit| hit.answer.question().0.to_owned();
+    let is_label = |hit: &&SearchHit| {
+        let is_name = |claim: &&Claim| words(&claim.object.to_string()).join(" ") == name;
+        LABELS.contains(&hit.answer.question().1) && counting(&hit.answer).iter().any(is_name)
+    };
+    let found = hits.iter().map(subject_of).collect();
+    let labelled = hits.iter().filter(is_label).map(subject_of).collect();
+    nearest(subject, &found, similar::of_subjects)
+        .or_else(|| nearest(subject, &labelled, |_, _| Some(NameLikeness::SameWords)))
 }
 
 fn indexed_properties(call: &ToolCall<'_>, property: &str) -> Option<BTreeSet<String>> {
     let name = Some(words(property).join(" ")).filter(|name| !name.is_empty())?;
-    let terms = [("q", name), ("limit", QUESTIONS_MAX.to_string())];
-    let found = call.client.get("/v1/terms", &terms).ok()?.taken().ok()?;
-    let terms = understood::<Terms>(found).ok()?.terms;
+    let terms = vec![("q", name), ("limit", QUESTIONS_MAX.to_string())];
+    let terms = call.glance::<Terms>("/v1/terms", terms)?.terms;
     Some(terms.into_iter().map(|term| term.name).collect())
 }

@@ -1,14 +1,14 @@
 //! The tools `subjects` and `words`: the names in use.
 
-use super::answers::{INCOMPLETE, INDEX_BEHIND, more, with_notes};
 use super::arguments::ToolArguments;
 use super::call::{ToolCall, with};
+use super::notes::{INCOMPLETE, INDEX_BEHIND, more, with_notes};
 use super::size::{BYTES_MAX, bounded, joined};
 use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use api::answer::Terms;
-use serde_json::Value;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 const SUBJECTS_DEFAULT: usize = 50;
 /// How many questions, or properties, one request asks for.
@@ -72,15 +72,17 @@ pub(super) fn words(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
     let mut is_behind = false;
     let mut may_be_incomplete = false;
     for _ in 0..PAGES_MAX {
-        let page = call.client.get_in_turn("/v1/terms", &terms)?.taken()?;
-        is_behind |= page.get("index_behind") == Some(&Value::Bool(true));
-        let page: Terms = understood(page)?;
+        let page: Terms = understood(call.client.get_in_turn("/v1/terms", &terms)?.taken()?)?;
+        is_behind |= page.index_behind;
         may_be_incomplete |= page.may_be_incomplete;
         words.extend(page.terms);
         if page.cursor.is_none() {
             break;
         }
         terms = with(&terms, "after", page.cursor);
+    }
+    if let Some(standing) = standing_properties(call, given) {
+        words.retain(|word| standing.contains(&word.name));
     }
     words.sort_by_key(|word| Reverse(word.claims));
     let lines = words.iter().take(WORDS_MAX);
@@ -97,6 +99,17 @@ pub(super) fn words(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
         listed(&lines),
         notes.map(|(_, note)| note.to_owned()),
     ))
+}
+
+/// The properties on which a claim counts, if one page has all questions. The text index also has
+/// those that were forgotten.
+fn standing_properties(call: &ToolCall<'_>, given: &ToolArguments) -> Option<BTreeSet<String>> {
+    let terms = with(&given.parameters(), "limit", Some(PAGE.to_string()));
+    let page = call.questions(terms).ok()?;
+    let answers = page.result.answers.iter();
+    let standing = answers.filter(|answer| !answer.candidates().is_empty());
+    let properties = standing.map(|answer| answer.question().1.to_owned());
+    page.meta.cursor.is_none().then(|| properties.collect())
 }
 
 fn listed(lines: &[String]) -> String {

@@ -14,6 +14,8 @@ mod forget;
 mod hints;
 mod http;
 mod listing;
+mod notes;
+mod outcome;
 mod remember;
 mod search;
 mod similar;

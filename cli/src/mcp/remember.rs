@@ -3,26 +3,29 @@
 //! A value joins a list under the list's timestamp. The other values are not stated again, so they
 //! keep their votes, sources and vectors, and two servers can add to one list at the same time.
 
-use super::answers::{AgentReply, fate, is_tie, ranked, values};
+use super::answers::ranked;
 use super::arguments::ToolArguments;
 use super::call::{ToolCall, about, with};
 use super::hints;
-use super::size::{MENTION_BYTES_MAX, bounded, joined};
+use super::outcome::outcome;
+use super::size::{bounded, joined};
 use super::statements::{
-    ADDED_META_KEY, ClaimList, POSITION_META_KEY, agree, in_order, position, states,
+    ADDED_META_KEY, CONFIDENCE_DEFAULT, POSITION_META_KEY, agree, in_order, position, states,
 };
 use crate::failure::CommandFailure;
-use crate::query::survey::counting;
 use crate::signing::{refused, signed_line, sole_author};
 use api::answer::{Answer, Claim};
 use model::record::{Confidence, Lifecycle, Meta, Object, Predicate, Subject, Validity, Vector};
 use model::{Assertion, InputRefusal, Timestamp};
 use std::collections::BTreeSet;
 
-const CONFIDENCE_DEFAULT: f64 = 0.5;
 /// How far a claim is dated ahead to follow the agent's last, whose clock may have been fast.
 /// Lenses count no later time.
 const AHEAD_MS_MAX: u64 = 5 * 60 * 1000;
+/// An agent signs no value that it did not name, so the lists of two agents compete.
+const OWN_LIST_ONLY: &str =
+    "`add` extends only your own list. If the values of others are true too, `add` them.";
+const QUOTED_LIST: &str = "The value is one text. For a list, send an array without quotes.";
 
 pub(super) fn remember(
     call: &ToolCall<'_>,
@@ -33,6 +36,7 @@ pub(super) fn remember(
     let adds = given.is_set("add")?;
     let mut objects = given.values()?;
     let confidence = given.number("confidence")?;
+    let is_quoted_list = matches!(objects.as_slice(), [only] if is_quoted_list(only));
     let question = about(&subject, Some(&property));
 
     let lock = call.lock(&subject);
@@ -72,10 +76,14 @@ pub(super) fn remember(
     drop(lock);
 
     let after = after.as_ref().ok();
-    let mut lines = match after.and_then(|page| Some((page.result.answers.first()?, &page.meta))) {
+    let answer = after.and_then(|page| Some((page.result.answers.first()?, &page.meta)));
+    let mut lines = match answer {
         Some((answer, meta)) => outcome(call, call.reply(meta), answer, (&before, &ids)),
         None => vec!["Stored. Whether it holds could not be read.".to_owned()],
     };
+    let is_opposed = answer.is_some_and(|(answer, _)| !ranked(answer).overruled.is_empty());
+    lines.extend((adds && is_opposed).then(|| OWN_LIST_ONLY.to_owned()));
+    lines.extend(is_quoted_list.then(|| QUOTED_LIST.to_owned()));
     lines.extend(hints.into_iter().flatten());
     Ok(bounded(joined(&lines)))
 }
@@ -164,6 +172,12 @@ impl StatementDraft {
     }
 }
 
+/// Whether a value is a list as JSON in a text, as some clients send one.
+fn is_quoted_list(object: &Object) -> bool {
+    let is_list = |text: &str| serde_json::from_str::<Vec<serde_json::Value>>(text).is_ok();
+    matches!(object, Object::Text(text) if is_list(text.as_str()))
+}
+
 /// The values that a list lacks, each once.
 fn missing(objects: Vec<Object>, list: &[&Claim]) -> Vec<Object> {
     let mut missing = Vec::<Object>::new();
@@ -174,97 +188,4 @@ fn missing(objects: Vec<Object>, list: &[&Claim]) -> Vec<Object> {
         }
     }
     missing
-}
-
-/// How the claims with the `new` ids came out, and what became of the agent's claims from `before`.
-fn outcome(
-    call: &ToolCall<'_>,
-    reply: AgentReply<'_>,
-    answer: &Answer,
-    (before, new): (&[&Claim], &BTreeSet<String>),
-) -> Vec<String> {
-    let mention = |list: &[&Claim]| values(list, MENTION_BYTES_MAX);
-    let own = in_order(
-        counting(answer)
-            .into_iter()
-            .filter(|it| call.is_own(it))
-            .collect(),
-    );
-    let ranked = ranked(answer);
-    let (lost, rivals): (Vec<_>, Vec<_>) =
-        (ranked.overruled.into_iter()).partition(|list| list.iter().all(|it| call.is_own(it)));
-    let lost = lost.concat();
-    let excluded = answer
-        .excluded()
-        .iter()
-        .find(|it| new.contains(&it.claim.id));
-    let is_listed = new.is_empty() || own.iter().any(|claim| new.contains(&claim.id));
-
-    let done = if new.is_empty() {
-        "You had that already"
-    } else {
-        "Stored"
-    };
-    let verdict = match excluded.filter(|_| !is_listed) {
-        Some(excluded) => format!("but it does not count: {}", fate(excluded)),
-        None if !is_listed => "but it is not among the claims that count.".to_owned(),
-        None if lost.is_empty() => "and it holds.".to_owned(),
-        None if lost.len() == own.len() => "but it does not hold.".to_owned(),
-        None => format!("but {} does not hold.", mention(&lost)),
-    };
-    let mut lines = vec![format!("{done}, {verdict}")];
-    if !is_listed || !lost.is_empty() {
-        lines.extend(
-            (!ranked.held.is_empty()).then(|| format!("holds: {}", reply.mention(&ranked.held))),
-        );
-        lines.extend(
-            answer
-                .decided()
-                .filter(|_| is_listed)
-                .map(|it| reply.why(it)),
-        );
-    } else {
-        let is_own_value = |claim: &Claim| is_among(claim, &own);
-        let others = ranked.held.into_iter().map(|list| {
-            list.into_iter()
-                .filter(|claim| !is_own_value(claim))
-                .collect::<ClaimList<'_>>()
-        });
-        let others: Vec<_> = others.filter(|list| !list.is_empty()).collect();
-        lines.extend(
-            (!others.is_empty()).then(|| format!("holds as well: {}", reply.mention(&others))),
-        );
-        lines
-            .extend((!rivals.is_empty()).then(|| format!("overruled: {}", reply.mention(&rivals))));
-        lines.extend(
-            answer
-                .decided()
-                .filter(|it| is_tie(it))
-                .map(|it| reply.why(it)),
-        );
-    }
-    if own.len() > 1 && own.iter().any(|claim| !new.contains(&claim.id)) {
-        lines.push(format!("Your list is now {}.", mention(&own)));
-    }
-    let replaced: Vec<_> = before
-        .iter()
-        .copied()
-        .filter(|it| !is_among(it, &own))
-        .collect();
-    if is_listed && !replaced.is_empty() {
-        let replaced = mention(&replaced);
-        lines.push(format!(
-            "It replaces your {replaced}. If that is true too, `add` it again."
-        ));
-    }
-    lines
-}
-
-/// Whether a list has the value of a claim.
-fn is_among(claim: &Claim, list: &[&Claim]) -> bool {
-    let value = claim.object.compared();
-    list.iter().any(|other| {
-        let is_in_row = claim.value_row.is_some() && claim.value_row == other.value_row;
-        is_in_row || claim.id == other.id || value.is_some_and(|it| states(&other.object, it))
-    })
 }

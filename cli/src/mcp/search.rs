@@ -1,17 +1,17 @@
 //! The tool `search`: a line for each question that was found, with what holds.
 
-use super::answers::{AgentReply, INCOMPLETE, INDEX_BEHIND, more, ranked, with_notes};
+use super::answers::{AgentReply, is_tie, ranked};
 use super::arguments::ToolArguments;
 use super::authors::AuthorNames;
-use super::call::{RequestTerms, ToolCall, about, with};
+use super::call::{RequestTerms, ToolCall, with};
+use super::notes::{INCOMPLETE, INDEX_BEHIND, more, with_notes};
 use super::size::page;
 use crate::client::typed::understood;
 use crate::failure::CommandFailure;
-use crate::query::labels::{ClaimPeriod, time_parameter};
+use crate::query::labels::ClaimPeriod;
 use crate::query::survey::counting;
-use api::answer::{SearchAnswer, SearchHit};
+use api::answer::{Answer, SearchAnswer, SearchHit};
 use model::search::ClaimSearch;
-use serde::Deserialize;
 use std::collections::BTreeSet;
 
 const LIMIT_DEFAULT: usize = 10;
@@ -25,28 +25,32 @@ pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
         words
     });
     let terms = with(&given.parameters(), "q", words);
-    let mut found = FoundLines::default();
     let mut cursor = given.text("cursor");
+    let mut found = FoundLines::default();
+    let dated = match cursor.is_none() && given.text("valid_at").is_none() {
+        true => found.read_other_periods(call, &terms, limit)?,
+        false => Vec::new(),
+    };
+    let wanted = limit.saturating_sub(dated.len()).max(1);
     for _ in 0..PAGES_MAX {
-        let wanted = limit.saturating_sub(found.lines.len());
-        let terms = with(
-            &with(&terms, "cursor", cursor),
-            "limit",
-            Some(wanted.to_string()),
-        );
-        cursor = found.add_page(call, terms)?;
-        if cursor.is_none() || found.lines.len() >= limit {
+        let mut terms = with(&terms, "cursor", cursor);
+        terms.push(("limit", (wanted - found.lines.len()).to_string()));
+        let page: SearchAnswer = understood(call.get("/v1/search", terms)?)?;
+        found.add(call, &page);
+        cursor = page.meta.cursor;
+        if cursor.is_none() || found.lines.len() >= wanted {
             break;
         }
     }
-    if cursor.is_none() && given.text("valid_at").is_none() {
-        found.add_other_periods(call, &terms, limit)?;
-    }
-    let notes = found.notes().into_iter().chain(more(cursor.as_deref()));
+    found.merge(dated, limit);
+    let is_listing = given.text("words").is_none_or(|it| it.trim().is_empty());
+    let listing = is_listing.then(|| "No words were given: these are the latest.".to_owned());
+    let notes = listing.into_iter().chain(found.notes());
+    let notes = notes.chain(more(cursor.as_deref()));
     let text = match found.lines.is_empty() {
-        true if cursor.is_some() => "Nothing so far.".to_owned(),
+        true if cursor.is_some() || found.is_behind => "Nothing so far.".to_owned(),
         true => "There are no claims like that.".to_owned(),
-        false => page(found.lines),
+        false => page(found.lines.into_iter().map(|line| line.text).collect()),
     };
     Ok(with_notes(text, notes))
 }
@@ -54,139 +58,113 @@ pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
 /// What one call has found.
 #[derive(Default)]
 struct FoundLines {
-    lines: Vec<String>,
-    questions: BTreeSet<(String, String)>,
+    /// The best first.
+    lines: Vec<FoundLine>,
+    /// The words that the guesses among the lines only resemble.
     guessed_words: BTreeSet<String>,
-    has_all_words: bool,
     is_behind: bool,
     may_be_incomplete: bool,
 }
 
-/// How far a page can be relied on. Earlier releases tell none of this.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct SearchCaveats {
-    index_behind: bool,
-    guessed_words: Vec<String>,
+/// A hit as the agent reads it.
+struct FoundLine {
+    text: String,
+    question: (String, String),
+    has_all_words: bool,
+    score: f64,
 }
 
 impl FoundLines {
-    /// Returns the cursor of the next page.
-    fn add_page(
-        &mut self,
-        call: &ToolCall<'_>,
-        terms: RequestTerms,
-    ) -> Result<Option<String>, CommandFailure> {
-        let (found, guesses) = self.read(call, terms)?;
+    fn add(&mut self, call: &ToolCall<'_>, SearchAnswer { result, meta }: &SearchAnswer) {
         let reply = AgentReply(AuthorNames {
             local: &call.names,
-            published: &found.meta.agents,
-            sources: &found.meta.sources,
+            published: &meta.agents,
+            sources: &meta.sources,
         });
-        for (hit, is_guess) in found.result.hits.iter().zip(guesses) {
-            self.add(reply, hit, is_guess);
+        let hits = result.hits.iter();
+        self.lines
+            .extend(hits.map(|hit| FoundLine::of(reply, hit, &hit.answer)));
+        if result.hits.iter().any(|hit| hit.guessed) {
+            self.guessed_words.extend(meta.guessed_words.clone());
         }
-        Ok(found.meta.cursor)
+        self.is_behind |= meta.index_behind;
+        self.may_be_incomplete |= meta.may_be_incomplete;
     }
 
-    /// Adds the matches among claims that are not valid now, each answered for its own period.
-    fn add_other_periods(
+    /// Those of the best matches that are not valid now, each answered for its own period. Without
+    /// them a figure of last year would be found only by an agent that knows its year.
+    fn read_other_periods(
         &mut self,
         call: &ToolCall<'_>,
         terms: &RequestTerms,
         limit: usize,
-    ) -> Result<(), CommandFailure> {
-        let mut terms = with(terms, "cursor", None);
+    ) -> Result<Vec<FoundLine>, CommandFailure> {
+        let mut terms = terms.clone();
         terms.extend([("valid_at", "any".to_owned()), ("limit", limit.to_string())]);
-        let (found, guesses) = self.read(call, terms)?;
-        for (hit, is_guess) in found.result.hits.into_iter().zip(guesses) {
-            let (subject, predicate) = hit.answer.question();
-            let is_new = !self
-                .questions
-                .contains(&(subject.to_owned(), predicate.to_owned()));
-            let claim = counting(&hit.answer)
-                .into_iter()
-                .find(|it| it.id == hit.claim);
-            let period = claim.map(ClaimPeriod::of);
-            let Some(period) = period.filter(|it| is_new && !it.contains(call.now().ms())) else {
+        let found: SearchAnswer = match call.get("/v1/search", terms) {
+            // The search for now will tell why, unless the node is too old for periods.
+            Err(CommandFailure::Refused(_)) => return Ok(Vec::new()),
+            page => understood(page?)?,
+        };
+        self.is_behind |= found.meta.index_behind;
+        let mut lines = Vec::new();
+        for hit in &found.result.hits {
+            let mut claims = counting(&hit.answer).into_iter();
+            let period = claims.find(|it| it.id == hit.claim).map(ClaimPeriod::of);
+            let Some(period) = period.filter(|it| !it.contains(call.now().ms())) else {
                 continue;
             };
-            let moment = Some(time_parameter(period.moment()));
-            let mut then =
-                call.query(with(&about(subject, Some(predicate)), "valid_at", moment))?;
-            if let Some(answer) = then.result.answers.pop() {
-                self.add(
-                    call.reply(&then.meta),
-                    &SearchHit { answer, ..hit },
-                    is_guess,
-                );
+            let then = call.query_in(&hit.answer, &period)?;
+            let answer = then.result.answers.first();
+            lines.extend(answer.map(|it| FoundLine::of(call.reply(&then.meta), hit, it)));
+        }
+        Ok(lines)
+    }
+
+    /// Puts lines on other questions at their ranks, while there is room.
+    fn merge(&mut self, others: Vec<FoundLine>, limit: usize) {
+        let rank = |line: &FoundLine| (line.has_all_words, line.score);
+        for other in others {
+            let is_new = self.lines.iter().all(|it| it.question != other.question);
+            if is_new && self.lines.len() < limit {
+                let place = self.lines.partition_point(|it| rank(it) >= rank(&other));
+                self.lines.insert(place, other);
             }
         }
-        Ok(())
-    }
-
-    /// A page, and for each hit whether it is a guess.
-    fn read(
-        &mut self,
-        call: &ToolCall<'_>,
-        terms: RequestTerms,
-    ) -> Result<(SearchAnswer, Vec<bool>), CommandFailure> {
-        let page = call.get("/v1/search", terms)?;
-        let caveats = page
-            .get("meta")
-            .and_then(|it| SearchCaveats::deserialize(it).ok());
-        let caveats = caveats.unwrap_or_default();
-        let hits = page
-            .pointer("/result/hits")
-            .and_then(|hits| hits.as_array());
-        let guesses = hits.into_iter().flatten();
-        let guesses = guesses
-            .map(|hit| hit.get("guessed").is_some_and(|it| it == true))
-            .collect();
-        let found: SearchAnswer = understood(page)?;
-        self.is_behind |= caveats.index_behind;
-        self.guessed_words.extend(caveats.guessed_words);
-        self.may_be_incomplete |= found.meta.may_be_incomplete;
-        Ok((found, guesses))
-    }
-
-    fn add(&mut self, reply: AgentReply<'_>, hit: &SearchHit, is_guess: bool) {
-        let (subject, predicate) = hit.answer.question();
-        self.questions
-            .insert((subject.to_owned(), predicate.to_owned()));
-        self.has_all_words |= hit.all_words;
-        let mut line = reply.brief(&hit.answer);
-        let mut overruled = ranked(&hit.answer).overruled;
-        overruled.retain(|list| list.iter().any(|claim| claim.id == hit.claim));
-        if !overruled.is_empty() {
-            line.push_str(&format!(
-                "; the match is overruled: {}",
-                reply.mention(&overruled)
-            ));
-        }
-        // In front, where a line that is cut keeps it.
-        self.lines.push(if is_guess {
-            format!("(a guess) {line}")
-        } else {
-            line
-        });
     }
 
     fn notes(&self) -> Vec<String> {
-        let has_hits = !self.lines.is_empty();
         let guessed: Vec<_> = self.guessed_words.iter().map(String::as_str).collect();
+        let guessed = guessed.join(", ");
+        let is_partial = self.lines.first().is_some_and(|best| !best.has_all_words);
         let notes = [
-            (has_hits && !guessed.is_empty()).then(|| {
-                format!(
-                    "Guesses have words that only resemble: {}.",
-                    guessed.join(", ")
-                )
-            }),
-            (has_hits && !self.has_all_words)
-                .then(|| "No claim has all of these words.".to_owned()),
+            (!guessed.is_empty()).then(|| format!("Guesses only resemble: {guessed}.")),
+            is_partial.then(|| "None of these has all the words.".to_owned()),
             self.is_behind.then(|| INDEX_BEHIND.to_owned()),
             self.may_be_incomplete.then(|| INCOMPLETE.to_owned()),
         ];
         notes.into_iter().flatten().collect()
+    }
+}
+
+impl FoundLine {
+    /// What holds, and the claim that was found if that lost.
+    fn of(reply: AgentReply<'_>, hit: &SearchHit, answer: &Answer) -> Self {
+        // In front, where a line that is cut keeps it.
+        let mark = if hit.guessed { "(a guess) " } else { "" };
+        let mut text = format!("{mark}{}", reply.brief(answer));
+        let mut overruled = ranked(answer).overruled;
+        overruled.retain(|list| list.iter().any(|claim| claim.id == hit.claim));
+        if !overruled.is_empty() && !answer.decided().is_some_and(is_tie) {
+            text.push_str("; the match is overruled: ");
+            text.push_str(&reply.mention(&overruled));
+        }
+        let (subject, property) = answer.question();
+        Self {
+            text,
+            question: (subject.to_owned(), property.to_owned()),
+            has_all_words: hit.all_words,
+            score: hit.score.get(),
+        }
     }
 }

@@ -24,7 +24,7 @@ pub(super) enum NameLikeness {
     /// Subjects that differ in their scheme.
     OtherScheme,
     Typo,
-    /// Subjects of which one has all words of the other.
+    /// One has all words of the other.
     Part,
 }
 
@@ -47,15 +47,12 @@ pub(super) fn of_subjects(one: &str, other: &str) -> Option<NameLikeness> {
     let segments = path.map(words).zip(other_path.map(words));
     let mut different = segments.filter(|(one, other)| one != other);
     let (one, other) = different.next().filter(|_| different.next().is_none())?;
-    let is_within = |part: &[String], whole: &[String]| {
-        !part.is_empty() && part.iter().all(|word| whole.contains(word))
-    };
     if numbers(&one) != numbers(&other) {
         None
     } else if is_typo(&one, &other) {
         Some(NameLikeness::Typo)
     } else {
-        (is_within(&one, &other) || is_within(&other, &one)).then_some(NameLikeness::Part)
+        is_part(&one, &other).then_some(NameLikeness::Part)
     }
 }
 
@@ -70,6 +67,15 @@ pub(super) fn of_properties(one: &str, other: &str) -> Option<NameLikeness> {
         || letters.chars().count() >= TWO_TYPOS_CHARS_MIN;
     (begins_alike && numbers(&one) == numbers(&other) && is_typo(&one, &other))
         .then_some(NameLikeness::Typo)
+}
+
+/// Properties of one subject are also near if one is a part of the other: `drink` of
+/// `favorite_drink`.
+pub(super) fn of_sibling_properties(one: &str, other: &str) -> Option<NameLikeness> {
+    of_properties(one, other).or_else(|| {
+        let [one, other] = [one, other].map(words);
+        (numbers(&one) == numbers(&other) && is_part(&one, &other)).then_some(NameLikeness::Part)
+    })
 }
 
 /// The words of a name, in lower case and without accents. A capital after a small letter begins a
@@ -101,6 +107,14 @@ fn are_same(one: &[String], other: &[String]) -> bool {
     let is_reworded = !stems(one).is_empty() && stems(one) == stems(other);
     let is_respaced = !one.is_empty() && one.concat() == other.concat();
     (is_reworded || is_respaced) && numbers(one) == numbers(other)
+}
+
+/// Whether either name has all words of the other.
+fn is_part(one: &[String], other: &[String]) -> bool {
+    let is_within = |part: &[String], whole: &[String]| {
+        !part.is_empty() && part.iter().all(|word| whole.contains(word))
+    };
+    is_within(one, other) || is_within(other, one)
 }
 
 fn singular(word: &str) -> String {

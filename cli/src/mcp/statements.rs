@@ -3,7 +3,7 @@
 //! A list is one claim for each value, all with the same timestamp. `meta.position` orders them.
 
 use crate::query::{ClaimPlace, placed};
-use api::answer::{Claim, ClaimObject, Decided};
+use api::answer::{Answer, Claim, ClaimObject, Decided, Excluded};
 use model::comparison::{ValueComparison, ValueGroups};
 use model::lens::ClaimValue;
 use std::cmp::Reverse;
@@ -14,6 +14,9 @@ pub(super) const POSITION_META_KEY: &str = "position";
 /// Where a claim that joined a list later, under the list's timestamp, has the time of that in
 /// milliseconds.
 pub(super) const ADDED_META_KEY: &str = "added";
+/// That of an agent that names none.
+pub(super) const CONFIDENCE_DEFAULT: f64 = 0.5;
+const COUNTS: &str = "counts";
 
 /// The claims of one author, in their order.
 pub(super) type ClaimList<'a> = Vec<&'a Claim>;
@@ -99,6 +102,70 @@ pub(super) fn agree(one: ClaimValue<'_>, other: ClaimValue<'_>) -> bool {
 /// Whether a claimed value is this one, in any spelling.
 pub(super) fn states(object: &ClaimObject, value: ClaimValue<'_>) -> bool {
     object.compared().is_some_and(|stated| agree(stated, value))
+}
+
+/// The claims that were made together and came to the same end, the latest first.
+pub(super) fn with_fates(answers: &[Answer]) -> Vec<(ClaimList<'_>, String)> {
+    let counting = answers.iter().flat_map(Answer::candidates);
+    let counting = counting.map(|claim| (claim, COUNTS.to_owned()));
+    let excluded = answers.iter().flat_map(|answer| {
+        answer
+            .excluded()
+            .iter()
+            .map(|it| match is_replaced_by_other_period(it, answer) {
+                true => (&it.claim, COUNTS.to_owned()),
+                false => (&it.claim, fate(it)),
+            })
+    });
+    let mut lists = BTreeMap::<_, ClaimList<'_>>::new();
+    for (claim, fate) in counting.chain(excluded) {
+        let when = Reverse((said_at(claim), claim.meta.contains_key(ADDED_META_KEY)));
+        let key = (when, &claim.authors, &claim.source_hash, fate);
+        lists.entry(key).or_default().push(claim);
+    }
+    let lists = lists.into_iter();
+    lists
+        .map(|((.., fate), list)| (in_order(list), fate))
+        .collect()
+}
+
+/// Why a claim does not count.
+pub(super) fn fate(excluded: &Excluded) -> String {
+    let what = match &*excluded.reason {
+        "outdated" | "superseded" => "replaced",
+        "retracted" => "retracted",
+        "quarantined" => "quarantined by a curator",
+        "source_withdrawn" => "its source was withdrawn",
+        "superseded_epoch" => "its epoch was superseded",
+        _ => &excluded.explanation,
+    };
+    match excluded.retraction_reason.as_deref() {
+        None | Some("") => what.to_owned(),
+        Some(reason) => format!("{what}: {reason}"),
+    }
+}
+
+/// Asked for all periods, a node calls each earlier claim of an author outdated. In its own period,
+/// only a claim that reaches into that period replaces it.
+fn is_replaced_by_other_period(excluded: &Excluded, answer: &Answer) -> bool {
+    let claim = &excluded.claim;
+    let ends = |it: &Claim| (it.valid_from.unwrap_or(0), it.valid_to.unwrap_or(u64::MAX));
+    let (from, to) = ends(claim);
+    let outdated = answer
+        .excluded()
+        .iter()
+        .filter(|it| it.reason == "outdated");
+    let others = answer
+        .candidates()
+        .iter()
+        .chain(outdated.map(|it| &it.claim));
+    let mut later = others
+        .filter(|it| it.authors == claim.authors && it.timestamp > claim.timestamp)
+        .map(ends)
+        .peekable();
+    excluded.reason == "outdated"
+        && later.peek().is_some()
+        && later.all(|(begin, end)| end <= from || to <= begin)
 }
 
 /// What claims of one value share. A node of an earlier release tells no rows.

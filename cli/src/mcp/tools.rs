@@ -187,3 +187,38 @@ fn schema(field: &ToolField) -> Value {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn assert_plain(schema: &Value) {
+        for (keyword, value) in schema.as_object().unwrap() {
+            match keyword.as_str() {
+                "type" | "description" => assert!(value.is_string(), "{schema}"),
+                "required" => assert!(value.is_array(), "{schema}"),
+                "items" => assert_plain(value),
+                "anyOf" => value.as_array().unwrap().iter().for_each(assert_plain),
+                "properties" => value.as_object().unwrap().values().for_each(assert_plain),
+                other => panic!("{other} in {schema}"),
+            }
+        }
+    }
+
+    #[test]
+    fn a_schema_has_no_list_as_a_type_and_no_rare_keyword() {
+        for tool in &TOOLS {
+            assert_plain(&json!(tool.described().input_schema));
+        }
+    }
+
+    #[test]
+    fn only_forget_is_marked_destructive() {
+        for tool in &TOOLS {
+            let hints = tool.described().annotations.unwrap();
+            let writes = ["remember", "forget"].contains(&tool.name);
+            assert_eq!(hints.destructive_hint, Some(tool.name == "forget"));
+            assert_eq!(hints.read_only_hint, Some(!writes));
+        }
+    }
+}

@@ -24,13 +24,15 @@ async def call(agent: Client, tool: str, **given: object) -> str:
 
 
 async def finds(agent: Client, what: str, tool: str, **given: object) -> None:
-    """Asks until it is there: a search finds a claim a moment after it was made."""
+    """Asks again only while the answer says that the index is not current."""
     said = ""
     for _ in range(900):
         try:
             said = await call(agent, tool, **given)
         except ValueError as error:  # the text index is still being made
             said = str(error)
+        else:
+            assert what in said or "index is behind" in said, said
         if what in said:
             return
         await asyncio.sleep(0.1)
@@ -63,6 +65,12 @@ async def talk(ann: Client, bob: Client) -> None:
     await call(bob, "remember", **office, value="Yaounde")
     answer = await call(bob, "ask", **office)
     assert 'supports: "Yaounde" (bob' in answer and "overruled" not in answer, answer
+
+    team = {"subject": "project://apollo", "property": "team"}
+    await call(bob, "remember", **team, value=["Kim", "Lee"])
+    await call(bob, "remember", **team, value="Ada", add=True)
+    await call(bob, "forget", **team, value="Kim")
+    assert 'holds: ["Lee", "Ada"] (bob' in await call(ann, "ask", **team)
 
     await call(ann, "forget", **APOLLO, reason="it was a guess")
     answer = await call(ann, "ask", **APOLLO)
