@@ -43,11 +43,11 @@ fn resembles_key(value: &str) -> bool {
     let value = value.to_ascii_lowercase();
     value.split(|letter| !is_in_token(letter)).any(|word| {
         let mut parts = word.rsplit(['_', '-']);
-        let mut is_next = |chars: &usize| {
+        let is_next = |chars: &usize| {
             let is_hex = |part: &str| part.bytes().all(|byte| byte.is_ascii_hexdigit());
             (parts.next()).is_some_and(|part| part.len() == *chars && is_hex(part))
         };
-        word.starts_with(KEY_PREFIX) || KEY_PART_CHARS.iter().rev().all(&mut is_next)
+        word.starts_with(KEY_PREFIX) || KEY_PART_CHARS.iter().rev().all(is_next)
     })
 }
 

@@ -17,6 +17,8 @@ const PAGE: usize = 500;
 const PAGES_MAX: usize = 20;
 /// The most properties that are listed.
 const WORDS_MAX: usize = 200;
+/// Where agents publish their names. These subjects are ids, and listed only by their prefix.
+const AGENT_SCHEME: &str = "agent://";
 
 /// The subjects on which a claim counts. They come from the store: the text index also has those
 /// that were forgotten.
@@ -26,6 +28,7 @@ pub(super) fn subjects(
 ) -> Result<String, CommandFailure> {
     let limit = given.limit(SUBJECTS_DEFAULT)?;
     let terms = given.parameters();
+    let has_prefix = given.text("prefix").is_some();
     let read = |cursor: &Option<String>, limit: usize| {
         let terms = with(&terms, "cursor", cursor.clone());
         call.questions(with(&terms, "limit", Some(limit.to_string())))
@@ -40,7 +43,11 @@ pub(super) fn subjects(
         let mut beyond = None;
         for (place, answer) in page.result.answers.iter().enumerate() {
             let (subject, _) = answer.question();
-            if answer.candidates().is_empty() || subjects.last().is_some_and(|it| it == subject) {
+            let is_hidden = !has_prefix && subject.starts_with(AGENT_SCHEME);
+            if is_hidden
+                || answer.candidates().is_empty()
+                || subjects.last().is_some_and(|it| it == subject)
+            {
                 continue;
             }
             bytes += subject.len() + 1;
