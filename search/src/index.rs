@@ -68,8 +68,8 @@ impl ClaimIndex {
         Self::of(&builder.open_or_create(UnsyncedFolder::create(folder)?)?)
     }
 
-    /// Opens the index in a folder as of its last commit, with the note of that. Nothing if there is
-    /// none, or one of another version, or if a file is damaged. Cost: a read of all its files.
+    /// Opens the index in a folder as of its last commit, with the note of that. Nothing if there
+    /// is none, or one of another version, or if a file is damaged. Cost: a read of all its files.
     pub fn open(folder: &Path) -> Option<(Self, String)> {
         let index = Index::open(UnsyncedFolder::open(folder).ok()?).ok()?;
         let committed = index.load_metas().ok()?;

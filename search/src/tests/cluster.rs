@@ -76,7 +76,10 @@ proptest! {
 
     #[test]
     fn three_indexes_rank_as_one_page_by_page_also_with_one_down(
-        claims in vec((0..16_u8, select(&["p", "name"][..]), vec(select(&STORED[..]), 1..5)), 0..40),
+        claims in vec(
+            (0..16_u8, select(&["p", "name"][..]), vec(select(&STORED[..]), 1..5)),
+            0..40,
+        ),
         searches in vec(vec(select(&ASKED[..]), 0..4), 8),
     ) {
         let one = index_of(&claims, |_| true, 30);
