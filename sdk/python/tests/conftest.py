@@ -2,9 +2,12 @@
 
 import os
 import socket
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
+from own_node import OwnNode, running
 from stemedb import Memory
 
 
@@ -12,6 +15,15 @@ from stemedb import Memory
 def stemedb() -> str:
     """Return the program."""
     return os.environ["STEMEDB"]
+
+
+@pytest.fixture
+def start_node(stemedb: str, tmp_path: Path) -> Iterator[Callable[..., OwnNode]]:
+    """Yield what starts a node for this test alone, from a program and with settings."""
+    with ExitStack() as nodes:
+        yield lambda program=stemedb, **settings: nodes.enter_context(
+            running(program, tmp_path, settings)
+        )
 
 
 @pytest.fixture

@@ -54,10 +54,7 @@ def test_a_search_by_meaning_finds_what_there_is_now(bob: Memory) -> None:
         store.delete(notes, "deleted")
         StemeStore(bob).put(notes, "changed", {"text": "aaaa"})
         found = store.search(notes, query="zz")
-    assert [(item.key, (item.score or 0) > 0.9) for item in found] == [
-        ("kept", True),
-        ("changed", False),
-    ]
+    assert [(item.key, (item.score or 0) > 0.9) for item in found] == [("kept", True)]
 
 
 def test_a_graph_remembers(ann: Memory) -> None:

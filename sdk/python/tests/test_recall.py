@@ -4,9 +4,9 @@ import asyncio
 from datetime import UTC, date, datetime
 from typing import Any
 
-import httpx
 import pytest
-from stemedb import AsyncMemory, Memory, RefusedError
+from langgraph.store.base import GetOp, PutOp, SearchOp
+from stemedb import Memory, RefusedError
 from stemedb.langgraph import StemeStore
 from stemedb.openai_agents import StemeSession
 
@@ -29,6 +29,24 @@ def test_a_list_keeps_its_order_and_changes(ann: Memory, bob: Memory) -> None:
     assert ann.ask(*question).values == ["wash", "boil", "serve"]
     assert ann.remove(*question, ["wash", "boil", "serve"]) == 3
     assert not ann.ask(*question)
+
+
+def test_an_added_value_shares_the_period_of_its_list(ann: Memory) -> None:
+    question = ("list://rota", "on_call")
+    ann.say(*question, "eve", valid_from="2098-01-01")
+    ann.say(*question, ["ada", "bo"], valid_to="2098-01-01", meta={"position": "first line"})
+    ann.add(*question, "cy")
+    assert ann.ask(*question).values[-1] == "cy"
+    assert ann.remove(*question, ["ada", "bo", "cy"]) == 3
+    assert ann.ask(*question, valid_at="2099-01-01").values == ["eve"]
+
+
+def test_a_list_keeps_its_order_if_another_agent_supports_a_value(ann: Memory, bob: Memory) -> None:
+    question = ("list://trip", "stops")
+    ann.say(*question, ["Rome", "Bern", "Oslo"])
+    bob.add(*question, "Riga")
+    ann.add(*question, "Riga", confidence=0.9)
+    assert ann.ask(*question).values == ["Rome", "Bern", "Oslo", "Riga"]
 
 
 def test_dates_are_times(ann: Memory) -> None:
@@ -61,20 +79,6 @@ def test_similar_answers_the_whole_question(bob: Memory) -> None:
     assert (found.value, found.match and found.match.value) == ("none", "a dog")
 
 
-def test_search_sends_its_vector_and_falls_back_to_words() -> None:
-    sent = []
-
-    def released_node(request: httpx.Request) -> httpx.Response:
-        sent.append((request.method, b'"vector"' in request.content))
-        if request.method == "POST":
-            return httpx.Response(405, json={"status": 405})
-        return httpx.Response(200, json={"result": {"hits": []}, "meta": {"cursor": None}})
-
-    memory = AsyncMemory("ann", embed=embed, transport=httpx.MockTransport(released_node))
-    assert asyncio.run(memory.search("dog")) == []
-    assert sent == [("POST", True), ("GET", False)]
-
-
 def test_a_store_ranks_every_item_by_its_best_field() -> None:
     with Memory("ann", embed=embed) as ann:
         store, labels = StemeStore(ann, fields=["a", "b"]), ("ranks", "line\n")
@@ -82,11 +86,21 @@ def test_a_store_ranks_every_item_by_its_best_field() -> None:
         store.put(labels, "near", {"a": "cat", "b": "dog"})
         store.put(labels, "bare", {"a": "dog"}, index=False)
         found = store.search(labels, query="dog")
-        assert [item.key for item in found] == ["near", "far", "bare"]
-        assert [item.score for item in found] == pytest.approx([1, -0.6, None], abs=0.01)
+        assert [item.key for item in found] == ["near", "far"]
+        assert [item.score for item in found] == pytest.approx([1, -0.6], abs=0.01)
         for wanted in ({"user.role": "admin"}, {"user": {"role": {"$eq": "admin"}}}):
             assert [item.key for item in store.search(labels, filter=wanted)] == ["far"]
         store.delete(labels, "far")
+
+
+def test_a_store_refuses_a_bad_batch_whole(ann: Memory) -> None:
+    store = StemeStore(ann)
+    store.put(("batch",), "kept", {"owner's No.": 1})
+    assert len(store.search(("batch",), filter={"owner's No.": 1})) == 1
+    for bad in (GetOp(("a.b",), "key"), SearchOp(("batch",), filter={"$.user": 1})):
+        with pytest.raises(ValueError, match="Invalid"):
+            store.batch([PutOp(("batch",), "lost", {}), bad])
+    assert store.get(("batch",), "lost") is None
 
 
 def test_a_turn_is_stored_whole_or_not_at_all(ann: Memory, monkeypatch: pytest.MonkeyPatch) -> None:

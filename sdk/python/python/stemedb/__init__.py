@@ -11,7 +11,8 @@ from stemedb.answers import Answer, Answers, Claim, Conflict, Decision, Position
 from stemedb.blocking import Memory
 from stemedb.errors import RefusedError, StemeError, UnavailableError
 from stemedb.keys import AgentKey
-from stemedb.memory import AsyncMemory, verify_receipt, verify_record
+from stemedb.memory import AsyncMemory
+from stemedb.signing import verify_receipt, verify_record
 from stemedb.values import Subject
 
 __all__ = [

@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass, field, fields, replace
 from functools import cache
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
+from stemedb.lists import ADDED, POSITION, in_list_order, meta_number
 from stemedb.values import Value, from_ms, from_object
 
 if TYPE_CHECKING:
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from stemedb.keys import LocalNames
 
 _SHORT_ID = 8
+_LAST_MS = 253_402_300_799_000
 _NOBODY = "There are no claims on that."
 _AGENT = re.compile(r"“[^”]*”|agent ([0-9a-f]{8})\b")
 _ACTING = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]")
@@ -65,10 +67,19 @@ class Claim:
     """The unit of a number: its own, else that of its predicate."""
     position: int | None = None
     """Its place in its author's list, from 0."""
+    added_at: datetime | None = None
+    """When it joined a list, if that was later than `said_at`."""
+    valid_from: datetime | None = None
+    valid_to: datetime | None = None
+    stated_subject: str = ""
+    """The subject as the claim names it, if that is an alias of `subject`."""
+    stated_predicate: str = ""
+    """The same for `predicate`."""
 
     def __str__(self) -> str:
         """Return the value, who says so and when."""
-        said = f"{_quantity(self)} ({self.who}, {self.said_at:%Y-%m-%d %H:%M} UTC)"
+        when = self.added_at or self.said_at
+        said = f"{_quantity(self)} ({self.who}, {when:%Y-%m-%d %H:%M} UTC)"
         return _line(f"{said}: {self.why_not}" if self.why_not else said)
 
 
@@ -131,6 +142,8 @@ class Answer:
     """Of a search, the claim that matched. It may be overruled."""
     guessed: bool = False
     """Of a search, whether the match rests on a prefix or a misspelling."""
+    _winner_place: int = field(default=0, repr=False)
+    """How many of `beside` come before the winner in a list."""
 
     @property
     def value(self) -> Value | None:
@@ -154,12 +167,9 @@ class Answer:
 
     @property
     def _held(self) -> tuple[Claim, ...]:
-        if not (winner := self.winner):
+        if not self.winner:
             return self.beside
-        held = (winner, *self.beside)
-        if all(claim.position is None for claim in held):
-            return held
-        return tuple(sorted(held, key=lambda one: (one.agents != winner.agents, list_order(one))))
+        return (*self.beside[: self._winner_place], self.winner, *self.beside[self._winner_place :])
 
     def __bool__(self) -> bool:
         """Whether anything holds."""
@@ -260,6 +270,9 @@ Answered = TypeVar("Answered", Claim, Answer, Conflict)
 class Answers(list[Answered], Generic[Answered]):
     """A list that also makes a table."""
 
+    index_behind: bool = False
+    """Of a search, whether it may lack the latest claims."""
+
     def to_dataframe(self) -> pd.DataFrame:
         """Return a row a claim. It needs pandas."""
         import pandas as pd  # noqa: PLC0415
@@ -291,6 +304,7 @@ class Reader:
         self._known = cache(names.get)
         self._agents: Mapping[str, str] = (meta or {}).get("agents", {})
         self._sources: Mapping[str, Any] = (meta or {}).get("sources", {})
+        self.lens_version: int = (meta or {}).get("lens_version", 0)
 
     def claim(
         self,
@@ -319,7 +333,12 @@ class Reader:
             why_not=why_not["explanation"],
             record=(record["right"], record["of"]) if record else None,
             unit=claim.get("unit", ""),
-            position=_list_position(claim),
+            position=meta_number(claim, POSITION),
+            added_at=_time(meta_number(claim, ADDED)),
+            valid_from=_time(claim.get("valid_from")),
+            valid_to=_time(claim.get("valid_to")),
+            stated_subject=claim.get("stated_subject", ""),
+            stated_predicate=claim.get("stated_predicate", ""),
         )
 
     def answer(self, answer: Mapping[str, Any]) -> Answer:
@@ -329,8 +348,11 @@ class Reader:
                 "this lens decides nothing: `history` and `contested` show what is said"
             )
         winner, beside, others = answer["winner"], answer.get("beside", []), answer["runners_up"]
-        if winner:
-            beside, others = _as_listed(winner, beside, others)
+        held = [winner, *beside] if winner else beside
+        listed = in_list_order(held, [claim for claim in others if _supports(claim, held)])
+        places = {claim["id"]: place for place, claim in enumerate(listed)}
+        others = [claim for claim in others if claim["id"] not in places]
+        beside = [claim for claim in listed if claim is not winner]
         held = [winner, *beside] if winner else beside
         read = {claim["id"]: self.claim(answer, claim) for claim in [*held, *others]}
         rows = defaultdict[int | None, list[Claim]](list)
@@ -354,6 +376,7 @@ class Reader:
             conflict_kind=answer.get("conflict_kind", ""),
             decision=self._decision(answer),
             spread=Spread(*(spread[one.name] for one in fields(Spread))) if spread else None,
+            _winner_place=places[winner["id"]] if winner else 0,
         )
 
     def hit(self, hit: Mapping[str, Any]) -> Answer:
@@ -375,7 +398,7 @@ class Reader:
         """Read all that was said, the latest first."""
         claims = [self.claim(answer, claim) for claim in answer["candidates"]]
         claims += [self.claim(answer, one["claim"], one) for one in answer["excluded"]]
-        return sorted(claims, key=lambda claim: claim.said_at, reverse=True)
+        return sorted(claims, key=lambda claim: claim.added_at or claim.said_at, reverse=True)
 
     def conflict(self, answer: Mapping[str, Any]) -> Conflict:
         """Read on what agents disagree."""
@@ -419,29 +442,9 @@ class Reader:
         return f"{own} ({short})" if own else short
 
 
-def list_order(claim: Claim) -> tuple[datetime, int]:
-    """Return the sort key of a list's claims. A value that was said alone comes first."""
-    return claim.said_at, -1 if claim.position is None else claim.position
-
-
-def _list_position(claim: Mapping[str, Any]) -> int | None:
-    position = claim.get("meta", {}).get("position", "")
-    return int(position) if position.isdecimal() else None
-
-
-def _as_listed(winner: Any, beside: list[Any], others: list[Any]) -> tuple[list[Any], list[Any]]:
-    """Put the winner's own list beside it, with repeated values, in place of others' claims."""
-    listed = [
-        claim
-        for claim in [*beside, *others]
-        if claim["authors"] == winner["authors"]
-        and _list_position(claim) is not None
-        and _supports(claim, [winner, *beside])
-    ]
-    rows = [claim.get("value_row", claim["object"]) for claim in listed]
-    held = listed + [one for one in beside if one.get("value_row", one["object"]) not in rows]
-    ids = {claim["id"] for claim in held}
-    return held, [claim for claim in [*beside, *others] if claim["id"] not in ids]
+def _time(ms: int | None) -> datetime | None:
+    """Return an optional time. One beyond the year 9999 is as good as none."""
+    return None if ms is None or ms > _LAST_MS else from_ms(ms)
 
 
 def _supports(claim: Mapping[str, Any], held: list[Any]) -> bool:

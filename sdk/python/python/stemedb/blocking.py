@@ -154,14 +154,15 @@ class Memory:
         value: Value | Sequence[Value] | None = None,
         *,
         reason: str = "",
+        aliases: str = "follow",
     ) -> int:
         """Take back what this agent said of a subject, or of a property or value of it.
 
-        The claims of others stay.
+        The claims of others stay. With `aliases="ignore"`, so do those under other names.
 
         Return how many claims were taken back.
         """
-        return finish(self.behind.forget(subject, predicate, value, reason=reason))
+        return finish(self.behind.forget(subject, predicate, value, reason=reason, aliases=aliases))
 
     def feed(
         self, prefix: str = "", *, start: Time = "now", follow: bool = True, **terms: Any

@@ -1,7 +1,7 @@
 """A store for LangGraph. An item is a claim: earlier values and their authors stay known.
 
 The namespace `("users", "ada")` is the subject `langgraph://users/ada/`, and the key is the
-property. Of several agents the one counts that wrote last.
+property. Of several agents the one counts that wrote last. Aliases never join two items.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import re
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, unquote
 
+from langgraph.store import base
 from langgraph.store.base import (
     BaseStore,
     GetOp,
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
 
 _ROOT = "langgraph://"
 _ESCAPED = re.compile(r"[%/\x00-\x1f\x7f-\x9f]")
-_LENS = "recency"
+_TERMS: dict[str, Any] = {"lens": "recency", "aliases": "ignore"}
 _DELETED = "null"
 """What stands for an item that was deleted."""
 _HITS_MAX = 10_000
@@ -74,6 +75,8 @@ class StemeStore(BaseStore):
 
     async def _do(self, ops: list[Op]) -> list[Result]:
         """Read first, and then write: of several values of one item the last."""
+        for op in ops:
+            _check(op)
         reads = {place: op for place, op in enumerate(ops) if not isinstance(op, PutOp)}
         read = dict(zip(reads, await asyncio.gather(*map(self._read, reads.values())), strict=True))
         writes = {(op.namespace, op.key): op for op in ops if isinstance(op, PutOp)}
@@ -82,7 +85,7 @@ class StemeStore(BaseStore):
 
     async def _read(self, op: Op) -> Result:
         if isinstance(op, GetOp):
-            answer = await self._memory.ask(_subject(op.namespace), op.key, lens=_LENS)
+            answer = await self._memory.ask(_subject(op.namespace), op.key, **_TERMS)
             return _item(answer)
         if isinstance(op, SearchOp):
             return await self._search(op)
@@ -108,12 +111,12 @@ class StemeStore(BaseStore):
         await self._memory.say(subject, op.key, values, meaning=meanings, check=False)
 
     async def _search(self, op: SearchOp) -> list[SearchItem]:
-        """Return the items that match the query, and then the others, as LangGraph's stores do."""
-        terms: dict[str, Any] = {"prefix": _subject(op.namespace_prefix), "lens": _LENS}
+        """Return the best items first. Words alone miss too much, so then the others follow."""
+        terms = {"prefix": _subject(op.namespace_prefix), **_TERMS}
         wanted = op.offset + op.limit
         items = await self._ranked(op, terms) if op.query else []
         ranked = {(item.namespace, item.key) for item in items}
-        if len(items) < wanted:
+        if len(items) < wanted and not (op.query and self._memory.embed):
             async for answer in self._memory.known(**terms):
                 if (_namespace(answer.subject), answer.predicate) not in ranked:
                     items += _found(answer, op.filter)
@@ -158,13 +161,24 @@ class StemeStore(BaseStore):
 
     async def _namespaces(self, op: ListNamespacesOp) -> list[tuple[str, ...]]:
         found = set()
-        async for answer in self._memory.known(_ROOT, lens=_LENS):
+        async for answer in self._memory.known(_ROOT, **_TERMS):
             namespace = _namespace(answer.subject)
             if answer.value != _DELETED and all(
                 _matches(condition, namespace) for condition in op.match_conditions or ()
             ):
                 found.add(namespace[: op.max_depth])
         return sorted(found)[op.offset : op.offset + op.limit]
+
+
+def _check(op: Op) -> None:
+    """Refuse an operation before any of its batch is carried out."""
+    # Versions of LangGraph that lack this function take any label in a batch.
+    if validate := getattr(base, "validate_op_namespace", None):
+        validate(op)
+    for key in op.filter or () if isinstance(op, SearchOp) else ():
+        # It would match nothing, in silence.
+        if "$." in key:
+            raise ValueError(f"Invalid filter key {key!r}: write `user.role`, and not JSONPath")
 
 
 def _subject(namespace: tuple[str, ...]) -> str:

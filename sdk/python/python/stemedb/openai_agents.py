@@ -32,7 +32,8 @@ class StemeSession(SessionABC):
     """Keeps the items of one conversation in a memory.
 
     A turn is stored as several claims, each a piece of an item's JSON. Their predicates say how
-    many there are, and a turn is read only if all of them have arrived.
+    many there are, and a turn is read only if all of them have arrived. Aliases never
+    join two sessions.
     """
 
     session_settings: SessionSettings | None = None
@@ -63,19 +64,22 @@ class StemeSession(SessionABC):
                 return None
             names, item = items[-1]
             popped: TResponseInputItem = item
-            await asyncio.gather(*(self._memory.forget(self._subject, name) for name in names))
+            await asyncio.gather(*(self._forget(name) for name in names))
             return popped
 
         return await asyncio.wrap_future(begin(pop()))
 
     async def clear_session(self) -> None:
         """Remove all items."""
-        await asyncio.wrap_future(begin(self._memory.forget(self._subject)))
+        await asyncio.wrap_future(begin(self._forget()))
+
+    async def _forget(self, name: str | None = None) -> None:
+        await self._memory.forget(self._subject, name, aliases="ignore")
 
     async def _items(self) -> list[tuple[list[str], Any]]:
         """Return the items of whole turns in the order of time, each with its predicates."""
         terms = {"subject": self._subject, "agent": self._memory.key.id, "lens": "recency"}
-        answers = [answer async for answer in self._memory.known(**terms)]
+        answers = [answer async for answer in self._memory.known(aliases="ignore", **terms)]
         names = [_PIECE.fullmatch(answer.predicate) for answer in answers]
         # A retracted piece has an empty answer, and so still counts as arrived.
         arrived = Counter(name["turn"] for name in names if name)

@@ -1,0 +1,64 @@
+"""Claims as they arrive, each once, from whichever node answers."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from contextlib import aclosing
+from typing import TYPE_CHECKING, Any
+
+import httpx
+
+from stemedb.answers import Claim, Reader
+from stemedb.errors import UnavailableError
+from stemedb.nodes import Nodes, unreachable
+from stemedb.signing import verify_record
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator
+
+    from stemedb.keys import LocalNames
+
+_TRIES_MAX = 8
+_TOLD_MAX = 50_000
+"""A feed remembers so many claims: after a fail-over the next node tells the last ones again."""
+
+
+async def cluster_time(nodes: Nodes) -> str:
+    """Return the time of the cluster, as `as_of` and a feed take it."""
+    reply = await nodes.get("/v1/query", {"subject": "agent://", "predicate": "name"})
+    return str(reply["meta"]["as_of"])
+
+
+async def follow_claims(
+    nodes: Nodes, names: LocalNames, cursor: str, terms: dict[str, Any]
+) -> AsyncIterator[Claim]:
+    """Yield the claims after a cursor or a time, with their signatures verified."""
+    told, attempt = OrderedDict[str, None](), 0
+    cursor = await cluster_time(nodes) if cursor == "now" else cursor
+    failure = UnavailableError("no node answers the feed")
+    while attempt < _TRIES_MAX:
+        node = nodes.first
+        try:
+            items = nodes.lines("/v1/feed", {**terms, "from": cursor})
+            async with aclosing(items):
+                async for item in items:
+                    attempt, cursor = 0, item.get("cursor", cursor)
+                    if "record" not in item or item["id"] in told:
+                        continue
+                    told[item["id"]] = None
+                    if len(told) > _TOLD_MAX:
+                        told.popitem(last=False)
+                    record = item["record"]
+                    verify_record(record)
+                    about = {"id": item["id"], "received_at": item["received_at"]}
+                    yield Reader(names).claim(record, record | about)
+            if terms["follow"] == "false":
+                return
+        except httpx.TransportError as error:
+            failure = unreachable(node, error)
+        except UnavailableError as error:
+            failure = error
+        # The next node goes on from the cursor.
+        await nodes.leave(node, attempt)
+        attempt += 1
+    raise failure
