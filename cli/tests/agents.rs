@@ -67,6 +67,7 @@ fn javascript_signs_as_a_node_does_and_speaks_to_one() {
         .args(["--test", "--test-reporter=tap"])
         .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../sdk/javascript"))
         .env("STEMEDB_URL", &server.url)
+        .env("STEMEDB", program())
         .output();
     let Ok(tested) = tested else {
         assert!(std::env::var_os("CI").is_none(), "there is no Node.js");
@@ -75,7 +76,7 @@ fn javascript_signs_as_a_node_does_and_speaks_to_one() {
     };
     let said = String::from_utf8_lossy(&tested.stdout);
     assert!(tested.status.success(), "{said}");
-    assert!(said.contains("# pass 12"), "{said}");
+    assert!(said.contains("# pass 22"), "{said}");
 }
 
 #[test]

@@ -4,7 +4,7 @@
 export type Value = string | number | boolean | Date | { subject: string };
 /** A date, ISO 8601 text, or milliseconds since the Unix epoch. */
 export type Time = Date | string | number;
-/** Parameters of a query or a search, such as `lens` and `as_of`. */
+/** Parameters of a query or a search, such as `lens`, `as_of` and `aliases: "ignore"`. */
 export type Terms = Record<string, string | number | boolean | Date | undefined>;
 /** What a record says: an envelope without its signatures. */
 export type Body = Record<string, unknown>;
@@ -17,6 +17,28 @@ export interface Fields extends Body {
   valid_from?: Time;
   valid_to?: Time;
   meta?: Record<string, string>;
+  /** The text to embed, or one for each value, if not the claim itself. Empty for no vector. */
+  meaning?: string | readonly string[];
+}
+
+export interface MemoryOptions {
+  /** That of a cluster that asks for one. */
+  accessKey?: string;
+  /** Makes the vector of a text. All agents that share a memory must use the same model. */
+  embed?: (text: string) => ArrayLike<number> | Promise<ArrayLike<number>>;
+  /** Is told why an answer may lack claims, or a retraction has no effect; else the console is. */
+  onWarning?: (text: string) => void;
+}
+
+export interface FeedOptions {
+  /** A time, a claim's `received_at`, `"start"` for everything, or `"now"`: the first read. */
+  start?: Time;
+  /** With `false` it ends when all is told. */
+  follow?: boolean;
+  /** Ends it, also while it waits. */
+  signal?: AbortSignal;
+  /** The other parameters of `GET /v1/feed`, such as `predicate`. */
+  [term: string]: Terms[string] | AbortSignal;
 }
 
 export interface Claim {
@@ -28,13 +50,22 @@ export interface Claim {
   received_at: string;
   stance?: "supporting" | "opposing";
   unit?: string;
+  valid_from?: number;
+  valid_to?: number;
   meta?: Record<string, string>;
+  /** The subject as the claim names it, if that is an alias of the answer's. */
+  stated_subject?: string;
+  /** The same for the predicate. */
+  stated_predicate?: string;
 }
 
-export interface HistoryClaim extends Claim {
+export interface FeedClaim extends Claim {
   subject: string;
   predicate: string;
   value: Value;
+}
+
+export interface HistoryClaim extends FeedClaim {
   /** `counts`, or what became of it: `outdated`, `retracted` and others. */
   state: string;
   why_not: string;
@@ -62,12 +93,42 @@ export interface Hit {
   /** The id of the claim that matched, which may be overruled. */
   claim: string;
   score: number;
+  /** Whether the match rests on a prefix or a misspelling. */
   guessed?: boolean;
+  /** With a vector, its cosine with that of the claim. */
+  similarity?: number;
+}
+
+export interface Hits extends Array<Hit> {
+  /** Whether the search may lack the latest claims. */
+  readonly index_behind: boolean;
+}
+
+/** A question on which agents disagree. */
+export interface Conflict {
+  subject: string;
+  predicate: string;
+  /** From 0, all state the same, to 1. */
+  score: number;
+  /** A node of an earlier release tells none. */
+  kind: "substance" | "near_numbers" | "spelling" | undefined;
+  positions: { value: Value; share: number | null; claims: Claim[] }[];
+  /** The other fields of `GET /v1/skeptic`, such as a curator's `decision`. */
+  [field: string]: unknown;
+}
+
+export interface Retraction {
+  id: string;
+  /** Whether it takes its target back; `undefined` if the node does not tell. */
+  counts: boolean | undefined;
+  explanation: string;
 }
 
 export interface Receipt {
   id: string;
   ids: string[];
+  /** When the cluster took it: `as_of` takes this. */
+  received_at: string;
   /** Whether all that was said holds now; `undefined` if that could not be read. */
   holds: boolean | undefined;
   /** The answer after the write: who holds what. */
@@ -88,7 +149,7 @@ export interface AgentKey {
 export const AgentKey: { newSeed(): string; create(seed?: string): Promise<AgentKey> };
 
 export class Memory {
-  constructor(nodes: string | string[], key: AgentKey, options?: { accessKey?: string });
+  constructor(nodes: string | string[], key: AgentKey, options?: MemoryOptions);
   /** Replaces what this agent said before. Returns the id of the claim, or of a list's first. */
   say(
     subject: string,
@@ -117,14 +178,29 @@ export class Memory {
     subject: string,
     predicate?: string,
     value?: Value | readonly Value[],
-    options?: { reason?: string },
+    options?: { reason?: string; aliases?: "follow" | "ignore" },
   ): Promise<number>;
-  /** Retracts one claim. Throws with the code `no_effect` if that changes nothing. */
+  /** Retracts one claim, and warns if that has no effect. Returns the id of the retraction. */
   retract(claim: string, subject: string, reason?: string): Promise<string>;
+  /** Like `retract`, and returns whether the retraction counts. */
+  withdraw(claim: string, subject: string, reason?: string): Promise<Retraction>;
   ask(subject: string, predicate: string, terms?: Terms): Promise<Answer | undefined>;
+  /** All that is known of a subject. */
+  about(subject: string, terms?: Terms): Promise<Answer[]>;
+  /** All that is known of subjects that begin so, in the order of their names. */
+  known(prefix?: string, terms?: Terms): AsyncGenerator<Answer, void>;
   /** All that was ever said, the latest first. */
   history(subject: string, predicate?: string, terms?: Terms): Promise<HistoryClaim[]>;
-  search(words: string, terms?: Terms): Promise<Hit[]>;
+  /** The open questions on which agents disagree, conflicts of substance first. */
+  contested(prefix?: string, terms?: Terms): Promise<Conflict[]>;
+  /** Questions by the words of their claims, and with `embed` also by meaning. */
+  search(words: string, terms?: Terms): Promise<Hits>;
+  /** Questions by what their claims mean, the nearest first. A text needs `embed`. */
+  similar(text: string | ArrayLike<number>, terms?: Terms): Promise<Hits>;
+  /** Each claim as it comes, verified, also while nodes fail. */
+  feed(prefix?: string, options?: FeedOptions): AsyncGenerator<FeedClaim, void>;
+  /** The time of the cluster, as `as_of` and `feed` take it. */
+  now(): Promise<string>;
 }
 
 export function canonical(value: unknown): string;

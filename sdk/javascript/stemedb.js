@@ -8,6 +8,9 @@
  *     const answer = await memory.ask("project://x", "deadline");
  *     console.log(answer.value, answer.explanation);
  *
+ * It is one file, so that it can be copied or loaded by its address. Its parts, in order: keys and
+ * signatures, the memory, requests, answers, the form of records, strict JSON, Ed25519, BLAKE3.
+ *
  * @module
  */
 
@@ -21,10 +24,25 @@ const DEADLINE_MS = 30_000;
 const TIME_FIELDS = ["timestamp", "valid_from", "valid_to"];
 /** The most records that one call sends at once. */
 const WRITES_MAX = 16;
+/** The most answers, and the most hits, of one request. */
+const [PAGE_MAX, HITS_MAX] = [1000, 100];
+const WORDS_BYTES_MAX = 1024;
+/** The least cosine of a claim without the words. With the nodes' 0, nearly all claims match. */
+const SIMILARITY = 0.3;
+/** The terms that say how a question is resolved. The others select the claims that match. */
+const ANSWER_TERMS = ["lens", "as_of", "valid_at", "half_life", "compare", "tolerance", "aliases"];
+/** Before this version of the lenses, nodes do not tell under which name a claim was made. */
+const STATED_NAMES_SINCE = 5;
+const CONFLICT_KINDS = ["substance", "near_numbers", "spelling"];
+/** A feed says something more often than that, be it only that there is nothing. */
+const FEED_SILENCE_MS = 60_000;
+/** A feed remembers so many claims: after a fail-over the next node tells the last ones again. */
+const TOLD_MAX = 50_000;
 
 /**
  * @import { AgentKey as Signer } from "./stemedb.d.ts"
- * @import { Answer, Fields, HistoryClaim, Hit, Receipt, Terms, Value } from "./stemedb.d.ts"
+ * @import { Answer, Conflict, FeedClaim, FeedOptions, Fields, HistoryClaim } from "./stemedb.d.ts"
+ * @import { Hit, Hits, MemoryOptions, Receipt, Retraction, Terms, Value } from "./stemedb.d.ts"
  */
 
 /**
@@ -173,6 +191,798 @@ export async function verify(envelope, kind) {
   return hexOf(id);
 }
 
+// The memory.
+
+/** What an agent knows and says, on the nodes of one cluster. */
+export class Memory {
+  #nodes;
+  #key;
+  #embed;
+  #warn;
+  /** The time of the last record on each question, while the clock has not passed `#latest`. */
+  #said = new Map();
+  #latest = 0;
+  /** Changes of lists read before they write, so they take turns. @type {Promise<unknown>} */
+  #listChange = Promise.resolve();
+
+  /**
+   * @param {string | string[]} nodes addresses like `http://127.0.0.1:18180`; the next one is asked
+   *   where one fails
+   * @param {Signer} key
+   * @param {MemoryOptions} [options]
+   */
+  constructor(nodes, key, { accessKey, embed, onWarning = (text) => console.warn(text) } = {}) {
+    this.#nodes = new Nodes([nodes].flat(), accessKey, onWarning);
+    this.#key = key;
+    this.#embed = embed;
+    this.#warn = onWarning;
+  }
+
+  /**
+   * Says what holds, in place of what this agent said before. Values of a list hold together.
+   *
+   * @param {string} subject
+   * @param {string} predicate
+   * @param {Value | readonly Value[]} value
+   * @param {Fields} [more] other fields of the claim, such as `confidence` and `valid_to`
+   * @returns {Promise<string>} the id of the claim, or of a list's first
+   */
+  async say(subject, predicate, value, more = {}) {
+    return (await this.#state(subject, predicate, value, more))[0].id;
+  }
+
+  /**
+   * Like `say`, and then reads whether the claim holds.
+   *
+   * @param {string} subject
+   * @param {string} predicate
+   * @param {Value | readonly Value[]} value
+   * @param {Fields} [more]
+   * @returns {Promise<Receipt>}
+   */
+  async write(subject, predicate, value, more = {}) {
+    const stored = await this.#state(subject, predicate, value, more);
+    return await this.#receipt(subject, predicate, stored);
+  }
+
+  /**
+   * Appends values to this agent's list, unless they are in it. An agent without a list of its own
+   * starts from the values that hold, and states them too.
+   *
+   * @param {string} subject
+   * @param {string} predicate
+   * @param {Value | readonly Value[]} value
+   * @param {Fields} [more]
+   * @returns {Promise<Receipt>}
+   */
+  add(subject, predicate, value, more = {}) {
+    return this.#changeList(subject, predicate, async (own) => {
+      const last = own.at(-1);
+      const before = last ? own.map(valueOf) : (await this.ask(subject, predicate))?.list ?? [];
+      const known = new Set(before.map(keyOf));
+      const added = [value].flat().filter((one) => !known.has(keyOf(one)) && known.add(keyOf(one)));
+      if (!last) return await this.write(subject, predicate, [...before, ...added], more);
+      if (!added.length) return await this.#receipt(subject, predicate, own);
+      // Claims of one timestamp hold together, so concurrent additions all stay. `added` gives a
+      // value that was removed and is added again a new id.
+      const { timestamp, confidence, valid_from, valid_to } = last;
+      const meta = { added: String(Date.now()), ...more.meta };
+      const joining = { timestamp, confidence, valid_from, valid_to, ...more, meta };
+      const first = Math.max(own.length, metaNumber(last, "position") + 1);
+      const stored = await this.#state(subject, predicate, added, joining, first);
+      return await this.#receipt(subject, predicate, stored);
+    });
+  }
+
+  /**
+   * Takes values out of this agent's list.
+   *
+   * @param {string} subject
+   * @param {string} predicate
+   * @param {Value | readonly Value[]} value
+   * @returns {Promise<number>} how many were in it
+   */
+  remove(subject, predicate, value) {
+    return this.#changeList(subject, predicate, async (own) => {
+      const unwanted = [value].flat().map(keyOf);
+      const count = own.filter((claim) => unwanted.includes(keyOf(claim.value))).length;
+      // Without the last value, the list before this one would count again.
+      const isMeant = (/** @type {HistoryClaim} */ { state, value }) =>
+        ["counts", "outdated"].includes(state) &&
+        (count === own.length || unwanted.includes(keyOf(value)));
+      if (count) await this.#retractAll({ subject, predicate }, isMeant, "");
+      return count;
+    });
+  }
+
+  /**
+   * Retracts what this agent said of a subject, or of a predicate or value of it.
+   *
+   * @param {string} subject
+   * @param {string} [predicate]
+   * @param {Value | readonly Value[]} [value]
+   * @param {{ reason?: string, aliases?: "follow" | "ignore" }} [options]
+   * @returns {Promise<number>} how many claims were retracted
+   */
+  async forget(subject, predicate, value, { reason = "", aliases } = {}) {
+    const unwanted = value === undefined ? undefined : [value].flat().map(keyOf);
+    return await this.#retractAll(
+      { subject, predicate, valid_at: "any", aliases },
+      (claim) => unwanted?.includes(keyOf(claim.value)) ?? true,
+      reason,
+    );
+  }
+
+  /**
+   * Takes back a claim of this agent, and warns if that has no effect.
+   *
+   * @param {string} claim its id
+   * @param {string} subject what the claim is about
+   * @param {string} [reason]
+   * @returns {Promise<string>} the id of the retraction
+   */
+  async retract(claim, subject, reason = "") {
+    const { id, counts, explanation } = await this.withdraw(claim, subject, reason);
+    if (counts === false) this.#warn(`the retraction of ${claim}: ${explanation}`);
+    return id;
+  }
+
+  /**
+   * Like `retract`, and returns whether the retraction counts.
+   *
+   * @param {string} claim
+   * @param {string} subject
+   * @param {string} [reason]
+   * @returns {Promise<Retraction>}
+   */
+  async withdraw(claim, subject, reason = "") {
+    const first = await this.#retraction(claim, subject.normalize(), reason);
+    if (first.counts) return first;
+    // A retraction must name the subject as its target does, and an answer may show an alias. The
+    // claims of others are left alone: a curator's slip must not take one back.
+    const target = await this.#nodes.request(`/v1/records/${claim}`).catch(() => undefined);
+    const isMisnamed = target?.subject && target.subject !== subject.normalize();
+    if (!isMisnamed || !target.authors?.includes(this.#key.id)) return first;
+    return await this.#retraction(claim, target.subject, reason);
+  }
+
+  /**
+   * What holds, who says so, why it won, and what it overruled. Nothing if there is no claim.
+   * Each of its `runners_up` has a `stance`: `supporting` or `opposing`. Its `confidence` is a
+   * probability only if `confidence_kind` says so. A claim of a number may have a `unit`.
+   * An answer that lists only its strongest claims has the `claims_from` that goes on.
+   *
+   * @param {string} subject
+   * @param {string} predicate
+   * @param {Terms} [terms] of `GET /v1/query`, such as `lens` and `as_of`
+   * @returns {Promise<Answer | undefined>}
+   */
+  async ask(subject, predicate, terms = {}) {
+    return answersOf(await this.#nodes.page("/v1/query", { subject, predicate, ...terms }))[0];
+  }
+
+  /**
+   * All that is known of a subject.
+   *
+   * @param {string} subject
+   * @param {Terms} [terms] of `GET /v1/query`
+   * @returns {Promise<Answer[]>}
+   */
+  async about(subject, terms = {}) {
+    const answers = [];
+    for await (const answer of this.known("", { ...terms, subject })) answers.push(answer);
+    return answers;
+  }
+
+  /**
+   * All that is known of subjects that begin so, in the order of their names.
+   *
+   * @param {string} [prefix]
+   * @param {Terms} [terms] of `GET /v1/query`
+   * @returns {AsyncGenerator<Answer, void>}
+   */
+  async *known(prefix = "", terms = {}) {
+    const asked = { prefix: prefix || undefined, ...terms };
+    for await (const page of this.#nodes.pages("/v1/query", asked)) yield* answersOf(page);
+  }
+
+  /**
+   * All that was ever said, the latest first, and why it counts no more.
+   *
+   * @param {string} subject
+   * @param {string} [predicate]
+   * @param {Terms} [terms] of `GET /v1/query`
+   * @returns {Promise<HistoryClaim[]>}
+   */
+  async history(subject, predicate, terms = {}) {
+    const asked = { lens: "none", valid_at: "any", subject, predicate, ...terms };
+    const pages = [];
+    for await (const page of this.#nodes.pages("/v1/query", asked)) pages.push(historyOf(page));
+    return pages.flat().sort((one, other) => saidAt(other) - saidAt(one));
+  }
+
+  /**
+   * The open questions on which agents disagree, conflicts of substance first.
+   *
+   * @param {string} [prefix]
+   * @param {Terms} [terms] of `GET /v1/skeptic`, such as `kind`; `limit` is 20 unless given
+   * @returns {Promise<Conflict[]>}
+   */
+  async contested(prefix = "", { limit = 20, ...terms } = {}) {
+    // Values that differ in less than substance may count as one, and are not contested.
+    const verdict = (terms.kind ?? "substance") === "substance" ? "contested" : undefined;
+    const asked = { prefix: prefix || undefined, verdict, ...terms };
+    /** @type {Conflict[]} */
+    let hottest = [];
+    for await (const { result } of this.#nodes.pages("/v1/skeptic", asked)) {
+      const open = result.answers.filter((/** @type {any} */ it) =>
+        it.decision?.challenged ?? true
+      );
+      hottest = [...hottest, ...open.map(conflictOf)].sort(byHeat).slice(0, Number(limit));
+    }
+    return hottest;
+  }
+
+  /**
+   * Questions by the words of their claims, and with `embed` also by meaning, the best first.
+   *
+   * @param {string} words
+   * @param {Terms} [terms] of `GET /v1/search`
+   * @returns {Promise<Hits>}
+   */
+  async search(words, terms = {}) {
+    // Only the first words count, and nodes refuse a long text.
+    const text = String(words).normalize();
+    const q = text.slice(
+      0,
+      new TextEncoder().encodeInto(text, new Uint8Array(WORDS_BYTES_MAX)).read,
+    );
+    const vector = this.#embed && text.trim() ? await this.#vector(text) : [];
+    if (!vector.some(Boolean)) {
+      return await this.#hits({ q, ...terms, ...(!terms.vector && { similarity: undefined }) });
+    }
+    const similarity = terms.similarity ?? SIMILARITY;
+    return await this.#hits({ q, vector, ...terms, similarity }).catch((error) => {
+      const status = error.problem?.status;
+      if (status >= 500) this.#warn(`the search goes by words alone: ${error.message}`);
+      else if (status !== 405) throw error; // a node of an earlier release takes no body here
+      return this.#hits({ q, ...terms, similarity: undefined });
+    });
+  }
+
+  /**
+   * Questions by what their claims mean, the nearest first. A text needs `embed`.
+   *
+   * @param {string | ArrayLike<number>} text or its vector
+   * @param {Terms} [terms] of `GET /v1/search`; `similarity` is 0.3 unless given
+   * @returns {Promise<Hits>}
+   */
+  async similar(text, terms = {}) {
+    const vector = typeof text === "string" ? await this.#vector(text) : vectorOf(text);
+    const asked = { ...terms, similarity: terms.similarity ?? SIMILARITY, vector };
+    const hits = await this.#hits(asked).catch((error) => {
+      if (!error.problem) throw error; // no node answers
+    });
+    // A query takes a request for each hit. But it sees the claims that the index lacks, has more
+    // filters, and takes vectors in earlier releases too.
+    return hits && !hits.index_behind ? hits : await this.#nearest(asked);
+  }
+
+  /**
+   * Each claim as it comes, also while nodes fail. Its signatures are verified here.
+   *
+   * @param {string} [prefix]
+   * @param {FeedOptions} [options] and other terms of `GET /v1/feed`
+   * @returns {AsyncGenerator<FeedClaim, void>}
+   */
+  async *feed(prefix = "", { start = "now", follow = true, signal, ...terms } = {}) {
+    const begin = typeof start === "number" ? new Date(start) : start;
+    const from = begin === "now" ? await this.now() : begin;
+    const asked = { kind: "assertion", prefix: prefix || undefined, ...terms, from, follow };
+    const told = new Set();
+    for await (const { record, id, received_at } of this.#nodes.follow(asked, signal)) {
+      if (!record || told.has(id)) continue;
+      told.add(id);
+      if (told.size > TOLD_MAX) told.delete(told.values().next().value);
+      yield { ...record, id: await verify(record), received_at, value: valueOf(record) };
+    }
+  }
+
+  /** The time of the cluster, as `as_of` and `feed` take it.
+   * @returns {Promise<string>} */
+  async now() {
+    return (await this.#nodes.request("/v1/query?subject=agent://&predicate=name")).meta.as_of;
+  }
+
+  /**
+   * @param {string} subject
+   * @param {string} predicate
+   * @param {Value | readonly Value[]} value
+   * @param {Fields} fields
+   * @param {number} [first] the position of a list's first value
+   */
+  async #state(subject, predicate, value, { meaning, ...more }, first = 0) {
+    const objects = [value].flat().map(objectOf);
+    if (!objects.length) throw new TypeError("an empty list is not a value: use `forget`");
+    // One bad value must not leave half a list.
+    if (objects.length > 1) objects.forEach((object) => checkObject(object, "object"));
+    if (Array.isArray(meaning) && meaning.length !== objects.length) {
+      throw new TypeError("meaning: expected a text, or one for each value");
+    }
+    const question = { subject: subject.normalize(), predicate: predicate.normalize() };
+    const usual = { confidence: 0.5, source_class: "community", lifecycle: "proposed" };
+    const timestamp = this.#moment(question);
+    const body = { kind: "assertion", ...question, ...usual, timestamp, ...withTimes(more) };
+    const claims = [];
+    for (const [at, object] of objects.entries()) {
+      const meant = Array.isArray(meaning) ? meaning[at] : meaning;
+      const text = meant ?? `${subject} ${predicate} ${object.value}`;
+      const vector = this.#embed && text && !more.vector ? await this.#vector(text) : undefined;
+      const meta = Array.isArray(value) ? { position: `${first + at}`, ...more.meta } : more.meta;
+      claims.push({ object, vector, ...body, meta });
+    }
+    return await this.#sendAll("/v1/assert", claims);
+  }
+
+  /** @param {string} subject @param {string} predicate @param {Stored[]} stored
+   * @returns {Promise<Receipt>} */
+  async #receipt(subject, predicate, stored) {
+    const ids = stored.map(({ id }) => id);
+    const received_at = stored.map((one) => one.received_at).sort(byStamp)[stored.length - 1];
+    const receipt = { id: ids[0], ids, received_at };
+    // The first copy that is read may lack the write, which stands even if none can be read.
+    for (const terms of [{}, { consistency: "all" }]) {
+      const answer = await this.ask(subject, predicate, terms).catch(() => null);
+      if (answer === null) break;
+      const stances = new Map(claimsOf(answer).map(({ id, stance }) => [id, stance ?? "held"]));
+      for (const { claim } of answer?.excluded ?? []) stances.set(claim.id, "opposing");
+      if (ids.every((id) => stances.has(id))) {
+        return { ...receipt, holds: ids.every((id) => stances.get(id) !== "opposing"), answer };
+      }
+    }
+    return { ...receipt, holds: undefined, answer: undefined };
+  }
+
+  /**
+   * @template T
+   * @param {string} subject
+   * @param {string} predicate
+   * @param {(own: HistoryClaim[]) => Promise<T>} change is given this agent's list
+   */
+  #changeList(subject, predicate, change) {
+    const changed = this.#listChange.then(async () => {
+      const said = await this.#ownClaims({ subject, predicate });
+      return await change(said.filter(({ state }) => state === "counts").sort(byListOrder));
+    });
+    this.#listChange = changed.catch(() => {});
+    return changed;
+  }
+
+  /** The claims that this agent signed alone, with the names that a retraction needs.
+   * @param {Terms} terms @returns {Promise<HistoryClaim[]>} */
+  async #ownClaims(terms) {
+    const asked = { ...terms, lens: "none", agent: this.#key.id };
+    const pages = [];
+    for await (const page of this.#nodes.pages("/v1/query", asked)) {
+      if (terms.aliases !== "ignore" && page.meta.lens_version < STATED_NAMES_SINCE) {
+        return await this.#ownClaims({ ...terms, aliases: "ignore" });
+      }
+      pages.push(historyOf(page));
+    }
+    return pages.flat().filter(({ authors }) => authors.length === 1);
+  }
+
+  /** @param {Terms} terms @param {(claim: HistoryClaim) => boolean} isMeant
+   * @param {string} reason */
+  async #retractAll(terms, isMeant, reason) {
+    const taken = new Set();
+    // A large question lists its further claims only once the first are retracted.
+    for (;;) {
+      const claims = (await this.#ownClaims(terms)).filter((claim) =>
+        !taken.has(claim.id) && !["retracted", "quarantined"].includes(claim.state) &&
+        isMeant(claim)
+      );
+      if (!claims.length) return taken.size;
+      const body = { kind: "retraction", reason, timestamp: Date.now() };
+      await this.#sendAll(
+        "/v1/retract",
+        claims.map((one) => ({
+          ...body,
+          target: one.id,
+          subject: one.stated_subject ?? one.subject,
+        })),
+      );
+      for (const { id } of claims) taken.add(id);
+    }
+  }
+
+  /** @param {string} target @param {string} subject @param {string} reason
+   * @returns {Promise<Retraction>} */
+  async #retraction(target, subject, reason) {
+    const body = { kind: "retraction", target, subject, reason, timestamp: Date.now() };
+    const [{ id, effect }] = await this.#sendAll("/v1/retract?effect=true", [body]).catch(
+      (error) => {
+        if (error.problem?.field !== "effect") throw error;
+        return this.#sendAll("/v1/retract", [body]); // a node of an earlier release
+      },
+    );
+    return { id, counts: effect?.counts, explanation: effect?.explanation ?? "" };
+  }
+
+  /** @param {string} path @param {Body[]} bodies @returns {Promise<Stored[]>} */
+  async #sendAll(path, bodies) {
+    const stored = [];
+    for (let at = 0; at < bodies.length; at += WRITES_MAX) {
+      // A record has the same id each time, so it may be sent again.
+      const sent = bodies.slice(at, at + WRITES_MAX).map(async (body) =>
+        await this.#nodes.request(path, JSON.stringify(await sign(body, this.#key)))
+      );
+      stored.push(...await Promise.all(sent));
+    }
+    return stored;
+  }
+
+  /** Goes over the pages of a search, which may be short or empty although more follows.
+   * @param {RequestTerms} terms @returns {Promise<Hits>} */
+  async #hits({ limit = 10, ...terms }) {
+    const hits = [];
+    let isBehind = false;
+    do {
+      terms.limit = Math.min(Number(limit) - hits.length, HITS_MAX);
+      const { result, meta } = await this.#nodes.page("/v1/search", terms);
+      for (const hit of result.hits) hits.push({ ...hit, answer: withValues(hit.answer) });
+      isBehind ||= Boolean(meta.index_behind);
+      terms.cursor = meta.cursor;
+    } while (terms.cursor && hits.length < Number(limit));
+    if (isBehind && "q" in terms) {
+      this.#warn("the search may miss the latest claims: an index is behind");
+    }
+    return hitsOf(hits, isBehind);
+  }
+
+  /** Queries by a vector. That resolves only the near claims, so each question is asked again.
+   * @param {RequestTerms} terms @returns {Promise<Hits>} */
+  async #nearest({ limit = 10, ...terms }) {
+    const resolving = Object.entries(terms).filter(([name]) => ANSWER_TERMS.includes(name));
+    const [hits, seen] = [/** @type {Hit[]} */ ([]), new Set()];
+    for (let most = Number(limit);; most *= 4) {
+      terms.limit = Math.min(most, PAGE_MAX);
+      const answers = answersOf(await this.#nodes.page("/v1/query", terms));
+      for (const near of answers.filter(({ winner }) => winner)) {
+        const question = { subject: near.subject, predicate: near.predicate };
+        if (hits.length >= Number(limit) || seen.has(canonical(question))) continue;
+        seen.add(canonical(question));
+        const [{ id, similarity }] = claimsOf(near).sort((a, b) => b.similarity - a.similarity);
+        const asked = { ...Object.fromEntries(resolving), ...question };
+        const [answer] = answersOf(await this.#nodes.page("/v1/query", asked));
+        if (answer?.winner) hits.push({ answer, claim: id, score: similarity, similarity });
+      }
+      const isLast = answers.length < most || most >= PAGE_MAX;
+      if (isLast || hits.length >= Number(limit)) return hitsOf(hits, false);
+    }
+  }
+
+  /** @param {string} text */
+  async #vector(text) {
+    if (!this.#embed) {
+      throw new TypeError("this memory has no `embed`, which makes vectors of texts");
+    }
+    return vectorOf(await this.#embed(text));
+  }
+
+  /** Of two claims on a question the later one counts, also if both are of one millisecond.
+   * @param {Body} body */
+  #moment({ subject, predicate }) {
+    const [now, question] = [Date.now(), JSON.stringify([subject, predicate])];
+    if (now > this.#latest) this.#said.clear();
+    const moment = Math.max(now, (this.#said.get(question) ?? 0) + 1);
+    this.#said.set(question, moment);
+    this.#latest = Math.max(moment, this.#latest);
+    return moment;
+  }
+}
+
+// Requests.
+
+/**
+ * @typedef {Record<string, unknown>} RequestTerms Terms, and perhaps a vector.
+ * @typedef {{ id: string, received_at: string, effect?: Omit<Retraction, "id"> }} Stored
+ */
+
+/** The nodes of one cluster. Where one fails, the next one is asked. */
+class Nodes {
+  #urls;
+  /** @type {Record<string, string>} */
+  #headers;
+  #warn;
+
+  /** @param {string[]} urls @param {string | undefined} accessKey
+   * @param {(text: string) => void} warn */
+  constructor(urls, accessKey, warn) {
+    this.#urls = urls.map((url) => url.replace(/\/+$/, ""));
+    this.#headers = accessKey ? { authorization: `Bearer ${accessKey}` } : {};
+    this.#warn = warn;
+  }
+
+  /** @param {string} path @param {string} [body] @returns {Promise<any>} */
+  async request(path, body) {
+    for (let attempt = 0;; attempt += 1) {
+      const node = this.#urls[0];
+      let response;
+      try {
+        response = await fetch(node + path, {
+          method: body === undefined ? "GET" : "POST",
+          headers: {
+            ...(body !== undefined && { "content-type": "application/json" }),
+            ...this.#headers,
+          },
+          body,
+          signal: AbortSignal.timeout(DEADLINE_MS),
+        });
+        if (!response.ok) throw await refusalOf(node, response);
+        return await response.json();
+      } catch (error) {
+        await this.#leave(node, attempt, error, response);
+      }
+    }
+  }
+
+  /**
+   * One page, with aliases followed unless `terms` say otherwise. If the node cannot follow them,
+   * they are turned off in `terms`, for later pages.
+   *
+   * @param {string} path
+   * @param {RequestTerms} terms
+   * @returns {Promise<any>}
+   */
+  async page(path, terms) {
+    // `ignore` is the default of nodes, and earlier releases may not know the parameter.
+    const aliases = terms.aliases === "ignore" ? undefined : terms.aliases ?? "follow";
+    const query = queryOf({ ...terms, aliases });
+    try {
+      // A vector is too long for an address.
+      const page = Array.isArray(terms.vector)
+        ? await this.request(
+          path,
+          JSON.stringify({ ...Object.fromEntries(query), vector: terms.vector }),
+        )
+        : await this.request(`${path}?${query}`);
+      for (const text of warningsOf(page.meta)) this.#warn(text);
+      return page;
+    } catch (error) {
+      const { field, code } = error instanceof StemeError && error.problem || {};
+      // A node of an earlier release follows the aliases only of a single subject.
+      const lacksAliases = field === "aliases" || (field === "subject" && code === "missing_field");
+      if (lacksAliases && !terms.aliases) terms.aliases = "ignore";
+      // A still earlier one lists the claims of other periods as excluded.
+      else if (field === "valid_at" && terms.valid_at === "any") delete terms.valid_at;
+      else throw error;
+      return await this.page(path, terms);
+    }
+  }
+
+  /** All pages, or those with the first `limit` answers. Fails at the end if some are missing.
+   * @param {string} path @param {RequestTerms} terms @returns {AsyncGenerator<any, void>} */
+  async *pages(path, { limit = Infinity, ...terms }) {
+    let [left, damaged] = [Number(limit), /** @type {any} */ (undefined)];
+    do {
+      terms.limit = Math.min(left, PAGE_MAX);
+      const page = await this.page(path, terms);
+      yield page;
+      left -= page.result.answers.length;
+      damaged ??= page.meta.damaged?.[0];
+      terms.cursor = page.meta.cursor;
+    } while (terms.cursor && left > 0);
+    if (damaged) {
+      const question = `${damaged.subject} ${damaged.predicate}`;
+      throw new StemeError(`a claim on ${question} is damaged on the disk of a node`);
+    }
+  }
+
+  /** The lines of the feed. After a failure the next node goes on from the last cursor.
+   * @param {RequestTerms} terms @param {AbortSignal} [signal] ends it
+   * @returns {AsyncGenerator<any, void>} */
+  async *follow(terms, signal) {
+    for (let attempt = 0; !signal?.aborted; attempt += 1) {
+      const [node, connection] = [this.#urls[0], new AbortController()];
+      const end = () => connection.abort();
+      signal?.addEventListener("abort", end);
+      let response;
+      try {
+        const headers = { accept: "application/x-ndjson", ...this.#headers };
+        const sent = fetch(`${node}/v1/feed?${queryOf(terms)}`, {
+          headers,
+          signal: connection.signal,
+        });
+        response = await unlessSilent(sent, end);
+        if (!response.ok) throw await refusalOf(node, response);
+        for await (const line of linesOf(response, end)) {
+          if (signal?.aborted) return;
+          const item = JSON.parse(line);
+          [attempt, terms.from] = [0, item.cursor ?? terms.from];
+          yield item;
+        }
+        if (!terms.follow) return;
+        throw new Error("it ended the feed");
+      } catch (error) {
+        if (!signal?.aborted) await this.#leave(node, attempt, error, response);
+      } finally {
+        signal?.removeEventListener("abort", end);
+        end();
+      }
+    }
+  }
+
+  /** Goes on to the next node after a while. Throws a refusal, and the last failure.
+   * @param {string} node @param {number} attempt @param {unknown} error
+   * @param {Response} [response] */
+  async #leave(node, attempt, error, response) {
+    const status = response?.status ?? 0;
+    if (error instanceof StemeError && status < 500 && status !== 429) throw error;
+    // Another request may have moved on already.
+    if (this.#urls[0] === node) this.#urls = [...this.#urls.slice(1), node];
+    if (attempt + 1 >= TRIES_MAX) {
+      throw error instanceof StemeError ? error : unreachable(node, error);
+    }
+    const asked = status === 429 ? Number(response?.headers.get("retry-after")) * 1000 : 0;
+    const pause = Math.max(FIRST_PAUSE_MS * 2 ** attempt, asked || 0);
+    await new Promise((resolve) => setTimeout(resolve, pause * (0.5 + Math.random() / 2)));
+  }
+}
+
+/** @param {string} node @param {Response} response */
+async function refusalOf(node, response) {
+  const problem = await response.json();
+  const why = problem.detail ?? problem.title ?? `${node} answered ${response.status}`;
+  return new StemeError(why, problem);
+}
+
+/** @param {string} node @param {unknown} error */
+function unreachable(node, error) {
+  const cause = causeOf(error);
+  const hint = /refused/i.test(cause) ? "; start a node with `stemedb serve`" : "";
+  return new StemeError(`${node} does not answer: ${cause}${hint}`);
+}
+
+/** @param {unknown} error @returns {string} */
+function causeOf(error) {
+  if (!(error instanceof Error)) return String(error);
+  // For a name with several addresses, such as `localhost`, Node.js has an error for each.
+  const cause = error instanceof AggregateError ? error.errors[0] : error.cause;
+  return cause ? causeOf(cause) : error.message;
+}
+
+/** @param {Response} response @param {() => void} end */
+async function* linesOf({ body }, end) {
+  const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
+  let begun = "";
+  while (reader) {
+    const { value, done } = await unlessSilent(reader.read(), end);
+    if (done) return;
+    const lines = (begun + value).split("\n");
+    begun = lines.pop() ?? "";
+    yield* lines.filter(Boolean);
+  }
+}
+
+/** @template T @param {Promise<T>} next @param {() => void} end is called if it takes too long */
+async function unlessSilent(next, end) {
+  const timer = setTimeout(end, FEED_SILENCE_MS);
+  return await next.finally(() => clearTimeout(timer));
+}
+
+/** @param {RequestTerms} terms */
+function queryOf(terms) {
+  const query = new URLSearchParams();
+  for (const [name, term] of Object.entries(terms)) {
+    if (term === undefined || term === null) continue;
+    query.set(name, term instanceof Date ? term.toISOString() : String(term).normalize());
+  }
+  return query;
+}
+
+/** Fields with their times in milliseconds since the Unix epoch.
+ * @param {Fields} fields @returns {Body} */
+function withTimes(fields) {
+  const isTime = (/** @type {string} */ name) =>
+    fields[name] instanceof Date || typeof fields[name] === "string";
+  const times = TIME_FIELDS.filter(isTime).map((name) => {
+    const ms = new Date(/** @type {Date | string} */ (fields[name])).getTime();
+    must(!Number.isNaN(ms), "wrong_type", name, "a date or a time");
+    return [name, ms];
+  });
+  return { ...fields, ...Object.fromEntries(times) };
+}
+
+/** @param {Value} value */
+function objectOf(value) {
+  if (value instanceof Date) return { type: "Text", value: value.toISOString() };
+  if (typeof value === "string") return { type: "Text", value: value.normalize() };
+  if (typeof value === "number") return { type: "Number", value };
+  if (typeof value === "boolean") return { type: "Boolean", value };
+  if (typeof value?.subject !== "string") {
+    throw new TypeError("a value is a string, a number, a boolean, a Date or { subject }");
+  }
+  return { type: "Reference", value: value.subject.normalize() };
+}
+
+/** A vector as claims have it: each number is a 32-bit float.
+ * @param {ArrayLike<number>} numbers */
+function vectorOf(numbers) {
+  return Array.from(numbers, Math.fround);
+}
+
+// Answers.
+
+/** @param {any} page @returns {Answer[]} */
+function answersOf({ result, meta }) {
+  return result.answers.map((/** @type {any} */ answer) => {
+    const more = meta.more_claims?.find((/** @type {any} */ { subject, predicate }) =>
+      subject === answer.subject && predicate === answer.predicate
+    );
+    return { ...withValues(answer), ...(more && { claims_from: more.claims_from }) };
+  });
+}
+
+/** @param {any} page of a query without a lens @returns {HistoryClaim[]} */
+function historyOf({ result }) {
+  return result.answers.flatMap((/** @type {any} */ answer) => {
+    const { subject, predicate, candidates, excluded } = answer;
+    const counting = candidates.map((/** @type {any} */ claim) => ({ claim }));
+    return [...counting, ...excluded].map(({ claim, reason = "counts", explanation = "" }) => (
+      { ...claim, subject, predicate, value: valueOf(claim), state: reason, why_not: explanation }
+    ));
+  });
+}
+
+/** @param {any} answer @returns {Conflict} */
+function conflictOf({ conflict: { score, kind, values }, ...answer }) {
+  const positions = values.map((/** @type {any} */ one) => ({ ...one, value: valueOf(one) }));
+  return { ...answer, score: score ?? 0, kind, positions };
+}
+
+/** @param {Conflict} one @param {Conflict} other */
+function byHeat(one, other) {
+  const [first, second] = [one, other].map(({ kind }) =>
+    CONFLICT_KINDS.indexOf(kind ?? "substance")
+  );
+  return first - second || other.score - one.score;
+}
+
+/** The flag is not enumerable, so the hits stay a plain list to whatever compares or walks them.
+ * @param {Hit[]} hits @param {boolean} isBehind */
+function hitsOf(hits, isBehind) {
+  return /** @type {Hits} */ (Object.defineProperty(hits, "index_behind", { value: isBehind }));
+}
+
+/** Why a page may lack claims.
+ * @param {any} meta */
+function* warningsOf(meta) {
+  if (meta.may_be_incomplete) yield "the answer may be incomplete: a node has lost records";
+  for (const name of meta.too_many_names ?? []) {
+    yield `the aliases of ${name} are too many to follow`;
+  }
+  for (const { subject, predicate } of meta.abridged ?? []) {
+    yield `only the newest claims on ${subject} ${predicate} count`;
+  }
+}
+
+/** The claims that count in an answer.
+ * @param {any} answer @returns {any[]} */
+function claimsOf(answer) {
+  return [answer?.winner ?? [], answer?.beside ?? [], answer?.runners_up ?? []].flat();
+}
+
+/** Adds `value` and `list` to an answer.
+ * @param {any} answer */
+function withValues(answer) {
+  const { winner, beside = [], runners_up = [] } = withStances(answer);
+  if (!winner) return { ...answer, value: undefined, list: [] };
+  const supporting = runners_up.filter((/** @type {any} */ one) => one.stance === "supporting");
+  const list = inListOrder([winner, ...beside], supporting).map(valueOf);
+  return { ...answer, value: valueOf(winner), list };
+}
+
 /**
  * Gives each runner-up its stance where a node of an earlier release names none: there, equal
  * values agree.
@@ -191,35 +1001,67 @@ function withStances(answer) {
 }
 
 /**
- * Adds `value` and `list` to an answer. The winner's own list gives their order.
+ * The claims that hold, ordered by the fullest list, with the values that it repeats. A node names
+ * only the best claim of each value, and these may be of different authors.
  *
- * @param {any} answer
+ * @param {any[]} held
+ * @param {any[]} supporting
  */
-function withValues(answer) {
-  if (!answer) return answer;
-  const { winner, beside = [], runners_up = [] } = withStances(answer);
-  if (!winner) return { ...answer, value: undefined, list: [] };
-  /** @type {any[]} */
-  const [held, all] = [[winner, ...beside], [winner, ...beside, ...runners_up]];
-  const isListed = (/** @type {any} */ claim) =>
-    claim === winner || (String(claim.authors) === String(winner.authors) &&
-      (held.includes(claim) || (claim.stance === "supporting" && positionOf(claim) >= 0)));
+function inListOrder(held, supporting) {
+  const standing = [...held, ...supporting];
+  if (standing.every((claim) => metaNumber(claim, "position") < 0)) return held;
+  /** @type {Map<string, any[]>} */
+  const byAuthor = new Map();
+  for (const claim of standing) {
+    const author = `${claim.authors} ${claim.source_hash}`;
+    if (!byAuthor.get(author)?.push(claim)) byAuthor.set(author, [claim]);
+  }
+  const lists = [...byAuthor.values()];
+  if (held.length > 1) lists.sort((one, other) => other.length - one.length);
+  // A node of an earlier release tells no rows.
   const rowOf = (/** @type {any} */ claim) => claim.value_row ?? canonical(claim.object);
-  const listed = all.filter(isListed).sort(byListOrder);
-  const rows = new Set(listed.map(rowOf));
-  const others = held.filter((/** @type {any} */ claim) => !rows.has(rowOf(claim)));
-  return { ...answer, value: valueOf(winner), list: [...listed, ...others].map(valueOf) };
+  const best = new Map(held.map((claim) => [rowOf(claim), claim]));
+  const unshown = new Set(best.keys());
+  return lists.flatMap((claims) => {
+    const fresh = new Set(claims.sort(byListOrder).filter((claim) => unshown.has(rowOf(claim))));
+    return [...fresh].flatMap((claim) => {
+      const [leader, isFirst] = [best.get(rowOf(claim)), unshown.delete(rowOf(claim))];
+      if (!fresh.has(leader)) return isFirst ? [leader] : [];
+      return claim === leader || repeats(claim, leader) ? [claim] : [];
+    });
+  });
 }
 
-/** A claim's place in its list. A value that was said alone comes first.
- * @param {any} claim */
-function positionOf(claim) {
-  return /^\d+$/.test(claim.meta?.position) ? Number(claim.meta.position) : -1;
+/** Whether one list has a value twice, and not because two writers added it at once.
+ * @param {any} claim @param {any} other */
+function repeats(claim, other) {
+  const position = metaNumber(claim, "position");
+  const isElsewhere = position >= 0 && position !== metaNumber(other, "position");
+  return isElsewhere && claim.timestamp === other.timestamp;
 }
 
-/** @param {any} one @param {any} other */
+/** A value that was said alone comes first.
+ * @param {any} one @param {any} other */
 function byListOrder(one, other) {
-  return one.timestamp - other.timestamp || positionOf(one) - positionOf(other);
+  const byPosition = metaNumber(one, "position") - metaNumber(other, "position");
+  return one.timestamp - other.timestamp || byPosition || saidAt(one) - saidAt(other);
+}
+
+/** @param {string} one @param {string} other stamps, `<ms>.<counter>` */
+function byStamp(one, other) {
+  return one.localeCompare(other, "en", { numeric: true });
+}
+
+/** When a claim was made: a value joins a list under the list's timestamp.
+ * @param {any} claim */
+function saidAt(claim) {
+  const added = metaNumber(claim, "added");
+  return added < 0 ? claim.timestamp : added;
+}
+
+/** @param {any} claim @param {string} key @returns {number} -1 if `meta` has no such number */
+function metaNumber(claim, key) {
+  return /^\d+$/.test(claim.meta?.[key]) ? Number(claim.meta[key]) : -1;
 }
 
 /** @param {any} claim @returns {Value} */
@@ -230,396 +1072,6 @@ function valueOf({ object }) {
 /** @param {Value} value @returns {string} the same for equal values */
 function keyOf(value) {
   return canonical(objectOf(value));
-}
-
-/** @param {Terms} terms */
-function queryOf(terms) {
-  const query = new URLSearchParams();
-  for (const [name, term] of Object.entries(terms)) {
-    if (term === undefined) continue;
-    query.set(name, term instanceof Date ? term.toISOString() : String(term).normalize());
-  }
-  return query;
-}
-
-/** Fields with their times in milliseconds since the Unix epoch.
- * @param {Fields} fields @returns {Body} */
-function withTimes(fields) {
-  const times = TIME_FIELDS.filter((name) => fields[name] !== undefined).map((name) => {
-    const ms = new Date(/** @type {Date | string | number} */ (fields[name])).getTime();
-    if (Number.isNaN(ms)) throw new TypeError(`${name}: expected a date or a time`);
-    return [name, ms];
-  });
-  return { ...fields, ...Object.fromEntries(times) };
-}
-
-/** What an agent knows and says, on the nodes of one cluster. */
-export class Memory {
-  #nodes;
-  #key;
-  #accessKey;
-  /** The time of the last record on each question, while the clock has not passed `#latest`. */
-  #said = new Map();
-  #latest = 0;
-  /** Changes of lists read before they write, so they take turns. @type {Promise<unknown>} */
-  #listChange = Promise.resolve();
-
-  /**
-   * @param {string | string[]} nodes addresses like `http://127.0.0.1:18180`; the next one is asked
-   *   where one fails
-   * @param {Signer} key
-   * @param {{ accessKey?: string }} [options] the access key of a cluster that asks for one
-   */
-  constructor(nodes, key, { accessKey } = {}) {
-    this.#nodes = [nodes].flat().map((node) => node.replace(/\/+$/, ""));
-    this.#key = key;
-    this.#accessKey = accessKey;
-  }
-
-  /**
-   * Says what holds, in place of what this agent said before. Values of a list hold together.
-   *
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {Value | readonly Value[]} value
-   * @param {Fields} [more] other fields of the claim, such as `confidence` and `valid_to`
-   * @returns {Promise<string>} the id of the claim, or of a list's first
-   */
-  async say(subject, predicate, value, more = {}) {
-    return (await this.#state(subject, predicate, value, more))[0];
-  }
-
-  /**
-   * Like `say`, and then reads whether the claim holds.
-   *
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {Value | readonly Value[]} value
-   * @param {Fields} [more]
-   * @returns {Promise<Receipt>}
-   */
-  async write(subject, predicate, value, more = {}) {
-    return await this.#receipt(
-      subject,
-      predicate,
-      await this.#state(subject, predicate, value, more),
-    );
-  }
-
-  /**
-   * Appends values to this agent's list, unless they are in it. An agent without a list of its own
-   * starts from the values that hold, and states them too.
-   *
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {Value | readonly Value[]} value
-   * @param {Fields} [more]
-   * @returns {Promise<Receipt>}
-   */
-  add(subject, predicate, value, more = {}) {
-    return this.#changeList(subject, predicate, async (own, said) => {
-      const last = own.at(-1);
-      const before = last ? own.map(valueOf) : (await this.ask(subject, predicate))?.list ?? [];
-      const known = new Set(before.map(keyOf));
-      const added = [value].flat().filter((one) => !known.has(keyOf(one)) && known.add(keyOf(one)));
-      if (!last) return await this.write(subject, predicate, [...before, ...added], more);
-      if (!added.length) return await this.#receipt(subject, predicate, own.map(({ id }) => id));
-      // Claims of one timestamp hold together, so concurrent additions all stay. The position of a
-      // removed value is not used again: the same claim would still be retracted.
-      const { timestamp, confidence } = last;
-      const taken = said.filter((claim) => claim.timestamp === timestamp).map(positionOf);
-      const meta = { ...more.meta, position: String(1 + Math.max(0, ...taken)) };
-      return await this.write(subject, predicate, added, { timestamp, confidence, ...more, meta });
-    });
-  }
-
-  /**
-   * Takes values out of this agent's list.
-   *
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {Value | readonly Value[]} value
-   * @returns {Promise<number>} how many were in it
-   */
-  remove(subject, predicate, value) {
-    return this.#changeList(subject, predicate, async (own) => {
-      const unwanted = [value].flat().map(keyOf);
-      const count = own.filter((claim) => unwanted.includes(keyOf(claim.value))).length;
-      // Without the last value, the list before this one would count again.
-      if (count) await this.forget(subject, predicate, count < own.length ? value : undefined);
-      return count;
-    });
-  }
-
-  /**
-   * Retracts what this agent said of a subject, or of a predicate or value of it.
-   *
-   * @param {string} subject
-   * @param {string} [predicate]
-   * @param {Value | readonly Value[]} [value]
-   * @param {{ reason?: string }} [options]
-   * @returns {Promise<number>} how many claims were retracted
-   */
-  async forget(subject, predicate, value, { reason = "" } = {}) {
-    const unwanted = value === undefined ? undefined : [value].flat().map(keyOf);
-    const said = await this.history(subject, predicate, { agent: this.#key.id });
-    const retractions = said
-      .filter(({ state, authors }) =>
-        !["retracted", "quarantined"].includes(state) && authors.length === 1
-      )
-      .filter((claim) => unwanted?.includes(keyOf(claim.value)) ?? true)
-      .map(({ id }) => ({
-        kind: "retraction",
-        target: id,
-        subject: subject.normalize(),
-        reason,
-        timestamp: Date.now(),
-      }));
-    return (await this.#sendAll("/v1/retract", retractions)).length;
-  }
-
-  /**
-   * All that was ever said, the latest first, and why it counts no more.
-   *
-   * @param {string} subject
-   * @param {string} [predicate]
-   * @param {Terms} [terms] of `GET /v1/query`
-   * @returns {Promise<HistoryClaim[]>}
-   */
-  async history(subject, predicate, terms = {}) {
-    const asked = { lens: "none", valid_at: "any", subject, predicate, ...terms };
-    const claims = [];
-    let cursor;
-    do {
-      const { result, meta } = await this.#request(`/v1/query?${queryOf({ ...asked, cursor })}`);
-      if (meta.damaged?.length) throw new StemeError("a claim is damaged on the disk of a node");
-      for (const { subject, predicate, candidates, excluded } of result.answers) {
-        const counting = candidates.map((/** @type {any} */ claim) => ({ claim }));
-        for (const { claim, reason = "counts", explanation = "" } of [...counting, ...excluded]) {
-          claims.push({
-            ...claim,
-            subject,
-            predicate,
-            value: valueOf(claim),
-            state: reason,
-            why_not: explanation,
-          });
-        }
-      }
-      cursor = meta.cursor;
-    } while (cursor);
-    return claims.sort((one, other) => other.timestamp - one.timestamp);
-  }
-
-  /**
-   * What holds, who says so, why it won, and what it overruled. Nothing if there is no claim.
-   * Each of its `runners_up` has a `stance`: `supporting` or `opposing`. Its `confidence` is a
-   * probability only if `confidence_kind` says so. A claim of a number may have a `unit`.
-   * An answer that lists only its strongest claims has the `claims_from` that goes on.
-   *
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {Terms} [terms] of `GET /v1/query`, such as `lens` and `as_of`
-   * @returns {Promise<Answer | undefined>}
-   */
-  async ask(subject, predicate, terms = {}) {
-    const { result, meta } = await this.#request(
-      `/v1/query?${queryOf({ subject, predicate, ...terms })}`,
-    );
-    const claims_from = meta.more_claims?.[0]?.claims_from;
-    const answer = withValues(result.answers[0]);
-    return claims_from ? { ...answer, claims_from } : answer;
-  }
-
-  /**
-   * Questions by the words of their claims, each with its answer, the best first.
-   *
-   * @param {string} words
-   * @param {Terms} [terms] of `GET /v1/search`
-   * @returns {Promise<Hit[]>}
-   */
-  async search(words, terms = {}) {
-    const hits = [];
-    const wanted = Number(terms.limit ?? 1);
-    let cursor = terms.cursor;
-    // A page may be short or empty although more follows.
-    do {
-      /** @type {Terms[string]} */
-      const limit = terms.limit && Math.min(wanted - hits.length, 100);
-      const { result, meta } = await this.#request(
-        `/v1/search?${queryOf({ q: words, ...terms, limit, cursor })}`,
-      );
-      for (const hit of result.hits) hits.push({ ...hit, answer: withValues(hit.answer) });
-      cursor = meta.cursor;
-    } while (cursor && hits.length < wanted);
-    return hits;
-  }
-
-  /**
-   * Takes back a claim of this agent.
-   *
-   * @param {string} claim its id
-   * @param {string} subject what the claim is about
-   * @param {string} [reason]
-   * @returns {Promise<string>} the id of the retraction
-   * @throws {StemeError} with the code `no_effect` if it is stored and retracts nothing
-   */
-  async retract(claim, subject, reason = "") {
-    const body = { kind: "retraction", target: claim, subject: subject.normalize(), reason };
-    const signed = JSON.stringify(await sign({ ...body, timestamp: Date.now() }, this.#key));
-    const { id, effect } = await this.#request("/v1/retract?effect=true", signed).catch((error) => {
-      if (error.problem?.field !== "effect") throw error;
-      return this.#request("/v1/retract", signed); // a node of an earlier release
-    });
-    if (effect?.counts === false) {
-      throw new StemeError(effect.explanation, { code: "no_effect", id });
-    }
-    return id;
-  }
-
-  /**
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {Value | readonly Value[]} value
-   * @param {Fields} more
-   */
-  async #state(subject, predicate, value, more) {
-    const objects = [value].flat().map(objectOf);
-    if (!objects.length) throw new TypeError("an empty list is not a value: use `forget`");
-    const question = { subject: subject.normalize(), predicate: predicate.normalize() };
-    const usual = { confidence: 0.5, source_class: "community", lifecycle: "proposed" };
-    const body = {
-      kind: "assertion",
-      ...question,
-      ...usual,
-      timestamp: this.#moment(question),
-      ...withTimes(more),
-    };
-    const first = Number(more.meta?.position ?? 0);
-    const claims = objects.map((object, at) => ({
-      object,
-      ...body,
-      meta: Array.isArray(value) ? { ...more.meta, position: String(first + at) } : more.meta,
-    }));
-    // One bad value must not leave half a list.
-    for (const object of objects) checkObject(object, "object");
-    return await this.#sendAll("/v1/assert", claims);
-  }
-
-  /** @param {string} subject @param {string} predicate @param {string[]} ids
-   * @returns {Promise<Receipt>} */
-  async #receipt(subject, predicate, ids) {
-    // The write stands even if its question cannot be read.
-    const answer = await this.ask(subject, predicate).catch(() => undefined);
-    const claims = [answer?.winner ?? [], answer?.beside ?? [], answer?.runners_up ?? []].flat();
-    const seen = [...claims, ...(answer?.excluded ?? []).map(({ claim }) => claim)];
-    const isSeen = ids.every((id) => seen.some((claim) => claim.id === id));
-    const holds = ids.every((id) =>
-      claims.some((one) => one.id === id && one.stance !== "opposing")
-    );
-    return { id: ids[0], ids, holds: isSeen ? holds : undefined, answer };
-  }
-
-  /**
-   * @template T
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {(own: HistoryClaim[], said: HistoryClaim[]) => Promise<T>} change is given this agent's
-   *   list, and all its claims on the question
-   */
-  #changeList(subject, predicate, change) {
-    const changed = this.#listChange.then(async () => {
-      const said = await this.history(subject, predicate, {
-        agent: this.#key.id,
-        valid_at: undefined,
-      });
-      return await change(said.filter(({ state }) => state === "counts").sort(byListOrder), said);
-    });
-    this.#listChange = changed.catch(() => {});
-    return changed;
-  }
-
-  /** @param {string} path @param {Body[]} bodies @returns {Promise<string[]>} the records' ids */
-  async #sendAll(path, bodies) {
-    const ids = [];
-    for (let at = 0; at < bodies.length; at += WRITES_MAX) {
-      // A record has the same id each time, so it may be sent again.
-      const sent = bodies.slice(at, at + WRITES_MAX).map(async (body) =>
-        (await this.#request(path, JSON.stringify(await sign(body, this.#key)))).id
-      );
-      ids.push(...await Promise.all(sent));
-    }
-    return ids;
-  }
-
-  /** Of two claims on a question the later one counts, also if both are of one millisecond.
-   * @param {Body} body */
-  #moment({ subject, predicate }) {
-    const [now, question] = [Date.now(), JSON.stringify([subject, predicate])];
-    if (now > this.#latest) this.#said.clear();
-    const moment = Math.max(now, (this.#said.get(question) ?? 0) + 1);
-    this.#said.set(question, moment);
-    this.#latest = Math.max(moment, this.#latest);
-    return moment;
-  }
-
-  /**
-   * @param {string} path
-   * @param {string} [body]
-   * @returns {Promise<any>}
-   */
-  async #request(path, body) {
-    let failure;
-    for (let attempt = 0; attempt < TRIES_MAX; attempt += 1) {
-      const node = this.#nodes[0];
-      let pause = FIRST_PAUSE_MS * 2 ** attempt;
-      try {
-        const response = await fetch(node + path, {
-          method: body === undefined ? "GET" : "POST",
-          headers: {
-            ...(body !== undefined && { "content-type": "application/json" }),
-            ...(this.#accessKey && { authorization: `Bearer ${this.#accessKey}` }),
-          },
-          body,
-          signal: AbortSignal.timeout(DEADLINE_MS),
-        });
-        const answer = await response.json();
-        if (response.ok) return answer;
-        failure = new StemeError(
-          answer.detail ?? answer.title ?? `${node} answered ${response.status}`,
-          answer,
-        );
-        if (response.status < 500 && response.status !== 429) throw failure;
-        const asked = Number(response.headers.get("retry-after")) * 1000;
-        pause = response.status === 429 ? Math.max(pause, asked) : pause;
-      } catch (error) {
-        if (error === failure) throw error;
-        failure = new StemeError(`${node} does not answer: ${causeOf(error)}`);
-      }
-      // Another request may have moved on already.
-      if (this.#nodes[0] === node) this.#nodes = [...this.#nodes.slice(1), node];
-      await new Promise((resolve) => setTimeout(resolve, pause * (0.5 + Math.random() / 2)));
-    }
-    throw failure;
-  }
-}
-
-/** @param {unknown} error @returns {string} */
-function causeOf(error) {
-  if (!(error instanceof Error)) return String(error);
-  return error.cause ? causeOf(error.cause) : error.message;
-}
-
-/** @param {Value} value */
-function objectOf(value) {
-  if (value instanceof Date) return { type: "Text", value: value.toISOString() };
-  if (typeof value === "string") return { type: "Text", value: value.normalize() };
-  if (typeof value === "number") return { type: "Number", value };
-  if (typeof value === "boolean") return { type: "Boolean", value };
-  if (typeof value?.subject !== "string") {
-    throw new TypeError("a value is a string, a number, a boolean, a Date or { subject }");
-  }
-  return { type: "Reference", value: value.subject.normalize() };
 }
 
 // The form of records.

@@ -191,7 +191,7 @@ test("lists, history and the effect of writes", { skip: !process.env.STEMEDB_URL
   const keys = await Promise.all([AgentKey.create(), AgentKey.create()]);
   const [ann, bob] = keys.map((key) => new Memory(process.env.STEMEDB_URL, key));
   const question = [`recipe://${keys[0].id}`, "steps"];
-  const old = await ann.say(...question, "buy", { valid_to: new Date("2099-01-01") });
+  await ann.say(...question, "buy", { valid_to: new Date("2099-01-01") });
   await ann.say(...question, ["wash", "stir", "boil", "stir"], { confidence: 0.9 });
   await Promise.all([ann.add(...question, "salt"), ann.add(...question, ["serve", "wash"])]);
   assert.deepEqual((await bob.ask(...question)).list, [
@@ -207,7 +207,6 @@ test("lists, history and the effect of writes", { skip: !process.env.STEMEDB_URL
   assert.deepEqual([holds, answer.value, answer.winner.authors], [false, "wash", [keys[0].id]]);
   const { value, state } = (await ann.history(...question)).at(-1);
   assert.deepEqual([value, state], ["buy", "outdated"]);
-  await assert.rejects(ann.retract(old, "a://typo"), ({ problem }) => problem.code === "no_effect");
   assert.equal(await ann.forget(question[0]), 2);
   assert.equal((await ann.ask(...question)).value, "order in");
   for (const bad of [[], null, {}]) await assert.rejects(ann.say(...question, bad), TypeError);

@@ -1,0 +1,287 @@
+// The memory on nodes that these tests start. STEMEDB names the program, and RELEASED those of
+// earlier releases.
+
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import process from "node:process";
+import { createInterface } from "node:readline";
+import nodeTest from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { AgentKey, Memory, sign } from "./stemedb.js";
+
+const { STEMEDB, RELEASED = "" } = process.env;
+const test = (name, body) => nodeTest(name, { skip: !STEMEDB, timeout: 300_000 }, body);
+
+/** Its vectors are too long for an address. */
+function embed(text) {
+  const isDog = /dog|hound|puppy/.test(text);
+  return Promise.resolve(Array.from({ length: 3072 }, (_, at) => 0.123 * (at % 2 === +isDog)));
+}
+
+/** Starts a program, which ends with the test, and returns it with a reader of its lines. */
+function start(context, program, words, settings) {
+  const env = { RUST_LOG: "warn", ...settings };
+  const child = spawn(program, words, { env, stdio: ["pipe", "pipe", "inherit"] });
+  const ended = once(child, "exit");
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  const stop = () => (child.kill("SIGKILL"), ended);
+  context.after(stop);
+  return { child, stop, nextLine: async () => (await lines.next()).value };
+}
+
+/** A new node with two agents: `ann` has `embed`. */
+async function startNode(context, { program = STEMEDB, ...settings } = {}) {
+  const folder = mkdtempSync(`${tmpdir()}/stemedb-javascript-`);
+  const addresses = ["--bind-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0"];
+  const words = ["serve", "--data-dir", `${folder}/data`, ...addresses];
+  const { nextLine, stop } = start(context, program, words, settings);
+  context.after(() => stop().then(() => rmSync(folder, { recursive: true })));
+  const urls = {};
+  while (!urls.admin) {
+    const [name, url] = (await nextLine()).trim().split(/\s+/);
+    urls[name] = url;
+  }
+  const [seed, warnings] = [AgentKey.newSeed(), []];
+  const onWarning = (text) => warnings.push(text);
+  const ann = new Memory(urls.clients, await AgentKey.create(seed), { embed, onWarning });
+  const bob = new Memory(urls.clients, await AgentKey.create(), { onWarning });
+  async function alias(from, to, kind = "alias") {
+    const key = await AgentKey.create();
+    execFileSync(program, ["--admin-url", urls.admin, "curator", "add", key.id]);
+    const body = JSON.stringify(await sign({ kind, from, to, timestamp: Date.now() }, key));
+    const headers = { "content-type": "application/x-ndjson" };
+    const sent = await fetch(`${urls.clients}/v1/records`, { method: "POST", headers, body });
+    assert.equal((await sent.json()).status, "created");
+  }
+  // On a busy machine the index may need longer than a search waits. A node of an earlier release
+  // does not tell that it is behind, so there a word must be found.
+  async function indexed(word) {
+    for (;; await setTimeout(100, undefined, { signal: context.signal })) {
+      const { result, meta } = await (await fetch(`${urls.clients}/v1/search?q=${word ?? "any"}`))
+        .json();
+      if (word ? result?.hits.length : meta && !meta.index_behind) return;
+    }
+  }
+  return { url: urls.clients, folder, seed, ann, bob, alias, indexed, warnings };
+}
+
+/** The address of a port on which nothing listens any more. */
+async function noNode() {
+  const gone = createServer().listen(0, "127.0.0.1");
+  await once(gone, "listening");
+  const { port } = gone.address();
+  await once(gone.close(), "close");
+  return `http://127.0.0.1:${port}`;
+}
+
+async function all(items) {
+  const found = [];
+  for await (const item of items) found.push(item);
+  return found;
+}
+
+const answersOf = (hits) => hits.map(({ answer }) => answer);
+const valuesOf = (answers) => answers.map(({ value }) => value);
+
+test("a retraction returns its id, and tells if it has no effect", async (context) => {
+  const { ann, bob, warnings } = await startNode(context);
+  const claim = await ann.say("app://shop", "db", "mysql");
+  assert.match(await bob.retract(claim, "app://shop"), /^[0-9a-f]{64}$/);
+  assert.match(warnings.pop(), /^the retraction of /);
+  assert.equal((await bob.withdraw(claim, "app://typo")).counts, false);
+  assert.equal((await ann.ask("app://shop", "db")).value, "mysql");
+  assert.equal((await ann.withdraw(claim, "app://typo")).counts, true);
+  assert.equal((await ann.ask("app://shop", "db")).value, undefined);
+  assert.deepEqual(warnings, []);
+});
+
+test("lists of answers go over all pages", async (context) => {
+  const { bob, indexed } = await startNode(context);
+  const names = Array.from({ length: 1_010 }, (_, at) => `n://${String(at).padStart(4, "0")}`);
+  for (let at = 0; at < names.length; at += 101) {
+    await Promise.all(names.slice(at, at + 101).map((name) => bob.say(name, "is", "wombat")));
+  }
+  const { received_at } = await bob.write(names[0], "was", new Date(0));
+  await bob.say(names[0], "was", { subject: "n://other" });
+  const known = await all(bob.known("n://", { predicate: "is" }));
+  assert.deepEqual(known.map(({ subject }) => subject), names);
+  assert.equal((await all(bob.known("", { limit: 3 }))).length, 3);
+  assert.deepEqual(valuesOf(await bob.about(names[0])), ["wombat", { subject: "n://other" }]);
+  const earlier = await bob.about(names[0], { as_of: received_at });
+  assert.deepEqual(valuesOf(earlier), ["wombat", "1970-01-01T00:00:00.000Z"]);
+  await indexed();
+  const hits = await bob.search("wombat ".repeat(500), { limit: 150 });
+  assert.equal(new Set(hits.map(({ claim }) => claim)).size, 150);
+});
+
+test("conflicts of substance come first, and spellings when asked for", async (context) => {
+  const { ann, bob } = await startNode(context);
+  const said = { "c://a": [100, 100.2], "c://b": ["Yaoundé", "Yaounde"], "c://c": ["x", "y"] };
+  for (const [subject, [hers, his]] of Object.entries(said)) {
+    await Promise.all([ann.say(subject, "is", hers), bob.say(subject, "is", his)]);
+  }
+  const [first, ...others] = await ann.contested("c://", { limit: 1 });
+  assert.deepEqual([first.kind, valuesOf(first.positions).sort(), others], [
+    "substance",
+    ["x", "y"],
+    [],
+  ]);
+  const spelt = await ann.contested("", { kind: "spelling" });
+  assert.deepEqual(spelt.map(({ subject }) => subject), ["c://b"]);
+});
+
+test("every read follows aliases, and so do lists and forgetting", async (context) => {
+  const { ann, bob, alias, indexed } = await startNode(context);
+  await alias("pet://rex", "pet://1");
+  await alias("sort", "kind", "predicate_alias");
+  await bob.say("pet://1", "kind", "cat", { confidence: 0.9 });
+  assert.equal((await ann.write("pet://rex", "sort", "dog")).holds, false);
+  assert.equal((await ann.ask("pet://rex", "sort", { aliases: "ignore" })).value, "dog");
+  await indexed();
+  const searches = await Promise.all([bob.search("dog"), ann.search("dog"), ann.similar("dog")]);
+  const lists = [await ann.about("pet://1"), await all(ann.known("pet://"))];
+  for (const answers of [...lists, ...searches.map(answersOf)]) {
+    assert.deepEqual(answers.map(({ subject, value }) => [subject, value]), [["pet://1", "cat"]]);
+  }
+  assert.equal((await ann.contested("pet://")).length, 1);
+  assert.equal((await ann.history("pet://1"))[0].stated_subject, "pet://rex");
+  await ann.say("pet://rex", "toys", ["ball", "rope"]);
+  await ann.add("pet://1", "toys", ["rope", "bone"]);
+  assert.equal(await ann.remove("pet://1", "toys", "ball"), 1);
+  assert.deepEqual((await bob.ask("pet://rex", "toys")).list, ["rope", "bone"]);
+  assert.equal(await ann.forget("pet://1"), 3);
+  assert.deepEqual(await ann.contested(), []);
+});
+
+test("a search ranks by words and meaning together, and marks guesses", async (context) => {
+  const { ann, bob, indexed } = await startNode(context);
+  await ann.say("s://both", "is", "a brindled hound");
+  await ann.say("s://meaning", "is", "Rex", { meaning: "a puppy" });
+  await ann.say("s://neither", "is", "a teapot");
+  await bob.say("s://words", "is", "a brindled cow");
+  await indexed();
+  const hits = await ann.search("brindled dog");
+  const [first, ...others] = answersOf(hits).map(({ subject }) => subject);
+  assert.deepEqual([first, others.sort()], ["s://both", ["s://meaning", "s://words"]]);
+  assert.deepEqual([hits[0].similarity, hits.index_behind], [1, false]);
+  const guesses = async (word) => (await bob.search(word)).map(({ guessed }) => guessed);
+  assert.deepEqual([await guesses("teapots"), await guesses("teapit")], [[undefined], [true]]);
+  await assert.rejects(bob.similar("dog"), /embed/);
+});
+
+test("a search goes on after short pages, and tells of a late index", async (context) => {
+  const { bob, indexed, warnings } = await startNode(context);
+  for (const number of [1, 2, 3, 4, 5]) await bob.say(`n://${number}`, "is", "wombat");
+  await indexed();
+  const whole = await bob.search("wombat", { limit: 4 });
+  const send = fetch;
+  let requests = 0;
+  context.mock.method(globalThis, "fetch", (address, options) => {
+    const url = new URL(address);
+    url.searchParams.set("limit", 1);
+    if ((requests += 1) % 2) return send(url, options);
+    const meta = { cursor: url.searchParams.get("cursor"), index_behind: true };
+    return Promise.resolve(Response.json({ result: { hits: [] }, meta }));
+  });
+  const hits = await bob.search("wombat", { limit: 4 });
+  assert.deepEqual([hits, hits.length, hits.index_behind], [whole, 4, true]);
+  assert.match(warnings[0], /an index is behind/);
+});
+
+test("similar answers the whole question, on any node", async (context) => {
+  const released = RELEASED.split(":").filter(Boolean).map((program) => ({ program }));
+  for (const settings of [{}, { STEMEDB_SEARCH_ENABLED: "false" }, ...released]) {
+    const { url, ann, bob, indexed } = await startNode(context, settings);
+    const lost = await ann.say("pet://lost", "pet", "a dog");
+    for (const name of ["fixed", "gone"]) await ann.say(`pet://${name}`, "pet", "a dog");
+    assert.equal((await bob.write("pet://lost", "pet", "none", { confidence: 0.9 })).holds, true);
+    await ann.say("pet://fixed", "pet", "a cat");
+    await ann.forget("pet://gone");
+    assert.deepEqual(valuesOf(await all(ann.known("pet://"))), ["a cat", undefined, "none"]);
+    assert.equal((await ann.contested("pet://")).length, 1);
+    // The first release has no searches, and takes no vector in a body.
+    if ((await fetch(`${url}/v1/query`, { method: "POST" })).status === 405) continue;
+    const { explanation } = await ann.ask("pet://lost", "pet");
+    // Only queries have the filter `lifecycle`.
+    for (const terms of [{}, { limit: 1, lifecycle: "proposed" }]) {
+      const found = (await ann.similar("hound", terms))
+        .map(({ claim, answer }) => [claim, answer.value, answer.explanation]);
+      assert.deepEqual(found, [[lost, "none", explanation]]);
+    }
+    if (settings.program) {
+      await indexed("none");
+      assert.deepEqual(valuesOf(answersOf(await ann.search("none"))), ["none"]);
+    }
+  }
+});
+
+test("a feed tells each claim once, also if its node fails", async (context) => {
+  const { url, bob } = await startNode(context);
+  for (const number of [1, 2, 3]) await bob.say("f://a", `p${number}`, number);
+  const [ending, now] = [new AbortController(), await bob.now()];
+  const reader = new Memory([await noNode(), url], await AgentKey.create());
+  const following = reader.feed("f://", { start: now, signal: ending.signal });
+  const id = await bob.say("f://a", "p4", "four\u2028é");
+  const { value: claim } = await following.next();
+  assert.deepEqual([claim.id, claim.predicate, claim.value], [id, "p4", "four\u2028é"]);
+  const waiting = following.next();
+  ending.abort();
+  assert.equal((await waiting).done, true);
+
+  const send = fetch;
+  let [requests, change] = [0, (lines) => lines];
+  context.mock.method(globalThis, "fetch", async (...request) => {
+    const lines = change(await (await send(...request)).text()).split(/(?<=\n)/);
+    let claimsLeft = requests += 1;
+    const pull = (stream) => {
+      if (!claimsLeft) return stream.error(new Error("the node is gone"));
+      if (!lines.length) return stream.close();
+      claimsLeft -= lines[0].includes('"record"');
+      stream.enqueue(new TextEncoder().encode(lines.shift()));
+    };
+    return new Response(new ReadableStream({ pull }, { highWaterMark: 0 }));
+  });
+  const whole = () => all(bob.feed("f://", { start: "start", follow: false }));
+  assert.deepEqual(valuesOf(await whole()), [1, 2, 3, claim.value]);
+  assert.ok(requests > 1);
+  change = (lines) => lines.replace("four", "five");
+  await assert.rejects(whole(), ({ problem }) => problem.code === "bad_signature");
+});
+
+test("with no node running, the error says how to start one", async () => {
+  const memory = new Memory(await noNode(), await AgentKey.create());
+  await assert.rejects(memory.ask("a://b", "is"), { message: /^.* does not .*`stemedb serve`$/ });
+});
+
+test("`stemedb mcp` and the module add to one list and read it in order", async (context) => {
+  const { url, folder, seed, ann } = await startNode(context);
+  writeFileSync(`${folder}/ann.key`, `# name: "ann"\n${seed}\n`, { mode: 0o600 });
+  const words = ["mcp", "--url", url, "--key-dir", folder, "--name", "ann"];
+  const { child, nextLine } = start(context, STEMEDB, words);
+  const send = (message) =>
+    child.stdin.write(`${JSON.stringify({ jsonrpc: "2.0", ...message })}\n`);
+  const clientInfo = { name: "test", version: "1" };
+  const hello = { protocolVersion: "2025-06-18", capabilities: {}, clientInfo };
+  send({ id: 0, method: "initialize", params: hello });
+  await nextLine();
+  send({ method: "notifications/initialized" });
+  const question = ["mcp://soup", "steps"];
+  async function call(name, more) {
+    const given = { subject: question[0], property: question[1], ...more };
+    send({ id: crypto.randomUUID(), method: "tools/call", params: { name, arguments: given } });
+    return JSON.parse(await nextLine()).result.content[0].text;
+  }
+  const steps = [..."zqmxbkwdtfra"].map((letter) => `step${letter}`);
+  await ann.say(...question, steps.slice(0, 10));
+  await call("remember", { value: steps.slice(10), add: true });
+  assert.equal(await ann.remove(...question, ["stepz", "stepa"]), 2);
+  await ann.add(...question, "stepa");
+  await call("remember", { value: "stepz", add: true });
+  const expected = [...steps.slice(1), "stepz"];
+  assert.deepEqual((await ann.ask(...question)).list, expected);
+  assert.deepEqual(/holds:.*/.exec(await call("ask"))[0].match(/step\w+/g), expected);
+});
