@@ -202,9 +202,9 @@ test("similar answers the whole question, on any node", async (context) => {
     await ann.say("pet://fixed", "pet", "a cat");
     await ann.forget("pet://gone");
     assert.deepEqual(valuesOf(await all(ann.known("pet://"))), ["a cat", undefined, "none"]);
-    assert.equal((await ann.contested("pet://")).length, 1);
-    // The first release has no searches, and takes no vector in a body.
+    // The first release has no searches or verdicts, and takes no query in a body.
     if ((await fetch(`${url}/v1/query`, { method: "POST" })).status === 405) continue;
+    assert.equal((await ann.contested("pet://")).length, 1);
     const { explanation } = await ann.ask("pet://lost", "pet");
     // Only queries have the filter `lifecycle`.
     for (const terms of [{}, { limit: 1, lifecycle: "proposed" }]) {

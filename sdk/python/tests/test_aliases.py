@@ -78,14 +78,15 @@ def test_a_node_of_an_earlier_release_does_what_it_can(start_node: Start, progra
     with Memory("ann", url=node.url, embed=embed) as ann, Memory("bob", url=node.url) as bob:
         ann.say("geo://KR", "capital", "Busan")
         assert bob.say("geo://KR", "capital", "Seoul", confidence=0.9).holds
-        ann.say("geo://KR", "towns", ["Ulsan", "Daegu"])
-        ann.add("geo://KR", "towns", "Suwon")
-        assert ann.remove("geo://KR", "towns", "Daegu") == 1
-        assert [one.values for one in ann.known("geo://")] == [["Seoul"], ["Ulsan", "Suwon"]]
-        assert [one.predicate for one in ann.contested("geo://")] == ["capital"]
-        # The first release has no searches, and takes no vector in a body.
+        assert [one.value for one in ann.known("geo://")] == ["Seoul"]
+        # The first release has no lists, searches or verdicts, and takes no query in a body.
         if httpx.post(f"{node.url}/v1/query").status_code != 405:
+            assert [one.predicate for one in ann.contested("geo://")] == ["capital"]
+            ann.say("geo://KR", "towns", ["Ulsan", "Daegu"])
+            ann.add("geo://KR", "towns", "Suwon")
+            assert ann.remove("geo://KR", "towns", "Daegu") == 1
+            assert ann.ask("geo://KR", "towns").values == ["Ulsan", "Suwon"]
             wait_for_index(node.url, "Busan")
             found = [*ann.similar("Busan"), *ann.search("Busan")]
             assert [one.value for one in found] == ["Seoul", "Seoul"]
-        assert ann.forget("geo://KR") == 3
+        assert ann.forget("geo://KR", "capital") == 1
