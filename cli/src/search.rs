@@ -13,7 +13,7 @@ use crate::query::survey::counting;
 use crate::query::tables::{ShowOptions, alignment, warn_of_loss};
 use crate::query::{AliasTerms, ComparisonTerms, reply};
 use crate::signing::key_folder::KeyFolder;
-use api::answer::{Answer, Claim, QueryAnswer, SearchAnswer, SearchHit};
+use api::answer::{Answer, Claim, SearchAnswer, SearchHit};
 use comfy_table::Cell;
 use model::Timestamp;
 use node::text_input::composed;
@@ -167,47 +167,50 @@ impl SearchCommand {
     }
 }
 
-/// Adds the best matches among the claims of other periods, each answered for its own period, and
-/// says whether there were any.
+/// Adds the best matches among the claims of other periods, and says whether there were any. Each
+/// is answered for the latest period of its question if that matches as well, else for its own.
 fn add_other_periods(
     client: &NodeClient,
     mut parameters: Vec<(&str, String)>,
     found: &mut SearchAnswer,
 ) -> Result<bool, CommandFailure> {
-    const TERMS: [&str; 5] = ["lens", "as_of", "compare", "tolerance", "aliases"];
+    const CHOOSING: [&str; 4] = ["subject", "prefix", "predicate", "valid_at"];
     parameters.retain(|(name, _)| *name != "cursor");
     parameters.push(("valid_at", "any".to_owned()));
     let mut all: SearchAnswer = understood(reply(client, "/v1/search", &mut parameters)?.taken()?)?;
-    parameters.retain(|(name, _)| TERMS.contains(name));
+    parameters.retain(|(name, _)| !CHOOSING.contains(name));
     let hits = &mut found.result.hits;
     let before = hits.len();
     for hit in all.result.hits {
         let (subject, predicate) = hit.answer.question();
-        let matching = counting(&hit.answer)
-            .into_iter()
-            .find(|it| it.id == hit.claim);
-        let period = matching
-            .map(ClaimPeriod::of)
-            .filter(ClaimPeriod::is_bounded);
+        let mut claims = counting(&hit.answer);
+        let latest = claims.iter().map(|claim| ClaimPeriod::of(claim)).max();
+        claims.extend(hit.answer.excluded().iter().map(|it| &it.claim));
+        let own = claims.into_iter().find(|claim| claim.id == hit.claim);
+        let own = own.map(ClaimPeriod::of).filter(ClaimPeriod::is_bounded);
         let is_new = hits
             .iter()
             .all(|it| it.answer.question() != (subject, predicate));
-        let Some(period) = period.filter(|_| is_new) else {
+        let Some(own) = own.filter(|_| is_new) else {
             continue;
         };
-        let mut asked = parameters.clone();
-        asked.extend([
-            ("subject", subject.to_owned()),
-            ("predicate", predicate.to_owned()),
-            ("valid_at", time_parameter(period.moment())),
-        ]);
-        let mut then: QueryAnswer = understood(reply(client, "/v1/query", &mut asked)?.taken()?)?;
-        hits.extend(
-            then.result
-                .answers
-                .pop()
-                .map(|answer| SearchHit { answer, ..hit }),
-        );
+        let later = latest.filter(|latest| *latest > own);
+        for period in later.into_iter().chain([own]) {
+            let mut asked = parameters.clone();
+            asked.extend([
+                ("subject", subject.to_owned()),
+                ("predicate", predicate.to_owned()),
+                ("valid_at", time_parameter(period.moment())),
+            ]);
+            let then: SearchAnswer = understood(reply(client, "/v1/search", &mut asked)?.taken()?)?;
+            let is_as_good = |it: &SearchHit| {
+                it.claim == hit.claim || it.all_words && (hit.guessed || !it.guessed)
+            };
+            if let Some(then) = then.result.hits.into_iter().find(is_as_good) {
+                hits.push(then);
+                break;
+            }
+        }
     }
     found.meta.sources.append(&mut all.meta.sources);
     found.meta.agents.append(&mut all.meta.agents);

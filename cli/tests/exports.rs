@@ -176,4 +176,12 @@ fn values_are_shown_with_unit_and_period_and_other_periods_are_named() {
         let found = node.prints("search Cale");
         found.contains("900 [2020]").then_some(()).ok_or(found)
     });
+    // A later statement on another period hides no earlier one.
+    node.prints("identity add");
+    node.prints("assert c://Cale ruler Ada --valid-from 2001-01-01 --valid-to 2010-01-01");
+    node.prints("assert c://Cale ruler Bea --valid-from 2010-01-01");
+    until("a former value is found", || {
+        let found = node.prints("search Ada");
+        found.contains("Ada [").then_some(()).ok_or(found)
+    });
 }

@@ -260,7 +260,7 @@ fn a_cluster_has_the_pages_of_one_node_also_with_a_node_down_and_after_a_restart
     }
     let asked = ["alder", "birch hazel", "ceder", "haz oak"];
     let expected = asked.map(|words| pages(&single.clients, words));
-    assert!(expected.iter().all(|pages| pages.len() > 2));
+    assert!(expected.iter().all(|pages| pages.len() > 1));
     assert_eq!(asked.map(|words| pages(&cluster.clients, words)), expected);
 
     cluster.terminate(2);

@@ -109,7 +109,8 @@ impl FoundLines {
         self.is_behind |= found.meta.index_behind;
         let mut lines = Vec::new();
         for hit in &found.result.hits {
-            let mut claims = counting(&hit.answer).into_iter();
+            let outdated = hit.answer.excluded().iter().map(|it| &it.claim);
+            let mut claims = counting(&hit.answer).into_iter().chain(outdated);
             let period = claims.find(|it| it.id == hit.claim).map(ClaimPeriod::of);
             let Some(period) = period.filter(|it| !it.contains(call.now().ms())) else {
                 continue;

@@ -7,13 +7,14 @@
 
 use super::IN_FLIGHT_MAX;
 use crate::answer::{self, Decimal, PrintedAnswer, SearchHit};
-use crate::database::{ClaimView, QueryPlan, SearchPage, SearchPlan};
+use crate::database::{ClaimView, QueryPlan, ResolvedQuestion, SearchPage, SearchPlan, ValidAt};
 use crate::problem::RequestFault;
 use crate::query::QueryDigest;
 use crate::routes::App;
 use crate::routes::audit::AnswerFacts;
 use crate::routes::read::ask;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use model::lens::ExclusionReason;
 use model::search::{ClaimSearch, FoundClaim, SearchRank, SubjectPart};
 use model::{Question, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -136,6 +137,8 @@ impl PageRequest<'_> {
         question.selection.predicate = Some(found.question.predicate.clone());
         let page = ask(self.app, question.clone().unrelayed()).await?;
         let candidates = page.answers.iter().flat_map(|answer| answer.candidates());
+        let earlier = (page.answers.iter()).filter(|_| question.valid_at == ValidAt::Any);
+        let candidates = candidates.chain(earlier.flat_map(|answer| of_other_periods(answer)));
         let candidates: Vec<_> = candidates.filter(|claim| self.may_match(claim)).collect();
         let ids: Vec<_> = candidates.iter().map(|claim| claim.id).collect();
         let best = match ids.contains(&found.rank.id) && (is_first_page || ids.len() == 1) {
@@ -202,6 +205,23 @@ impl PageRequest<'_> {
         }
         Ok(best.into_iter().max_by_key(|found| found.rank))
     }
+}
+
+/// The claims that are outdated only across periods: each still counts in its own.
+fn of_other_periods(answer: &ResolvedQuestion) -> impl Iterator<Item = &ClaimView> {
+    let by_id: BTreeMap<_, _> = answer.claims.iter().map(|it| (it.id, it)).collect();
+    let ends_before = |one: &ClaimView, other: &ClaimView| {
+        let ends = (one.assertion.validity.to()).zip(other.assertion.validity.from());
+        ends.is_some_and(|(to, from)| to <= from)
+    };
+    let excluded = answer.resolution.excluded.iter();
+    excluded.filter_map(move |excluded| {
+        let ExclusionReason::Outdated(by) = excluded.reason else {
+            return None;
+        };
+        let (claim, newer) = (answer.claims.get(excluded.claim)?, by_id.get(&by)?);
+        (ends_before(claim, newer) || ends_before(newer, claim)).then_some(claim)
+    })
 }
 
 impl FoundPage {
