@@ -91,7 +91,7 @@ impl QueryCoordinator {
         let mut scanned = self.scan_store(request).await?;
         if let (Err(ScanError::LoadingVectors), Some(request)) = (&scanned, again) {
             let store = &self.node.store;
-            store.text.catch_up(&store.reader(), u64::MAX).await;
+            store.text.catch_up(store.reader(), u64::MAX).await;
             scanned = self.scan_store(request).await?;
         }
         scanned.map_err(|error| error.to_read_error())

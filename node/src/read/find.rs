@@ -122,7 +122,7 @@ impl QueryCoordinator {
             store.text.must_have_words()?;
         }
         let since_ms = request.fresh_since_ms;
-        let is_behind = !store.text.catch_up(&store.reader(), since_ms).await;
+        let is_behind = !store.text.catch_up(store.reader(), since_ms).await;
         let finder = store.text.claims()?.finder;
         let as_of = request.search.until.unwrap_or(Stamp::MAX);
         let standing = self.node.standing(as_of);
