@@ -24,6 +24,8 @@ mod query;
 mod routes;
 #[cfg(feature = "http")]
 mod settings;
+#[cfg(feature = "http")]
+mod survey;
 
 #[cfg(feature = "http")]
 pub use database::{AckLevel, Database, HttpObservation};

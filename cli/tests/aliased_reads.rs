@@ -18,10 +18,10 @@ const CURATOR: u8 = 9;
 const YEAR_MS: u64 = 365 * 86_400_000;
 
 /// Three nodes with a curator. Its clients have a root key.
-struct AliasCluster(ProcessCluster);
+pub(crate) struct AliasCluster(pub(crate) ProcessCluster);
 
 impl AliasCluster {
-    fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let mut nodes = ProcessCluster::start_with(NODES, &LONG_DEADLINES);
         let (root, _) = make_key(&operator(&nodes), &["root"]);
         for client in nodes.clients.iter_mut().chain(&mut nodes.admins) {
@@ -45,7 +45,7 @@ impl AliasCluster {
     }
 
     /// A client of each node with a new key, once the node knows that and all before it.
-    fn clients_with(&self, scopes: &[&str]) -> Vec<NodeClient> {
+    pub(crate) fn clients_with(&self, scopes: &[&str]) -> Vec<NodeClient> {
         let (key, _) = make_key(&operator(&self.0), scopes);
         let clients = self.0.clients.iter();
         let clients = clients.map(|client| client.clone().with_key(Some(key.clone())));
@@ -59,7 +59,7 @@ impl AliasCluster {
     }
 
     /// Stores records, and waits until answers at every node go by them.
-    fn store(&self, records: &[Record]) {
+    pub(crate) fn store(&self, records: &[Record]) {
         let lines = records
             .iter()
             .map(|record| envelope_json(record.envelope()));
@@ -84,23 +84,23 @@ impl AliasCluster {
         }
     }
 
-    fn learn(&self, order: &Value) -> Value {
+    pub(crate) fn learn(&self, order: &Value) -> Value {
         self.operate("/v1/admin/learn", order)
     }
 }
 
-fn agent(number: u8) -> AgentId {
+pub(crate) fn agent(number: u8) -> AgentId {
     AgentId(key(number).verifying_key().to_bytes())
 }
 
 /// What the curator signs.
-fn curated(body: impl FnOnce(Authors, Timestamp) -> RecordBody) -> Record {
+pub(crate) fn curated(body: impl FnOnce(Authors, Timestamp) -> RecordBody) -> Record {
     let authors = Authors::new(vec![agent(CURATOR)]).unwrap();
     let body = body(authors, Timestamp::from_ms(5).unwrap());
     acceptance::sign(body, &[key(CURATOR)]).unwrap()
 }
 
-fn same(from: &str, to: &str) -> Record {
+pub(crate) fn same(from: &str, to: &str) -> Record {
     alias(&key(CURATOR), from, to)
 }
 
@@ -117,7 +117,7 @@ fn same_predicate(from: &str, to: &str) -> Record {
     })
 }
 
-fn gold(subject: &str, predicate: &str, value: &str) -> Record {
+pub(crate) fn gold(subject: &str, predicate: &str, value: &str) -> Record {
     curated(|authors, timestamp| {
         RecordBody::GoldStandard(Box::new(GoldStandard {
             authors,
@@ -129,7 +129,7 @@ fn gold(subject: &str, predicate: &str, value: &str) -> Record {
     })
 }
 
-fn retraction(target: &Record) -> Record {
+pub(crate) fn retraction(target: &Record) -> Record {
     curated(|authors, timestamp| {
         RecordBody::Retraction(Box::new(Retraction {
             authors,
@@ -141,12 +141,12 @@ fn retraction(target: &Record) -> Record {
     })
 }
 
-fn says(author: u8, subject: &str, predicate: &str, value: &str) -> Record {
+pub(crate) fn says(author: u8, subject: &str, predicate: &str, value: &str) -> Record {
     claim(&key(author), subject, predicate, value, 1)
 }
 
 /// The same claim for one year, counted from 1970.
-fn in_year(year: u64, author: u8, claim: Record) -> Record {
+pub(crate) fn in_year(year: u64, author: u8, claim: Record) -> Record {
     let (RecordBody::Assertion(mut claim), _) = claim.into_envelope().into_parts() else {
         panic!("it is no claim");
     };
@@ -155,7 +155,7 @@ fn in_year(year: u64, author: u8, claim: Record) -> Record {
     acceptance::sign(RecordBody::Assertion(claim), &[key(author)]).unwrap()
 }
 
-fn get(client: &NodeClient, path: &str, query: &str) -> Value {
+pub(crate) fn get(client: &NodeClient, path: &str, query: &str) -> Value {
     let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
     let pairs: Vec<_> = pairs.map(|(name, text)| (name, text.to_owned())).collect();
     let mut page = Value::Null;

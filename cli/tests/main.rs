@@ -23,6 +23,7 @@ mod commands;
 mod crash;
 mod decisions;
 mod demo;
+mod disputes;
 mod downloads;
 mod editions;
 mod erased_bytes;

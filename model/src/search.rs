@@ -277,6 +277,8 @@ impl SearchWeights {
 pub enum CountedField {
     /// What they are about.
     Subject,
+    /// The next level of their subjects, behind so many bytes.
+    Prefix(u16),
     /// The predicate.
     Predicate,
     /// Each of their authors.
@@ -287,12 +289,19 @@ pub enum CountedField {
 
 impl CountedField {
     /// All of them.
-    pub const ALL: [Self; 4] = [Self::Subject, Self::Predicate, Self::Agent, Self::Source];
+    pub const ALL: [Self; 5] = [
+        Self::Subject,
+        Self::Prefix(0),
+        Self::Predicate,
+        Self::Agent,
+        Self::Source,
+    ];
 
     /// The word that stands for it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Subject => "subject",
+            Self::Prefix(_) => "prefix",
             Self::Predicate => "predicate",
             Self::Agent => "agent",
             Self::Source => "source",

@@ -22,12 +22,6 @@ impl ClaimFinder {
         scope: SearchScope<'_>,
         (field, after, max): (CountedField, &str, usize),
     ) -> Result<Vec<(String, u64)>, SearchError> {
-        let column = match field {
-            CountedField::Subject => SUBJECT,
-            CountedField::Predicate => PREDICATE,
-            CountedField::Agent => AGENT,
-            CountedField::Source => SOURCE,
-        };
         self.prepare(search, scope, |prepared| {
             let mut all: BTreeMap<String, u64> = BTreeMap::new();
             for part in &prepared.parts {
@@ -36,7 +30,7 @@ impl ClaimFinder {
                     .map(|claim| claim.document);
                 let claims = claims.filter(|document| part.has(*document));
                 // Each part names its first ones: so the first of all are whole.
-                for (name, count) in count_in(&part.segment.reader, claims, (column, after, max))? {
+                for (name, count) in count_in(&part.segment.reader, claims, (field, after, max))? {
                     *all.entry(name).or_default() += count;
                 }
             }
@@ -48,8 +42,14 @@ impl ClaimFinder {
 fn count_in(
     part: &SegmentReader,
     claims: impl Iterator<Item = DocId>,
-    (column, after, max): (&str, &str, usize),
+    (field, after, max): (CountedField, &str, usize),
 ) -> Result<Vec<(String, u64)>, SearchError> {
+    let column = match field {
+        CountedField::Subject | CountedField::Prefix(_) => SUBJECT,
+        CountedField::Predicate => PREDICATE,
+        CountedField::Agent => AGENT,
+        CountedField::Source => SOURCE,
+    };
     let Some(names) = part.fast_fields().str(column)? else {
         return Ok(Vec::new());
     };
@@ -62,22 +62,42 @@ fn count_in(
             *count += 1;
         }
     }
-    let bounds = (Bound::Excluded(after), Bound::Unbounded);
-    let (from, _) = names.dictionary().term_bounds_to_ord(bounds.0, bounds.1)?;
-    let from = match from {
-        Bound::Included(from) => from,
-        Bound::Excluded(before) => before + 1,
-        Bound::Unbounded => 0,
+    let ordinal_behind = |name: &[u8]| {
+        let dictionary = names.dictionary();
+        let (from, _) = dictionary.term_bounds_to_ord(Bound::Excluded(name), Bound::Unbounded)?;
+        let from = match from {
+            Bound::Included(from) => from,
+            Bound::Excluded(before) => before + 1,
+            Bound::Unbounded => 0,
+        };
+        Ok::<_, SearchError>(usize::try_from(from).map_or(counts.len(), |it| it.min(counts.len())))
     };
-    let behind = (0_u64..)
-        .zip(counts)
-        .skip(usize::try_from(from).unwrap_or(usize::MAX));
+    let mut from = ordinal_behind(after.as_bytes())?;
     let mut first = Vec::new();
-    for (ordinal, count) in behind.filter(|(_, count)| *count > 0).take(max) {
+    while first.len() < max
+        && let Some(skipped) = counts.iter().skip(from).position(|count| *count > 0)
+    {
+        let ordinal = from + skipped;
         let mut name = String::new();
-        if names.ord_to_str(ordinal, &mut name)? {
-            first.push((name, count));
+        names.ord_to_str(ordinal as u64, &mut name)?;
+        from = ordinal + 1;
+        if let CountedField::Prefix(bytes) = field
+            && let Some(length) = level_length(&name, bytes.into())
+        {
+            name.truncate(length);
+            // No text has this byte.
+            from = from.max(ordinal_behind(&[name.as_bytes(), &[0xff]].concat())?);
+        }
+        if name.as_str() > after {
+            first.push((name, counts.iter().take(from).skip(ordinal).sum()));
         }
     }
     Ok(first)
+}
+
+/// How long a subject is up to the first `/` or `://` behind so many bytes, if it has one.
+fn level_length(subject: &str, bytes: usize) -> Option<usize> {
+    let end = bytes + subject.get(bytes..)?.find('/')? + 1;
+    let (level, rest) = subject.split_at_checked(end)?;
+    Some(end + usize::from(level.ends_with(":/") && rest.starts_with('/')))
 }

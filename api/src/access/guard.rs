@@ -34,7 +34,7 @@ const ABSENCE_EVERY: Duration = Duration::from_millis(50);
 const MAY_BE_CLOSED: &str = "this node refuses requests without a key until it knows that the \
     cluster is still open: ask another node, or send the request from the node's machine";
 /// A subject that no claim is about: a character that text never has.
-const NOBODY: &str = "\u{10ffff}";
+pub(super) const NOBODY: &str = "\u{10ffff}";
 
 /// The database, as one request may use it.
 #[derive(Clone, Copy)]
@@ -538,7 +538,7 @@ impl<'a> GuardedDatabase<'a> {
     }
 
     /// Which subjects it may read about.
-    pub(super) fn reads(self) -> Result<&'a SubjectScope, RequestFault> {
+    pub(crate) fn reads(self) -> Result<&'a SubjectScope, RequestFault> {
         match self.access.grant() {
             None => Ok(&SubjectScope::Every),
             Some(grant) if grant.read.is_empty() => Err(self.lacks("read PREFIX")),

@@ -13,6 +13,7 @@ mod curators;
 mod guard;
 mod key;
 mod limits;
+mod overview;
 mod person;
 mod quota;
 mod ring;
@@ -28,6 +29,7 @@ pub use key::{
 };
 pub use limits::LimitKind;
 pub use model::SubjectPrefix;
+pub(crate) use overview::OwnRights;
 pub use person::{JOB_NAME, LOGIN_NAME, LoginTokens, PersonClaims, PersonGrants, TokenIssuer};
 pub use quota::{KeyLimits, KeyTotals, QuotaExceeded, QuotaMeter, QuotaUse};
 pub(crate) use quota::{QuotaHolder, QuotaLimit, QuotaPass, QuotaStanding};

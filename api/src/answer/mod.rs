@@ -7,7 +7,10 @@
 mod aliases;
 mod claims;
 mod constraints;
+mod disputes;
 mod explain;
+mod held;
+mod past;
 mod predicates;
 mod receipt;
 mod search;
@@ -16,6 +19,9 @@ mod trace;
 mod values;
 
 pub use aliases::*;
+pub use disputes::*;
+pub use held::*;
+pub use past::*;
 pub use predicates::*;
 pub use receipt::*;
 pub use search::*;
@@ -129,6 +135,14 @@ impl database::ResolvedQuestion {
             asked
         }
     }
+}
+
+/// An answer as JSON, with a part of its lists.
+pub(crate) fn print_part(
+    question: &database::ResolvedQuestion,
+    window: ClaimWindow,
+) -> PrintedAnswer {
+    print(&answer(question, AnswerDetail::Full, window))
 }
 
 /// An answer as JSON. There is nothing in one that could not be printed.

@@ -139,6 +139,7 @@ impl FeedPlan {
             lifecycle,
             epoch,
             source,
+            without: _,
         } = &self.filter;
         let (class, state, belongs) = match body {
             RecordBody::Assertion(claim) => {

@@ -57,6 +57,8 @@ pub struct ClaimFilter {
     pub epoch: Option<RecordId>,
     /// The source that it rests on.
     pub source: Option<RecordId>,
+    /// None of the authors: for what the answer would be without this one.
+    pub without: Option<AgentId>,
 }
 
 /// How many owners a read must hear.

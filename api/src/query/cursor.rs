@@ -60,6 +60,30 @@ impl QueryCursor {
     }
 }
 
+/// What the cursor of a list by weight holds. In its text the weight stands for the time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct RankedCursor {
+    /// That of the last question of the page before.
+    pub(crate) weight: u64,
+    /// That question.
+    pub(crate) after: Question,
+}
+
+impl RankedCursor {
+    /// The text for a list with this digest.
+    pub(crate) fn print(self, digest: &QueryDigest) -> String {
+        let (as_of, after) = (Stamp::from_bits(self.weight), self.after);
+        QueryCursor { as_of, after }.print(digest)
+    }
+
+    /// Reads the text; `None` unless it was printed for a list with this digest.
+    pub(crate) fn parse(text: &str, digest: &QueryDigest) -> Option<Self> {
+        let QueryCursor { as_of, after } = QueryCursor::parse(text, digest)?;
+        let weight = as_of.to_bits();
+        Some(Self { weight, after })
+    }
+}
+
 /// What the cursor of a search holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SearchCursor {

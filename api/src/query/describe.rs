@@ -35,7 +35,9 @@ pub(crate) const VERDICTS: &str = "one of `contested`, `agreed`, `unanimous`, `s
 pub(crate) const KINDS: &str = "one of `spelling`, `near_numbers`, `substance`";
 pub(crate) const COMPARE: &str = "`natural` or `exact`";
 pub(crate) const TOLERANCE: &str = "a positive number, a percentage as in `0.5%`, or `none`";
-pub(crate) const COUNTED: &str = "one of `subject`, `predicate`, `agent`, `source`";
+pub(crate) const COUNTED: &str = "one of `subject`, `prefix`, `predicate`, `agent`, `source`";
+pub(crate) const ROLES: &str = "`loses` or `decides`";
+pub(crate) const ONLY: &str = "`claimed`";
 pub(crate) const HALF_LIFE: &str =
     "`off`, `class`, or a whole number with s, m, h, d, w or y: `90d`, `12h`";
 
@@ -84,6 +86,20 @@ parameters_of! {
     /// The parameters of `GET /v1/terms`.
     CountQuery: "by" "q" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "after"
         "limit" "wait";
+    /// The parameters of `GET /v1/contested`.
+    ContestedQuery: "prefix" "predicate" "kind" "author" "role" "names" "limit" "cursor" "wait_ms";
+    /// The parameters of `GET /v1/authors`.
+    AuthorsQuery: "limit" "cursor" "wait_ms";
+    /// The parameters of `GET /v1/authors/{id}`.
+    AuthorQuery: "wait_ms";
+    /// The parameters of `GET /v1/access`.
+    AccessQuery: "agent";
+    /// The parameters of `GET /v1/history`.
+    HistoryQuery: "subject" "predicate" "aliases" "lens" "as_of" "valid_at" "compare" "tolerance"
+        "names" "limit" "cursor";
+    /// The parameters of `GET /v1/changes`.
+    ChangesQuery: "from" "to" "source" "only" "prefix" "predicate" "aliases" "lens" "valid_at"
+        "compare" "tolerance" "limit" "cursor";
     /// The parameters of `GET /v1/constraints`.
     ConstraintsQuery: "context" "aliases" "as_of" "valid_at" "half_life" "consistency";
 }
@@ -173,7 +189,43 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "by",
         takes: Takes::Words(COUNTED),
-        what: "What to group claims by; `predicate` if not given.",
+        what: "What to group claims by; `predicate` if not given. With `prefix`, the groups are the \
+               next level of subjects: up to the next `/` or `://`, or else whole.",
+    },
+    Described {
+        name: "author",
+        takes: Takes::Pattern(HEX_64_PATTERN),
+        what: "Lists instead the disputes in which this author has the `role`, contested or not.",
+    },
+    Described {
+        name: "role",
+        takes: Takes::Words(ROLES),
+        what: "With `loses` (if not given), the author opposes the answer. With `decides`, the \
+               answer would be another without it.",
+    },
+    Described {
+        name: "wait_ms",
+        takes: Takes::Pattern("^([0-9]{1,3}|[1-4][0-9]{3}|5000)$"),
+        what: "For how many milliseconds the node may work on its summary of all disputes before \
+               it answers, up to 5000; 150 if not given.",
+    },
+    Described {
+        name: "from",
+        takes: Takes::Text { bytes_max: 64 },
+        what: "The earlier time, in any form of `as_of`. With `source`, it defaults to just before \
+               the first claim that cites it.",
+    },
+    Described {
+        name: "to",
+        takes: Takes::Text { bytes_max: 64 },
+        what: "The later time; now if not given, or with `source` the last claim that cites it.",
+    },
+    Described {
+        name: "only",
+        takes: Takes::Words(ONLY),
+        what: "With `claimed`, only subjects that got a claim between the two times are compared. \
+               That is fast at any size, but misses what retractions, votes or learning alone \
+               changed. `source` implies it.",
     },
     Described {
         name: "min",
@@ -366,7 +418,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "limit",
         takes: Takes::Count,
-        what: "The most questions on a page; 100 if not given.",
+        what: "The most entries on a page; 100 if not given, 10 in a search, 20 contested \
+               questions (at most 100), and 50 steps of a history.",
     },
     Described {
         name: "cursor",

@@ -8,9 +8,11 @@ mod audit;
 mod constraints;
 mod cursor;
 mod describe;
+mod disputes;
 mod feed;
 mod gold;
 mod parameters;
+mod past;
 mod redaction;
 mod search;
 pub(crate) mod time;
@@ -20,14 +22,16 @@ pub(crate) use audit::{
     AuditQuery, AuditedRequestsQuery, asked_again, audit, audited_requests, encoded,
 };
 pub(crate) use constraints::{Binding, CONSTRAINTS_LENS, ConstraintsRequest, constraints};
-pub(crate) use cursor::{QueryCursor, QueryDigest, SearchCursor};
+pub(crate) use cursor::{QueryCursor, QueryDigest, RankedCursor, SearchCursor};
 pub(crate) use describe::{
-    ConstraintsQuery, CountQuery, LensedQuery, Query, QueryBody, SearchBody, SearchQuery,
-    SkepticQuery,
+    AccessQuery, AuthorQuery, AuthorsQuery, ChangesQuery, ConstraintsQuery, ContestedQuery,
+    CountQuery, HistoryQuery, LensedQuery, Query, QueryBody, SearchBody, SearchQuery, SkepticQuery,
 };
+pub(crate) use disputes::{AuthorRole, ContestedRequest, authors, contested, named_agent};
 pub(crate) use feed::{FeedQuery, feed};
 pub(crate) use gold::{GoldQuery, curator, gold};
 pub(crate) use parameters::{QueryParameters, refuse};
+pub(crate) use past::{ChangesRequest, changes, history};
 pub use redaction::{HIDDEN, named_subjects, without_words};
 pub(crate) use search::{SearchRequest, count, search};
 
@@ -285,6 +289,7 @@ fn filter(parameters: &QueryParameters) -> Result<ClaimFilter, RequestFault> {
             describe::HEX_64,
             RecordId::from_hex,
         )?,
+        without: None,
     })
 }
 
@@ -391,7 +396,15 @@ fn limit(
     parameters: &QueryParameters,
     settings: &ApiSettings,
 ) -> Result<NonZeroUsize, RequestFault> {
-    let expected = format!("a whole number from 1 to {}", settings.page_max);
+    limit_within(parameters, settings.page_default, settings.page_max)
+}
+
+fn limit_within(
+    parameters: &QueryParameters,
+    default: usize,
+    max: usize,
+) -> Result<NonZeroUsize, RequestFault> {
+    let expected = format!("a whole number from 1 to {max}");
     let refused = || {
         RequestFault::Parameter(model::InputRefusal::new(
             RefusalCode::OutOfRange,
@@ -400,11 +413,11 @@ fn limit(
         ))
     };
     let asked = match parameters.text("limit") {
-        None => Some(settings.page_default.min(settings.page_max)),
+        None => Some(default.min(max)),
         Some(digits) => place(digits),
     };
     asked
-        .filter(|limit| *limit <= settings.page_max)
+        .filter(|limit| *limit <= max)
         .and_then(NonZeroUsize::new)
         .ok_or_else(refused)
 }

@@ -86,7 +86,16 @@ pub(crate) fn count(
     )?;
     Ok(CountPlan {
         search: claims(&parameters)?,
-        field: field.unwrap_or(CountedField::Predicate),
+        field: match field.unwrap_or(CountedField::Predicate) {
+            CountedField::Prefix(_) => {
+                let bytes = parameters.text("prefix").map_or(0, str::len);
+                CountedField::Prefix(bytes.try_into().unwrap_or(u16::MAX))
+            }
+            field @ (CountedField::Subject
+            | CountedField::Predicate
+            | CountedField::Agent
+            | CountedField::Source) => field,
+        },
         after: parameters.text("after").unwrap_or_default().to_owned(),
         limit: limit(&parameters, settings)?,
         waits: waits(&parameters)?,

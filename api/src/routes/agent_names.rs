@@ -43,15 +43,19 @@ impl KnownAgents {
             .iter()
             .flat_map(|answer| authors(answer.get()))
             .collect();
-        let look_up = |agent| async move {
-            let now = database.monotonic();
-            let found = look_up(database, agent);
-            let name = self.0.get(agent, now, found).await?;
-            Some((agent.to_string(), name.as_ref().clone()))
+        let look_up = |agent: AgentId| async move {
+            Some((agent.to_string(), self.one(database, agent).await?))
         };
         let asked = stream::iter(agents.into_iter().take(NAMED_MAX).map(look_up));
         let named = asked.buffered(IN_FLIGHT_MAX).collect::<Vec<_>>().await;
         named.into_iter().flatten().collect()
+    }
+
+    /// What one agent calls itself.
+    pub(crate) async fn one(&self, database: &dyn Database, agent: AgentId) -> Option<String> {
+        let found = look_up(database, agent);
+        let name = self.0.get(agent, database.monotonic(), found).await?;
+        Some(name.as_ref().clone())
     }
 }
 

@@ -7,7 +7,7 @@ use super::source_names::KnownSources;
 use crate::access::{
     Access, AccessDenied, GuardedDatabase, IssuedKey, LoginTokens, QuotaMeter, TokenIssuer,
 };
-use crate::answer::NamedSource;
+use crate::answer::{NamedSource, PageMeta};
 use crate::database::{
     Database, HttpObservation, NodeIdentity, ServedRequest, SubmitError, SubmitTerms, Versions,
     WriteReceipt,
@@ -16,11 +16,12 @@ use crate::places::SharedPlaces;
 use crate::problem::RequestFault;
 use crate::query::QueryParameters;
 use crate::settings::ApiSettings;
+use crate::survey::DisputeSurveys;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
 use axum::response::AppendHeaders;
-use model::{Envelope, RecordId};
+use model::{AgentId, Envelope, RecordId};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -46,6 +47,7 @@ pub(crate) struct HandlerState {
     pub(crate) results_room: Arc<Semaphore>,
     /// The OpenAPI document as JSON, made at the first request for it.
     pub(crate) openapi: LazyLock<String>,
+    pub(crate) surveys: DisputeSurveys,
     sources: KnownSources,
     agents: KnownAgents,
 }
@@ -82,6 +84,7 @@ impl HandlerState {
             arriving,
             results_room,
             openapi: LazyLock::new(openapi),
+            surveys: DisputeSurveys::default(),
             sources: KnownSources::default(),
             agents: KnownAgents::default(),
         }
@@ -97,6 +100,11 @@ impl HandlerState {
             return Ok(BTreeMap::new());
         }
         Ok(self.agents.of(self.database.as_ref(), answers).await)
+    }
+
+    /// What an author calls itself whose claims the request may read.
+    pub(crate) async fn agent_name(&self, agent: AgentId) -> Option<String> {
+        self.agents.one(self.database.as_ref(), agent).await
     }
 
     /// Whether so many requests are under way that clients get no more than their share.
@@ -219,6 +227,21 @@ impl App {
     ) -> Result<BTreeMap<String, Arc<NamedSource>>, RequestFault> {
         let databases = (self.shared.database.as_ref(), self.database()?);
         Ok(self.shared.sources.of(databases, answers).await)
+    }
+
+    /// What stands beside a page with the claims in this JSON.
+    pub(crate) async fn page_meta(
+        &self,
+        parameters: &QueryParameters,
+        printed: &[Arc<RawValue>],
+        cursor: Option<String>,
+    ) -> Result<PageMeta, RequestFault> {
+        Ok(PageMeta {
+            cursor,
+            sources: self.sources_of(printed).await?,
+            agents: self.agents_of(parameters, printed).await?,
+            may_be_incomplete: self.has_lost_records(),
+        })
     }
 
     /// One source, if the request may read it.

@@ -15,6 +15,7 @@ mod context;
 mod cors;
 mod date;
 pub(crate) mod describe;
+mod disputes;
 mod effect;
 mod erasure;
 mod export;
@@ -25,6 +26,8 @@ mod learning;
 mod login;
 mod looked_up;
 mod metering;
+mod overview;
+mod past;
 mod predicates;
 mod probe;
 mod read;
@@ -132,6 +135,9 @@ fn answers() -> DescribedRoutes {
         .merge(write::routes())
         .merge(read::routes())
         .merge(search::routes())
+        .merge(disputes::routes())
+        .merge(past::routes())
+        .merge(overview::routes())
         .merge(audit::routes())
         .merge(trace::routes())
         .merge(logouts())

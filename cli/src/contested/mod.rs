@@ -4,6 +4,7 @@
 //! Claims disagree only if they are valid at the same time, so each period is judged by itself.
 
 mod rows;
+mod sorted;
 
 use crate::arguments::time_flags;
 use crate::client::NodeClient;
@@ -11,13 +12,13 @@ use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone, tell};
 use crate::output::row_writer::{RowFormat, RowWriter};
 use crate::output::text::{counted, harmless};
-use crate::query::labels::{ClaimPeriod, unit, with_unit};
+use crate::query::labels::{ClaimPeriod, with_unit};
 use crate::query::source_titles::{SourceTitles, sources_in};
 use crate::query::survey::{ClaimTimeline, QuestionSurvey, SurveyedAnswer, are_alike, counting};
 use crate::query::tables::{ShowOptions, show_column};
 use crate::query::{AliasTerms, ComparisonTerms};
 use crate::signing::key_folder::KeyFolder;
-use api::answer::{Answer, ClaimObject, Conflict, Contested, Decimal};
+use api::answer::{Answer, Conflict, Contested, Decimal, conflict_weight};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use comfy_table::{Cell, CellAlignment};
@@ -34,8 +35,6 @@ use std::path::{Path, PathBuf};
 const LIMIT_DEFAULT: usize = 20;
 /// The most values of a question that are shown.
 const VALUES_MAX: usize = 4;
-/// What a stronger kind of conflict adds to the rank: more than any weight, in billionths.
-const KIND_RANK: u64 = 2_000_000_000;
 
 /// Lists the questions on which sources disagree.
 #[derive(Clone, Debug, clap::Args)]
@@ -118,7 +117,6 @@ struct ContestedQuestion {
 
 impl ContestedQuestion {
     /// Nothing if all say the same, or if a decision stands.
-    #[expect(clippy::cast_possible_truncation, reason = "a weight is 0 to 1")]
     fn of((answer, json): SurveyedAnswer, period: String) -> Option<Self> {
         let Answer::Conflict(answer) = answer else {
             return None;
@@ -129,13 +127,8 @@ impl ContestedQuestion {
         }
         let kind = kind(conflict)?;
         let score = conflict.score.map_or(0.0, Decimal::get);
-        let spread = spread(conflict);
-        // A question is more contested the further its values lie apart.
-        let weaker_kinds = ConflictKind::ALL
-            .iter()
-            .filter(|other| **other < kind)
-            .count();
-        let weight = Reverse(weaker_kinds as u64 * KIND_RANK + (score * spread * 1e9) as u64);
+        let spread = conflict.spread();
+        let weight = Reverse(conflict_weight(kind, score, spread));
         Some(Self {
             kind,
             score,
@@ -207,33 +200,8 @@ fn is_challenged(answer: &Contested) -> Option<bool> {
     answer.decision.as_ref().map(|decision| decision.challenged)
 }
 
-/// How far the values lie apart, if all are numbers of one unit.
-fn spread(conflict: &Conflict) -> f64 {
-    let claims = conflict.values.iter().flat_map(|value| &value.claims);
-    let mut units = claims.map(unit);
-    if units
-        .next()
-        .is_some_and(|first| units.any(|other| other != first))
-    {
-        return 1.0;
-    }
-    let objects = conflict.values.iter();
-    let objects = objects.flat_map(|value| std::iter::once(&value.object).chain(&value.variants));
-    let numbers: Option<Vec<_>> = objects.map(ClaimObject::number).collect();
-    let numbers = numbers.unwrap_or_default();
-    let ends = |ends: (f64, f64), number: &f64| (ends.0.min(*number), ends.1.max(*number));
-    let (least, most) = numbers
-        .iter()
-        .fold((f64::INFINITY, f64::NEG_INFINITY), ends);
-    let largest = least.abs().max(most.abs());
-    if numbers.is_empty() || largest == 0.0 {
-        return 1.0;
-    }
-    ((most - least) / largest).min(1.0)
-}
-
 impl ContestedCommand {
-    /// Goes over all questions, and prints the most contested.
+    /// Prints the most contested questions.
     ///
     /// # Errors
     ///
@@ -249,7 +217,10 @@ impl ContestedCommand {
         if self.csv || self.out.is_some() {
             return self.export(&mut survey, ShowOptions::new(console, names));
         }
-        let ContestedPage { top, count, cursor } = self.page(&mut survey, &names)?;
+        let ContestedPage { top, count, cursor } = match self.sorted_by_node(client)? {
+            Some(sorted) => self.page_of(sorted, &mut survey, &names)?,
+            None => self.page(&mut survey, &names)?,
+        };
         let may_be_incomplete = std::mem::take(&mut survey.may_be_incomplete);
         survey.warnings().iter().for_each(tell);
         let QuestionSurvey {
@@ -403,6 +374,22 @@ impl ContestedCommand {
         Ok(conflicts)
     }
 
+    /// The conflict of the most contested period; of equal ones, that of the latest.
+    fn worst(
+        &self,
+        found: SurveyedAnswer,
+        survey: &mut QuestionSurvey<'_>,
+        names: &BTreeMap<String, String>,
+    ) -> Result<Option<ContestedQuestion>, CommandFailure> {
+        let conflicts = self.conflicts(found, survey, names)?;
+        let other_periods = conflicts.len().saturating_sub(1);
+        let worst = conflicts.into_iter().max_by_key(|it| it.rank.0.0);
+        Ok(worst.map(|worst| ContestedQuestion {
+            other_periods,
+            ..worst
+        }))
+    }
+
     /// Goes over all questions, and keeps the most contested behind the cursor, each in its worst
     /// period.
     fn page(
@@ -415,10 +402,7 @@ impl ContestedCommand {
         let mut has_more = false;
         while let Some(answers) = survey.page()? {
             for found in answers {
-                let conflicts = self.conflicts(found, survey, names)?;
-                let other_periods = conflicts.len().saturating_sub(1);
-                // Of equally contested periods, the latest.
-                let Some(worst) = conflicts.into_iter().max_by_key(|it| it.rank.0.0) else {
+                let Some(worst) = self.worst(found, survey, names)? else {
                     continue;
                 };
                 kept.count += 1;
@@ -427,10 +411,7 @@ impl ContestedCommand {
                     .as_ref()
                     .is_none_or(|after| worst.rank > after.last)
                 {
-                    kept.top.push(ContestedQuestion {
-                        other_periods,
-                        ..worst
-                    });
+                    kept.top.push(worst);
                 }
             }
             kept.top.sort_by(|one, other| one.rank.cmp(&other.rank));

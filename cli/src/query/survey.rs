@@ -117,6 +117,26 @@ impl<'a> QuestionSurvey<'a> {
         self.terms.len() < before
     }
 
+    /// One question as a page would have it. The first fixes the time of all.
+    pub(crate) fn one(
+        &mut self,
+        subject: &str,
+        predicate: &str,
+    ) -> Result<Option<SurveyedAnswer>, CommandFailure> {
+        let mut asked = self.terms.clone();
+        asked.retain(|(name, _)| !CHOOSING.contains(name));
+        asked.extend([
+            ("subject", subject.to_owned()),
+            ("predicate", predicate.to_owned()),
+        ]);
+        asked.extend((!self.as_of.is_empty()).then(|| ("as_of", self.as_of.clone())));
+        let first = reply(self.client, self.path, &mut asked)?;
+        let (mut answers, meta) = self.read(whole(self.client, (self.path, &asked), first)?)?;
+        self.abridged += meta.abridged.len() as u64;
+        self.as_of = meta.as_of;
+        Ok(answers.pop())
+    }
+
     /// The answer to the same question at one moment. Its `excluded` may be cut short.
     pub(crate) fn at(
         &mut self,

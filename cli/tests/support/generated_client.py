@@ -135,6 +135,14 @@ def write_and_read(generated: GeneratedClient) -> None:
     for name in ("predicates", "terms", "search", "health", "ready", "openapi"):
         told(name)
     told("export")
+    assert told("own_rights")["open"]
+    assert told("cluster_overview")["nodes"]
+    assert told("contested", wait_ms="5000")["meta"]["survey"]["complete"]
+    author = told("authors", wait_ms="5000")["authors"][0]["agent_id"]
+    assert told("author", author)["author"]["agent_id"] == author
+    question = {"subject": claim["subject"], "predicate": claim["predicate"]}
+    assert told("history", **question)["result"]["steps"]
+    assert told("changes", from_="2020-01-01")["result"]["checked"]
     lines = "".join(json.dumps(case["envelope"]) + "\n" for case in cases)
     sent = generated.types.File(payload=io.BytesIO(lines.encode()))
     results = [json.loads(line) for line in told("records", body=sent).splitlines()]

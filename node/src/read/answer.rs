@@ -93,7 +93,11 @@ pub(crate) fn resolve(
         ..plan.terms(valid_at)
     };
     // A gold standard passes no filter on claims.
-    if plan.filter != ClaimFilter::default() || alike.is_some() {
+    let only_without = ClaimFilter {
+        without: plan.filter.without,
+        ..ClaimFilter::default()
+    };
+    if plan.filter != only_without || alike.is_some() {
         context.gold.clear();
     }
     let mut resolution = match plan.lens {
@@ -256,14 +260,12 @@ fn alike(plan: &QueryPlan, found: &ScannedQuestion) -> Option<BTreeSet<RecordId>
 }
 
 fn passes(filter: &ClaimFilter, claim: &StoredClaim<'_>) -> bool {
-    filter.agent.is_none_or(|agent| {
-        claim
-            .authors
-            .iter()
-            .any(|author| AgentId::from(author) == agent)
-    }) && filter
-        .source_class
-        .is_none_or(|class| class == claim.source_class)
+    let is_author = |agent| claim.authors.iter().any(|it| AgentId::from(it) == agent);
+    filter.agent.is_none_or(is_author)
+        && !filter.without.is_some_and(is_author)
+        && filter
+            .source_class
+            .is_none_or(|class| class == claim.source_class)
         && filter
             .lifecycle
             .is_none_or(|lifecycle| lifecycle == claim.lifecycle)

@@ -123,7 +123,7 @@ impl Daemon {
         let lines = [
             format!("StemeDB {} node {}", env!("CARGO_PKG_VERSION"), self.name()),
             format!(
-                "  clients  {scheme}://{}  (described at /docs)",
+                "  clients  {scheme}://{}  (dashboard at /, API at /docs)",
                 self.client_addr()
             ),
             format!("  admin    {scheme}://{}", self.admin_addr()),

@@ -80,6 +80,10 @@ impl Message for FindRequest {
             below,
         } = self.search;
         let weigh = self.task == FindTask::Weigh;
+        let prefix_bytes = match self.task {
+            FindTask::Count(CountedField::Prefix(bytes), _) => bytes.into(),
+            FindTask::Count(..) | FindTask::Rank | FindTask::Weigh => 0,
+        };
         let (counted, counted_after) = match self.task {
             FindTask::Count(field, after) => (counted_into_wire(field), after),
             FindTask::Rank | FindTask::Weigh => (wire::CountedName::Unspecified, String::new()),
@@ -105,6 +109,7 @@ impl Message for FindRequest {
             limit: self.limit,
             counted: counted.into(),
             counted_after,
+            prefix_bytes,
             ids: put_ids(ids.as_flattened()),
             accepted_until: until.map(Stamp::to_bits),
             confined: is_confined,
@@ -166,7 +171,7 @@ impl Message for FindRequest {
             },
             homes: HomeSet::from_wire(&wire.homes, "homes")?,
             limit: wire.limit,
-            task: match counted_from_wire(wire.counted)? {
+            task: match counted_from_wire(wire.counted, wire.prefix_bytes)? {
                 Some(field) => FindTask::Count(field, wire.counted_after),
                 None if wire.weigh => FindTask::Weigh,
                 None => FindTask::Rank,
@@ -216,16 +221,26 @@ fn optional(bytes: &[u8], name: &'static str) -> Result<Option<[u8; 32]>, Malfor
 fn counted_into_wire(field: CountedField) -> wire::CountedName {
     match field {
         CountedField::Subject => wire::CountedName::Subject,
+        CountedField::Prefix(_) => wire::CountedName::Prefix,
         CountedField::Predicate => wire::CountedName::Predicate,
         CountedField::Agent => wire::CountedName::Agent,
         CountedField::Source => wire::CountedName::Source,
     }
 }
 
-fn counted_from_wire(wire: i32) -> Result<Option<CountedField>, MalformedMessage> {
+fn counted_from_wire(
+    wire: i32,
+    prefix_bytes: u32,
+) -> Result<Option<CountedField>, MalformedMessage> {
     Ok(match wire::CountedName::try_from(wire) {
         Ok(wire::CountedName::Unspecified) => None,
         Ok(wire::CountedName::Subject) => Some(CountedField::Subject),
+        Ok(wire::CountedName::Prefix) => {
+            let bytes = prefix_bytes.try_into();
+            Some(CountedField::Prefix(
+                bytes.or(Err(FieldFault::OutOfRange.of("prefix_bytes")))?,
+            ))
+        }
         Ok(wire::CountedName::Predicate) => Some(CountedField::Predicate),
         Ok(wire::CountedName::Agent) => Some(CountedField::Agent),
         Ok(wire::CountedName::Source) => Some(CountedField::Source),

@@ -1765,6 +1765,9 @@ pub struct FindRequest {
     /// milliseconds since the Unix epoch. With 0 it never waits.
     #[prost(uint64, tag = "61")]
     pub fresh_since_ms: u64,
+    /// Behind how many bytes of a subject its next level begins.
+    #[prost(uint32, tag = "62")]
+    pub prefix_bytes: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SubjectSpan {
@@ -2374,6 +2377,7 @@ pub enum CountedName {
     Predicate = 2,
     Agent = 3,
     Source = 4,
+    Prefix = 5,
 }
 impl CountedName {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -2387,6 +2391,7 @@ impl CountedName {
             Self::Predicate => "COUNTED_NAME_PREDICATE",
             Self::Agent => "COUNTED_NAME_AGENT",
             Self::Source => "COUNTED_NAME_SOURCE",
+            Self::Prefix => "COUNTED_NAME_PREFIX",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -2397,6 +2402,7 @@ impl CountedName {
             "COUNTED_NAME_PREDICATE" => Some(Self::Predicate),
             "COUNTED_NAME_AGENT" => Some(Self::Agent),
             "COUNTED_NAME_SOURCE" => Some(Self::Source),
+            "COUNTED_NAME_PREFIX" => Some(Self::Prefix),
             _ => None,
         }
     }

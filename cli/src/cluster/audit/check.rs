@@ -24,6 +24,9 @@ pub(crate) enum AuditVerdict {
     Different,
 }
 
+/// The routes whose pages depend on all claims of today, or on how long the node took.
+const UNREPEATABLE: [&str; 4] = ["/v1/search", "/v1/contested", "/v1/history", "/v1/changes"];
+
 /// An answer, of which only the very bytes of the result count.
 #[derive(Deserialize)]
 struct RepeatedAnswer<'a> {
@@ -47,8 +50,7 @@ pub(crate) fn ask_again(
     let is_erased = parameters
         .split_once('=')
         .is_some_and(|(_, value)| value == HIDDEN);
-    // The ranks of a search depend on all claims of today, so its answer does not stay.
-    if path == "/v1/search" || is_erased {
+    if UNREPEATABLE.contains(&path) || is_erased {
         return Ok(None);
     }
     let reply = client.get(&audited.question, &[])?;

@@ -1,0 +1,112 @@
+//! What a request may know of the database as a whole: its own rights, and when things changed.
+
+use super::guard::{GuardedDatabase, NOBODY};
+use super::scope::{KeyScope, SubjectScope};
+use crate::database::{AnswerPage, Feed, FeedPlan, FeedStart, QueryPlan};
+use crate::problem::RequestFault;
+use model::lens::Rule;
+use model::record::{Predicate, Subject};
+use model::{AgentId, Question};
+use serde::Serialize;
+use std::time::Duration;
+use utoipa::ToSchema;
+
+/// What the sender of a request may do. In a list of prefixes, `*` stands for all subjects.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct OwnRights {
+    /// Whether the cluster has no keys.
+    open: bool,
+    /// The name of the key; null without one.
+    key: Option<String>,
+    /// The prefixes that it may read.
+    read: Vec<String>,
+    /// The prefixes on which it may write.
+    write: Vec<String>,
+    /// Those it has of `feed`, `export`, `audit`, `metrics`, `operate` and `root`.
+    rights: Vec<String>,
+    /// The prefixes of which `agent` is a curator, among those that the key may read or write.
+    curates: Vec<String>,
+}
+
+impl GuardedDatabase<'_> {
+    /// The rights of the request, and those of an agent.
+    pub(crate) fn rights(self, agent: Option<AgentId>) -> OwnRights {
+        let nothing = SubjectScope::of([]);
+        let reads = self.reads().unwrap_or(&nothing);
+        let curators = self.curators();
+        let reach = curators.of(agent.as_slice()).next().unwrap_or(&nothing);
+        let curated = [reads, self.writes()].into_iter().flat_map(|own| {
+            let within = |outer: &SubjectScope, inner: &SubjectScope| match inner.prefixes() {
+                Some(all) => (all.iter())
+                    .filter(|one| outer.includes(&SubjectScope::of([*one])))
+                    .map(ToString::to_string)
+                    .collect(),
+                None if outer == inner => printed(inner),
+                None => Vec::new(),
+            };
+            [within(own, reach), within(reach, own)].concat()
+        });
+        let mut curates: Vec<_> = curated.collect();
+        curates.sort();
+        curates.dedup();
+        let rights = [
+            KeyScope::Feed,
+            KeyScope::Export,
+            KeyScope::Audit,
+            KeyScope::Metrics,
+            KeyScope::Operate,
+            KeyScope::Root,
+        ];
+        let rights = rights.iter().filter(|right| self.access.has(right));
+        OwnRights {
+            open: self.database.key_ring().is_open(),
+            key: self.key_name(),
+            read: printed(reads),
+            write: printed(self.writes()),
+            rights: rights.map(ToString::to_string).collect(),
+            curates,
+        }
+    }
+
+    /// Whether the request has no key.
+    pub(crate) fn is_anonymous(self) -> bool {
+        self.access.is_anybody()
+    }
+
+    /// As [`Database::monotonic`](crate::Database::monotonic).
+    pub(crate) fn monotonic(self) -> Duration {
+        self.database.monotonic()
+    }
+
+    /// An empty page, for its time and its lenses.
+    pub(crate) async fn present(self) -> Result<AnswerPage, RequestFault> {
+        let question = Question {
+            subject: Subject::new(NOBODY).or(Err(RequestFault::Internal))?,
+            predicate: Predicate::new(NOBODY).or(Err(RequestFault::Internal))?,
+        };
+        let plan = QueryPlan::about(question, Rule::None.into()).unrelayed();
+        Box::pin(self.query(plan)).await
+    }
+
+    /// How many rulings operators have made.
+    pub(crate) fn rulings(self) -> usize {
+        self.database.authorities().history.len()
+    }
+
+    /// All records since a time, to tell which answers to read again; nothing if there is no feed
+    /// now. They are not cut to the key's rights, so none may reach the client.
+    pub(crate) async fn all_records(self, from: FeedStart) -> Option<Box<dyn Feed>> {
+        let plan = FeedPlan {
+            from,
+            ..FeedPlan::default()
+        };
+        self.database.feed(plan).await.ok()
+    }
+}
+
+fn printed(scope: &SubjectScope) -> Vec<String> {
+    match scope.prefixes() {
+        Some(prefixes) => prefixes.iter().map(ToString::to_string).collect(),
+        None => vec!["*".to_owned()],
+    }
+}

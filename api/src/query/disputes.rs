@@ -1,0 +1,105 @@
+//! The parameters of the lists of contested questions and of authors.
+
+use super::describe::{self, AccessQuery, ContestedQuery};
+use super::{QueryDigest, QueryParameters, RankedCursor, limit_within, place, refuse};
+use crate::problem::RequestFault;
+use model::comparison::ConflictKind;
+use model::record::{Predicate, Subject};
+use model::search::{QuestionScope, SubjectPart};
+use model::{AgentId, RefusalCode};
+use std::time::Duration;
+
+/// How long a request advances the survey unless it says otherwise, and at most.
+const WAIT_MS: (usize, usize) = (150, 5_000);
+
+/// What an author is to a dispute.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AuthorRole {
+    /// It opposes the answer.
+    Loses,
+    /// The answer would be another without it.
+    Decides,
+}
+
+/// A request for contested questions.
+#[derive(Debug)]
+pub(crate) struct ContestedRequest {
+    pub(crate) scope: QuestionScope,
+    pub(crate) kind: Option<ConflictKind>,
+    pub(crate) author: Option<(AgentId, AuthorRole)>,
+    pub(crate) limit: usize,
+    pub(crate) cursor: Option<RankedCursor>,
+    pub(crate) wait: Duration,
+    pub(crate) digest: QueryDigest,
+    pub(crate) parameters: QueryParameters,
+}
+
+/// A request for authors.
+#[derive(Debug)]
+pub(crate) struct AuthorsRequest {
+    pub(crate) limit: usize,
+    pub(crate) after: Option<AgentId>,
+    pub(crate) wait: Duration,
+}
+
+/// Reads the query string of a list of contested questions.
+pub(crate) fn contested(query: Option<&str>) -> Result<ContestedRequest, RequestFault> {
+    let parameters = QueryParameters::parse(query, ContestedQuery::NAMES)?;
+    let same_list = parameters.sorted_without(&["limit", "names", "wait_ms", "cursor"]);
+    let digest = QueryDigest::of("contested", &same_list);
+    let cursor = parameters.text("cursor");
+    let cursor = cursor.map(|text| RankedCursor::parse(text, &digest).ok_or(RequestFault::Cursor));
+    let unknown = RefusalCode::UnknownValue;
+    let role = parameters.get("role", unknown, describe::ROLES, |word| match word {
+        "loses" => Some(AuthorRole::Loses),
+        "decides" => Some(AuthorRole::Decides),
+        _ => None,
+    })?;
+    let author = agent(&parameters, "author")?;
+    if role.is_some() && author.is_none() {
+        let expected = "the author whose role is meant";
+        return Err(refuse(RefusalCode::MissingField, "author", expected));
+    }
+    let prefix = parameters.field("prefix", |text| Subject::new(text))?;
+    Ok(ContestedRequest {
+        scope: QuestionScope {
+            subjects: Vec::from_iter(prefix.map(SubjectPart::Beginning)),
+            predicate: parameters.field("predicate", |text| Predicate::new(text))?,
+        },
+        kind: parameters.get("kind", unknown, describe::KINDS, ConflictKind::from_word)?,
+        author: author.map(|author| (author, role.unwrap_or(AuthorRole::Loses))),
+        limit: limit_within(&parameters, 20, 1_000)?.get().min(100),
+        cursor: cursor.transpose()?,
+        wait: wait(&parameters)?,
+        digest,
+        parameters,
+    })
+}
+
+/// Reads the query string of a list of authors, or of a profile.
+pub(crate) fn authors(query: Option<&str>, names: &[&str]) -> Result<AuthorsRequest, RequestFault> {
+    let parameters = QueryParameters::parse(query, names)?;
+    Ok(AuthorsRequest {
+        limit: limit_within(&parameters, 100, 1_000)?.get(),
+        after: agent(&parameters, "cursor").or(Err(RequestFault::Cursor))?,
+        wait: wait(&parameters)?,
+    })
+}
+
+/// Reads the query string of a request for its own rights.
+pub(crate) fn named_agent(query: Option<&str>) -> Result<Option<AgentId>, RequestFault> {
+    agent(&QueryParameters::parse(query, AccessQuery::NAMES)?, "agent")
+}
+
+fn agent(parameters: &QueryParameters, name: &str) -> Result<Option<AgentId>, RequestFault> {
+    let code = RefusalCode::BadHex;
+    parameters.get(name, code, describe::HEX_64, AgentId::from_hex)
+}
+
+fn wait(parameters: &QueryParameters) -> Result<Duration, RequestFault> {
+    let (default, max) = WAIT_MS;
+    let read = |text: &str| place(text).filter(|ms| *ms <= max);
+    let expected = "a whole number from 0 to 5000";
+    let ms = parameters.get("wait_ms", RefusalCode::OutOfRange, expected, read)?;
+    Ok(Duration::from_millis(ms.unwrap_or(default) as u64))
+}

@@ -1,0 +1,108 @@
+//! The parameters of the history of an answer, and of the changes between two times.
+
+use super::describe::{self, ChangesQuery, HistoryQuery};
+use super::{
+    QueryCursor, QueryDigest, QueryParameters, filter, limit_within, named_lens, plan, refuse,
+    selection, time,
+};
+use crate::database::QueryPlan;
+use crate::problem::RequestFault;
+use model::{Question, RecordId, RefusalCode, Stamp};
+use std::num::NonZeroUsize;
+
+/// What both requests have.
+#[derive(Debug)]
+pub(crate) struct PastRequest {
+    /// Which questions and how they are resolved; up to which time, and after which question.
+    pub(crate) terms: QueryPlan,
+    pub(crate) limit: NonZeroUsize,
+    pub(crate) digest: QueryDigest,
+    pub(crate) parameters: QueryParameters,
+}
+
+/// A request for changed answers.
+#[derive(Debug)]
+pub(crate) struct ChangesRequest {
+    pub(crate) common: PastRequest,
+    pub(crate) from: Option<Stamp>,
+    /// The source of the import whose changes are wanted.
+    pub(crate) source: Option<RecordId>,
+    /// Whether only subjects with new claims are compared.
+    pub(crate) only_claimed: bool,
+}
+
+/// Reads the query string of a history.
+pub(crate) fn history(query: Option<&str>) -> Result<(Question, PastRequest), RequestFault> {
+    let mut request = common(QueryParameters::parse(query, HistoryQuery::NAMES)?, 50)?;
+    request.terms.after = None;
+    let missing = |name| {
+        refuse(
+            RefusalCode::MissingField,
+            name,
+            "one subject and one predicate",
+        )
+    };
+    let selection = request.terms.selection.clone();
+    let question = Question {
+        subject: selection.subject.ok_or_else(|| missing("subject"))?,
+        predicate: selection.predicate.ok_or_else(|| missing("predicate"))?,
+    };
+    Ok((question, request))
+}
+
+/// Reads the query string of a list of changes.
+pub(crate) fn changes(query: Option<&str>) -> Result<ChangesRequest, RequestFault> {
+    let mut common = common(QueryParameters::parse(query, ChangesQuery::NAMES)?, 100)?;
+    let parameters = &common.parameters;
+    let from = parameters.time("from", describe::AS_OF, time::as_of)?;
+    let to = parameters.time("to", describe::AS_OF, time::as_of)?;
+    let source = filter(parameters)?.source;
+    let is_claimed = |word: &str| (word == "claimed").then_some(());
+    let only = parameters.get(
+        "only",
+        RefusalCode::UnknownValue,
+        describe::ONLY,
+        is_claimed,
+    )?;
+    if from.is_none() && source.is_none() {
+        let expected = "the earlier of two times, or the `source` of an import";
+        return Err(refuse(RefusalCode::MissingField, "from", expected));
+    }
+    if to.is_some() && to < from {
+        return Err(refuse(RefusalCode::OutOfRange, "to", "a time after `from`"));
+    }
+    common.terms.as_of = common.terms.as_of.or(to);
+    Ok(ChangesRequest {
+        common,
+        from,
+        source,
+        only_claimed: only.is_some() || source.is_some(),
+    })
+}
+
+fn common(parameters: QueryParameters, limit: usize) -> Result<PastRequest, RequestFault> {
+    let lens = named_lens(&parameters)?;
+    if lens.is_some_and(|lens| !lens.rule.picks_winner()) {
+        let expected = "a lens that picks a winner";
+        return Err(refuse(RefusalCode::UnknownValue, "lens", expected));
+    }
+    let digest = QueryDigest::of(
+        "past",
+        &parameters.sorted_without(&["limit", "names", "cursor"]),
+    );
+    let cursor = parameters.text("cursor");
+    let cursor = cursor.map(|text| QueryCursor::parse(text, &digest).ok_or(RequestFault::Cursor));
+    let cursor = cursor.transpose()?;
+    let terms = plan(&parameters, lens, NonZeroUsize::MIN)?.unrelayed();
+    Ok(PastRequest {
+        terms: QueryPlan {
+            selection: selection(&parameters)?,
+            as_of: cursor.as_ref().map(|cursor| cursor.as_of).or(terms.as_of),
+            after: cursor.map(|cursor| cursor.after),
+            ..terms
+        },
+        limit: limit_within(&parameters, limit, 1_000)?,
+        digest,
+        parameters,
+    })
+}

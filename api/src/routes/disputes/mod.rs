@@ -1,0 +1,15 @@
+//! Routes that read the [survey](crate::survey) of all disputes.
+
+mod authors;
+mod contested;
+
+use super::DescribedRoutes;
+use utoipa_axum::routes;
+
+/// The routes of this folder.
+pub(super) fn routes() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .routes(routes!(contested::contested))
+        .routes(routes!(authors::authors))
+        .routes(routes!(authors::author))
+}

@@ -1,0 +1,83 @@
+//! What a page needs to know before it shows anything: the rights of its key, and the state of the
+//! cluster.
+
+use super::describe::{AdminProblems, ExportProblems};
+use super::{App, DescribedRoutes, admin, keys};
+use crate::access::{ListedKey, OwnRights};
+use crate::database::{NodeReport, RepairStatus, StatusReport};
+use crate::problem::RequestFault;
+use crate::query::{self, AccessQuery};
+use axum::Json;
+use axum::extract::RawQuery;
+use axum::http::HeaderMap;
+use serde::Serialize;
+use utoipa::ToSchema;
+use utoipa_axum::routes;
+
+/// The headers by which proxies make themselves known.
+const FORWARDING: [&str; 3] = ["forwarded", "x-forwarded-for", "x-forwarded-proto"];
+
+/// What operators can read of a cluster.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ClusterOverview {
+    /// The node that was asked, a summary of the cluster, and the findings.
+    status: StatusReport,
+    /// Every node; empty if this node cannot tell of the cluster now.
+    nodes: Vec<NodeReport>,
+    /// Repair between this node and its peers.
+    repair: RepairStatus,
+    /// The access keys; null without the right `root`.
+    keys: Option<Vec<ListedKey>>,
+}
+
+/// The routes of this file.
+pub(super) fn routes() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .routes(routes!(own_rights))
+        .routes(routes!(cluster_overview))
+}
+
+/// What the key of this request may do, and where an agent is a curator.
+#[utoipa::path(
+    get, path = "/v1/access", tag = "read", params(AccessQuery),
+    responses((status = 200, description = "The rights.", body = OwnRights), ExportProblems),
+)]
+pub(crate) async fn own_rights(
+    app: App,
+    RawQuery(query): RawQuery,
+) -> Result<Json<OwnRights>, RequestFault> {
+    let agent = query::named_agent(query.as_deref())?;
+    Ok(Json(app.database()?.rights(agent)))
+}
+
+/// The state of the cluster, to read.
+///
+/// Needs the right `operate`. A cluster without keys does not answer this through a proxy, which
+/// also keeps its metrics and its administration from clients.
+#[utoipa::path(
+    get, path = "/v1/cluster", tag = "read",
+    responses((status = 200, description = "The cluster.", body = ClusterOverview), AdminProblems),
+)]
+pub(crate) async fn cluster_overview(
+    app: App,
+    headers: HeaderMap,
+) -> Result<Json<ClusterOverview>, RequestFault> {
+    let database = app.database()?;
+    if database.is_anonymous() && FORWARDING.iter().any(|name| headers.contains_key(*name)) {
+        let why = "through a proxy, the state of the cluster needs a key with the right `operate`; \
+                   this cluster has no keys, so ask a node directly";
+        return Err(RequestFault::Forbidden(why.to_owned()));
+    }
+    let repair = database.observe()?.repair();
+    let (status, nodes, keys) = tokio::join!(
+        admin::status(app.clone()),
+        admin::nodes(app.clone()),
+        keys::keys(app.clone())
+    );
+    Ok(Json(ClusterOverview {
+        status: status?.0,
+        nodes: nodes.map(|Json(all)| all.nodes).unwrap_or_default(),
+        repair,
+        keys: keys.ok().map(|Json(all)| all.keys),
+    }))
+}

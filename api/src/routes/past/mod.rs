@@ -1,0 +1,19 @@
+//! Routes that compare answers over time.
+
+mod changes;
+mod history;
+
+use super::DescribedRoutes;
+use utoipa_axum::routes;
+
+/// The routes of this folder.
+pub(super) fn routes() -> DescribedRoutes {
+    DescribedRoutes::default()
+        .routes(routes!(history::history))
+        .routes(routes!(changes::changes))
+}
+
+/// The last stamp before this one.
+fn just_before(stamp: model::Stamp) -> model::Stamp {
+    model::Stamp::from_bits(stamp.to_bits().saturating_sub(1))
+}

@@ -1,0 +1,323 @@
+//! What a survey knows: the disputed questions, and the authors.
+//!
+//! A pass replaces entries as it goes, so the ledger can be read at any time. At its end it drops
+//! those that it has not met.
+
+use super::conflict::{WorstConflict, possible_claims};
+use crate::database::ResolvedQuestion;
+use model::learning::AuthorRecord;
+use model::lens::ConflictVerdict;
+use model::{AgentId, Question, RecordId, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// About the most memory that the disputes take; further ones are left out.
+const DISPUTE_BYTES_MAX: usize = 64 << 20;
+/// What a dispute takes beside the names of its question, with a few sides.
+const DISPUTE_BYTES: usize = 320;
+/// The most authors, and the most questions with a single one.
+const AUTHORS_MAX: usize = 20_000;
+const LONE_ANSWERS_MAX: usize = 2_000_000;
+/// What each of them takes.
+const AUTHOR_BYTES: usize = 400;
+const LONE_ANSWER_BYTES: usize = 24;
+
+/// The place of an author in a ledger.
+pub(crate) type AuthorNumber = u16;
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(crate) struct DisputeLedger {
+    disputes: BTreeMap<Question, Dispute>,
+    dispute_bytes: usize,
+    without_sides: BTreeSet<Question>,
+    authors: Vec<KnownAuthor>,
+    numbers: BTreeMap<AgentId, AuthorNumber>,
+    /// Authors whose learned record is still to be read, each with a question that it answers.
+    unrated: BTreeMap<AgentId, Question>,
+    /// By a hash of the question, its only author and the pass that found it.
+    lone_answers: BTreeMap<u64, (AuthorNumber, u16)>,
+    pass: u16,
+    checked: u64,
+    is_truncated: bool,
+}
+
+/// A question on which claims differ.
+#[derive(Debug)]
+pub(crate) struct Dispute {
+    pub(crate) conflict: WorstConflict,
+    pub(crate) sides: Box<[FoundSide<AuthorNumber>]>,
+    pass: u16,
+}
+
+/// Where an author stands in a dispute.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FoundSide<A = AgentId> {
+    pub(crate) author: A,
+    /// Authors with the same number agree.
+    pub(super) value: u16,
+    pub(crate) wins: bool,
+    /// Whether the answer would be another without it.
+    pub(crate) decides: bool,
+}
+
+#[derive(Debug)]
+struct KnownAuthor {
+    tally: AuthorTally,
+    pass: u16,
+}
+
+/// What is known of an author.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AuthorTally {
+    pub(crate) id: AgentId,
+    /// One that it cites.
+    pub(crate) source: Option<RecordId>,
+    pub(crate) record: Option<AuthorRecord>,
+    pub(crate) wins: u64,
+    pub(crate) losses: u64,
+    pub(crate) decides: u64,
+    pub(crate) alone: u64,
+}
+
+/// How often two authors meet in disputes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct AuthorOverlap {
+    pub(crate) shared: u64,
+    pub(crate) agreed: u64,
+    pub(crate) agreed_losing: u64,
+}
+
+impl DisputeLedger {
+    /// The disputes, in the order of their questions.
+    pub(crate) fn disputes(&self) -> impl Iterator<Item = (&Question, &Dispute)> {
+        self.disputes.iter()
+    }
+
+    /// The number of an author, if it has a claim.
+    pub(crate) fn number(&self, author: &AgentId) -> Option<AuthorNumber> {
+        self.numbers.get(author).copied()
+    }
+
+    /// All authors, by their numbers. Cost: a pass over the disputes.
+    pub(crate) fn tallies(&self) -> BTreeMap<AuthorNumber, AuthorTally> {
+        let tallies = self.numbers.values().filter_map(|number| {
+            let author = self.authors.get(usize::from(*number))?;
+            Some((*number, author.tally))
+        });
+        let mut tallies: BTreeMap<_, _> = tallies.collect();
+        for side in self.disputes.values().flat_map(|dispute| &dispute.sides) {
+            if let Some(tally) = tallies.get_mut(&side.author) {
+                tally.wins += u64::from(side.wins);
+                tally.losses += u64::from(!side.wins);
+                tally.decides += u64::from(side.decides);
+            }
+        }
+        tallies
+    }
+
+    /// The authors that meet this one in a dispute.
+    pub(crate) fn overlaps(&self, author: AuthorNumber) -> BTreeMap<AuthorNumber, AuthorOverlap> {
+        let mut overlaps = BTreeMap::<_, AuthorOverlap>::new();
+        for Dispute { sides, .. } in self.disputes.values() {
+            let Some(own) = sides.iter().find(|side| side.author == author) else {
+                continue;
+            };
+            for other in sides.iter().filter(|side| side.author != author) {
+                let overlap = overlaps.entry(other.author).or_default();
+                overlap.shared += 1;
+                overlap.agreed += u64::from(other.value == own.value);
+                overlap.agreed_losing += u64::from(other.value == own.value && !own.wins);
+            }
+        }
+        overlaps
+    }
+
+    /// How many questions were entered since the last pass began.
+    pub(super) fn checked(&self) -> u64 {
+        self.checked
+    }
+
+    /// Whether a limit has kept something out.
+    pub(super) fn is_truncated(&self) -> bool {
+        self.is_truncated
+    }
+
+    /// About how much memory it takes.
+    pub(super) fn bytes(&self) -> usize {
+        self.dispute_bytes
+            + self.authors.len() * AUTHOR_BYTES
+            + self.lone_answers.len() * LONE_ANSWER_BYTES
+    }
+
+    pub(super) fn begin_pass(&mut self) {
+        self.pass = self.pass.wrapping_add(1);
+        (self.checked, self.is_truncated) = (0, false);
+    }
+
+    pub(super) fn end_pass(&mut self) {
+        let pass = self.pass;
+        self.disputes.retain(|_, dispute| dispute.pass == pass);
+        self.dispute_bytes = self.disputes.keys().map(bytes_of).sum();
+        let disputes = &self.disputes;
+        self.without_sides.retain(|it| disputes.contains_key(it));
+        self.lone_answers.retain(|_, (_, found)| *found == pass);
+        (self.authors.iter_mut()).for_each(|author| author.tally.alone = 0);
+        for (number, _) in self.lone_answers.values() {
+            if let Some(author) = self.authors.get_mut(usize::from(*number)) {
+                author.tally.alone += 1;
+            }
+        }
+        let is_met = |number: AuthorNumber| {
+            let author = self.authors.get(usize::from(number));
+            author.is_some_and(|author| author.pass == pass)
+        };
+        self.numbers.retain(|_, number| is_met(*number));
+        self.unrated.retain(|id, _| self.numbers.contains_key(id));
+    }
+
+    /// Enters a question, in the place of what was known of it.
+    pub(super) fn note(&mut self, answer: &ResolvedQuestion, conflict: Option<WorstConflict>) {
+        self.checked += 1;
+        let question = &answer.question;
+        let mut authors = BTreeSet::new();
+        for claim in answer.candidates().map(|claim| &claim.assertion) {
+            for author in claim.authors.as_slice() {
+                authors.extend(self.meet(*author, claim.source_hash, question));
+            }
+        }
+        let is_alone = authors.len() == 1 && {
+            let claims = possible_claims(answer);
+            let mut pairs = claims.iter().zip(claims.iter().skip(1));
+            pairs.all(|(one, next)| one.authors == next.authors)
+        };
+        self.set_lone_author(question, authors.first().copied().filter(|_| is_alone));
+
+        let before = self.disputes.remove(question);
+        self.dispute_bytes -= before.as_ref().map_or(0, |_| bytes_of(question));
+        let has_room = self.dispute_bytes < DISPUTE_BYTES_MAX;
+        self.is_truncated |= conflict.is_some() && !has_room;
+        let Some(conflict) = conflict.filter(|_| has_room) else {
+            self.without_sides.remove(question);
+            return;
+        };
+        let has_sides = conflict.verdict != ConflictVerdict::Unanimous;
+        if has_sides {
+            self.without_sides.insert(question.clone());
+        }
+        let dispute = Dispute {
+            conflict,
+            sides: (before.filter(|_| has_sides)).map_or_else(Box::default, |it| it.sides),
+            pass: self.pass,
+        };
+        self.dispute_bytes += bytes_of(question);
+        self.disputes.insert(question.clone(), dispute);
+    }
+
+    /// The number of an author of a claim; nothing if there is no room for it.
+    fn meet(
+        &mut self,
+        id: AgentId,
+        source: Option<RecordId>,
+        question: &Question,
+    ) -> Option<AuthorNumber> {
+        if !self.numbers.contains_key(&id) {
+            let number = Some(self.authors.len()).filter(|count| *count < AUTHORS_MAX);
+            self.is_truncated |= number.is_none();
+            let number = AuthorNumber::try_from(number?).ok()?;
+            self.numbers.insert(id, number);
+            self.authors.push(KnownAuthor {
+                tally: AuthorTally {
+                    id,
+                    source,
+                    record: None,
+                    wins: 0,
+                    losses: 0,
+                    decides: 0,
+                    alone: 0,
+                },
+                pass: self.pass.wrapping_sub(1),
+            });
+        }
+        let number = self.number(&id)?;
+        let author = self.authors.get_mut(usize::from(number))?;
+        if std::mem::replace(&mut author.pass, self.pass) != self.pass {
+            author.tally.source = source;
+            self.unrated.insert(id, question.clone());
+        }
+        author.tally.source = author.tally.source.or(source);
+        Some(number)
+    }
+
+    fn set_lone_author(&mut self, question: &Question, author: Option<AuthorNumber>) {
+        let mut hasher = blake3::Hasher::new();
+        for part in [question.subject.as_str(), "\0", question.predicate.as_str()] {
+            hasher.update(part.as_bytes());
+        }
+        let hash = hasher.finalize().as_bytes().first_chunk().copied();
+        let key = u64::from_be_bytes(hash.unwrap_or_default());
+        if let Some((before, _)) = self.lone_answers.remove(&key)
+            && let Some(before) = self.authors.get_mut(usize::from(before))
+        {
+            before.tally.alone -= 1;
+        }
+        let has_room = self.lone_answers.len() < LONE_ANSWERS_MAX;
+        self.is_truncated |= author.is_some() && !has_room;
+        if let Some(number) = author.filter(|_| has_room)
+            && let Some(author) = self.authors.get_mut(usize::from(number))
+        {
+            author.tally.alone += 1;
+            self.lone_answers.insert(key, (number, self.pass));
+        }
+    }
+
+    /// Whether some disputes or authors are not complete.
+    pub(super) fn lacks_sides(&self) -> bool {
+        !(self.without_sides.is_empty() && self.unrated.is_empty())
+    }
+
+    /// Some authors whose learned record is due, each with a question that it answers.
+    pub(super) fn unrated_authors(&self, count: usize) -> Vec<(AgentId, Question)> {
+        let first = self.unrated.iter().take(count);
+        first
+            .map(|(id, question)| (*id, question.clone()))
+            .collect()
+    }
+
+    pub(super) fn rate(&mut self, id: &AgentId, record: Option<AuthorRecord>) {
+        self.unrated.remove(id);
+        let number = self.number(id).map(usize::from);
+        if let Some(author) = number.and_then(|number| self.authors.get_mut(number)) {
+            author.tally.record = record;
+        }
+    }
+
+    /// Some disputes whose sides are due, each with a moment of its period.
+    pub(super) fn disputes_without_sides(
+        &self,
+        count: usize,
+    ) -> Vec<(Question, Option<Timestamp>)> {
+        let moment = |question| self.disputes.get(question)?.conflict.moment;
+        let first = self.without_sides.iter().take(count);
+        first.map(|it| (it.clone(), moment(it))).collect()
+    }
+
+    pub(super) fn set_sides(&mut self, question: &Question, sides: &[FoundSide]) {
+        self.without_sides.remove(question);
+        let numbered = sides.iter().filter_map(|side| {
+            Some(FoundSide {
+                author: self.number(&side.author)?,
+                value: side.value,
+                wins: side.wins,
+                decides: side.decides,
+            })
+        });
+        let sides = numbered.collect();
+        if let Some(dispute) = self.disputes.get_mut(question) {
+            dispute.sides = sides;
+        }
+    }
+}
+
+fn bytes_of(question: &Question) -> usize {
+    DISPUTE_BYTES + 2 * (question.subject.as_str().len() + question.predicate.as_str().len())
+}

@@ -1,0 +1,243 @@
+//! A summary of all disputes, so that they are sorted and counted without reading all claims again.
+//!
+//! A survey goes over all questions once, and then follows the feed: it asks again about each
+//! subject that got a record. A record that may change any answer, such as an alias, starts another
+//! pass. Requests do this work, each for a limited time and with its own rights, so a node that
+//! nobody asks keeps nothing and does nothing. Keys that read the same subjects share a survey.
+//!
+//! A survey only says which questions to show. Their answers are read when they are shown.
+
+mod conflict;
+mod ledger;
+mod news;
+mod sides;
+
+pub(crate) use conflict::{WorstConflict, about};
+pub(crate) use ledger::{AuthorTally, Dispute, DisputeLedger};
+
+use crate::access::{GuardedDatabase, SubjectScope};
+use crate::answer::SurveyProgress;
+use crate::database::{AnswerPage, QueryPlan, ResolvedQuestion, ValidAt, WholeList};
+use crate::problem::RequestFault;
+use futures_util::future::try_join_all;
+use model::lens::{LensSettings, Rule};
+use model::record::Subject;
+use model::{Question, RecordId, Stamp};
+use news::SurveyNews;
+use std::num::NonZeroUsize;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::sync::OwnedMutexGuard;
+
+/// The most surveys that a node keeps, and the most memory of all but the one in use.
+const SURVEYS_MAX: usize = 64;
+const IDLE_BYTES_MAX: usize = 64 << 20;
+/// How many questions are read at once.
+const PAGE_QUESTIONS: NonZeroUsize = NonZeroUsize::new(1_000).unwrap();
+/// How many follow-up queries are under way at once.
+const IN_FLIGHT_MAX: usize = 16;
+/// A pass is repeated so often, for records that arrived long after their stamps.
+const PASS_EVERY_MS: u64 = 3_600_000;
+
+/// The surveys of a node, the one that was used last at the end.
+#[derive(Debug, Default)]
+pub(crate) struct DisputeSurveys(Mutex<Vec<(SubjectScope, SharedSurvey)>>);
+
+type SharedSurvey = Arc<tokio::sync::Mutex<DisputeSurvey>>;
+
+/// How much a request needs to know.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SurveyDepth {
+    /// Which questions are disputed.
+    Conflicts,
+    /// Also who is on which side.
+    Sides,
+}
+
+/// The disputes on the subjects of one scope. Each step leaves it valid, so a request may be
+/// dropped at any await.
+#[derive(Debug, Default)]
+pub(crate) struct DisputeSurvey {
+    pub(crate) ledger: DisputeLedger,
+    news: SurveyNews,
+    pass: Option<SurveyPass>,
+    passes: u32,
+    /// When the last pass began, and under how many rulings and which lenses.
+    began: Option<(Stamp, usize, LensSettings)>,
+}
+
+/// How far a pass has come.
+#[derive(Debug, Default)]
+struct SurveyPass {
+    after: Option<Question>,
+}
+
+impl DisputeSurveys {
+    /// The survey of what a request may read, once it is complete or `wait` has passed.
+    pub(crate) async fn advanced(
+        &self,
+        database: GuardedDatabase<'_>,
+        depth: SurveyDepth,
+        wait: Duration,
+    ) -> Result<(OwnedMutexGuard<DisputeSurvey>, SurveyProgress), RequestFault> {
+        let deadline = database.monotonic() + wait;
+        let mut survey = self.of(database.reads()?).lock_owned().await;
+        let complete = Box::pin(survey.advance(database, depth, deadline)).await?;
+        let progress = SurveyProgress {
+            complete,
+            passes: survey.passes,
+            questions_checked: survey.ledger.checked(),
+            truncated: survey.ledger.is_truncated(),
+        };
+        Ok((survey, progress))
+    }
+
+    fn of(&self, scope: &SubjectScope) -> SharedSurvey {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let place = kept.iter().position(|(known, _)| known == scope);
+        let survey = place.map_or_else(Arc::default, |place| kept.remove(place).1);
+        let bytes = |(_, survey): &(_, SharedSurvey)| {
+            survey.try_lock().map_or(0, |survey| survey.ledger.bytes())
+        };
+        while kept.len() >= SURVEYS_MAX || kept.iter().map(bytes).sum::<usize>() > IDLE_BYTES_MAX {
+            kept.remove(0);
+        }
+        kept.push((scope.clone(), Arc::clone(&survey)));
+        survey
+    }
+}
+
+impl DisputeSurvey {
+    /// Takes one step at least. Returns whether nothing is left to do.
+    async fn advance(
+        &mut self,
+        database: GuardedDatabase<'_>,
+        depth: SurveyDepth,
+        deadline: Duration,
+    ) -> Result<bool, RequestFault> {
+        let now = database.present().await?;
+        let is_outdated = |(began, rulings, lenses): (Stamp, usize, LensSettings)| {
+            (rulings, lenses) != (database.rulings(), now.lenses)
+                || now.as_of.ms().saturating_sub(began.ms()) > PASS_EVERY_MS
+        };
+        if self.began.is_none_or(is_outdated) {
+            self.news.call_for_a_pass();
+        }
+        let is_current = self.news.read(database, now.as_of).await?;
+        let mut is_first_step = true;
+        loop {
+            let needs_sides = depth == SurveyDepth::Sides && self.ledger.lacks_sides();
+            if !(self.news.has_any() || self.pass.is_some() || needs_sides) {
+                return Ok(is_current);
+            }
+            if !std::mem::take(&mut is_first_step) && database.monotonic() >= deadline {
+                return Ok(false);
+            }
+            if self.news.has_subjects() {
+                self.revisit(database).await?;
+            } else if needs_sides {
+                sides::find_some(database, &mut self.ledger).await?;
+            } else if self.pass.is_some() {
+                self.scan(database, deadline).await?;
+            } else {
+                let now = database.present().await?;
+                self.began = Some((now.as_of, database.rulings(), now.lenses));
+                self.news.begin_pass(now.as_of);
+                self.ledger.begin_pass();
+                self.pass = Some(SurveyPass::default());
+            }
+        }
+    }
+
+    /// Goes over the next page of all questions, or as much of it as the time allows.
+    async fn scan(
+        &mut self,
+        database: GuardedDatabase<'_>,
+        deadline: Duration,
+    ) -> Result<(), RequestFault> {
+        let after = self.pass.as_ref().and_then(|pass| pass.after.clone());
+        let page = database.query(QueryPlan { after, ..listing() }).await?;
+        let mut chunks = page.answers.chunks(IN_FLIGHT_MAX);
+        while let Some(answers) = chunks.next() {
+            let took_queries = self.note(database, answers, page.as_of).await?;
+            let after = answers.last().map(|last| last.question.clone());
+            self.pass = Some(SurveyPass { after });
+            if took_queries && chunks.len() > 0 && database.monotonic() >= deadline {
+                return Ok(());
+            }
+        }
+        self.pass = page.next.map(|next| SurveyPass { after: Some(next) });
+        if self.pass.is_none() {
+            self.ledger.end_pass();
+            self.passes += 1;
+        }
+        Ok(())
+    }
+
+    /// Asks again about some of the subjects that got a record.
+    async fn revisit(&mut self, database: GuardedDatabase<'_>) -> Result<(), RequestFault> {
+        let due = self.news.subjects(IN_FLIGHT_MAX);
+        let pages = due.iter().map(|(subject, _)| listed(database, subject));
+        let pages = try_join_all(pages).await?;
+        for ((subject, retracted), page) in due.iter().zip(pages) {
+            for answers in page.answers.chunks(IN_FLIGHT_MAX) {
+                self.note(database, answers, page.as_of).await?;
+            }
+            let claims = || page.answers.iter().flat_map(|answer| &answer.claims);
+            let is_claim = |id: &RecordId| claims().any(|claim| claim.id == *id);
+            // What else was retracted may be an alias.
+            if page.next.is_some() || !retracted.iter().all(is_claim) {
+                self.news.call_for_a_pass();
+            }
+            self.news.forget(subject);
+        }
+        Ok(())
+    }
+
+    /// Enters questions in the ledger. Returns whether any took further queries.
+    async fn note(
+        &mut self,
+        database: GuardedDatabase<'_>,
+        answers: &[Arc<ResolvedQuestion>],
+        as_of: Stamp,
+    ) -> Result<bool, RequestFault> {
+        let worst = (answers.iter()).map(|answer| WorstConflict::find(database, answer, as_of));
+        for (answer, conflict) in answers.iter().zip(try_join_all(worst).await?) {
+            self.ledger.note(answer, conflict);
+        }
+        Ok(answers.iter().any(|answer| conflict::is_dated(answer)))
+    }
+}
+
+/// All questions under their preferred names, with the claims of all periods.
+fn listing() -> QueryPlan {
+    let mut plan = QueryPlan {
+        limit: PAGE_QUESTIONS,
+        valid_at: ValidAt::Any,
+        ..QueryPlan::every(Rule::Skeptic.into()).unrelayed()
+    };
+    plan.selection.follow_aliases = true;
+    plan
+}
+
+/// The part of the [`listing`] that has the claims on a subject.
+async fn listed(
+    database: GuardedDatabase<'_>,
+    subject: &Subject,
+) -> Result<AnswerPage, RequestFault> {
+    let under = |name: &Subject, part_of| {
+        let mut plan = listing();
+        (plan.selection.subject, plan.selection.part_of) = (Some(name.clone()), part_of);
+        database.query(plan)
+    };
+    let whole = Some(WholeList { prefix: None });
+    let mut page = under(subject, whole.clone()).await?;
+    if page.answers.is_empty() {
+        for name in under(subject, None).await?.names.iter().skip(1) {
+            if page.answers.is_empty() {
+                page = under(name, whole.clone()).await?;
+            }
+        }
+    }
+    Ok(page)
+}

@@ -1,0 +1,109 @@
+//! Who wins and who loses a dispute, on whom its answer depends, and what was learned of each.
+
+use super::IN_FLIGHT_MAX;
+use super::conflict::about;
+use super::ledger::{DisputeLedger, FoundSide};
+use crate::access::GuardedDatabase;
+use crate::answer::hold_the_same;
+use crate::database::{QueryPlan, ResolvedQuestion, ValidAt};
+use crate::problem::RequestFault;
+use futures_util::future::{join_all, try_join_all};
+use model::learning::AuthorRecord;
+use model::lens::{LensOutcome, Rule};
+use model::{AgentId, Question, Timestamp};
+
+/// The most authors that are noted of one dispute, the strongest first.
+const SIDES_MAX: usize = 64;
+/// The answer is tried without each of so many of its supporters, the strongest first.
+const TRIED_WITHOUT_MAX: usize = 4;
+
+/// Completes some authors, or else some disputes.
+pub(super) async fn find_some(
+    database: GuardedDatabase<'_>,
+    ledger: &mut DisputeLedger,
+) -> Result<(), RequestFault> {
+    let authors = ledger.unrated_authors(IN_FLIGHT_MAX);
+    let records = (authors.iter()).map(|(author, question)| record(database, *author, question));
+    for ((author, _), record) in authors.iter().zip(join_all(records).await) {
+        ledger.rate(author, record);
+    }
+    let disputes = ledger.disputes_without_sides(IN_FLIGHT_MAX);
+    let found = (disputes.iter()).map(|(question, moment)| sides(database, question, *moment));
+    for ((question, _), sides) in disputes.iter().zip(try_join_all(found).await?) {
+        ledger.set_sides(question, &sides);
+    }
+    Ok(())
+}
+
+/// The learned record of an author, as a question that it answers shows it.
+async fn record(
+    database: GuardedDatabase<'_>,
+    author: AgentId,
+    question: &Question,
+) -> Option<AuthorRecord> {
+    let mut plan = about(question, Some(Rule::Evidence.into()), None);
+    (plan.valid_at, plan.filter.agent) = (ValidAt::Any, Some(author));
+    let answer = Box::pin(database.query(plan)).await.ok()?.answers.pop()?;
+    let support = answer.resolution.summary.as_ref()?.support.as_ref()?;
+    let mut claims = answer.claims.iter().zip(&support.records);
+    claims.find_map(|(claim, record)| {
+        record.filter(|_| claim.assertion.authors.as_slice() == [author])
+    })
+}
+
+/// Nothing if no claim opposes the answer.
+async fn sides(
+    database: GuardedDatabase<'_>,
+    question: &Question,
+    moment: Option<Timestamp>,
+) -> Result<Vec<FoundSide>, RequestFault> {
+    let mut page = Box::pin(database.query(about(question, None, moment))).await?;
+    let answer = page.answers.pop();
+    let mut sides = answer.as_deref().and_then(sides_in).unwrap_or_default();
+    if sides.iter().all(|side| side.wins) {
+        return Ok(Vec::new());
+    }
+    let supporters = sides.iter_mut().filter(|side| side.wins);
+    for side in supporters.take(TRIED_WITHOUT_MAX) {
+        let mut plan = QueryPlan {
+            as_of: Some(page.as_of),
+            ..about(question, None, moment)
+        };
+        plan.filter.without = Some(side.author);
+        let without = Box::pin(database.query(plan)).await?.answers.pop();
+        side.decides = !hold_the_same(answer.as_deref(), without.as_deref());
+    }
+    Ok(sides)
+}
+
+/// Each author with its best claim.
+fn sides_in(answer: &ResolvedQuestion) -> Option<Vec<FoundSide>> {
+    let LensOutcome::Decision(Some(decision)) = &answer.resolution.outcome else {
+        return None;
+    };
+    let support = answer.resolution.summary.as_ref()?.support.as_ref()?;
+    let ranked = [&decision.winner].into_iter().chain(&decision.beside);
+    let mut sides = Vec::<FoundSide>::new();
+    for ranked in ranked.chain(&decision.runners_up) {
+        let Some(row) = support.row_of.get(ranked.claim).copied().flatten() else {
+            continue;
+        };
+        for author in answer
+            .claims
+            .get(ranked.claim)?
+            .assertion
+            .authors
+            .as_slice()
+        {
+            if sides.len() < SIDES_MAX && sides.iter().all(|side| side.author != *author) {
+                sides.push(FoundSide {
+                    author: *author,
+                    value: u16::try_from(row).unwrap_or(u16::MAX),
+                    wins: support.rows.get(row)?.stands,
+                    decides: false,
+                });
+            }
+        }
+    }
+    Some(sides)
+}

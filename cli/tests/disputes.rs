@@ -1,0 +1,272 @@
+//! What the dashboard reads, at three nodes with keys: disputes, authors, histories and changes.
+
+use crate::aliased_reads::{
+    AliasCluster, agent, curated, get, gold, in_year, retraction, same, says,
+};
+use crate::support::cluster::until;
+use crate::support::{claim, key};
+use cli::client::NodeClient;
+use model::record::{Brief, Retraction};
+use model::{Record, RecordBody};
+use serde_json::{Value, json};
+
+/// A page of a survey that is complete.
+fn surveyed(client: &NodeClient, path: &str, query: &str) -> Value {
+    let mut page = Value::Null;
+    until("the survey is complete", || {
+        page = get(client, path, &format!("wait_ms=1000&{query}"));
+        let survey = page.get("survey").unwrap_or(&page["meta"]["survey"]);
+        (survey["complete"] == true)
+            .then_some(())
+            .ok_or(survey.clone())
+    });
+    page
+}
+
+fn rows(list: &Value, row: impl Fn(&Value) -> String) -> Vec<String> {
+    let rows = list.as_array().unwrap().iter().map(row);
+    rows.map(|row| row.replace('"', "")).collect()
+}
+
+fn held(answer: &Value) -> String {
+    rows(&answer["values"], |value| value["value"].to_string()).join("+")
+}
+
+/// The contested questions with what holds, from pages of two.
+fn contested(client: &NodeClient, query: &str) -> Vec<String> {
+    let (mut all, mut cursor) = (Vec::new(), String::new());
+    loop {
+        let page = surveyed(client, "/v1/contested", &format!("limit=2&{query}{cursor}"));
+        all.extend(rows(&page["result"]["questions"], |row| {
+            let without = row.get("without").map(|it| format!(" else {}", held(it)));
+            let without = without.unwrap_or_default();
+            format!("{} {}{without}", row["subject"], held(&row["holds"]))
+        }));
+        let Some(next) = page["meta"]["cursor"].as_str() else {
+            assert_eq!(page["result"]["total"], all.len());
+            return all;
+        };
+        cursor = format!("&cursor={next}");
+    }
+}
+
+fn taken_back(target: &Record) -> Record {
+    curated(|authors, timestamp| {
+        RecordBody::Retraction(Box::new(Retraction {
+            authors,
+            timestamp,
+            target: target.id(),
+            subject: target.envelope().body().subjects()[0].cloned(),
+            reason: Brief::new("").unwrap(),
+        }))
+    })
+}
+
+fn later(author: u8, subject: &str, value: &str, timestamp: u64) -> Record {
+    claim(&key(author), subject, "is", value, timestamp)
+}
+
+#[test]
+fn disputes_are_sorted_counted_and_kept_current_at_every_node_and_for_each_key() {
+    let mut cluster = AliasCluster::start();
+    let dissent = says(3, "geo://BO", "is", "La Paz");
+    cluster.store(&[
+        says(1, "geo://BO", "is", "Sucre"),
+        says(2, "geo://BO", "is", "Sucre"),
+        dissent.clone(),
+        says(1, "geo://CM", "is", "Yaounde"),
+        says(2, "geo://CM", "is", "Yaoundé"),
+        says(1, "geo://FR", "is", "Paris"),
+        says(1, "un://France", "is", "Paris"),
+        later(2, "geo://KZ", "Astana", 2),
+        says(3, "geo://KZ", "is", "Nur-Sultan"),
+        // They differ only in the second year.
+        in_year(30, 1, says(1, "hr://ann", "is", "clerk")),
+        in_year(30, 2, says(2, "hr://ann", "is", "clerk")),
+        in_year(31, 1, later(1, "hr://ann", "chief", 3)),
+        in_year(31, 2, later(2, "hr://ann", "clerk", 2)),
+    ]);
+    let all = ["geo://KZ Astana", "hr://ann chief", "geo://BO Sucre"];
+    for client in &cluster.0.clients {
+        assert_eq!(contested(client, ""), all);
+    }
+    let client = &cluster.0.clients[0].clone();
+    let counts = json!({"substance": 3, "near_numbers": 0, "spelling": 1});
+    let first = surveyed(client, "/v1/contested", "");
+    assert_eq!(first["result"]["counts"], counts);
+    assert_eq!(contested(client, "prefix=hr://"), all[1..2]);
+    assert_eq!(contested(client, "kind=spelling").len(), 1);
+    let by = |number, role| contested(client, &format!("author={}&role={role}", agent(number)));
+    assert_eq!(by(3, "loses"), ["geo://KZ Astana", "geo://BO Sucre"]);
+    assert!(by(2, "decides").contains(&"geo://KZ Astana else Nur-Sultan".to_owned()));
+    assert_eq!(by(3, "decides"), [""; 0]);
+
+    let fares = |it: &Value| format!("{} {} {}", it["wins"], it["losses"], it["alone"]);
+    let authors = surveyed(client, "/v1/authors", "");
+    assert_eq!(
+        rows(&authors["authors"], fares),
+        ["2 0 2", "2 1 0", "0 2 0"]
+    );
+    let profile = surveyed(client, &format!("/v1/authors/{}", agent(1)), "");
+    let overlap = |it: &Value| {
+        format!(
+            "{} {} {}",
+            it["author"]["agent_id"], it["shared"], it["agreed"]
+        )
+    };
+    assert_eq!(
+        rows(&profile["resembles"], overlap),
+        [format!("{} 2 1", agent(2))]
+    );
+
+    // A key learns nothing of other subjects, nor of the cluster.
+    let team = &cluster.clients_with(&["read hr://"])[1];
+    assert_eq!(contested(team, ""), all[1..2]);
+    let authors = surveyed(team, "/v1/authors", "");
+    assert_eq!(rows(&authors["authors"], fares), ["1 0 0", "0 1 0"]);
+    assert_eq!(get(team, "/v1/access", "")["read"], json!(["hr://"]));
+    let status = |path: &str| team.get(path, &[]).unwrap().status;
+    assert_eq!(
+        status(&format!("/v1/authors/{}?wait_ms=5000", agent(3))),
+        404
+    );
+    assert_eq!(status("/v1/cluster"), 403);
+    let level = |client, query| {
+        let terms = get(client, "/v1/terms", query);
+        rows(&terms["terms"], |it| {
+            format!("{} {}", it["name"], it["claims"])
+        })
+    };
+    assert_eq!(level(team, "by=prefix"), ["hr:// 4"]);
+    assert_eq!(
+        level(client, "by=prefix"),
+        ["geo:// 8", "hr:// 4", "un:// 1"]
+    );
+    assert_eq!(level(client, "by=prefix&after=geo://&limit=1"), ["hr:// 4"]);
+    assert_eq!(level(client, "by=prefix&prefix=hr://"), ["hr://ann 4"]);
+
+    // Records on subjects take no further pass.
+    cluster.store(&[
+        taken_back(&dissent),
+        gold("geo://KZ", "is", "Astana"),
+        later(2, "un://France", "Vichy", 2),
+    ]);
+    assert_eq!(
+        contested(client, ""),
+        ["hr://ann chief", "un://France Vichy"]
+    );
+    let passes = |page: &Value| page["meta"]["survey"]["passes"].clone();
+    assert_eq!(
+        passes(&surveyed(client, "/v1/contested", "")),
+        passes(&first)
+    );
+
+    let alias = same("un://France", "geo://FR");
+    cluster.store(std::slice::from_ref(&alias));
+    assert_eq!(contested(client, ""), ["geo://FR Vichy", "hr://ann chief"]);
+    cluster.store(&[later(2, "un://France", "Paris", 3)]);
+    assert_eq!(contested(client, ""), ["hr://ann chief"]);
+    cluster.store(&[retraction(&alias), later(3, "geo://FR", "Lyon", 4)]);
+    cluster.0.kill(2);
+    until("two nodes answer", || {
+        let all = client.get("/v1/query", &[]).unwrap();
+        all.taken().map(drop)
+    });
+    assert_eq!(contested(client, ""), ["geo://FR Lyon", "hr://ann chief"]);
+    let nodes = get(client, "/v1/cluster", "")["nodes"].clone();
+    assert_eq!(nodes.as_array().unwrap().len(), 3);
+}
+
+#[test]
+fn a_history_and_a_difference_tell_when_and_how_answers_changed() {
+    let cluster = AliasCluster::start();
+    let client = &cluster.0.clients[1];
+    let renamed = later(1, "geo://KZ", "Nur-Sultan", 2);
+    let peru = says(1, "geo://PE", "is", "Lima");
+    let rounds = [
+        vec![
+            says(1, "geo://KZ", "is", "Astana"),
+            says(1, "geo://CM", "is", "Yaounde"),
+            peru.clone(),
+        ],
+        vec![
+            renamed.clone(),
+            later(2, "geo://CM", "Yaoundé", 2),
+            says(1, "geo://FR", "is", "Paris"),
+            taken_back(&peru),
+        ],
+        vec![taken_back(&renamed)],
+        vec![gold("geo://KZ", "is", "Aqmola")],
+    ];
+    let times = rounds.map(|records| {
+        cluster.store(&records);
+        let now = get(client, "/v1/query", "prefix=nobody");
+        now["meta"]["as_of"].as_str().unwrap().to_owned()
+    });
+    // Every page has one entry at most.
+    let paged = |path, query: &str, list: &str, row: &dyn Fn(&Value) -> String| {
+        let (mut all, mut cursor) = (Vec::new(), String::new());
+        loop {
+            let page = get(client, path, &format!("limit=1&{query}{cursor}"));
+            all.extend(rows(&page["result"][list], row));
+            match page["meta"]["cursor"].as_str() {
+                Some(next) => cursor = format!("&cursor={next}"),
+                None => return all,
+            }
+        }
+    };
+
+    let history = |subject: &str| {
+        let question = format!("subject={subject}&predicate=is");
+        paged("/v1/history", &question, "steps", &|step| {
+            let as_of = step["as_of"].as_str().unwrap();
+            let then = get(client, "/v1/query", &format!("{question}&as_of={as_of}"));
+            assert_eq!(
+                then["result"]["answers"][0]["winner"]["id"],
+                step["holds"]["claim"]
+            );
+            format!(
+                "{} {} {}",
+                step["cause"],
+                step["changed"],
+                held(&step["holds"])
+            )
+        })
+    };
+    let steps = [
+        "other true Aqmola",
+        "retraction true Astana",
+        "claim true Nur-Sultan",
+        "claim true Astana",
+    ];
+    assert_eq!(history("geo://KZ"), steps);
+    assert_eq!(
+        history("geo://CM"),
+        ["claim false Yaoundé", "claim true Yaounde"]
+    );
+    assert_eq!(history("geo://XX"), [""; 0]);
+
+    let changes = |more: &str| {
+        let query = format!("from={}&to={}&{more}", times[0], times[1]);
+        paged("/v1/changes", &query, "changes", &|it| {
+            let (before, after) = (held(&it["before"]), held(&it["after"]));
+            format!("{} {} {before}>{after}", it["subject"], it["kind"])
+        })
+    };
+    let all = [
+        "geo://FR new >Paris",
+        "geo://KZ changed Astana>Nur-Sultan",
+        "geo://PE gone Lima>",
+    ];
+    assert_eq!(changes(""), all);
+    assert_eq!(changes("only=claimed"), all[..2]);
+    assert_eq!(changes("prefix=geo://K"), all[1..2]);
+    let team = &cluster.clients_with(&["read geo://FR"])[0];
+    let seen = get(team, "/v1/changes", &format!("from={}", times[0]));
+    assert_eq!(
+        seen["result"]["counts"],
+        json!({"new": 1, "changed": 0, "gone": 0})
+    );
+    let hidden = get(team, "/v1/history", "subject=geo://KZ&predicate=is");
+    assert_eq!(hidden["result"]["steps"], json!([]));
+}
