@@ -73,6 +73,7 @@ fn ask(url: &str, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), C
         add: false,
         prune: None,
         dry_run: false,
+        is_newest: false,
         table: TableOptions::default(),
     };
     import.run(&client, keys, console)?;

@@ -178,6 +178,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
             add: false,
             prune: None,
             dry_run: false,
+            is_newest: false,
             table: TableOptions::default(),
         };
         let client = self.first_client()?;

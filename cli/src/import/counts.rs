@@ -69,7 +69,7 @@ impl SharedQuestions {
 
 /// The claims of each source.
 #[derive(Debug, Default)]
-pub(super) struct SourceCounts(BTreeMap<AgentId, SourceClaims>);
+pub(super) struct SourceCounts(BTreeMap<(AgentId, String), SourceClaims>);
 
 #[derive(Debug)]
 struct SourceClaims {
@@ -81,7 +81,8 @@ struct SourceClaims {
 impl SourceCounts {
     /// Counts a claim.
     pub(super) fn count(&mut self, agent: AgentId, name: &str, class: SourceClass) {
-        let source = self.0.entry(agent).or_insert_with(|| SourceClaims {
+        let entry = self.0.entry((agent, name.to_owned()));
+        let source = entry.or_insert_with(|| SourceClaims {
             name: name.to_owned(),
             claims: 0,
             classes: BTreeSet::new(),

@@ -97,6 +97,10 @@ pub struct ImportCommand {
     /// Shows what would change; stores nothing and creates no key
     #[arg(long)]
     pub dry_run: bool,
+    /// Whether the caller knows that the dated claims are newer than all that their authors said.
+    /// The node then outdates the earlier ones by itself, which saves a query for each question.
+    #[arg(skip)]
+    pub is_newest: bool,
     /// The meaning of a table's columns.
     #[command(flatten)]
     pub table: TableOptions,
@@ -182,6 +186,7 @@ impl ImportCommand {
             schemes: self.schemes.clone(),
             units: UnitConverter::new(client),
             timestamp: self.timestamp,
+            is_newest: self.is_newest,
             now,
             resumed,
         })

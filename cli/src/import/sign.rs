@@ -33,6 +33,8 @@ pub(super) struct LineSigner {
     pub(super) units: UnitConverter,
     pub(super) timestamp: Option<Timestamp>,
     pub(super) now: Timestamp,
+    /// Whether dated claims are known to be newer than all that their authors said before.
+    pub(super) is_newest: bool,
     /// When this import first began, if it was interrupted.
     pub(super) resumed: Option<Timestamp>,
     /// How many lines were left out because they have no value.
@@ -42,8 +44,8 @@ pub(super) struct LineSigner {
     /// Whose claims the file has.
     pub(super) source_counts: SourceCounts,
     pub(super) shared_questions: SharedQuestions,
-    /// What the claims of each agent rest on, by the class of that source.
-    pub(super) sources_met: BTreeMap<(AgentId, SourceClass), Option<RecordId>>,
+    /// What the claims of each agent rest on, by the title and the class of that source.
+    pub(super) sources_met: BTreeMap<(AgentId, String, SourceClass), Option<RecordId>>,
 }
 
 /// Why a line is not sent.
@@ -68,10 +70,10 @@ impl LineSigner {
         self.units
             .convert(&mut claim)
             .map_err(UnsentReason::Failed)?;
-        let key = self
-            .keys
-            .key_of(&claim.source)
-            .map_err(UnsentReason::Failed)?;
+        let edition = self.sources.edition(&claim.source);
+        let author = edition.map_or(&claim.source, |edition| &edition.author);
+        let key = self.keys.key_of(author).map_err(UnsentReason::Failed)?;
+        let title = edition.map_or(&key.name, |edition| &edition.title).clone();
         let mut defaults = self.sources.defaults(&claim.source);
         let listed_class = defaults.source_class;
         defaults
@@ -94,10 +96,12 @@ impl LineSigner {
         // No claim weighs more than its source, and the table never overrides a line.
         let class = assertion.source_class;
         let class = listed_class.map_or(class, |listed| listed.min(class));
-        let (rests_on, source) = self.source_of(&key, class).map_err(UnsentReason::Refused)?;
+        let (rests_on, source) = self
+            .source_of(&key, &title, class)
+            .map_err(UnsentReason::Refused)?;
         assertion.source_hash = assertion.source_hash.or(rests_on);
         self.source_counts
-            .count(agent, &key.name, assertion.source_class);
+            .count(agent, &title, assertion.source_class);
         self.shared_questions.note(
             agent,
             assertion.subject.as_str(),
@@ -105,7 +109,8 @@ impl LineSigner {
         );
         let saying = saying(&assertion, date.is_some());
         let is_resumed = self.resumed.is_some() && key.source_since == self.resumed;
-        let is_new = is_resumed || self.keys.is_new(agent);
+        let is_newest = self.is_newest && date.is_some();
+        let is_new = is_resumed || is_newest || self.keys.is_new(agent);
         if !is_new {
             self.ledger.load().map_err(UnsentReason::Failed)?;
         }
@@ -124,17 +129,26 @@ impl LineSigner {
         Ok(source.into_iter().chain([claim]).collect())
     }
 
-    /// What the claims of a key rest on, and its record when it is first met.
+    /// The source of that title on which claims of a key rest, and its record when it is first met.
     fn source_of(
         &mut self,
         key: &NamedKey,
+        title: &str,
         class: SourceClass,
     ) -> Result<(Option<RecordId>, Option<SendPayload>), InputRefusal> {
-        let met = (key.agent_id(), class);
+        let met = (key.agent_id(), title.to_owned(), class);
         if let Some(known) = self.sources_met.get(&met) {
             return Ok((*known, None));
         }
-        let source = key.source(self.sources.url(&key.name), class);
+        // An edition is younger or older than the key of its author, so it has its own date.
+        let is_edition = self.sources.edition(title).is_some();
+        let date = self.sources.defaults(title).timestamp;
+        let titled = NamedKey {
+            name: title.to_owned(),
+            secret: key.secret.clone(),
+            source_since: date.filter(|_| is_edition).or(key.source_since),
+        };
+        let source = titled.source(self.sources.url(title), class);
         let signed = source.map(|source| signed_line(source.into(), key));
         let (id, line) = signed.transpose()?.unzip();
         self.sources_met.insert(met, id);

@@ -30,6 +30,7 @@ pub struct LineDefaults {
 /// A source of which nothing is known: 0.5, proposed.
 const UNKNOWN: SourceRow = SourceRow {
     url: None,
+    author: None,
     source_class: None,
     confidence: None,
     lifecycle: None,
@@ -43,13 +44,24 @@ pub struct KnownSources(BTreeMap<String, ListedSource>);
 #[derive(Clone, Debug)]
 struct ListedSource {
     url: Option<Brief>,
+    edition: Option<SourceEdition>,
     defaults: LineDefaults,
+}
+
+/// A source that shares its key with the other editions of one author.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SourceEdition {
+    /// The name of the key that signs.
+    pub author: String,
+    /// The name of the source, as the table spells it.
+    pub title: String,
 }
 
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SourceRow {
     url: Option<String>,
+    author: Option<String>,
     source_class: Option<String>,
     confidence: Option<f64>,
     lifecycle: Option<String>,
@@ -78,7 +90,7 @@ impl KnownSources {
     fn parse(text: &str) -> Result<Self, String> {
         let rows: BTreeMap<String, SourceRow> =
             toml::from_str(text).map_err(|error| error.to_string())?;
-        let listed = |(name, row): (&String, &SourceRow)| match row.listed() {
+        let listed = |(name, row): (&String, &SourceRow)| match row.listed(name) {
             Ok(listed) => Ok((composed(name), listed)),
             Err(reason) => Err(format!("{name:?}: {reason}")),
         };
@@ -112,6 +124,11 @@ impl KnownSources {
         self.find(source)?.url.as_ref()
     }
 
+    /// Whose edition `source` is, if the table gives it an author.
+    pub fn edition(&self, source: &str) -> Option<&SourceEdition> {
+        self.find(source)?.edition.as_ref()
+    }
+
     fn find(&self, source: &str) -> Option<&ListedSource> {
         let exact = self.0.get(&composed(source));
         exact.or_else(|| self.0.get(&as_read(source)))
@@ -119,7 +136,11 @@ impl KnownSources {
 }
 
 impl SourceRow {
-    fn listed(&self) -> Result<ListedSource, String> {
+    fn listed(&self, name: &str) -> Result<ListedSource, String> {
+        let author = self.author.as_deref().map(str::trim);
+        if author == Some("") {
+            return Err("author cannot be empty: expected a name".to_owned());
+        }
         let url = self.url.as_deref().map(str::trim);
         let url = url
             .filter(|url| !url.is_empty())
@@ -127,6 +148,10 @@ impl SourceRow {
             .transpose();
         Ok(ListedSource {
             url: url.map_err(|refusal| format!("url: expected {}", refusal.expected))?,
+            edition: author.map(|author| SourceEdition {
+                author: composed(author),
+                title: composed(name),
+            }),
             defaults: self.defaults()?,
         })
     }
@@ -235,6 +260,7 @@ mod tests {
                 "\"a\": confidence: expected a number from 0 to 1",
             ),
             ("[a]\ntimestamp = 'soon'", "\"a\": timestamp cannot be soon"),
+            ("[a]\nauthor = ' '", "\"a\": author cannot be empty"),
             ("[a]\nclass = 'expert'", "unknown field `class`"),
         ] {
             let reason = KnownSources::parse(text).unwrap_err();

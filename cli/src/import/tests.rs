@@ -196,6 +196,35 @@ fn a_time_is_the_lines_else_the_sources_else_the_flags_else_the_ledgers() {
 }
 
 #[test]
+fn the_editions_of_an_author_share_a_key_and_have_their_own_titles_and_dates() {
+    let node = FakeNode::start(PlayedNode::default());
+    let folder = tempfile::tempdir().unwrap();
+    let table = folder.path().join("sources.toml");
+    let rows = "['Atlas 1']\nauthor = 'Atlas'\ntimestamp = 1970-01-01T00:00:01Z\n\
+                ['Atlas 2']\nauthor = 'Atlas'\ntimestamp = 1970-01-01T00:00:02Z\n";
+    fs::write(&table, rows).unwrap();
+    let lines = ["\"Atlas 1\"", "\"atlas 2\""].map(|name| claim("a", "").replace("\"x\"", name));
+    let sources = ["--sources", table.to_str().unwrap()];
+    let (result, _) = node.import(folder.path(), &lines.concat(), 4000, &sources);
+    assert_eq!(result.unwrap(), counts(2, 0, 0));
+    let names = KeyFolder::new(&folder.path().join("keys"), true).names();
+    assert_eq!(names.into_values().collect::<Vec<_>>(), ["Atlas"]);
+    let sent = lock(&node.played).lines.clone();
+    let titles: BTreeSet<_> = sent
+        .iter()
+        .filter_map(|line| {
+            let record: serde_json::Value = serde_json::from_str(line).unwrap();
+            let title = record["title"].as_str()?;
+            Some(format!("{title} at {}", record["timestamp"]))
+        })
+        .collect();
+    assert_eq!(
+        Vec::from_iter(titles),
+        ["Atlas 1 at 1000", "Atlas 2 at 2000"]
+    );
+}
+
+#[test]
 fn every_refused_line_is_reported_with_its_number_and_reason() {
     let node = FakeNode::start(PlayedNode::default());
     let folder = tempfile::tempdir().unwrap();

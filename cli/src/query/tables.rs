@@ -448,9 +448,14 @@ impl ShowOptions<'_, '_> {
         let source = claim.source_hash.as_ref();
         if let Some(source) = source.and_then(|id| self.sources.get(id))
             && let [author] = claim.authors.as_slice()
-            && !self.names.contains_key(author)
         {
-            return format!("{} ({})", harmless(&source.title), short(author));
+            let Some(name) = self.names.get(author) else {
+                return format!("{} ({})", harmless(&source.title), short(author));
+            };
+            // The title of an edition, such as "Atlas 2" by "Atlas", says more than the name.
+            if source.title.starts_with(&format!("{name} ")) {
+                return harmless(&source.title);
+            }
         }
         let names: Vec<_> = claim.authors.iter().map(|id| self.agent(id)).collect();
         names.join(", ")
