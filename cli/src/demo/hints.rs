@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 /// Commands for one node of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct CommandHints {
+    /// The address of the node's dashboard.
+    pub(super) dashboard: String,
     /// Sets what the commands need.
     pub(super) environment: String,
     /// Each with what it shows.
@@ -14,13 +16,14 @@ pub(super) struct CommandHints {
 
 impl CommandHints {
     /// With `program` as it would be typed, the node at `place`, and the keys by which sources have
-    /// names.
-    pub(super) fn new(program: &str, place: &DemoNodePlace, keys: &Path) -> Self {
+    /// names. At the time `past`, only the oldest release was known.
+    pub(super) fn new(program: &str, place: &DemoNodePlace, keys: &Path, past: &str) -> Self {
         let url = place.url();
         let admin_url = place.admin_url();
         let keys = quoted(&keys.display().to_string());
         let command = |arguments: &str, shows| (format!("{program} {arguments}"), shows);
         Self {
+            dashboard: format!("{url}/"),
             environment: format!(
                 "export STEMEDB_URL={url} STEMEDB_ADMIN_URL={admin_url} STEMEDB_KEY_DIR={keys}"
             ),
@@ -36,6 +39,14 @@ impl CommandHints {
                 command(
                     "query geo://country/CM capital",
                     "two spellings of one capital, which agree",
+                ),
+                command(
+                    "query geo://country/KZ capital",
+                    "the capital of Kazakhstan, and what earlier releases said",
+                ),
+                command(
+                    &format!("query geo://country/KZ capital --as-of {past}"),
+                    "the same, when only the oldest release was known",
                 ),
                 command("contested", "where the sources disagree in substance"),
                 command(

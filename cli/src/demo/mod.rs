@@ -11,6 +11,7 @@ mod history;
 mod nodes;
 mod persistence;
 mod process;
+mod releases;
 mod report;
 mod running;
 mod stage;

@@ -1,9 +1,10 @@
-//! The end of a demo: prints the cluster's addresses and commands to try, and keeps it running
-//! until asked to stop.
+//! The end of a demo: prints the addresses of the cluster and its dashboard, and commands to try,
+//! and keeps it running until asked to stop.
 
 use super::ground::DemoNodePlace;
 use super::hints::{CommandHints, typed};
 use super::nodes::EndedNode;
+use super::releases::ImportedRelease;
 use super::report::DemoReport;
 use super::stage::DemoStage;
 use crate::client::NodeClient;
@@ -31,21 +32,26 @@ impl DemoStage<'_, '_> {
         &mut self,
         report: &DemoReport,
         answer: Value,
+        releases: &[ImportedRelease],
         exit: bool,
         program: &Path,
     ) -> Result<(), CommandFailure> {
-        let hints = self.hints(program);
+        let hints = self.hints(program, releases);
         if self.console.is_json {
             let mut output = report.json();
             if let Some(object) = output.as_object_mut() {
                 object.insert("answer".to_owned(), answer);
+                object.insert("releases".to_owned(), json!(releases));
                 if !exit {
                     object.insert("running".to_owned(), self.running()?);
                     object.insert(
                         "folder".to_owned(),
                         self.nodes.folder().display().to_string().into(),
                     );
-                    object.extend(hints.map(|hints| ("try".to_owned(), to_json(&hints))));
+                    if let Some(hints) = &hints {
+                        object.insert("dashboard".to_owned(), json!(hints.dashboard));
+                        object.insert("try".to_owned(), to_json(hints));
+                    }
                 }
             }
             self.console.json(&output)?;
@@ -59,7 +65,8 @@ impl DemoStage<'_, '_> {
         Ok(self.console.out.flush()?)
     }
 
-    fn hints(&self, program: &Path) -> Option<CommandHints> {
+    fn hints(&self, program: &Path, releases: &[ImportedRelease]) -> Option<CommandHints> {
+        let past = &releases.first()?.as_of;
         let here = std::env::current_dir().unwrap_or_default();
         let folders =
             std::env::var_os("PATH").map(|path| std::env::split_paths(&path).collect::<Vec<_>>());
@@ -68,7 +75,7 @@ impl DemoStage<'_, '_> {
         self.nodes
             .places()
             .first()
-            .map(|place| CommandHints::new(&program, place, &keys))
+            .map(|place| CommandHints::new(&program, place, &keys, past))
     }
 
     /// The nodes with their addresses and how the first of them sees them.
@@ -139,15 +146,18 @@ impl DemoStage<'_, '_> {
     }
 
     fn show_hints(&mut self, hints: &CommandHints) -> Result<(), CommandFailure> {
+        let dashboard = &hints.dashboard;
+        self.say(&format!("The dashboard is at {dashboard}"))?;
+        if let Some(pid) = self.nodes.pid(1) {
+            self.console.line(format_args!(
+                "  Stop node 2 with `kill -9 {pid}`, and watch it at {dashboard}#/cluster"
+            ))?;
+            self.console
+                .line("  It is started again, and nothing is lost")?;
+        }
         self.say("What to try next, in another terminal")?;
         self.console.line(format_args!("  {}", hints.environment))?;
-        let kill = self.nodes.pid(1).map(|pid| {
-            (
-                format!("kill -9 {pid}"),
-                "node 2: it is started again, and nothing is lost",
-            )
-        });
-        let commands: Vec<_> = hints.commands.iter().chain(&kill).collect();
+        let commands = &hints.commands;
         let width = commands
             .iter()
             .map(|(command, _)| command.chars().count())

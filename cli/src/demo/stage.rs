@@ -5,6 +5,7 @@ use super::check::most_shown;
 use super::ground::{DemoGround, DemoNodePlace};
 use super::history::DemoHistory;
 use super::nodes::DemoNodes;
+use super::releases::ImportedRelease;
 use super::report::{DemoReport, KilledNode};
 use super::running::node_id;
 use super::waiting::{self, DemoWait, missing_copies, missing_to_be_whole};
@@ -23,7 +24,7 @@ use crate::stop::StopRequest;
 use node::clock::{NodeClock as _, SystemClock};
 use serde_json::Value;
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// How long the nodes may take until they are one cluster.
@@ -84,7 +85,9 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         program: &Path,
     ) -> Result<(), CommandFailure> {
         let founded_in = self.found()?;
-        let imported = self.import()?;
+        let begun = self.clock.monotonic();
+        let releases = self.import_releases()?;
+        let imported = self.import(&releases, begun)?;
         let answer = self.ask()?;
         let written = self.write_and_kill(Duration::from_secs(seconds.into()))?;
         let WrittenClaims {
@@ -116,7 +119,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
             unanswered: count(checked.unanswered.len()),
             caught_up_in,
         };
-        self.print_report(&report, answer, exit, program)?;
+        self.print_report(&report, answer, &releases, exit, program)?;
         if let Some(trouble) = report.trouble() {
             return Err(CommandFailure::Failed(trouble));
         }
@@ -157,48 +160,61 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         })
     }
 
-    /// Imports the countries through the first node.
-    fn import(&mut self) -> Result<ImportedClaims, CommandFailure> {
-        self.say("Four packages make claims about 252 countries")?;
-        let folder = self.nodes.folder().to_owned();
-        let file = folder.join("countries.ndjson.gz");
-        let sources = folder.join("sources.toml");
-        let failed =
-            |error| CommandFailure::of(format!("cannot write below {}", folder.display()), &error);
-        std::fs::write(&file, CLAIMS)
-            .and_then(|()| std::fs::write(&sources, SOURCES))
-            .map_err(failed)?;
+    /// Imports the present releases. What it returns includes the earlier `releases`, and the time
+    /// since their import was `begun`.
+    fn import(
+        &mut self,
+        releases: &[ImportedRelease],
+        begun: Duration,
+    ) -> Result<ImportedClaims, CommandFailure> {
+        self.say("Today four packages make claims about 252 countries")?;
+        let file = self.write_file("countries.ndjson.gz", CLAIMS)?;
         let claims = different(&file)?;
-        let begun = self.clock.monotonic();
+        let present_begun = self.clock.monotonic();
+        let lines = self.import_file(file)?;
+        let now = self.clock.monotonic();
+        self.done(&format!(
+            "{} claims imported, signed and verified in {}",
+            grouped(lines),
+            span(now.saturating_sub(present_begun).as_secs_f64())
+        ))?;
+        let earlier: usize = releases.iter().map(|release| release.claims).sum();
+        Ok(ImportedClaims {
+            lines: lines + earlier as u64,
+            claims: claims + earlier,
+            took: now.saturating_sub(begun),
+        })
+    }
+
+    /// Imports a file that is newer than all before it through the first node; returns its lines.
+    pub(super) fn import_file(&mut self, file: PathBuf) -> Result<u64, CommandFailure> {
         let import = ImportCommand {
             file,
-            sources: Some(sources),
+            sources: Some(self.write_file("sources.toml", SOURCES)?),
             timestamp: None,
             schemes: SchemeChoice::default(),
             add: false,
             prune: None,
             dry_run: false,
-            is_newest: false,
+            is_newest: true,
             table: TableOptions::default(),
         };
         let client = self.first_client()?;
-        let keys = folder.join("keys");
+        let keys = self.nodes.folder().join("keys");
         let mut discarded = Vec::new();
         let quiet = &mut self.console.onto(&mut discarded);
         quiet.is_json = true;
         let summary = import.run(&client, &keys, quiet)?;
-        let took = self.clock.monotonic().saturating_sub(begun);
-        let lines = summary.created + summary.existing;
-        self.done(&format!(
-            "{} claims imported, signed and verified in {}",
-            grouped(lines),
-            span(took.as_secs_f64())
-        ))?;
-        Ok(ImportedClaims {
-            lines,
-            claims,
-            took,
-        })
+        Ok(summary.created + summary.existing)
+    }
+
+    /// Writes a file into the folder of the demo.
+    pub(super) fn write_file(&self, name: &str, bytes: &[u8]) -> Result<PathBuf, CommandFailure> {
+        let file = self.nodes.folder().join(name);
+        std::fs::write(&file, bytes).map_err(|error| {
+            CommandFailure::of(format!("cannot write {}", file.display()), &error)
+        })?;
+        Ok(file)
     }
 
     /// Asks what the sources disagree on; the answer for programs.
