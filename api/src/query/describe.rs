@@ -189,8 +189,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "by",
         takes: Takes::Words(COUNTED),
-        what: "What to group claims by; `predicate` if not given. With `prefix`, the groups are the \
-               next level of subjects: up to the next `/` or `://`, or else whole.",
+        what: "What to group claims by; `predicate` if not given. With `prefix`, the groups are \
+               the next level of subjects: up to the next `/` or `://`, or else whole.",
     },
     Described {
         name: "author",
