@@ -1,5 +1,5 @@
-// Who uses the console: the authorization code flow of OpenID Connect with PKCE, or a pasted key.
-// The key stays in this tab until it is closed.
+// Who uses the console or the dashboard: the authorization code flow of OpenID Connect with PKCE,
+// or a pasted key. The key stays in this tab until it is closed.
 
 /** @typedef {{ name: string, token: string, isLogin: boolean }} HeldKey */
 
@@ -29,10 +29,17 @@ export function holdKey(key) {
 
 /** Asks the node, with the key. @param {string} path @param {RequestInit} [request] */
 export function ask(path, request = {}) {
-  const key = heldKey();
-  const headers = new Headers(request.headers);
-  if (key) headers.set("authorization", `Bearer ${key.token}`);
-  return fetchJson(path, { ...request, headers });
+  return fetchJson(path, withKey(request));
+}
+
+/**
+ * Like `ask`, for a body that is no JSON or never ends.
+ *
+ * @param {string} path
+ * @param {RequestInit} request
+ */
+export function askForStream(path, request) {
+  return fetchAnswer(path, withKey(request));
 }
 
 /** Sends the person to the issuer. */
@@ -42,7 +49,7 @@ export async function beginLogin() {
   const { issuer, client_id, scopes } = await ask("v1/login");
   const about = await fetchJson(`${issuer.replace(/\/$/, "")}/.well-known/openid-configuration`);
   const [state, nonce, verifier] = [random(), random(), random()];
-  const flow = { state, nonce, verifier, tokenEndpoint: about.token_endpoint };
+  const flow = { state, nonce, verifier, tokenEndpoint: about.token_endpoint, view: location.hash };
   sessionStorage.setItem(FLOW, JSON.stringify(flow));
   const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(verifier));
   const groups = about.scopes_supported?.includes("groups") ? ["groups"] : [];
@@ -66,8 +73,8 @@ export async function beginLogin() {
 export async function endLogin() {
   const back = new URLSearchParams(location.search);
   if (!back.has("state")) return;
-  history.replaceState(null, "", here());
   const flow = JSON.parse(sessionStorage.getItem(FLOW) ?? "null");
+  history.replaceState(null, "", here() + (flow?.view ?? ""));
   sessionStorage.removeItem(FLOW);
   if (back.get("state") !== flow?.state) throw new Error("This login was not started in this tab.");
   const code = back.get("code");
@@ -107,18 +114,33 @@ export async function logOut() {
   holdKey(null);
 }
 
+/** @param {RequestInit} request @returns {RequestInit} */
+function withKey(request) {
+  const key = heldKey();
+  const headers = new Headers(request.headers);
+  if (key) headers.set("authorization", `Bearer ${key.token}`);
+  return { ...request, headers };
+}
+
 /** @param {string} address @param {RequestInit} [request] */
 async function fetchJson(address, request) {
-  const signal = AbortSignal.timeout(TIMEOUT_MS);
-  const answer = await fetch(address, { ...request, signal }).catch(() => {
+  const timeout = AbortSignal.timeout(TIMEOUT_MS);
+  const signal = request?.signal ? AbortSignal.any([request.signal, timeout]) : timeout;
+  const text = await (await fetchAnswer(address, { ...request, signal })).text();
+  return text ? JSON.parse(text) : {};
+}
+
+/** @param {string} address @param {RequestInit} request */
+async function fetchAnswer(address, request) {
+  const answer = await fetch(address, request).catch(() => {
     const { origin } = new URL(address, here());
     const or = origin === location.origin
       ? ""
       : `, or does not let pages of ${location.origin} ask`;
     throw new Error(`${origin} does not answer${or}.`);
   });
+  if (answer.ok) return answer;
   const body = await answer.json().catch(() => ({}));
-  if (answer.ok) return body;
   const why = body.detail ?? body.error_description ?? body.error ?? `status ${answer.status}`;
   throw new Refusal(answer.status, why);
 }

@@ -1,0 +1,84 @@
+// Parts of a view that arrive later: details, further pages, and the node's survey of disputes.
+
+import { fill, h } from "../dom.js";
+import { counted } from "../format.js";
+import { notice, prose } from "./blocks.js";
+
+/** @import { Child, Survey, Terms } from "../shapes.d.ts" */
+/** @import { Visit } from "../visit.js" */
+
+/** How long each further request advances an incomplete survey. */
+const SURVEY_WAIT_MS = 1000;
+const SURVEY_PAUSE_MS = 100;
+
+/** @param {unknown} error */
+export function failure(error) {
+  const text = error instanceof Error ? error.message : String(error);
+  const shown = notice("failed", "alert", prose(text[0].toUpperCase() + text.slice(1)));
+  shown.role = "alert";
+  return shown;
+}
+
+/**
+ * A placeholder, until its content or the reason for its lack is there.
+ *
+ * @param {Promise<Child>} content
+ */
+export function later(content) {
+  const place = h("div.later", { "aria-busy": "true" });
+  content.catch(failure).then((arrived) => {
+    fill(place, arrived);
+    place.ariaBusy = null;
+  });
+  return place;
+}
+
+/**
+ * A button that gives way to what it loads.
+ *
+ * @param {string} label
+ *
+ * @param {() => Promise<Child>} load
+ */
+export function more(label, load) {
+  const onclick = () => place.replaceWith(later(load()));
+  const place = h("div.more", h("button.button", { onclick }, label));
+  return place;
+}
+
+/**
+ * Shows a reply that rests on the survey, and again as long as that is incomplete.
+ *
+ * @template Reply
+ * @param {Visit} visit
+ * @param {string} path
+ * @param {Terms} terms
+ * @param {(reply: Reply, isComplete: boolean) => Child} render
+ */
+export async function surveyed(visit, path, terms, render) {
+  const place = h("div.surveyed");
+  /** @param {number} [wait_ms] */
+  const advance = async (wait_ms) => {
+    const reply = await visit.get(path, { ...terms, wait_ms });
+    /** @type {Survey} */
+    const survey = reply.survey ?? reply.meta.survey;
+    const hadFocus = place.contains(document.activeElement);
+    fill(place, render(reply, survey.complete), surveyNote(survey));
+    const selected = place.querySelector(".selected");
+    if (hadFocus && selected instanceof HTMLElement) selected.focus({ preventScroll: true });
+    return survey.complete;
+  };
+  const follow = async () => {
+    while (await visit.pause(SURVEY_PAUSE_MS) && !await advance(SURVEY_WAIT_MS));
+  };
+  if (!await advance()) follow().catch((error) => place.append(failure(error)));
+  return place;
+}
+
+/** @param {Survey} survey */
+function surveyNote({ complete, truncated, questions_checked }) {
+  if (!complete) {
+    return h("p.progress", `Still counting: ${counted(questions_checked, "question")} checked`);
+  }
+  return truncated && h("p.nothing", "There are more disputes than the node keeps count of.");
+}

@@ -1,0 +1,112 @@
+// Values, who states them, and how a question stands.
+
+import { h, joined } from "../dom.js";
+import { grouped, shortId, words } from "../format.js";
+import { badge } from "./blocks.js";
+import { icon } from "./icons.js";
+
+/** @import { Answer, Author, Claim, ClaimObject, Held, Meta, Stated } from "../shapes.d.ts" */
+
+/** The strongest first. */
+export const TIERS = [
+  "regulatory",
+  "clinical",
+  "observational",
+  "expert",
+  "community",
+  "anecdotal",
+];
+/** The most characters of a value in a list or a heading. */
+const BRIEF_CHARS_MAX = 120;
+/** The most values of a list that one line shows. */
+const LISTED_MAX = 5;
+
+/** @param {Stated} stated */
+export function valueText({ object: { value }, unit }) {
+  // Smaller numbers may be years or codes, and larger ones have an exponent.
+  const isGrouped = typeof value === "number" && Math.abs(value) >= 1e4 && Math.abs(value) < 1e21;
+  const text = isGrouped ? grouped(value) : String(value);
+  return unit ? `${text} ${unit}` : text || "(empty)";
+}
+
+/** A value, shortened if it is long. @param {Stated} stated */
+export function value(stated) {
+  const characters = [...valueText(stated)];
+  const end = characters.length > BRIEF_CHARS_MAX ? "…" : "";
+  return h("bdi.value", characters.slice(0, BRIEF_CHARS_MAX).join("") + end);
+}
+
+/** The values that hold. @param {Held} held */
+export function heldValues({ values, unit }) {
+  if (!values.length) return h("span.muted", "no value");
+  const listed = values.slice(0, LISTED_MAX).map((object) => value({ object, unit }));
+  const rest = values.length - listed.length;
+  return h("span", joined(listed, ", "), rest > 0 && ` and ${rest} more`);
+}
+
+/** @param {Answer} answer @returns {Held} */
+export function heldIn({ winner, beside = [] }) {
+  const values = winner ? [winner, ...beside].map((claim) => claim.object) : [];
+  return { values, unit: winner?.unit };
+}
+
+/** Whether two values are exactly equal. @param {ClaimObject} one @param {ClaimObject} other */
+export function isSame(one, other) {
+  return one.type === other.type && one.value === other.value;
+}
+
+/** One answer that gives way to another. @param {Held} before @param {Held} after */
+export function transition(before, after) {
+  return h(
+    "span.transition",
+    h("span.before", heldValues(before)),
+    icon("arrow"),
+    h("span.unseen", " becomes "),
+    heldValues(after),
+  );
+}
+
+/** "4 agree", "contested" or "decided". @param {Answer} answer */
+export function standing(answer) {
+  const { winner, decision, opposing, conflict_kind, values, supporting = 0 } = answer;
+  if (decision?.challenged) return badge("opposes", icon("seal"), "decided, challenged");
+  if (decision) return badge("decided", icon("seal"), "decided");
+  if (winner === undefined) return badge("plain", "no single winner");
+  if (winner === null) return badge("plain", words(answer.excluded[0]?.reason ?? "no claim"));
+  if (opposing && conflict_kind === "near_numbers") return badge("plain", "≈ near numbers");
+  if (opposing) return badge("opposes", icon("split"), answer.tie ? "tied" : "contested");
+  const sources = values?.[0]?.sources ?? supporting + 1;
+  if (sources > 1) return badge("holds", icon("check"), `${grouped(sources)} agree`);
+  return badge("plain", "1 source");
+}
+
+/** @param {string} name */
+export function tier(name) {
+  return h("span.tier", { "--strength": TIERS.length - TIERS.indexOf(name) }, name);
+}
+
+/**
+ * The title of a claim's source, else its author.
+ *
+ * @param {Pick<Claim, "authors" | "source_hash">} claim
+ * @param {Meta} meta
+ */
+export function who({ authors, source_hash = "" }, meta) {
+  return meta.sources?.[source_hash]?.title || agentName(authors[0], meta.agents?.[authors[0]]);
+}
+
+/** @param {Author} author */
+export function authorName({ agent_id, name, source }) {
+  return name || !source?.title ? agentName(agent_id, name) : source.title;
+}
+
+/**
+ * Anybody can take any name, so the key stands beside it.
+ *
+ * @param {string} id
+ *
+ * @param {string} [name]
+ */
+export function agentName(id, name) {
+  return name ? `${name} (${shortId(id)})` : `agent ${shortId(id)}`;
+}

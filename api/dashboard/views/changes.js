@@ -1,0 +1,175 @@
+// Changes: the answers that differ between two times, or that one import changed.
+
+import { fill, h } from "../dom.js";
+import { counted, grouped, moment, msOf, shortId } from "../format.js";
+import { badge, card, field, heading, nothing, tabs, tile } from "../parts/blocks.js";
+import { failure, more } from "../parts/loading.js";
+import { questionRow } from "../parts/subjects.js";
+import { heldValues, transition } from "../parts/values.js";
+import { termsOf } from "./facets.js";
+import { liveFeed } from "./feed.js";
+
+/** @import { Change, Child, Terms } from "../shapes.d.ts" */
+/** @import { Visit } from "../visit.js" */
+
+const HOUR_MS = 3_600_000;
+/** @type {Record<string, number>} */
+const SPANS_MS = { hour: HOUR_MS, day: 24 * HOUR_MS, week: 168 * HOUR_MS, month: 720 * HOUR_MS };
+/** How many pages are read before the view asks whether to go on. */
+const PAGES_MAX = 20;
+const ROWS_PER_PAGE = 20;
+/** In the order of their interest. */
+const KINDS = /** @type {const} */ (["changed", "gone", "new"]);
+
+/** @param {Visit} visit */
+export async function show(visit) {
+  const { from, to, source, prefix, all, last = "day" } = visit.terms;
+  const isSpan = !from && !source;
+  const start = isSpan ? new Date(Date.now() - (SPANS_MS[last] ?? SPANS_MS.day)).toJSON() : from;
+  const only = all || source ? undefined : "claimed";
+  const terms = { from: start, to, source, prefix, only, aliases: "follow" };
+  visit.title = "Changes";
+  const { toggle, panel } = liveFeed(visit);
+  const spans = Object.keys(SPANS_MS).map((span) => ({
+    href: visit.link({ last: span, from: undefined, to: undefined, source: undefined }),
+    isHere: isSpan && span === last,
+    content: `Last ${span}`,
+  }));
+  const comparison = await compare(visit, terms);
+  return [
+    heading("Changes", "Answers that changed between two times, or by one import.", toggle),
+    panel,
+    h("div.toolbar", tabs("Time span", spans)),
+    filters(visit),
+    comparison,
+  ];
+}
+
+/**
+ * Shows the first page, and adds the following ones as they come.
+ *
+ * @param {Visit} visit
+ *
+ * @param {Terms} terms
+ */
+async function compare(visit, terms) {
+  const counts = { changed: 0, gone: 0, new: 0 };
+  const lists = { changed: listOf(visit), gone: listOf(visit), new: listOf(visit) };
+  const [summary, status] = [h("div.tiles"), h("div")];
+  let checked = 0;
+  /** @type {string | undefined} */
+  let cursor;
+  const readPage = async () => {
+    const { result, meta } = await visit.get("v1/changes", { ...terms, cursor });
+    /** @type {Change[]} */
+    const changes = result.changes;
+    cursor = meta.cursor ?? undefined;
+    checked += result.checked;
+    for (const kind of KINDS) {
+      counts[kind] += result.counts[kind];
+      lists[kind].add(changes.filter((change) => change.kind === kind));
+    }
+    const soFar = (/** @type {number} */ count) => grouped(count) + (cursor ? "+" : "");
+    fill(
+      summary,
+      tile("Changed", soFar(counts.changed), "have another value"),
+      tile("Gone", soFar(counts.gone), "have no value any more"),
+      tile("New", soFar(counts.new), "had no value before"),
+      tile("Compared", soFar(checked), "questions"),
+    );
+    return meta;
+  };
+  const readOn = async () => {
+    status.ariaBusy = "true";
+    try {
+      for (let pages = 0; cursor && pages < PAGES_MAX; pages += 1) {
+        fill(status, h("p.progress", `Still comparing: ${counted(checked, "question")} so far`));
+        await readPage();
+      }
+      const goOn = h("button.link", { onclick: readOn }, "Go on");
+      fill(status, cursor && h("p.footnote", "More questions remain to be compared. ", goOn));
+      if (!cursor && !KINDS.some((kind) => counts[kind])) {
+        fill(status, nothing("No answer changed."));
+      }
+    } catch (error) {
+      fill(status, failure(error));
+    }
+    status.ariaBusy = null;
+  };
+  const { from, to } = await readPage();
+  readOn();
+  const span = from && to && `From ${moment(msOf(from))} to ${moment(msOf(to))}`;
+  return h(
+    "div.stack.wide",
+    summary,
+    card("Answers", span, status, KINDS.map((kind) => lists[kind].element)),
+  );
+}
+
+/** A list that grows, and shows a page of its changes at a time. @param {Visit} visit */
+function listOf(visit) {
+  /** @type {Change[]} */
+  const waiting = [];
+  const [rows, tail] = [h("div"), h("div")];
+  let room = ROWS_PER_PAGE;
+  /** @param {Change[]} changes */
+  const add = (changes) => {
+    waiting.push(...changes);
+    rows.append(...waiting.splice(0, room - rows.children.length).map((one) => row(visit, one)));
+    const extend = () => (room += ROWS_PER_PAGE, add([]), Promise.resolve(null));
+    fill(tail, waiting.length > 0 && more(`Show more (${waiting[0].kind})`, extend));
+  };
+  return { element: h("div", rows, tail), add };
+}
+
+/** @param {Visit} visit @param {Change} change */
+function row(visit, change) {
+  const { kind, before, after } = change;
+  const tone = /** @type {const} */ ({ changed: "opposes", gone: "failed", new: "holds" })[kind];
+  const cell = kind === "new" ? h("span.held", heldValues(after)) : transition(before, after);
+  return questionRow(visit, change, cell, badge(tone, kind));
+}
+
+/** @param {Visit} visit @returns {Child} */
+function filters(visit) {
+  const { source, prefix, all } = visit.terms;
+  const [from, to] = [visit.terms.from, visit.terms.to].map((time) => {
+    const value = time && new Date(msOf(time)).toJSON()?.slice(0, 19);
+    return h("input", { type: "datetime-local", step: 1, value });
+  });
+  const imports = h(
+    "select",
+    h("option", { value: "" }, "Any"),
+    source && h("option", { value: source, selected: true }, shortId(source)),
+  );
+  termsOf(visit, "source", {}).then(({ terms }) => {
+    const options = terms.map(({ name, title }) =>
+      h("option", { value: name, selected: name === source }, title || shortId(name))
+    );
+    options.sort((one, other) => one.text.localeCompare(other.text, "en", { numeric: true }));
+    if (options.length) fill(imports, imports.options[0], options);
+  }, () => {});
+  const below = h("input", { value: prefix, placeholder: "All subjects" });
+  const everything = h("input", { type: "checkbox", checked: Boolean(all) });
+  /** @param {HTMLInputElement} input */
+  const timeIn = (input) => input.value && new Date(`${input.value}Z`).toJSON();
+  /** @param {Event} event */
+  const onsubmit = (event) => {
+    event.preventDefault();
+    const times = { from: timeIn(from), to: timeIn(to) };
+    const scope = { source: imports.value, prefix: below.value.trim() };
+    const before = location.hash;
+    location.hash = visit.link({ ...times, ...scope, all: everything.checked ? "yes" : "" });
+    if (location.hash === before) visit.refresh();
+  };
+  return h(
+    "form.filters.spread",
+    { onsubmit },
+    field("From (UTC)", from),
+    field("To (UTC)", to),
+    field("By the import of", imports),
+    field("Subject prefix", below),
+    h("button.button", "Compare"),
+    h("label.check", everything, "Include changes by retractions, votes and learning (slower)"),
+  );
+}

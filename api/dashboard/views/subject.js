@@ -1,0 +1,116 @@
+// Subject: its names, and a line for each predicate.
+
+import { addressOf, questionAddress } from "../address.js";
+import { h, joined } from "../dom.js";
+import { command, counted, words } from "../format.js";
+import { empty, heading } from "../parts/blocks.js";
+import { toast, toastFailure } from "../parts/dialog.js";
+import { icon } from "../parts/icons.js";
+import { more } from "../parts/loading.js";
+import { crumbs, levelsOf } from "../parts/subjects.js";
+import { heldIn, heldValues, standing, value, valueText } from "../parts/values.js";
+import { access, covers } from "../session.js";
+import { AS_COMMANDS } from "../visit.js";
+
+/** @import { Answer, Child } from "../shapes.d.ts" */
+/** @import { Visit } from "../visit.js" */
+
+/** The predicates that name a subject, the preferred one first. */
+const NAMING = ["name", "label", "title"];
+const RIVALS_SHOWN = 3;
+
+/** @param {Visit} visit */
+export async function show(visit) {
+  const { subject } = visit.terms;
+  if (!subject) throw new Error("This address names no subject.");
+  const reply = await page(visit);
+  /** @type {Answer[]} */
+  const answers = reply.result.answers;
+  const naming = NAMING.map((name) => answers.find((one) => one.predicate === name)?.winner);
+  const name = naming.find(Boolean);
+  /** @type {string[]} */
+  const aliases = reply.meta.names?.slice(1) ?? [];
+  const disputed = answers.filter(isContested).length;
+  visit.title = name ? valueText(name) : levelsOf(subject).at(-1) ?? subject;
+  visit.command = command("query", [subject]);
+  const links = aliases.map((other) =>
+    h("a.link", { href: addressOf("subject", { subject: other }) }, other)
+  );
+  const lead = answers.length > 0 && [
+    reply.meta.cursor && "More than ",
+    counted(answers.length, "predicate"),
+    disputed ? `, ${disputed} contested.` : ".",
+    links.length > 0 && [" Also known as ", joined(links, ", "), "."],
+  ];
+  return [
+    crumbs(subject),
+    heading(name ? value(name) : visit.title, lead, actions(visit, subject)),
+    h(
+      "section.card",
+      { "aria-label": "Predicates" },
+      answers.length ? lines(visit, reply) : none(),
+    ),
+  ];
+
+  function none() {
+    const below = addressOf("find", { prefix: `${subject}/` });
+    return empty(
+      "h2",
+      "No claims on this subject",
+      h("p", "Nobody has claimed anything about it that your key may read."),
+      h("a.link", { href: below }, "Look below it"),
+    );
+  }
+}
+
+/** @param {Visit} visit @param {string} [cursor] */
+function page(visit, cursor) {
+  const terms = { subject: visit.terms.subject, detail: "brief", claims: 12, cursor };
+  return visit.get("v1/query", { ...terms, ...AS_COMMANDS });
+}
+
+/**
+ * @param {Visit} visit
+ * @param {{ result: { answers: Answer[] }, meta: { cursor: string | null } }} reply
+ * @returns {Child}
+ */
+function lines(visit, { result, meta: { cursor } }) {
+  return [
+    result.answers.map((answer) => {
+      const rivals = answer.values?.filter((row) => row.stance === "opposed") ?? [];
+      const shown = joined(rivals.slice(0, RIVALS_SHOWN).map(value), " · ");
+      return h(
+        "a.row.line",
+        { href: questionAddress(answer) },
+        h("span.name", words(answer.predicate)),
+        h("span.held", heldValues(heldIn(answer))),
+        h("span.rival", rivals.length > 0 && ["against ", shown]),
+        standing(answer),
+      );
+    }),
+    cursor && more("More predicates", async () => lines(visit, await page(visit, cursor))),
+  ];
+}
+
+/** @param {Answer} answer */
+function isContested({ opposing, conflict_kind, decision }) {
+  return opposing && conflict_kind !== "near_numbers" && !decision;
+}
+
+/** @param {Visit} visit @param {string} subject */
+function actions(visit, subject) {
+  const add = async () => {
+    const { correct } = await import("../signing/forms.js");
+    if (await correct({ subject, predicate: "" })) visit.refresh();
+  };
+  const join = async () => {
+    const { addAlias } = await import("../signing/forms.js");
+    if (!await addAlias(visit, subject)) return;
+    toast("The alias is signed.");
+    visit.refresh();
+  };
+  return covers(access().write, subject) && [
+    h("button.button", { onclick: () => join().catch(toastFailure) }, "Add an alias"),
+    h("button.button", { onclick: () => add().catch(toastFailure) }, icon("pen"), "Add a claim"),
+  ];
+}
