@@ -10,6 +10,8 @@ import { notice, prose } from "./blocks.js";
 /** How long each further request advances an incomplete survey. */
 const SURVEY_WAIT_MS = 1000;
 const SURVEY_PAUSE_MS = 100;
+/** A placeholder that stays for less than this only flickers. */
+const SOON_MS = 200;
 
 /** @param {unknown} error */
 export function failure(error) {
@@ -31,6 +33,12 @@ export function later(content) {
     place.ariaBusy = null;
   });
   return place;
+}
+
+/** The content if it arrives soon, or else its placeholder. @param {Promise<Child>} content */
+export async function soon(content) {
+  const isLate = new Promise((wake) => setTimeout(wake, SOON_MS, true));
+  return await Promise.race([content.then(() => false), isLate]) ? later(content) : await content;
 }
 
 /**

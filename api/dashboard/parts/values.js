@@ -20,6 +20,7 @@ export const TIERS = [
 const BRIEF_CHARS_MAX = 120;
 /** The most values of a list that one line shows. */
 const LISTED_MAX = 5;
+const RIVALS_MAX = 3;
 
 /** @param {Stated} stated */
 export function valueText({ object: { value }, unit }) {
@@ -41,7 +42,26 @@ export function heldValues({ values, unit }) {
   if (!values.length) return h("span.muted", "no value");
   const listed = values.slice(0, LISTED_MAX).map((object) => value({ object, unit }));
   const rest = values.length - listed.length;
-  return h("span", joined(listed, ", "), rest > 0 && ` and ${rest} more`);
+  // Numbers have commas of their own.
+  const separator = values[0].type === "Number" ? "; " : ", ";
+  return h("span", joined(listed, separator), rest > 0 && ` and ${rest} more`);
+}
+
+/** The values that oppose an answer, in a line. @param {Stated[]} opposed */
+export function rivals(opposed) {
+  const listed = opposed.slice(0, RIVALS_MAX).map(value);
+  const rest = opposed.length - listed.length;
+  return h(
+    "span.rival",
+    listed.length > 0 && "against ",
+    joined(listed, " · "),
+    rest > 0 && ` and ${rest} more`,
+  );
+}
+
+/** @param {Answer} answer */
+export function opposedIn({ values = [] }) {
+  return values.filter((row) => row.stance === "opposed");
 }
 
 /** @param {Answer} answer @returns {Held} */

@@ -3,13 +3,13 @@
 import { fill, h } from "../dom.js";
 import { counted, grouped, moment, msOf, shortId } from "../format.js";
 import { badge, card, field, heading, nothing, tabs, tile } from "../parts/blocks.js";
-import { failure, more } from "../parts/loading.js";
+import { failure, more, soon } from "../parts/loading.js";
 import { questionRow } from "../parts/subjects.js";
 import { heldValues, transition } from "../parts/values.js";
 import { termsOf } from "./facets.js";
 import { liveFeed } from "./feed.js";
 
-/** @import { Change, Child, Terms } from "../shapes.d.ts" */
+/** @import { Change, Terms } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
 
 const HOUR_MS = 3_600_000;
@@ -25,7 +25,7 @@ const KINDS = /** @type {const} */ (["changed", "gone", "new"]);
 export async function show(visit) {
   const { from, to, source, prefix, all, last = "day" } = visit.terms;
   const isSpan = !from && !source;
-  const start = isSpan ? new Date(Date.now() - (SPANS_MS[last] ?? SPANS_MS.day)).toJSON() : from;
+  const start = isSpan ? since(SPANS_MS[last] ?? SPANS_MS.day) : from;
   const only = all || source ? undefined : "claimed";
   const terms = { from: start, to, source, prefix, only, aliases: "follow" };
   visit.title = "Changes";
@@ -33,16 +33,26 @@ export async function show(visit) {
   const spans = Object.keys(SPANS_MS).map((span) => ({
     href: visit.link({ last: span, from: undefined, to: undefined, source: undefined }),
     isHere: isSpan && span === last,
-    content: `Last ${span}`,
+    content: [h("span.roomy", "Last "), span],
   }));
-  const comparison = await compare(visit, terms);
+  const between = {
+    href: visit.link({ last: undefined, from: start ?? since(SPANS_MS.day), source: undefined }),
+    isHere: Boolean(from),
+    content: "Between…",
+  };
+  const comparison = await soon(compare(visit, terms));
   return [
     heading("Changes", "Answers that changed between two times, or by one import.", toggle),
     panel,
-    h("div.toolbar", tabs("Time span", spans)),
+    h("div.toolbar", tabs("Time span", [...spans, between]), importChoice(visit)),
     filters(visit),
     comparison,
   ];
+}
+
+/** The time so long ago. @param {number} ms */
+function since(ms) {
+  return new Date(Date.now() - ms).toJSON();
 }
 
 /**
@@ -100,7 +110,7 @@ async function compare(visit, terms) {
   readOn();
   const span = from && to && `From ${moment(msOf(from))} to ${moment(msOf(to))}`;
   return h(
-    "div.stack.wide",
+    "div.stack.wide.changes",
     summary,
     card("Answers", span, status, KINDS.map((kind) => lists[kind].element)),
   );
@@ -125,51 +135,71 @@ function listOf(visit) {
 /** @param {Visit} visit @param {Change} change */
 function row(visit, change) {
   const { kind, before, after } = change;
-  const tone = /** @type {const} */ ({ changed: "opposes", gone: "failed", new: "holds" })[kind];
   const cell = kind === "new" ? h("span.held", heldValues(after)) : transition(before, after);
-  return questionRow(visit, change, cell, badge(tone, kind));
+  return questionRow(visit, change, cell, badge("plain", kind));
 }
 
-/** @param {Visit} visit @returns {Child} */
+/** @param {Visit} visit */
+function importChoice(visit) {
+  const { source } = visit.terms;
+  const onchange = () => {
+    location.hash = visit.link({ source: choice.value, from: undefined, to: undefined });
+  };
+  const choice = h(
+    "select",
+    { onchange },
+    h("option", { value: "" }, "By one import…"),
+    source && h("option", { value: source, selected: true }, shortId(source)),
+  );
+  // Without the list, the times still work.
+  termsOf(visit, "source", {}).then(({ terms }) => {
+    const options = terms.map(({ name, title }) =>
+      h("option", { value: name }, title || shortId(name))
+    );
+    options.sort((one, other) => one.text.localeCompare(other.text, "en", { numeric: true }));
+    const chosen = source && !terms.some((term) => term.name === source) && choice.options[1];
+    fill(choice, choice.options[0], chosen, options);
+    choice.value = source ?? "";
+  }, () => {});
+  return h("div.filters.terse.single", field("By one import", choice));
+}
+
+/** @param {Visit} visit */
 function filters(visit) {
-  const { source, prefix, all } = visit.terms;
-  const [from, to] = [visit.terms.from, visit.terms.to].map((time) => {
+  const { from, to, source, prefix, all } = visit.terms;
+  const times = [from, to].map((time) => {
     const value = time && new Date(msOf(time)).toJSON()?.slice(0, 19);
     return h("input", { type: "datetime-local", step: 1, value });
   });
-  const imports = h(
-    "select",
-    h("option", { value: "" }, "Any"),
-    source && h("option", { value: source, selected: true }, shortId(source)),
-  );
-  termsOf(visit, "source", {}).then(({ terms }) => {
-    const options = terms.map(({ name, title }) =>
-      h("option", { value: name, selected: name === source }, title || shortId(name))
-    );
-    options.sort((one, other) => one.text.localeCompare(other.text, "en", { numeric: true }));
-    if (options.length) fill(imports, imports.options[0], options);
-  }, () => {});
   const below = h("input", { value: prefix, placeholder: "All subjects" });
   const everything = h("input", { type: "checkbox", checked: Boolean(all) });
-  /** @param {HTMLInputElement} input */
-  const timeIn = (input) => input.value && new Date(`${input.value}Z`).toJSON();
   /** @param {Event} event */
   const onsubmit = (event) => {
     event.preventDefault();
-    const times = { from: timeIn(from), to: timeIn(to) };
-    const scope = { source: imports.value, prefix: below.value.trim() };
+    // A time that was left alone keeps its milliseconds.
+    const [start, end] = times.map(({ value, defaultValue }, at) =>
+      value === defaultValue ? [from, to][at] : value && new Date(`${value}Z`).toJSON()
+    );
+    const scope = { prefix: below.value.trim(), all: everything.checked ? "yes" : "" };
     const before = location.hash;
-    location.hash = visit.link({ ...times, ...scope, all: everything.checked ? "yes" : "" });
+    location.hash = visit.link({ from: start, to: end, ...scope });
     if (location.hash === before) visit.refresh();
   };
   return h(
-    "form.filters.spread",
-    { onsubmit },
-    field("From (UTC)", from),
-    field("To (UTC)", to),
-    field("By the import of", imports),
-    field("Subject prefix", below),
-    h("button.button", "Compare"),
-    h("label.check", everything, "Include changes by retractions, votes and learning (slower)"),
+    "details.narrowing",
+    { open: Boolean(from || prefix || all) },
+    h(
+      "summary",
+      all || source ? "Options" : "Options: only subjects with a new claim are compared",
+    ),
+    h(
+      "form.filters.spread",
+      { onsubmit },
+      from && [field("From (UTC)", times[0]), field("To (UTC), or now if empty", times[1])],
+      field("Subject prefix", below),
+      h("button.button", "Compare"),
+      !source &&
+        h("label.check", everything, "Include changes by retractions, votes and learning (slower)"),
+    ),
   );
 }

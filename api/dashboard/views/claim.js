@@ -56,6 +56,7 @@ async function content(visit, id, answer, meta) {
     h(
       "section",
       h("p.quote", h("bdi", valueText({ object, unit: envelope.meta?.unit }))),
+      await proof(id, trace.record),
       exclusion && notice("plain", "info", exclusion.explanation),
       facts([
         ["About", [h("code", subject), " ", h("code", envelope.predicate)]],
@@ -119,7 +120,6 @@ async function content(visit, id, answer, meta) {
     ),
     section(
       "Proof",
-      await proof(id, trace.record),
       facts([["Id", h("code", id)], ["Signature", h("code", envelope.signatures[0]?.signature)]]),
       copyable(command("show trace", [id], { out: "proof.json" })),
     ),

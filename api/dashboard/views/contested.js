@@ -60,8 +60,7 @@ export async function show(visit) {
   return [
     heading("Contested", "Questions on which sources disagree, those of substance first."),
     h("div.toolbar", kinds, filters(visit)),
-    h("section.card.queue", { "aria-label": "Queue" }, list),
-    h("p.shortcuts", shortcuts),
+    h("section.card.queue", { "aria-label": "Queue" }, h("p.shortcuts", shortcuts), list),
   ];
 }
 

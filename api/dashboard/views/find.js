@@ -5,9 +5,9 @@ import { fill, h } from "../dom.js";
 import { command, shortId } from "../format.js";
 import { empty, notice } from "../parts/blocks.js";
 import { icon } from "../parts/icons.js";
-import { failure, later, more } from "../parts/loading.js";
+import { failure, later, more, soon } from "../parts/loading.js";
 import { questionRow } from "../parts/subjects.js";
-import { heldIn, heldValues, standing, value } from "../parts/values.js";
+import { heldIn, heldValues, opposedIn, rivals, standing } from "../parts/values.js";
 import { AS_COMMANDS } from "../visit.js";
 import { facets } from "./facets.js";
 import { overview } from "./overview.js";
@@ -21,7 +21,7 @@ const TYPING_PAUSE_MS = 140;
 
 /** @param {Visit} visit */
 export async function show(visit) {
-  const results = h("div", await resultsOf(visit));
+  const results = h("div", await soon(resultsOf(visit)));
   const box = h("input", {
     id: "words",
     type: "search",
@@ -79,7 +79,7 @@ async function resultsOf(visit) {
 async function pageOfHits(visit, terms, cursor) {
   const page = { ...AS_COMMANDS, detail: "brief", claims: 8, limit: HITS_PER_PAGE, cursor };
   const { result, meta } = await visit.get("v1/search", { ...terms, ...page });
-  /** @type {{ claim: string, answer: Answer }[]} */
+  /** @type {{ answer: Answer }[]} */
   const hits = result.hits;
   if (!hits.length && !cursor && !meta.cursor) {
     const advice = "Try fewer words, or remove a filter. Replaced claims do not match.";
@@ -89,11 +89,8 @@ async function pageOfHits(visit, terms, cursor) {
   return [
     !cursor && guessed && notice("plain", "info", `No claim has “${guessed}”. These are similar.`),
     meta.index_behind && notice("plain", "clock", "The latest claims may be missing."),
-    hits.map(({ claim, answer }) => {
-      const matched = terms.q && answer.runners_up?.find((one) => one.id === claim);
-      const isOverruled = matched && answer.values?.[matched.value_row ?? 0]?.stance === "opposed";
-      const rival = isOverruled && h("span.rival", "against ", value(matched));
-      const held = h("span.held", heldValues(heldIn(answer)), rival);
+    hits.map(({ answer }) => {
+      const held = h("span.held", heldValues(heldIn(answer)), rivals(opposedIn(answer)));
       return questionRow(visit, answer, held, standing(answer));
     }),
     meta.cursor && more("More hits", () => pageOfHits(visit, terms, meta.cursor)),

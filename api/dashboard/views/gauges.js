@@ -58,7 +58,7 @@ export class Gauges {
       `${(at * 200 / (all.length - 1)).toFixed(1)} ${(22 - rate * 20 / highest).toFixed(1)}`
     );
     const rate = rates.at(-1);
-    const figure = rate === undefined ? "…" : grouped(Number(rate.toFixed(rate < 10 ? 1 : 0)));
+    const figure = rate === undefined ? "–" : grouped(Number(rate.toFixed(rate < 10 ? 1 : 0)));
     return tile(label, figure, drawing("curve", "0 0 200 24", `M${points.join("L")}`));
   }
 }

@@ -2,7 +2,7 @@
 
 import { h } from "../dom.js";
 import { words } from "../format.js";
-import { heldIn, heldValues, isSame, tier, value } from "../parts/values.js";
+import { heldIn, heldValues, isSame, value } from "../parts/values.js";
 
 /** @import { Answer, Claim, Question } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
@@ -35,25 +35,21 @@ export async function lenses(visit, question, shown) {
     return h(
       "a.lens",
       { href: visit.link({ lens }), "aria-current": lens === shown.lens && "true" },
-      h("span", h("span.name", words(lens)), h("small", rule)),
+      h("span.name", words(lens)),
+      h("small", rule),
       h("span.says", { class: toneOf(answer.winner) }, heldValues(heldIn(answer))),
     );
   });
   const [layered, ...lines] = await Promise.all([under("layered"), ...winners]);
   /** @type {{ tier: string, winner: Claim }[]} */
   const tiers = layered.tiers;
-  return [
-    lines,
-    tiers.length > 1 && h(
-      "div.layers",
-      h("h3", "Tier by tier"),
-      tiers.map((one) =>
-        h(
-          "div.lens",
-          tier(one.tier),
-          h("span.says", { class: toneOf(one.winner) }, value(one.winner)),
-        )
-      ),
-    ),
-  ];
+  const layers = tiers.map(({ tier, winner }) =>
+    h(
+      "div.lens",
+      h("span.name", "layered"),
+      h("small", `${tier} tier`),
+      h("span.says", { class: toneOf(winner) }, value(winner)),
+    )
+  );
+  return h("div.lenses", lines, tiers.length > 1 && layers);
 }

@@ -1,12 +1,12 @@
 // What is in the database, or how to put something in.
 
 import { addressOf } from "../address.js";
-import { h, joined } from "../dom.js";
+import { h } from "../dom.js";
 import { command, grouped } from "../format.js";
 import { card, copyable, empty, nothing, tile } from "../parts/blocks.js";
 import { later, surveyed } from "../parts/loading.js";
 import { questionRow } from "../parts/subjects.js";
-import { heldValues, isSame, value } from "../parts/values.js";
+import { heldValues, isSame, rivals } from "../parts/values.js";
 import { access } from "../session.js";
 import { descended, termList, termsOf } from "./facets.js";
 
@@ -15,7 +15,6 @@ import { descended, termList, termsOf } from "./facets.js";
 /** @import { Facet, TermPage } from "./facets.js" */
 
 const DISPUTES_SHOWN = 5;
-const RIVALS_SHOWN = 2;
 
 /** @param {Visit} visit */
 export async function overview(visit) {
@@ -44,10 +43,10 @@ export async function overview(visit) {
     "div.stack.wide",
     h(
       "div.tiles",
-      tile("Claims", atLeast(claims, whole), "signed, and kept for good"),
+      tile("Claims", atLeast(claims, whole), "each signed by its author"),
       tile("Predicates", atLeast(predicates.terms.length, predicates), "kinds of question"),
       tile("Sources", atLeast(sources.terms.length, sources), "cited by claims"),
-      tile("Contested", contested, "questions without agreement"),
+      tile("Contested", contested, "questions in dispute"),
     ),
     card(
       "Where sources disagree most",
@@ -79,21 +78,11 @@ function mostContested(visit, total) {
     total.textContent = grouped(result.total) + (isComplete ? "" : "+");
     if (!result.total) return isComplete && nothing("No question is contested.");
     return result.questions.map((dispute) => {
-      const rivals = dispute.answer.conflict.values.filter(({ object, variants = [] }) =>
+      const opposed = dispute.answer.conflict.values.filter(({ object, variants = [] }) =>
         ![object, ...variants].some((one) => dispute.holds.values.some((held) => isSame(one, held)))
       );
-      const rest = rivals.length - RIVALS_SHOWN;
-      return questionRow(
-        visit,
-        dispute,
-        h("span.held", heldValues(dispute.holds)),
-        h(
-          "span.rival",
-          rivals.length > 0 && "against ",
-          joined(rivals.slice(0, RIVALS_SHOWN).map(value), " · "),
-          rest > 0 && ` and ${rest} more`,
-        ),
-      );
+      const held = h("span.held", heldValues(dispute.holds));
+      return questionRow(visit, dispute, held, rivals(opposed));
     });
   };
   return surveyed(visit, "v1/contested", { limit: DISPUTES_SHOWN }, render);

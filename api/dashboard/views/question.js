@@ -46,7 +46,7 @@ export async function show(visit) {
         "div",
         sentence(answer, name),
         h("p.lead", answer.explanation),
-        h("p.marks", standing(answer), confidence(answer), since),
+        h("p.marks", standing(answer), since, confidence(answer)),
       ),
       h("div.actions", !as_of && actions(visit, question, rows, reply.meta)),
     ),
@@ -54,18 +54,18 @@ export async function show(visit) {
     caveats(reply.meta),
     periods(visit, answer),
     h(
-      "div.beside",
-      h(
-        "div.stack.wide",
-        rows.length > 0 && valuesCard(visit, answer, rows, reply.meta),
-        card(
-          "Timeline",
-          "Pick a date to see the answer as it was",
-          later(timeline(visit, question, rows, since)),
-        ),
-        excluded(visit, answer, reply.meta),
+      "div.stack.wide",
+      rows.length > 0 && h(
+        "div.beside.level",
+        valuesCard(visit, answer, rows, reply.meta),
+        card("What each lens says", null, later(lenses(visit, question, answer))),
       ),
-      card("What each lens says", null, later(lenses(visit, question, answer))),
+      card(
+        "Timeline",
+        "Pick a date to see the answer as it was",
+        later(timeline(visit, question, rows, since)),
+      ),
+      excluded(visit, answer, reply.meta),
     ),
   ];
 }
@@ -120,11 +120,13 @@ function sentence(answer, name) {
 /** @param {Answer} answer */
 function confidence({ confidence = 0, confidence_kind = "", lens }) {
   const meaning = {
-    share: `${percent(confidence)} of the evidence`,
     probability: `${percent(confidence)} likely`,
     stated: `${percent(confidence)} stated confidence`,
   }[confidence_kind];
-  return h("span", joined([meaning, lens && `lens ${words(lens)}`], " · "));
+  return [
+    meaning && h("span", meaning),
+    lens && h("span", "By the lens ", h("strong", words(lens))),
+  ];
 }
 
 /** @param {Visit} visit */

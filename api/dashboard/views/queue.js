@@ -7,12 +7,12 @@ import { bar } from "../parts/blocks.js";
 import { toast, toastFailure } from "../parts/dialog.js";
 import { icon } from "../parts/icons.js";
 import { questionTitle } from "../parts/subjects.js";
-import { isSame, value, valueText, who } from "../parts/values.js";
+import { isSame, tier, TIERS, value, valueText, who } from "../parts/values.js";
 
 /** @import { Dispute, Meta } from "../shapes.d.ts" */
 /** @import { Choice } from "../signing/forms.js" */
 /** @import { Visit } from "../visit.js" */
-/** @typedef {Choice & { share: number }} Option It is chosen if it holds now. */
+/** @typedef {Choice & { share: number, tier: string }} Option It is chosen if it holds now. */
 /** @typedef {{ dispute: Dispute, options: Option[], element: HTMLElement }} Entry */
 
 const OPTIONS_SHOWN = 6;
@@ -65,6 +65,7 @@ export class Queue {
           option.isChosen && [icon("check"), h("span.unseen", "holds")],
         ),
         bar(option.isChosen ? "holds" : "opposes", option.share),
+        tier(option.tier),
         h("span.muted", option.who),
       )
     );
@@ -238,6 +239,7 @@ function optionsOf({ answer: { conflict }, holds, kind }, meta) {
         valid_to: claims[0]?.valid_to,
         who: names.slice(0, SOURCES_NAMED).join(", ") + (rest > 0 ? ` and ${rest} more` : ""),
         share: (position.share ?? 0) * claims.length / Math.max(1, position.claims.length),
+        tier: TIERS.find((name) => claims.some((claim) => claim.effective_tier === name)) ?? "",
         isChosen: Boolean(held),
       };
     });

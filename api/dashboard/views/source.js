@@ -39,7 +39,7 @@ export async function show(visit) {
   /** @param {Dispute} dispute */
   const change = ({ holds, without }) => transition(holds, without ?? { values: [] });
   return [
-    h("nav.crumbs", { "aria-label": "Way back" }, h("a", { href: "#/sources" }, "All sources")),
+    h("a.back", { href: "#/sources" }, "← All sources"),
     head,
     h(
       "div.beside",

@@ -8,7 +8,15 @@ import { toast, toastFailure } from "../parts/dialog.js";
 import { icon } from "../parts/icons.js";
 import { more } from "../parts/loading.js";
 import { crumbs, levelsOf } from "../parts/subjects.js";
-import { heldIn, heldValues, standing, value, valueText } from "../parts/values.js";
+import {
+  heldIn,
+  heldValues,
+  opposedIn,
+  rivals,
+  standing,
+  value,
+  valueText,
+} from "../parts/values.js";
 import { access, covers } from "../session.js";
 import { AS_COMMANDS } from "../visit.js";
 
@@ -17,7 +25,6 @@ import { AS_COMMANDS } from "../visit.js";
 
 /** The predicates that name a subject, the preferred one first. */
 const NAMING = ["name", "label", "title"];
-const RIVALS_SHOWN = 3;
 
 /** @param {Visit} visit */
 export async function show(visit) {
@@ -77,14 +84,12 @@ function page(visit, cursor) {
 function lines(visit, { result, meta: { cursor } }) {
   return [
     result.answers.map((answer) => {
-      const rivals = answer.values?.filter((row) => row.stance === "opposed") ?? [];
-      const shown = joined(rivals.slice(0, RIVALS_SHOWN).map(value), " · ");
       return h(
         "a.row.line",
         { href: questionAddress(answer) },
         h("span.name", words(answer.predicate)),
         h("span.held", heldValues(heldIn(answer))),
-        h("span.rival", rivals.length > 0 && ["against ", shown]),
+        rivals(opposedIn(answer)),
         standing(answer),
       );
     }),

@@ -41,10 +41,11 @@ export async function timeline(visit, question, rows, since, limit = STEPS_FIRST
     fill(since, "Sources have disagreed since ", h("strong", day(dateOf(steps[begin]))));
   }
   const answer = { name: "Answer", held: steps.map((step) => step.holds), spoke: new Set() };
+  const lengths = answer.held.map((held) => heldValues(held).textContent.length);
   const chart = h(
     "div.chart",
-    { "--steps": steps.length },
-    steps.map((_, at) => point(visit, steps, at, at === shown)),
+    { "--steps": steps.length, "--characters": Math.max(0, ...lengths) },
+    steps.map((_, at) => point(visit, steps, at, at === shown, meta)),
     [answer, ...lanes.slice(0, LANES_MAX)].map((lane, at) => laneOf(lane, at, rows)),
   );
   const scroller = h("div.timeline", chart);
@@ -90,11 +91,24 @@ function lanesOf(steps, meta) {
       const newest = Math.max(...[...lane.claims.values()].map((one) => one.timestamp));
       const latest = [...lane.claims.values()].filter((one) => one.timestamp === newest);
       lane.held.fill({ values: latest.map((one) => one.object), unit: latest[0]?.unit }, at);
-      lane.name = who(latest[0] ?? claim, meta);
+      lane.name = commonName(lane.name, who(claim, meta));
       lane.spoke.add(at);
     }
   });
   return [...lanes.values()];
+}
+
+/**
+ * "Atlas" for "Atlas 2019" and "Atlas 2026"; else the later name.
+ *
+ * @param {string} earlier
+ *
+ * @param {string} later
+ */
+function commonName(earlier, later) {
+  const [before, after] = [earlier.split(" "), later.split(" ")];
+  const shared = after.findIndex((word, at) => word !== before[at]);
+  return shared > 0 ? after.slice(0, shared).join(" ") : later;
 }
 
 /**
@@ -127,19 +141,21 @@ function disagreementBegin(lanes, until, rows) {
  * @param {number} at
  *
  * @param {boolean} isShown
+ * @param {Meta} meta
  */
-function point(visit, steps, at, isShown) {
+function point(visit, steps, at, isShown, meta) {
   const step = steps[at];
   const isLast = at === steps.length - 1;
   const [date, year] = day(dateOf(step)).split(/ (?=\d+$)/);
   const isRepeated = at > 0 && day(dateOf(steps[at - 1])) === day(dateOf(step));
+  const by = [...new Set(step.claims.map((claim) => who(claim, meta)))].slice(0, 3).join(", ");
   const cause = { claim: "A claim", retraction: "A retraction", other: "Votes or learning" };
   return h(
     "a.point",
     {
       href: visit.link({ as_of: isLast ? undefined : step.as_of, claim: undefined }),
       class: step.changed && at > 0 && "changed",
-      title: `${cause[step.cause]}, accepted ${moment(msOf(step.as_of))}`,
+      title: `${cause[step.cause]}${by && ` (${by})`}, accepted ${moment(msOf(step.as_of))}`,
       "aria-current": isShown && "true",
       "--column": at + 2,
     },
