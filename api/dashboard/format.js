@@ -29,7 +29,7 @@ export function bytes(count) {
   const power = Math.min(4, Math.floor(Math.log2(Math.max(count, 1)) / 10));
   const scaled = count / 1024 ** power;
   const unit = ["B", "KiB", "MiB", "GiB", "TiB"][power];
-  return `${scaled.toFixed(scaled < 10 && power > 0 ? 1 : 0)} ${unit}`;
+  return `${scaled.toFixed(scaled < 10 && power > 0 ? 1 : 0)}\u00a0${unit}`;
 }
 
 /** @param {number} seconds */
@@ -63,6 +63,11 @@ export function msOf(time) {
 /** A code as words: "near numbers". @param {string} code */
 export function words(code) {
   return code.replaceAll("_", " ");
+}
+
+/** A text as a sentence, unless it begins with a name or an address. @param {string} text */
+export function capitalised(text) {
+  return text.replace(/^[a-z](?=[a-z]*( |$))/, (letter) => letter.toUpperCase());
 }
 
 /** @param {string} id */

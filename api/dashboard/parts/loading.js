@@ -1,7 +1,7 @@
 // Parts of a view that arrive later: details, further pages, and the node's survey of disputes.
 
 import { fill, h } from "../dom.js";
-import { counted } from "../format.js";
+import { capitalised, counted } from "../format.js";
 import { notice, prose } from "./blocks.js";
 
 /** @import { Child, Survey, Terms } from "../shapes.d.ts" */
@@ -16,7 +16,7 @@ const SOON_MS = 200;
 /** @param {unknown} error */
 export function failure(error) {
   const text = error instanceof Error ? error.message : String(error);
-  const shown = notice("failed", "alert", prose(text[0].toUpperCase() + text.slice(1)));
+  const shown = notice("failed", "alert", prose(capitalised(text)));
   shown.role = "alert";
   return shown;
 }

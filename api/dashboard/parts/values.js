@@ -92,12 +92,18 @@ export function standing(answer) {
   if (decision?.challenged) return badge("opposes", icon("seal"), "decided, challenged");
   if (decision) return badge("decided", icon("seal"), "decided");
   if (winner === undefined) return badge("plain", "no single winner");
+  if (isOfOtherPeriods(answer)) return badge("plain", icon("clock"), "other periods");
   if (winner === null) return badge("plain", words(answer.excluded[0]?.reason ?? "no claim"));
   if (opposing && conflict_kind === "near_numbers") return badge("plain", "≈ near numbers");
   if (opposing) return badge("opposes", icon("split"), answer.tie ? "tied" : "contested");
   const sources = values?.[0]?.sources ?? supporting + 1;
   if (sources > 1) return badge("holds", icon("check"), `${grouped(sources)} agree`);
   return badge("plain", "1 source");
+}
+
+/** Whether nothing holds only because no claim is valid now. @param {Answer} answer */
+export function isOfOtherPeriods({ winner, excluded }) {
+  return winner === null && excluded.some((one) => one.reason === "not_valid");
 }
 
 /** @param {string} name */

@@ -16,7 +16,9 @@ const HOUR_MS = 3_600_000;
 /** @type {Record<string, number>} */
 const SPANS_MS = { hour: HOUR_MS, day: 24 * HOUR_MS, week: 168 * HOUR_MS, month: 720 * HOUR_MS };
 /** How many pages are read before the view asks whether to go on. */
-const PAGES_MAX = 20;
+const PAGES_MAX = 30;
+/** Of each page but the first, which is to come soon. */
+const CHANGES_MAX = 500;
 const ROWS_PER_PAGE = 20;
 /** In the order of their interest. */
 const KINDS = /** @type {const} */ (["changed", "gone", "new"]);
@@ -70,7 +72,11 @@ async function compare(visit, terms) {
   /** @type {string | undefined} */
   let cursor;
   const readPage = async () => {
-    const { result, meta } = await visit.get("v1/changes", { ...terms, cursor });
+    const { result, meta } = await visit.get("v1/changes", {
+      ...terms,
+      cursor,
+      limit: cursor && CHANGES_MAX,
+    });
     /** @type {Change[]} */
     const changes = result.changes;
     cursor = meta.cursor ?? undefined;
@@ -98,9 +104,7 @@ async function compare(visit, terms) {
       }
       const goOn = h("button.link", { onclick: readOn }, "Go on");
       fill(status, cursor && h("p.footnote", "More questions remain to be compared. ", goOn));
-      if (!cursor && !KINDS.some((kind) => counts[kind])) {
-        fill(status, nothing("No answer changed."));
-      }
+      if (!cursor) fill(status, remark(counts, checked, terms));
     } catch (error) {
       fill(status, failure(error));
     }
@@ -108,12 +112,20 @@ async function compare(visit, terms) {
   };
   const { from, to } = await readPage();
   readOn();
-  const span = from && to && `From ${moment(msOf(from))} to ${moment(msOf(to))}`;
+  const end = terms.to || terms.source ? moment(msOf(to)) : "now";
+  const span = `From ${moment(msOf(from))} to ${end}`;
   return h(
     "div.stack.wide.changes",
     summary,
     card("Answers", span, status, KINDS.map((kind) => lists[kind].element)),
   );
+}
+
+/** @param {Record<string, number>} counts @param {number} checked @param {Terms} terms */
+function remark(counts, checked, { source }) {
+  if (!KINDS.some((kind) => counts[kind])) return nothing("No answer changed.");
+  const advice = "All of these are new in this time. Pick one import to see what it changed.";
+  return counts.new === checked && !source && h("p.footnote", advice);
 }
 
 /** A list that grows, and shows a page of its changes at a time. @param {Visit} visit */

@@ -1,6 +1,7 @@
 // Cluster: its health, and beside that the lists that operators read. It changes nothing.
 
 import { h } from "../dom.js";
+import { capitalised } from "../format.js";
 import { Refusal } from "../login.js";
 import { copyable, empty, heading, prose, tabs } from "../parts/blocks.js";
 import { health } from "./health.js";
@@ -20,11 +21,11 @@ export async function show(visit) {
   const all = Object.keys(TABS).map((name) => ({
     href: visit.link({ tab: name === "health" ? undefined : name }),
     isHere: name === chosen,
-    content: name[0].toUpperCase() + name.slice(1),
+    content: capitalised(name),
   }));
   const content = await TABS[chosen](visit).catch((error) => {
     if (!(error instanceof Refusal && error.status === 403)) throw error;
-    const why = h("p", prose(`The node says: ${error.message}`));
+    const why = h("p", prose(`${capitalised(error.message)}.`));
     return empty("h2", "You may not see this", why, copyable(visit.command));
   });
   return [heading("Cluster", null, tabs("Parts of the cluster", all)), content];

@@ -74,7 +74,7 @@ function kindTabs(visit, { result: { counts, total } }) {
     content: [label, " ", count !== undefined && h("span.count", grouped(count))],
   });
   return tabs("Kind of conflict", [
-    tab(undefined, "Contested", chosen ? undefined : total),
+    tab(undefined, "All contested", chosen ? undefined : total),
     ...Object.entries(KINDS).map(([kind, label]) => tab(kind, label, counts[kind])),
   ]);
 }

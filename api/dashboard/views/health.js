@@ -1,10 +1,20 @@
 // The health of a cluster, kept current: findings first, then figures and nodes.
 
 import { fill, h } from "../dom.js";
-import { bytes, clock, command, counted, duration, grouped, words } from "../format.js";
+import {
+  bytes,
+  capitalised,
+  clock,
+  command,
+  counted,
+  duration,
+  grouped,
+  words,
+} from "../format.js";
 import { Refusal } from "../login.js";
-import { badge, bar, card, facts, notice, prose, tile } from "../parts/blocks.js";
+import { badge, bar, card, facts, prose, tile } from "../parts/blocks.js";
 import { icon } from "../parts/icons.js";
+import { failure } from "../parts/loading.js";
 import { Gauges } from "./gauges.js";
 
 /** @import { Child, Cluster, Finding, NodeReport, RepairPeer } from "../shapes.d.ts" */
@@ -41,7 +51,7 @@ export async function health(visit) {
   const tell = (error) => {
     if (error instanceof Refusal && [401, 403].includes(error.status)) return visit.refresh();
     const last = ` This is what it said at ${clock(heardAt)} UTC. Every node serves this page.`;
-    outage.show(notice("failed", "alert", error.message, last));
+    outage.show(failure(error.message + last));
   };
   const keepCurrent = async () => {
     while (await visit.pause(REFRESH_MS)) if (!document.hidden) await update().catch(tell);
@@ -86,7 +96,7 @@ function findingOf({ severity, node_id, what, meanwhile, remedy }) {
     "article.finding",
     h(
       "div.marks",
-      h("h3", prose(what[0].toUpperCase() + what.slice(1))),
+      h("h3", prose(capitalised(what))),
       badge(TONES[severity] ?? "plain", words(severity)),
     ),
     facts([
@@ -107,7 +117,7 @@ function tiles({ status: { cluster, works }, nodes, repair }) {
   return h(
     "div.tiles",
     works && tile(
-      "Partitions that take writes",
+      "Writable partitions",
       `${works.writes} of ${works.homes}`,
       `${works.reads} answer reads`,
     ),

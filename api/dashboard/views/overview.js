@@ -3,7 +3,7 @@
 import { addressOf } from "../address.js";
 import { h } from "../dom.js";
 import { command, grouped } from "../format.js";
-import { card, copyable, empty, nothing, tile } from "../parts/blocks.js";
+import { card, copyable, empty, nothing, prose, tile } from "../parts/blocks.js";
 import { later, surveyed } from "../parts/loading.js";
 import { questionRow } from "../parts/subjects.js";
 import { heldValues, isSame, rivals } from "../parts/values.js";
@@ -45,7 +45,7 @@ export async function overview(visit) {
       "div.tiles",
       tile("Claims", atLeast(claims, whole), "each signed by its author"),
       tile("Predicates", atLeast(predicates.terms.length, predicates), "kinds of question"),
-      tile("Sources", atLeast(sources.terms.length, sources), "cited by claims"),
+      tile("Sources", atLeast(sources.terms.length, sources), "documents that claims cite"),
       tile("Contested", contested, "questions in dispute"),
     ),
     card(
@@ -93,7 +93,8 @@ function firstSteps() {
   const url = address === "http://127.0.0.1:18180" ? undefined : address;
   const isWhole = access().read.includes("*");
   /** @param {string} title @param {string} text @param {string} line */
-  const step = (title, text, line) => h("li", h("h3", title), h("p.muted", text), copyable(line));
+  const step = (title, text, line) =>
+    h("li", h("h3", title), h("p.muted", prose(text)), copyable(line));
   return h(
     "section.card.welcome",
     h("h2", isWhole ? "This database is empty" : "There are no claims that your key may read"),
@@ -102,12 +103,12 @@ function firstSteps() {
       "ol",
       step(
         "Import a table",
-        "CSV, a spreadsheet, Parquet or JSON. You get a preview first, and --yes imports it.",
+        "CSV, a spreadsheet, Parquet or JSON. You get a preview first, and `--yes` imports it.",
         command("import", ["services.csv"], { url }),
       ),
       step(
         "Or state one claim",
-        "A subject, a predicate and a value, signed with your key.",
+        "A subject, a predicate and a value. `stemedb identity add` makes the key that signs it.",
         command("assert", ["geo://country/BO", "capital", "Sucre"], { url }),
       ),
       step(

@@ -7,6 +7,7 @@ import { badge, bar, card, empty, notice, tabs } from "../parts/blocks.js";
 import { toast, toastFailure } from "../parts/dialog.js";
 import { icon } from "../parts/icons.js";
 import { later } from "../parts/loading.js";
+import { fallbackPeriod, periodLabel, periodsOf } from "../parts/periods.js";
 import { crumbs, nameOf } from "../parts/subjects.js";
 import { heldIn, heldValues, standing, tier, value, who } from "../parts/values.js";
 import { access, covers } from "../session.js";
@@ -14,7 +15,7 @@ import { AS_COMMANDS } from "../visit.js";
 import { lenses } from "./lenses.js";
 import { timeline } from "./timeline.js";
 
-/** @import { Answer, Claim, Meta, Question, ValueRow } from "../shapes.d.ts" */
+/** @import { Answer, Child, Claim, Meta, Question, ValueRow } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
 /** @typedef {ValueRow & { claims: Claim[] }} Row */
 
@@ -23,7 +24,7 @@ const CLAIMS_SHOWN = 5;
 /** From this length on, a value is set in smaller type. */
 const LONG_CHARS = 48;
 
-/** @param {Visit} visit */
+/** @param {Visit} visit @returns {Promise<Child>} */
 export async function show(visit) {
   const { subject, predicate, lens, as_of, valid_at } = visit.terms;
   if (!subject || !predicate) throw new Error("This address names no question.");
@@ -34,6 +35,12 @@ export async function show(visit) {
   visit.title = `${words(predicate)} of ${name}`;
   visit.command = command("query", [subject, predicate], { lens, as_of, valid_at });
   if (!answer) return [crumbs(subject), pastNotice(visit), unanswered(visit, question)];
+  const period = !valid_at && fallbackPeriod(answer);
+  if (period) {
+    visit.rewrite({ valid_at: period.valid_at });
+    visit.replies.clear();
+    if (visit.terms.valid_at) return await show(visit);
+  }
   const rows = rowsOf(answer);
   const since = h("span");
   const linked = visit.terms.claim;
@@ -63,7 +70,7 @@ export async function show(visit) {
       card(
         "Timeline",
         "Pick a date to see the answer as it was",
-        later(timeline(visit, question, rows, since)),
+        later(timeline(visit, question, answer, since)),
       ),
       excluded(visit, answer, reply.meta),
     ),
@@ -105,12 +112,14 @@ function rowsOf({ winner, beside = [], runners_up = [], values }) {
 function sentence(answer, name) {
   const held = heldIn(answer);
   const isLong = held.values.map((object) => object.value).join().length > LONG_CHARS;
+  const period = answer.winner && periodLabel(answer.winner);
   const tone = answer.decision ? "decided" : "holds";
   const subject = h("a", { href: addressOf("subject", { subject: answer.subject }) }, name);
   return h(
     "h1",
     { class: isLong && "long" },
     ["The ", h("bdi", words(answer.predicate)), " of ", h("bdi", subject)],
+    period && (/^\d/.test(period) ? ` in ${period}` : ` ${period}`),
     answer.winner
       ? [" is ", h("mark", { class: tone }, heldValues(held))]
       : " has no value that counts",
@@ -147,31 +156,23 @@ function caveats(meta) {
 }
 
 /**
- * The periods for which there are claims, if any claim is left out for its period.
+ * A choice of periods, if any claim is left out for its period.
  *
  * @param {Visit} visit
  *
  * @param {Answer} answer
  */
-function periods(visit, { winner, excluded }) {
-  const others = excluded.filter((one) => one.reason === "not_valid").map((one) => one.claim);
-  if (!others.length) return null;
-  const startOf = (/** @type {Claim} */ claim) => claim.valid_from ?? (claim.valid_to ?? 1) - 1;
-  const dated = winner && (winner.valid_from ?? winner.valid_to) ? [winner, ...others] : others;
-  const labels = new Map(dated.map((claim) => [
-    startOf(claim),
-    claim.valid_from === undefined
-      ? `until ${day(claim.valid_to ?? 0)}`
-      : day(claim.valid_from).replace(/^1 Jan /, ""),
-  ]));
-  const { valid_at } = visit.terms;
-  const all = [...labels].sort(([one], [other]) => other - one).map(([start, content]) => ({
-    href: visit.link({ valid_at: new Date(start).toJSON() }),
-    isHere: Boolean(valid_at && winner && start === startOf(winner)),
-    content,
+function periods(visit, answer) {
+  const all = periodsOf(answer);
+  if (!answer.excluded.some((one) => one.reason === "not_valid")) return null;
+  const shown = answer.winner && periodLabel(answer.winner);
+  const choices = all.map(({ valid_at, label }) => ({
+    href: visit.link({ valid_at }),
+    isHere: label === shown,
+    content: label,
   }));
-  const now = { href: visit.link({ valid_at: undefined }), isHere: !valid_at, content: "Now" };
-  return tabs("Period", [now, ...all]);
+  const always = { href: visit.link({ valid_at: undefined }), isHere: true, content: "Undated" };
+  return tabs("Period", shown === "" ? [always, ...choices] : choices);
 }
 
 /** @param {Visit} visit @param {Answer} answer @param {Row[]} rows @param {Meta} meta */
@@ -191,7 +192,7 @@ function valuesCard(visit, answer, rows, meta) {
   const shown = rows.map((row) => {
     const tone = row.stance === "opposed" ? "opposes" : answer.decision ? "decided" : "holds";
     const share = isWeighed ? row.share : row.sources / sources;
-    const lack = answer.decision ? "overruled" : "weaker tier";
+
     const spellings = row.variants?.map((object) => value({ object }));
     const rest = row.claims.slice(CLAIMS_SHOWN);
     return h(
@@ -205,7 +206,7 @@ function valuesCard(visit, answer, rows, meta) {
         h(
           "span.share",
           bar(tone, share ?? 0),
-          share === undefined ? h("span.muted", lack) : h("strong", percent(share)),
+          share === undefined ? h("span.muted", "weaker tier") : h("strong", percent(share)),
         ),
       ),
       spellings && h("p.spellings", "Also written ", joined(spellings, " · ")),
@@ -226,7 +227,7 @@ function reference(row) {
 function remark({ meta, reliability, votes }) {
   return joined([
     meta?.decision && "a decision",
-    reliability?.of && `right ${percent(reliability.right / reliability.of)} of the time`,
+    reliability?.of && `reliability ${percent(reliability.right / reliability.of)}`,
     votes && `${votes.weight > 0 ? "+" : ""}${votes.weight} from ${counted(votes.voters, "vote")}`,
   ], " · ");
 }

@@ -64,14 +64,14 @@ export class Queue {
           value(option),
           option.isChosen && [icon("check"), h("span.unseen", "holds")],
         ),
-        bar(option.isChosen ? "holds" : "opposes", option.share),
+        bar(option.isChosen ? "holds" : kind === "spelling" ? "plain" : "opposes", option.share),
         tier(option.tier),
         h("span.muted", option.who),
       )
     );
     const rest = options.length - buttons.length;
     const notes = [
-      words(kind),
+      kind !== "substance" && kind !== this.#visit.terms.kind && words(kind),
       valid_at && `on ${day(msOf(valid_at))}`,
       other_periods > 0 && counted(other_periods, "other period"),
     ];

@@ -3,7 +3,18 @@
 import { addressOf } from "../address.js";
 import { h } from "../dom.js";
 import { command, counted, grouped, percent, shortId } from "../format.js";
-import { badge, bar, card, copyable, heading, nothing, outerLink, tile } from "../parts/blocks.js";
+import { Refusal } from "../login.js";
+import {
+  badge,
+  bar,
+  card,
+  copyable,
+  empty,
+  heading,
+  nothing,
+  outerLink,
+  tile,
+} from "../parts/blocks.js";
 import { later, more, surveyed } from "../parts/loading.js";
 import { questionRow } from "../parts/subjects.js";
 import { authorName, heldValues, tier, transition, value } from "../parts/values.js";
@@ -25,12 +36,21 @@ export async function show(visit) {
   /** @param {{ author: Author | null, resembles: Likeness[] }} reply */
   const render = ({ author, resembles }) => {
     visit.title = author ? authorName(author) : shortId(id);
-    likenesses.replaceChildren(...resembles.map(likeness));
-    if (!resembles.length) likenesses.append(nothing("It shares no dispute with another source."));
+    const closest = resembles.toSorted((one, other) => agreement(other) - agreement(one));
+    likenesses.replaceChildren(...closest.map(likeness));
+    if (!resembles.length) {
+      likenesses.append(nothing("No other source sides with it in a dispute."));
+    }
     if (author?.source) withdrawal.replaceChildren(withdrawalHint(author.source.id));
     return author ? profile(author) : heading(visit.title, null);
   };
-  const head = await surveyed(visit, `v1/authors/${id}`, {}, render);
+  const head = await surveyed(visit, `v1/authors/${id}`, {}, render).catch((error) => {
+    if (!(error instanceof Refusal && error.status === 404)) throw error;
+  });
+  if (!head) {
+    const why = "Its claims were replaced or retracted, or your key may not read them.";
+    return empty("h1", `No claim of agent ${shortId(id)} counts`, h("p", why));
+  }
   /** @param {Dispute} dispute */
   const loss = ({ answer, holds }) => {
     const own = answer.conflict.values.find((position) => position.authors.includes(id));
@@ -122,9 +142,14 @@ function disputes(visit, role, lack, cell) {
   return surveyed(visit, "v1/contested", terms, render);
 }
 
+/** @param {Pick<Likeness, "shared" | "agreed">} likeness */
+function agreement({ shared, agreed }) {
+  return shared ? agreed / shared : 0;
+}
+
 /** @param {Likeness} likeness */
 function likeness({ author, shared, agreed, agreed_losing }) {
-  const share = shared ? agreed / shared : 0;
+  const share = agreement({ shared, agreed });
   const title = "Both state the same losing value, which suggests that one copies the other";
   return h(
     "a.likeness",

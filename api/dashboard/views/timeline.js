@@ -4,11 +4,12 @@
 import { fill, h } from "../dom.js";
 import { clock, counted, day, moment, msOf } from "../format.js";
 import { nothing } from "../parts/blocks.js";
+import { isValidAt } from "../parts/periods.js";
 import { heldValues, isSame, valueText, who } from "../parts/values.js";
 import { AS_COMMANDS } from "../visit.js";
 
 /** @import { Child, Claim, ClaimObject, Held, Meta, Question, Step } from "../shapes.d.ts" */
-/** @import { ValueRow } from "../shapes.d.ts" */
+/** @import { Answer, ValueRow } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
 /**
  * @typedef {{ name: string, held: Held[], spoke: Set<number> }} Lane What it holds at each step.
@@ -22,20 +23,24 @@ const LANES_MAX = 8;
 /**
  * @param {Visit} visit
  * @param {Question} question
- * @param {ValueRow[]} rows of the answer that is shown, which give the colours
+ * @param {Answer} shownAnswer whose values give the colours
  * @param {HTMLElement} since where it says since when the authors disagree
  * @param {number} [limit]
  * @returns {Promise<Child>}
  */
-export async function timeline(visit, question, rows, since, limit = STEPS_FIRST) {
+export async function timeline(visit, question, shownAnswer, since, limit) {
+  // The steps of other periods are left out below.
+  limit ??= question.valid_at ? STEPS_MAX : STEPS_FIRST;
   const terms = { ...question, lens: visit.terms.lens, ...AS_COMMANDS, limit };
   const { result, meta } = await visit.get("v1/history", terms);
-  /** @type {Step[]} */
-  const steps = result.steps.toReversed();
+  const rows = shownAnswer.values ?? [];
+  const steps = ofPeriod(result.steps, shownAnswer, question.valid_at).reverse();
   if (!steps.length) return nothing("The answer has no history.");
   const asOf = visit.terms.as_of;
   const shown = steps.findLastIndex((step) => !asOf || !isAfter(step.as_of, asOf));
-  const lanes = lanesOf(steps, meta);
+  const { winner, beside = [], runners_up = [] } = shownAnswer;
+  const counting = asOf ? [] : [winner, ...beside, ...runners_up].map((claim) => claim?.id);
+  const lanes = lanesOf(steps, new Set(counting), meta);
   const begin = disagreementBegin(lanes, shown, rows);
   if (begin !== undefined && !meta.cursor) {
     fill(since, "Sources have disagreed since ", h("strong", day(dateOf(steps[begin]))));
@@ -55,7 +60,8 @@ export async function timeline(visit, question, rows, since, limit = STEPS_FIRST
       scroller.scrollLeft = here.offsetLeft - scroller.clientWidth / 2;
     }
   });
-  const earlier = async () => fill(whole, await timeline(visit, question, rows, since, STEPS_MAX));
+  const earlier = async () =>
+    fill(whole, await timeline(visit, question, shownAnswer, since, STEPS_MAX));
   const whole = h(
     "div",
     scroller,
@@ -71,13 +77,31 @@ export async function timeline(visit, question, rows, since, limit = STEPS_FIRST
 }
 
 /**
- * Replays the steps: an author holds the values of its latest claims.
+ * The steps without the claims of other periods.
  *
  * @param {Step[]} steps
+ * @param {Answer} answer whose excluded claims have the periods
+ * @param {string} [validAt]
+ */
+function ofPeriod(steps, { excluded }, validAt) {
+  if (validAt === "any") return steps;
+  const ms = validAt ? msOf(validAt) : Date.now();
+  const others = excluded.filter(({ claim }) => !isValidAt(claim, ms));
+  const ids = new Set(others.map(({ claim }) => claim.id));
+  return steps
+    .map((step) => ({ ...step, claims: step.claims.filter((claim) => !ids.has(claim.id)) }))
+    .filter((step) => step.changed || step.claims.length > 0);
+}
+
+/**
+ * Replays the steps. An author holds the values of its latest claims, and those that count to the
+ * end, as they do where a predicate has many values.
  *
+ * @param {Step[]} steps
+ * @param {Set<string | undefined>} counting
  * @param {Meta} meta
  */
-function lanesOf(steps, meta) {
+function lanesOf(steps, counting, meta) {
   /** @type {Map<string, Replayed>} */
   const lanes = new Map();
   steps.forEach((step, at) => {
@@ -89,7 +113,9 @@ function lanesOf(steps, meta) {
       if (step.cause === "retraction" && lane.claims.has(claim.id)) lane.claims.delete(claim.id);
       else lane.claims.set(claim.id, claim);
       const newest = Math.max(...[...lane.claims.values()].map((one) => one.timestamp));
-      const latest = [...lane.claims.values()].filter((one) => one.timestamp === newest);
+      const latest = [...lane.claims.values()].filter((one) =>
+        one.timestamp === newest || counting.has(one.id)
+      );
       lane.held.fill({ values: latest.map((one) => one.object), unit: latest[0]?.unit }, at);
       lane.name = commonName(lane.name, who(claim, meta));
       lane.spoke.add(at);
@@ -159,7 +185,7 @@ function point(visit, steps, at, isShown, meta) {
       "aria-current": isShown && "true",
       "--column": at + 2,
     },
-    h("strong", isRepeated ? clock(dateOf(step)).slice(0, 5) : year),
+    h("strong", isRepeated ? clock(dateOf(step)) : year),
     " ",
     h("span", date),
   );
@@ -193,7 +219,7 @@ function summary(steps) {
   const to = values.length === 1
     ? ` to ${valueText({ object: values[0], unit }).slice(0, 60)}`
     : "";
-  const times = changes.length === 1 ? "once," : `${changes.length} times, last`;
+  const times = ["once,", "twice, last"][changes.length - 1] ?? `${changes.length} times, last`;
   return `The answer changed ${times}${to} on ${day(dateOf(last))}. A dot marks a statement.`;
 }
 

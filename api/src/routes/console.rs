@@ -47,6 +47,7 @@ const DASHBOARD: &[StaticFile] = files! {
     "parts/dialog.js",
     "parts/icons.js",
     "parts/loading.js",
+    "parts/periods.js",
     "parts/subjects.js",
     "parts/values.js",
     "signing/forms.js",
