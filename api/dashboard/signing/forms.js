@@ -4,6 +4,7 @@ import { h } from "../dom.js";
 import { command, day, words } from "../format.js";
 import { copyable, field, notice } from "../parts/blocks.js";
 import { openDialog, openForm, toast } from "../parts/dialog.js";
+import { isValidAt } from "../parts/periods.js";
 import { nameOf } from "../parts/subjects.js";
 import { TIERS, value, valueText } from "../parts/values.js";
 import { access, covers, renewAccess } from "../session.js";
@@ -50,7 +51,8 @@ export async function correct(question, like) {
       source_class: textIn(given, "tier"),
     });
   });
-  if (receipt) toast("Signed and stored. ", receipt.effect?.explanation);
+  const isOfNow = !like || isValidAt(like, Date.now());
+  if (receipt) toast("Signed and stored. ", isOfNow && receipt.effect?.explanation);
   return Boolean(receipt);
 }
 

@@ -3,6 +3,7 @@
 
 import { withQuery } from "../address.js";
 import { ask } from "../login.js";
+import { isValidAt } from "../parts/periods.js";
 import { sign } from "../stemedb.js";
 import { ownKey } from "./key.js";
 
@@ -47,7 +48,10 @@ export async function decide(question, values, reason) {
       await retract(id, question.subject, "refused as a decision");
       throw new Error("Nothing is decided: your signing key is not a curator of this subject.");
     }
-    if (effect?.counts === false) throw new Error(`Nothing is decided. ${effect.explanation}`);
+    // The effect is that on the present, which a value of another period does not have.
+    if (effect?.counts === false && isValidAt(stated, timestamp)) {
+      throw new Error(`Nothing is decided. ${effect.explanation}`);
+    }
     ids.push(id);
   }
   for (const earlier of await decisionsBefore(question, timestamp)) {

@@ -67,7 +67,7 @@ async function content(visit, id, answer, meta) {
         ["Valid until", valid_to !== undefined && day(valid_to)],
         ["Tier", tier(weighed?.effective_tier ?? envelope.source_class ?? "")],
         ["Confidence", percent(envelope.confidence ?? 0)],
-        ["Weight", weighed?.weight],
+        ["Weight", weighed?.weight?.toFixed(2)],
         ...Object.entries(envelope.meta ?? {}),
       ]),
       await actions(visit, trace.record, subject),

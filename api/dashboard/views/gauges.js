@@ -53,7 +53,7 @@ export class Gauges {
     const rates = this.#readings.slice(1).map((reading, at) =>
       (totals[at + 1] - totals[at]) * 1000 / (reading.at - this.#readings[at].at)
     );
-    const highest = Math.max(1, ...rates);
+    const highest = Math.max(1, ...rates) * 1.25;
     const points = (rates.length > 1 ? rates : [0, 0]).map((rate, at, all) =>
       `${(at * 200 / (all.length - 1)).toFixed(1)} ${(22 - rate * 20 / highest).toFixed(1)}`
     );

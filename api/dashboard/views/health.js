@@ -113,6 +113,7 @@ function tiles({ status: { cluster, works }, nodes, repair }) {
   const lag = Math.max(0, ...nodes.map((node) => node.replication_lag_seconds ?? 0));
   const { records, is_exact } = cluster.under_replicated;
   const lacking = `${is_exact ? "" : "at least "}${counted(records, "record")} short of a copy`;
+  const whole = cluster.nodes_up < cluster.nodes ? "fewer while a node is down" : "none is missing";
   const moving = repair?.peers.some((peer) => peer.state === "repairing");
   return h(
     "div.tiles",
@@ -124,7 +125,7 @@ function tiles({ status: { cluster, works }, nodes, repair }) {
     tile(
       "Copies of each record",
       cluster.copies,
-      records ? lacking : "none is known to be missing",
+      records ? lacking : whole,
     ),
     tile("Longest lag", seconds(lag), "behind another owner"),
     repair && tile(
@@ -177,7 +178,7 @@ function nodeOf(node, peer) {
         node.hints_pending === null ? "unknown" : counted(node.hints_pending, "record"),
       ],
       ["Version", node.version ?? "unknown"],
-      ["Repair", peer ? repairOf(peer) : "–"],
+      ["Repair", node.state === "down" ? "when it is back" : peer ? repairOf(peer) : "–"],
     ]),
   );
 }

@@ -1,6 +1,6 @@
 // The lists that operators read: quarantine, breakers, keys and the audit logs.
 
-import { h } from "../dom.js";
+import { h, joined } from "../dom.js";
 import { command, day, grouped, moment, words } from "../format.js";
 import { badge, card, nothing, prose, table } from "../parts/blocks.js";
 import { later, more } from "../parts/loading.js";
@@ -111,7 +111,7 @@ export async function audit(visit) {
     const rows = entries.map(({ at, key, address, question, request, status = 200 }) => [
       h("span.when", moment(at)),
       key ?? address,
-      h("code", question ?? request),
+      requestOf(question ?? request ?? ""),
       badge(status < 400 ? "plain" : "failed", status),
     ]);
     return [
@@ -119,10 +119,20 @@ export async function audit(visit) {
       reply.cursor && more("Earlier entries", () => page(path, list, reply.cursor)),
     ];
   };
-  const where = prose("At this node; `stemedb cluster audit` asks all");
+  const where = "At this node; `stemedb cluster audit` asks all";
   return h(
     "div.stack.wide.audit",
-    card("Queries", where, await page("v1/audit", "questions")),
-    card("Writes and other requests", where, later(page("v1/audit/requests", "requests"))),
+    card("Queries", prose(where), await page("v1/audit", "questions")),
+    card("Writes and other requests", prose(where), later(page("v1/audit/requests", "requests"))),
   );
+}
+
+/** A request in short, which opens to all its parameters. @param {string} request */
+function requestOf(request) {
+  const [route, query] = request.split(/\?(.*)/s);
+  if (!query) return h("code", route);
+  const given = new URLSearchParams(query);
+  const about = ["prefix", "subject", "predicate", "lens"].map((name) => given.get(name));
+  const summary = h("summary", h("code", route), " ", h("span.muted", joined(about, " · ")));
+  return h("details", summary, h("code", query));
 }

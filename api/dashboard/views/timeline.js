@@ -173,7 +173,8 @@ function point(visit, steps, at, isShown, meta) {
   const step = steps[at];
   const isLast = at === steps.length - 1;
   const [date, year] = day(dateOf(step)).split(/ (?=\d+$)/);
-  const isRepeated = at > 0 && day(dateOf(steps[at - 1])) === day(dateOf(step));
+  const before = at > 0 ? dateOf(steps[at - 1]) : NaN;
+  const isRepeated = day(before) === day(dateOf(step)) && before !== dateOf(step);
   const by = [...new Set(step.claims.map((claim) => who(claim, meta)))].slice(0, 3).join(", ");
   const cause = { claim: "A claim", retraction: "A retraction", other: "Votes or learning" };
   return h(
