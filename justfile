@@ -108,6 +108,11 @@ monitoring *args:
 console *args:
     trials/console/check.py {{args}}
 
+# Needs the same.
+# every view of the dashboard in a real browser, against three nodes
+dashboard *args:
+    trials/dashboard/check.py {{args}}
+
 # Needs glewlwyd and openssl.
 # logins at a real issuer, in a browser and with a device code
 logins:

@@ -6,48 +6,20 @@ Needs Debian's `chromium`, and a Python with the packages of cli/tests/support/i
 
 import argparse
 import json
-import logging
-import os
 import shutil
 import sys
 import tempfile
-import threading
 from pathlib import Path
 
-import oidc_provider_mock
-from flask import Response
 from playwright.sync_api import Page, expect, sync_playwright
-from werkzeug.serving import make_server
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
-from nodes import HOST, Cluster, Processes, access, fail, find_stemedb, free_ports, run, url
+from issuer import start_issuer
+from nodes import HOST, Cluster, Processes, access, fail, find_stemedb, run, url
 
 PATIENCE_MS = 60_000
 PEOPLE = {"ann": "dba", "bob": "sales", "eve": "guests"}
 GRANTS = "groups=dba: operate; groups=sales: read crm://"
-
-
-def start_issuer() -> str:
-    """An issuer that lets pages ask, as real ones do for the origins that they are told."""
-    os.environ["AUTHLIB_INSECURE_TRANSPORT"] = "1"
-    logging.getLogger("werkzeug").setLevel(logging.ERROR)
-    users = [
-        oidc_provider_mock.User(
-            sub=name,
-            claims={"email": f"{name}@example.com", "email_verified": True, "groups": [group]},
-        )
-        for name, group in PEOPLE.items()
-    ]
-    app = oidc_provider_mock.app(user_claims=users)
-
-    @app.after_request
-    def allow_pages(answer: Response) -> Response:
-        answer.headers["access-control-allow-origin"] = "*"
-        return answer
-
-    server = make_server(HOST, free_ports(1)[0], app, threaded=True)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    return url(server.port)
 
 
 def log_in(page: Page, person: str) -> None:
@@ -109,7 +81,7 @@ def main() -> None:
     arguments.add_argument("--picture", type=Path, help="where to save a picture of the page")
     options = arguments.parse_args()
     chromium = shutil.which("chromium") or fail("first: apt-get install chromium")
-    login = {"ISSUER": start_issuer(), "CLIENT_SECRET": "none", "GRANTS": GRANTS}
+    login = {"ISSUER": start_issuer(PEOPLE), "CLIENT_SECRET": "none", "GRANTS": GRANTS}
     settings = {f"STEMEDB_LOGIN_{name}": value for name, value in login.items()}
     expect.set_options(timeout=PATIENCE_MS)
     with (

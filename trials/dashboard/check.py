@@ -1,0 +1,103 @@
+#!/usr/bin/env python3
+"""The dashboard in a real browser: every view and its main action, against three nodes.
+
+Needs Debian's `chromium`, and a Python with the packages of cli/tests/support/issuer.txt.
+"""
+
+import argparse
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import operating
+import pictures
+import reading
+import writing
+from browser import Tab, launch
+from claims import write_imports
+from playwright.sync_api import sync_playwright
+from proxy import dashboard_port
+from stage import Stage
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from issuer import start_issuer
+from nodes import Cluster, Processes, find_stemedb
+
+GRANTS = "groups=maps: read geo://"
+
+
+def claims_are_imported(stage: Stage, tab: Tab) -> None:
+    tab.open("")
+    pictures.look_at(tab, "empty", stage.pictures)
+    stage.command("identity", "add")
+    for file in write_imports(stage.cluster.processes.work):
+        stage.command("import", file)
+    # A search waits for the text indexes, which the facets do not.
+    stage.ask("/v1/terms")
+
+
+# Each check finds the cluster as those before it have left it.
+CHECKS: tuple[Callable[[Stage, Tab], None], ...] = (
+    reading.an_empty_database_says_how_to_fill_it,
+    claims_are_imported,
+    reading.the_first_load_is_small_and_every_file_is_served,
+    reading.find_shows_what_is_here_and_narrows_by_facets,
+    reading.a_new_user_learns_who_disagrees_since_when_and_why,
+    reading.a_claim_opens_to_its_proof_and_a_forged_one_fails,
+    reading.a_view_shows_its_command_and_its_json,
+    reading.a_subject_has_a_line_for_each_predicate,
+    reading.sources_are_ranked_and_each_has_a_profile,
+    reading.changes_are_summed_up_and_the_feed_is_live,
+    reading.text_that_tries_to_be_markup_stays_text,
+    writing.a_reader_corrects_votes_and_retracts_with_a_key_that_stays,
+    writing.a_curator_works_through_the_queue_by_keyboard,
+    writing.a_curator_publishes_a_name_and_decides_anew,
+    writing.a_decision_on_one_period_leaves_the_others,
+    writing.learning_begins,
+    operating.it_works_under_the_path_of_a_proxy,
+    operating.an_insecure_origin_reads_and_says_why_it_cannot_sign,
+    writing.learning_ranks_the_sources,
+    pictures.every_view_is_accessible_and_fits_a_telephone,
+    operating.the_cluster_is_shown_with_its_quarantine,
+    operating.a_key_with_one_prefix_sees_only_that,
+    operating.a_login_returns_to_its_view_and_ends_with_its_key,
+    operating.an_operator_reads_keys_and_audit_and_watches_a_node_die,
+)
+
+
+def main() -> None:
+    arguments = argparse.ArgumentParser(description=__doc__)
+    arguments.add_argument("--pictures", type=Path, help="a folder for pictures of each view")
+    arguments.add_argument(
+        "--checkout",
+        action="store_true",
+        help="takes the page's files from this checkout, not from the node",
+    )
+    options = arguments.parse_args()
+    login = {"ISSUER": start_issuer({"ann": "maps"}), "CLIENT_SECRET": "none", "GRANTS": GRANTS}
+    settings = {f"STEMEDB_LOGIN_{name}": value for name, value in login.items()}
+    with (
+        tempfile.TemporaryDirectory(prefix="stemedb-dashboard-") as work,
+        Processes(Path(work)) as processes,
+        sync_playwright() as playwright,
+    ):
+        cluster = Cluster(find_stemedb(), processes, 3, more=settings)
+        cluster.own = {node: {"STEMEDB_ZONE": zone} for node, zone in enumerate("abc")}
+        cluster.found()
+        with dashboard_port(cluster.ports[0]["BIND"], options.checkout) as port:
+            run_checks(Stage(cluster, launch(playwright), port, options.pictures))
+
+
+def run_checks(stage: Stage) -> None:
+    tab = stage.tab()
+    for check in CHECKS:
+        begun = time.monotonic()
+        check(stage, tab)
+        tab.check_errors()
+        print(f"{check.__name__.replace('_', ' ')} ({time.monotonic() - begun:.1f} s)", flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,134 @@
+"""Records that are signed in the browser."""
+
+import re
+import threading
+
+from browser import Tab
+from claims import KZ, PERU
+from playwright.sync_api import expect
+from stage import Stage, require
+
+EXPORT_KEY = """async () => {
+    const { storedKey } = await import("./dashboard/signing/key.js");
+    const { secret } = await storedKey();
+    return await crypto.subtle.exportKey("pkcs8", secret).then(() => "exported", (why) => why.name);
+}"""
+
+
+def a_reader_corrects_votes_and_retracts_with_a_key_that_stays(stage: Stage, tab: Tab) -> None:
+    values = tab.card("Who says what")
+    tab.open("question", subject=KZ, predicate="population")
+    tab.press("Correct")
+    tab.dialog.get_by_label("Value").fill("many")
+    tab.press("Sign and send")
+    expect(tab.dialog).to_contain_text("The other values here are numbers")
+    tab.dialog.get_by_label("Value").fill("20,000,000")
+    tab.press("Sign and send")
+    expect(values).to_contain_text("20,000,000")
+    stated = [row["object"] for row in stage.answer(KZ, "population")["values"]]
+    require({"type": "Number", "value": 20_000_000} in stated, "the node has the number")
+    require(tab.page.evaluate(EXPORT_KEY) == "InvalidAccessError", "the key cannot be exported")
+
+    values.get_by_role("button", name="Atlas").click()
+    tab.press("Vote for it")
+    expect(tab.dialog).to_contain_text("1 vote")
+    tab.page.keyboard.press("Escape")
+    expect(tab.page).not_to_have_url(re.compile("claim="))
+
+    tab.page.reload()
+    values.get_by_role("button", name="agent").click()
+    tab.press("Retract")
+    tab.page.get_by_label("Reason").fill("a guess")
+    tab.press("Sign the retraction")
+    expect(values).not_to_contain_text("20,000,000")
+    expect(tab.dialog).to_contain_text("a guess")
+
+
+def a_curator_works_through_the_queue_by_keyboard(stage: Stage, tab: Tab) -> None:
+    keys, rows = tab.page.keyboard, tab.card("Queue").get_by_role("article")
+    reason = tab.page.get_by_label("Reason")
+    tab.open("contested", prefix="geo://country/", predicate="capital", kind="substance")
+    expect(rows).to_have_count(3)
+    expect(rows.first).to_contain_text("Bolivia")
+    keys.press("2")
+    expect(tab.dialog).to_contain_text("Only a curator can do this")
+    stage.command(*tab.dialog.get_by_text("stemedb agent curator add").inner_text().split()[1:])
+    keys.press("Escape")
+
+    for key, selected in (("j", 1), ("k", 0)):
+        keys.press(key)
+        expect(rows.nth(selected)).to_be_focused()
+    for is_undone in (True, False):
+        keys.press("2")
+        expect(reason).to_be_focused()
+        keys.type("The seat of government")
+        keys.press("Enter")
+        expect(rows).to_have_count(2)
+        answer = stage.answer("geo://country/BO", "capital")
+        require(answer["winner"]["object"]["value"] == "La Paz", "the decision wins")
+        require(answer["decision"]["reason"] == "The seat of government", "it has its reason")
+        if is_undone:
+            keys.press("u")
+            expect(rows).to_have_count(3)
+            require("decision" not in stage.answer("geo://country/BO", "capital"), "it is undone")
+    expect(tab.page.get_by_role("link", name="Substance")).to_contain_text("2")
+
+    tab.page.get_by_role("link", name="Spelling").click()
+    expect(rows).to_contain_text(["Yaounde"])
+    keys.press("m")
+    expect(reason).to_have_value("Spellings of one value: Yaoundé, Yaounde")
+    keys.press("Enter")
+    expect(rows).to_have_count(0)
+
+    tab.open("contested", prefix="geo://former/")
+    keys.press("a")
+    tab.page.get_by_label("Preferred subject").fill("geo://country/MM")
+    keys.press("Enter")
+    expect(rows).to_have_count(0)
+    tab.open("subject", subject="geo://country/MM")
+    expect(tab.main).to_contain_text("Also known as geo://former/Burma")
+
+
+def a_curator_publishes_a_name_and_decides_anew(stage: Stage, tab: Tab) -> None:
+    tab.open("question", subject="geo://country/BO", predicate="capital")
+    tab.press("Decide")
+    tab.dialog.get_by_role("radio", name="Sucre").check()
+    tab.page.get_by_label("Reason").fill("Constitution, article 6")
+    tab.press("Sign the decision")
+    expect(tab.main).to_contain_text("A curator decided on “Sucre”: Constitution, article 6")
+    tab.page.locator("#account").click()
+    expect(tab.dialog).to_contain_text("all subjects")
+    tab.dialog.get_by_label("Your name").fill("Ann")
+    tab.press("Publish")
+    expect(tab.toast).to_contain_text("Your name is published")
+
+
+def a_decision_on_one_period_leaves_the_others(stage: Stage, tab: Tab) -> None:
+    heading, periods = tab.page.get_by_role("heading", level=1), tab.page.get_by_label("Period")
+    tab.open("subject", subject=PERU)
+    expect(tab.page.get_by_role("link", name="exports, 2020")).to_contain_text("202,000")
+    tab.open("question", subject=PERU, predicate="exports")
+    expect(heading).to_have_text("The exports of PE in 2020 is 202,000")
+    expect(tab.card("Timeline")).not_to_contain_text("201,900")
+    periods.get_by_role("link", name="2019").click()
+    expect(heading).to_contain_text("201,900")
+    tab.press("Decide")
+    tab.dialog.get_by_role("radio", name="141,330").check()
+    tab.page.get_by_label("Reason").fill("Revised")
+    tab.press("Sign the decision")
+    expect(heading).to_contain_text("141,330")
+    periods.get_by_role("link", name="2020").click()
+    expect(heading).to_contain_text("202,000")
+
+
+def learning_begins(stage: Stage, _: Tab) -> None:
+    """It mostly waits for the stable time, so other checks run meanwhile."""
+    stage.learning = threading.Thread(target=stage.command, args=["learn"])
+    stage.learning.start()
+
+
+def learning_ranks_the_sources(stage: Stage, tab: Tab) -> None:
+    if stage.learning:
+        stage.learning.join()
+    tab.open("sources")
+    expect(tab.card("Ranking").get_by_role("row").nth(1)).to_contain_text("%")
