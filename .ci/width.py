@@ -13,7 +13,7 @@ from pathlib import Path
 COLUMNS_MAX = 100
 # What programs write, and data whose bytes count.
 DATA = re.compile(
-    r"\.(csv|gz|json|lock|ods|parquet|svg|xlsx?)$"
+    r"\.(csv|gz|json|lock|ods|parquet|png|svg|xlsx?)$"
     r"|(^|/)(corpus|fixtures|generated|proptest-regressions|snapshots)/"
 )
 # In Markdown, a row of a table or a picture cannot be wrapped.
