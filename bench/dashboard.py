@@ -2,8 +2,8 @@
 """How long each view of the dashboard takes to show its content, in Chromium.
 
 Imports made-up claims of twenty sources into three nodes with default settings. One claim in a
-hundred contradicts another. Each view is opened in a new tab, and then again from another view.
-"Content" is the time until the view's main part is painted, "whole" until nothing is loading.
+hundred contradicts another. Each view is opened once with its modules still to load, and then five
+times more. "Content" is the time until its main part is painted, "whole" until nothing is loading.
 
     bench/dashboard.py                  a million claims, ten thousand conflicts
     bench/dashboard.py --claims 2000
@@ -130,21 +130,23 @@ def report(browser: Browser, base: str, author: str) -> None:
         ("Sources", "sources", {}, ".ranked"),
         ("One source", "source", {"id": author}, ".tile"),
     ]
+    tab = Tab(browser, base)
+    # The first page also starts a process of the browser, which is not the dashboard's time.
+    tab.page.goto(f"{base}v1/health")
+    tab.page.goto(f"{base}#/nowhere", wait_until="commit")
+    loaded_ms, _ = tab.page.evaluate(MEASURE, [None, "h1"])
+    print(f"The page without a view loads in {loaded_ms:,.0f} ms.\n")
     print("| view | first: content | whole | again: content | whole |\n|---|---|---|---|---|")
     for name, view, terms, content in views:
         address = f"{base}#/{view}?{urllib.parse.urlencode(terms)}"
-        tab = Tab(browser, base)
-        tab.page.goto(address, wait_until="commit")
-        first = tab.page.evaluate(MEASURE, [None, content])
-        repeats = []
-        for _ in range(REPEATS):
+        times = []
+        for _ in range(1 + REPEATS):
             tab.open("nowhere")
-            repeats.append(tab.page.evaluate(MEASURE, [address, content]))
-        again = [statistics.median(times) for times in zip(*repeats)]
-        print(
-            f"| {name} | " + " | ".join(f"{ms:,.0f} ms" for ms in first + again) + " |", flush=True
-        )
-        tab.close()
+            times.append(tab.page.evaluate(MEASURE, [address, content]))
+        again = [statistics.median(column) for column in zip(*times[1:])]
+        cells = " | ".join(f"{ms:,.0f} ms" for ms in times[0] + again)
+        print(f"| {name} | {cells} |", flush=True)
+    tab.close("favicon.ico")
 
 
 if __name__ == "__main__":

@@ -41,7 +41,7 @@ class Tab:
     def open(self, view: str, **terms: str) -> None:
         """Goes to a view, anew if it is shown already, and waits for all of its parts."""
         address = f"{self.base}#/{view}?{urllib.parse.urlencode(terms)}"
-        if self.page.url.startswith(self.base):
+        if self.page.url.startswith(f"{self.base}#"):
             self.page.evaluate(GO_TO, address)
         else:
             self.page.goto(address)

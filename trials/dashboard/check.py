@@ -16,7 +16,7 @@ import pictures
 import reading
 import writing
 from browser import Tab, launch
-from claims import write_imports
+from claims import MARKUP, SOURCES, write_imports
 from playwright.sync_api import sync_playwright
 from proxy import dashboard_port
 from stage import Stage
@@ -36,6 +36,8 @@ def claims_are_imported(stage: Stage, tab: Tab) -> None:
         stage.command("import", file)
     # A search waits for the text indexes, which the facets do not.
     stage.ask("/v1/terms")
+    # The titles of sources reach a node a little later than their claims.
+    stage.wait_for("/v1/query", *(f'"title": "{title}"' for title in (*SOURCES, MARKUP)))
 
 
 # Each check finds the cluster as those before it have left it.

@@ -104,6 +104,7 @@ def an_operator_reads_keys_and_audit_and_watches_a_node_die(stage: Stage, tab: T
     tab.page.get_by_role("link", name="Audit").click()
     expect(tab.card("Queries")).to_contain_text("/v1/query")
     look_at(tab, "cluster-audit", stage.pictures)
+    stage.wait_for("/v1/audit/requests?key=hasty", '"status": 429')
     tab.page.get_by_role("link", name="Breakers").click()
     expect(tab.main.get_by_role("row", name="hasty")).to_contain_text("over a limit")
 

@@ -11,7 +11,7 @@ from browser import Tab
 from playwright.sync_api import Browser
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
-from nodes import Cluster, access, fail, get, run, url
+from nodes import Cluster, access, fail, get, run, until, url
 
 
 @dataclass
@@ -37,6 +37,15 @@ class Stage:
     def ask(self, path: str) -> Any:
         status, said = get(self.cluster.ports[0]["BIND"], path)
         return json.loads(said) if status == 200 else fail(f"{path}: {status} {said!r}")
+
+    def wait_for(self, path: str, *texts: str) -> None:
+        """Waits until a reply has these texts, where a view would ask only once."""
+
+        def missing() -> list[str]:
+            reply = json.dumps(self.ask(path))
+            return [text for text in texts if text not in reply]
+
+        until(f"{path} is current", missing, self.cluster.processes)
 
     def answer(self, subject: str, predicate: str) -> Any:
         question = f"subject={subject}&predicate={predicate}&aliases=follow&consistency=all"
