@@ -96,6 +96,7 @@ static_resources:
                         value: >-
                           default-src 'self'; style-src 'self' 'unsafe-inline';
                           img-src 'self' data:; frame-ancestors 'none'
+                      append_action: ADD_IF_ABSENT # the dashboard's own policy allows logins
                     - header: {key: x-content-type-options, value: nosniff}
                     - header: {key: referrer-policy, value: no-referrer}
                   virtual_hosts:
