@@ -188,6 +188,7 @@ fn a_history_and_a_difference_tell_when_and_how_answers_changed() {
             says(1, "geo://KZ", "is", "Astana"),
             says(1, "geo://CM", "is", "Yaounde"),
             peru.clone(),
+            in_year(30, 3, says(3, "geo://KZ", "is", "Almaty")),
         ],
         vec![
             renamed.clone(),
@@ -243,6 +244,15 @@ fn a_history_and_a_difference_tell_when_and_how_answers_changed() {
     assert_eq!(
         history("geo://CM"),
         ["claim false Yaoundé", "claim true Yaounde"]
+    );
+    let past = get(
+        client,
+        "/v1/history",
+        "subject=geo://KZ&predicate=is&valid_at=2000-06-01",
+    );
+    assert_eq!(
+        past["result"]["steps"].as_array().unwrap().len(),
+        steps.len() + 1
     );
     assert_eq!(history("geo://XX"), [""; 0]);
 

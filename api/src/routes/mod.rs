@@ -74,8 +74,8 @@ pub fn routers(database: Arc<dyn Database>, settings: ApiSettings) -> (Router, R
     )
 }
 
-/// The interface for clients: everything under `/v1` but the administration, `/metrics` and
-/// `/docs`.
+/// The interface for clients: everything under `/v1` but the administration, `/metrics`,
+/// `/docs` and the dashboard.
 fn client_router(database: Arc<dyn Database>, settings: ApiSettings, places: Places) -> Router {
     let app = share(database, settings, places, || {
         client_openapi().to_json().unwrap_or_default()
@@ -89,7 +89,7 @@ fn client_router(database: Arc<dyn Database>, settings: ApiSettings, places: Pla
         .merge(behind(&app, RequestAdmission::Streams, streams()))
         .merge(behind(&app, RequestAdmission::Endless, endless()))
         .merge(behind(&app, RequestAdmission::Free, probe::routes()))
-        .merge(elsewhere(&app, docs));
+        .merge(elsewhere(&app, docs.merge(console::dashboard_routes())));
     router.with_state(app)
 }
 

@@ -165,7 +165,7 @@ impl PastQuestion<'_> {
         Ok((before, since))
     }
 
-    /// The statements and the retractions, the earliest first.
+    /// The statements and the retractions of the period that is asked for, the earliest first.
     async fn events<'a>(
         &self,
         all: &'a ResolvedQuestion,
@@ -176,7 +176,19 @@ impl PastQuestion<'_> {
             cause,
             claims,
         };
-        let claims = all.claims.iter();
+        let is_meant = |claim: &&ClaimView| {
+            let validity = claim.assertion.validity;
+            let is_valid_at = |ms: u64| {
+                validity.from().is_none_or(|from| from.ms() <= ms)
+                    && validity.to().is_none_or(|to| ms < to.ms())
+            };
+            match self.plan.valid_at {
+                ValidAt::Any => true,
+                ValidAt::Moment(moment) => is_valid_at(moment.ms()),
+                ValidAt::AsOf => (validity.to()).is_none_or(|to| claim.received_at.ms() < to.ms()),
+            }
+        };
+        let claims = all.claims.iter().filter(is_meant);
         let mut events = Vec::from_iter(claims.map(|it| event(it.received_at, "claim", vec![it])));
         let mut retracted = BTreeMap::<(RecordId, bool), Vec<_>>::new();
         for excluded in &all.resolution.excluded {
@@ -189,8 +201,9 @@ impl PastQuestion<'_> {
             } else {
                 continue;
             };
-            let claims = retracted.entry(by).or_default();
-            claims.extend(all.claims.get(excluded.claim));
+            if let Some(claim) = all.claims.get(excluded.claim).filter(is_meant) {
+                retracted.entry(by).or_default().push(claim);
+            }
         }
         for ((by, has_subject), claims) in retracted.into_iter().take(RETRACTIONS_MAX) {
             let claim = claims.first().filter(|_| has_subject);
