@@ -66,17 +66,24 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
     }
     expect![[r#"
         get /metrics: 200 401 403
+        get /v1/access: 200 400 401 403 429 500 503
         get /v1/aliases: 200 400 401 403 422 429 500 503
         post /v1/aliases: 200 201 400 401 403 408 410 413 415 422 429 500 503 507
         post /v1/assert: 200 201 400 401 403 408 410 413 415 422 429 500 503 507
         get /v1/audit: 200 400 401 403 429 500 503
         get /v1/audit/requests: 200 400 401 403 429 500 503
+        get /v1/authors: 200 400 401 403 422 429 500 503
+        get /v1/authors/{id}: 200 400 401 403 404 410 429 500 503
+        get /v1/changes: 200 400 401 403 422 429 500 503
+        get /v1/cluster: 200 401 403 500 503
         get /v1/constraints: 200 400 401 403 422 429 500 503
+        get /v1/contested: 200 400 401 403 422 429 500 503
         post /v1/epoch: 200 201 400 401 403 408 410 413 415 422 429 500 503 507
         get /v1/feed: 200 400 401 403 429 500 503
         get /v1/gold: 200 400 401 403 422 429 500 503
         post /v1/gold: 200 201 400 401 403 408 410 413 415 422 429 500 503 507
         get /v1/health: 200
+        get /v1/history: 200 400 401 403 422 429 500 503
         get /v1/layered: 200 400 401 403 422 429 500 503
         get /v1/login: 200 400 401 403 404 408 409 413 415 422 429 500 503
         post /v1/login: 200 400 401 403 404 408 409 413 415 422 429 500 503
