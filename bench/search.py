@@ -5,7 +5,7 @@ Imports made-up claims twice, without the index and with it, and then searches a
 some words of a claim, for the beginning of a word, and for a misspelt one. Then restarts the node,
 after a stop and after a kill, and times how soon it searches again.
 
-    bench/search.py                     a million claims, 100 searches a second; 4 min
+    bench/search.py                     a million claims, 100 searches a second; 10 min
     bench/search.py --claims 100000
 """
 
