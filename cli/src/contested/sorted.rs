@@ -49,7 +49,9 @@ impl ContestedCommand {
             }
             let ContestedList { result, meta } = understood(reply.taken()?)?;
             if meta.survey.complete || is_part {
-                return Ok((meta.survey.complete && !meta.survey.truncated).then_some(result));
+                // Only a scan tells whether lost records concern these subjects.
+                let is_whole = !(meta.survey.truncated || meta.page.may_be_incomplete);
+                return Ok((meta.survey.complete && is_whole).then_some(result));
             }
             let before = std::mem::replace(&mut checked, meta.survey.questions_checked);
             setbacks += u32::from(checked <= before || meta.survey.passes > 0);
