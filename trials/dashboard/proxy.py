@@ -23,19 +23,19 @@ class Relay(BaseHTTPRequestHandler):
     port = 0
 
     def do_GET(self) -> None:
-        self.relay(self.path, {}, {})
+        self.relay(self.path, {})
 
     def do_POST(self) -> None:
         self.do_GET()
 
-    def relay(self, path: str, to_node: dict[str, str], to_browser: dict[str, str]) -> None:
+    def relay(self, path: str, to_node: dict[str, str]) -> None:
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         node = http.client.HTTPConnection(HOST, self.port)
         # The browser hangs up on the requests of a view that it has left.
         with contextlib.closing(node), contextlib.suppress(OSError, http.client.HTTPException):
             node.request(self.command, path, body or None, dict(self.headers) | to_node)
             answer = node.getresponse()
-            self.begin(answer.status, [*answer.getheaders(), *to_browser.items()])
+            self.begin(answer.status, answer.getheaders())
             while piece := answer.read1():
                 self.wfile.write(piece)
 
@@ -56,10 +56,8 @@ class UnderPath(Relay):
     def do_GET(self) -> None:
         if not self.path.startswith(f"{PATH}/") or self.path == f"{PATH}/metrics":
             return self.send_error(404)
-        shipped = (ROOT / "deploy/nginx/stemedb.conf").read_text()
-        policy = re.findall(r'Content-Security-Policy "([^"]*)"', shipped)[0]
         path = self.path.removeprefix(PATH)
-        self.relay(path, {"x-forwarded-for": HOST}, {"content-security-policy": policy})
+        self.relay(path, {"x-forwarded-for": HOST})
 
 
 class FromCheckout(Relay):

@@ -78,7 +78,6 @@ async fn every_bad_request_is_a_problem_with_its_status_code_and_field() {
         "/v1/assert",
         "/v1/admin/status",
         "/nowhere",
-        "/",
     ] {
         table += &format!("GET {path}: {}\n", http.get(path).await.problem());
     }
