@@ -22,7 +22,10 @@ import { termList, termsOf } from "./facets.js";
 
 /** @import { Author, Child, Dispute } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
-/** @typedef {{ author: Author, shared: number, agreed: number, agreed_losing: number }} Likeness */
+/**
+ * @typedef {{ author: Author, shared: number, agreed: number, agreed_losing: number }}
+ *   SimilarAuthor
+ */
 /** @typedef {{ result: { questions: Dispute[] }, meta: { cursor: string | null } }} Page */
 
 const DISPUTES_PER_PAGE = 6;
@@ -32,14 +35,14 @@ export async function show(visit) {
   const { id = "" } = visit.terms;
   if (!/^[0-9a-f]{64}$/.test(id)) throw new Error("This address names no source.");
   visit.command = command("search", [], { agent: id });
-  const [likenesses, withdrawal] = [h("div"), h("div")];
-  /** @param {{ author: Author | null, resembles: Likeness[] }} reply */
+  const [resembling, withdrawal] = [h("div"), h("div")];
+  /** @param {{ author: Author | null, resembles: SimilarAuthor[] }} reply */
   const render = ({ author, resembles }) => {
     visit.title = author ? authorName(author) : shortId(id);
     const closest = resembles.toSorted((one, other) => agreement(other) - agreement(one));
-    likenesses.replaceChildren(...closest.map(likeness));
+    resembling.replaceChildren(...closest.map(similarAuthor));
     if (!resembles.length) {
-      likenesses.append(nothing("No other source sides with it in a dispute."));
+      resembling.append(nothing("No other source sides with it in a dispute."));
     }
     if (author?.source) withdrawal.replaceChildren(withdrawalHint(author.source.id));
     return author ? profile(author) : heading(visit.title, null);
@@ -79,7 +82,7 @@ export async function show(visit) {
       ),
       h(
         "div.stack.wide",
-        card("Whom it resembles", null, likenesses),
+        card("Whom it resembles", null, resembling),
         card(
           "What it says",
           h("a.link", { href: addressOf("find", { agent: id }) }, "All claims"),
@@ -142,17 +145,17 @@ function disputes(visit, role, lack, cell) {
   return surveyed(visit, "v1/contested", terms, render);
 }
 
-/** @param {Pick<Likeness, "shared" | "agreed">} likeness */
+/** @param {Pick<SimilarAuthor, "shared" | "agreed">} similar */
 function agreement({ shared, agreed }) {
   return shared ? agreed / shared : 0;
 }
 
-/** @param {Likeness} likeness */
-function likeness({ author, shared, agreed, agreed_losing }) {
+/** @param {SimilarAuthor} similar */
+function similarAuthor({ author, shared, agreed, agreed_losing }) {
   const share = agreement({ shared, agreed });
   const title = "Both state the same losing value, which suggests that one copies the other";
   return h(
-    "a.likeness",
+    "a.similar-author",
     { href: addressOf("source", { id: author.agent_id }) },
     h("bdi.name", authorName(author)),
     h("strong", percent(share)),
