@@ -57,6 +57,9 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
     if let Some(support) = claims.support().filter(|_| claims.rule == Rule::Evidence) {
         return evidence(decision, support, claims);
     }
+    if let Some(tie) = tied_count(decision, claims) {
+        return tie + &beside(decision, claims);
+    }
     let winner = &decision.winner;
     let first = decision.runners_up.first();
     // Where only the id parts the winner from a claim that agrees, the reason is about another.
@@ -97,6 +100,12 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
             other_value(decision, claims),
         ),
         DecidingReason::HigherTier => match second {
+            Some(second) if claims.support().is_some() => format!(
+                "its tier, {}, outranks that of the best runner-up, {}",
+                tier(winner, claims),
+                tier(second, claims)
+            ),
+            // Answers under version 4, which tell no support, keep their bytes.
             Some(second) => {
                 format!(
                     "it counts as {}, the best runner-up as {}",
@@ -128,6 +137,25 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
         quoted(winner, claims),
         beside(decision, claims)
     )
+}
+
+/// The sentence for a tie under a lens that counts authors; none under version 4.
+fn tied_count(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<String> {
+    let counts = matches!(claims.rule, Rule::Consensus | Rule::VoteAwareConsensus);
+    claims.support().filter(|_| counts)?;
+    let tiebreaks = [
+        (DecidingReason::TieNewer, "it is newer"),
+        (DecidingReason::TieMoreAuthors, "more authors hold it"),
+        (DecidingReason::TieSmallerId, "its id is the smaller"),
+    ];
+    let (_, why) = tiebreaks.iter().find(|(it, _)| *it == decision.reason)?;
+    let value = quoted(&decision.winner, claims);
+    let rival = quoted(opponent(decision, claims)?, claims);
+    let support = claims.weight(&decision.winner)?.0;
+    Some(format!(
+        "A tie: {value} and {rival} have the same support, {support} each. {value} is first only \
+         as {why}."
+    ))
 }
 
 fn beside(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
@@ -179,8 +207,9 @@ fn evidence(
             format!("{tied} weigh the same. {value} is first only as {why}")
         }
         (None, None, Some(rival)) if decision.reason == DecidingReason::HigherTier => format!(
-            "{value} is stated by {sources}. It counts as {}, the best opposing claim as {}",
+            "{value} is stated by {sources}. Its tier, {}, outranks that of {}, {}",
             tier(winner, claims),
+            quoted(rival, claims),
             tier(rival, claims)
         ),
         (None, None, _) => match outweighed(support, claims) {
