@@ -245,6 +245,8 @@ fn answer(client: &NodeClient, subject: &str) -> String {
     let parameters = [
         ("subject", subject.to_owned()),
         ("lens", "authority".to_owned()),
+        // The writers' claims are candidates only if they are asked for.
+        ("lifecycle", "deprecated".to_owned()),
     ];
     let reply = client.get("/v1/query", &parameters).unwrap();
     let answer: Value = reply.taken().unwrap();

@@ -116,7 +116,7 @@ impl<'a> DemoWriter<'a> {
 
     /// Brings one claim to its end.
     fn write(&mut self, n: u64) -> Result<(), CommandFailure> {
-        let subject = format!("demo://writer/{}/{n}", self.number + 1);
+        let subject = format!("test://writer/{}/{n}", self.number + 1);
         let (id, line) = self
             .claim(&subject, n)
             .map_err(|refusal| refused(&refusal))?;
@@ -177,7 +177,9 @@ impl<'a> DemoWriter<'a> {
             object: Object::Text(number),
             confidence: Confidence::new(1.0)?,
             source_class: SourceClass::Anecdotal,
-            lifecycle: Lifecycle::Proposed,
+            // Stored and replicated like any claim, but in no answer: so the load shows neither
+            // among the sources nor among the changes.
+            lifecycle: Lifecycle::Deprecated,
             source_hash: None,
             parent_hash: None,
             epoch: None,
