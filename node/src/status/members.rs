@@ -54,6 +54,12 @@ impl StatusReporter {
                 } else {
                     self.node.peers.report(*node, REPORT_DEADLINE).await
                 };
+                // Findings go by the noted reports, and must not contradict these figures.
+                if let Ok(report) = &report {
+                    self.node
+                        .reports
+                        .note(*node, report.clone(), self.node.now());
+                }
                 (*node, member, report.ok())
             });
         let reports = join_all(ask).await;
