@@ -3,10 +3,13 @@
 
 use crate::key_metrics::KeyMetrics;
 use ::cluster::anti_entropy::write_delay::ClientWrites;
-use api::database::{AckLevel, HttpObservation, RepairPeer, RepairStatus, ReportedFinding};
+use api::database::{
+    AckLevel, HttpObservation, NodeGauges, RepairPeer, RepairStatus, ReportedFinding,
+};
 use model::lens::Lens;
 use prometheus::core::Collector;
 use prometheus::process_collector::ProcessCollector;
+use prometheus::proto::Metric;
 use prometheus::{
     GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
     IntGaugeVec, Opts, Registry, TextEncoder,
@@ -612,12 +615,37 @@ impl NodeMetrics {
 
     /// Updates the age of the newest complete backup, if there is one.
     pub fn age_backup(&self, now_ms: u64) {
-        let begun_ms = self.backed_up_at_ms.load(Ordering::Relaxed);
-        if begun_ms > 0 {
-            let age = Duration::from_millis(now_ms.saturating_sub(begun_ms));
+        if let Some(age) = self.age_of_backup(now_ms) {
             self.backup_age
                 .with_label_values::<&str>(&[])
                 .set(age.as_secs_f64());
+        }
+    }
+
+    fn age_of_backup(&self, now_ms: u64) -> Option<Duration> {
+        let begun_ms = self.backed_up_at_ms.load(Ordering::Relaxed);
+        (begun_ms > 0).then(|| Duration::from_millis(now_ms.saturating_sub(begun_ms)))
+    }
+
+    /// The figures for an overview. It reads only series that exist: asking for one by its labels
+    /// would create it, and a disk with 0 bytes free raises an alert.
+    #[expect(clippy::cast_possible_truncation, reason = "they are whole numbers")]
+    pub fn gauges(&self, now_ms: u64) -> NodeGauges {
+        let series = |metric: &dyn Collector| {
+            let families = metric.collect().into_iter();
+            families.flat_map(|mut family| family.take_metric())
+        };
+        let bytes = |part: &Metric| part.get_gauge().get_value() as u64;
+        let fullest = series(&self.disk_free).min_by_key(bytes);
+        let labels = fullest.as_ref().map(Metric::get_label);
+        let size = series(&self.disk_size).find(|part| Some(part.get_label()) == labels);
+        let requests = series(&self.http_requests).map(|it| it.get_counter().get_value() as u64);
+        NodeGauges {
+            claims_stored: self.assertions.get(),
+            requests_answered: requests.sum(),
+            disk_free_bytes: fullest.as_ref().map(bytes),
+            disk_size_bytes: size.as_ref().map(bytes),
+            backup_age_s: self.age_of_backup(now_ms).map(|age| age.as_secs()),
         }
     }
 

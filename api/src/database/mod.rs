@@ -56,7 +56,9 @@ pub use repair::{
 };
 pub use reports::{ClusterGlance, ClusterReport, NodeReport, NodeReports, StatusReport};
 pub use search::{CountPage, CountPlan, SearchPage, SearchPlan};
-pub use status::{CompactionReport, HttpObservation, NodeIdentity, NodeStatus, ReadinessPart};
+pub use status::{
+    CompactionReport, HttpObservation, NodeGauges, NodeIdentity, NodeStatus, ReadinessPart,
+};
 pub use trace::{GoldPage, HiddenAncestors, JudgingRecord, NamedEvidence, RecordTrace};
 pub use write::{
     AckLevel, BackupCopies, DurableRecord, EraseError, ErasureOrder, ErasureReceipt, SubmitError,
@@ -346,6 +348,11 @@ pub trait Database: Send + Sync + 'static {
 
     /// All metrics in Prometheus' text format, version 0.0.4.
     fn metrics(&self) -> String;
+
+    /// Those of the metrics that an overview shows. Cheap.
+    fn gauges(&self) -> NodeGauges {
+        NodeGauges::default()
+    }
 
     /// Monotonic time since some fixed moment: with it requests are timed, since this crate has no
     /// clock.

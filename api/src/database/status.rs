@@ -59,6 +59,22 @@ pub struct NodeStatus {
     pub uptime_s: u64,
 }
 
+/// The few metrics of a node that an overview shows.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+pub struct NodeGauges {
+    /// Claims stored since the node started.
+    pub claims_stored: u64,
+    /// Requests answered since the node started.
+    pub requests_answered: u64,
+    /// Bytes available on the file system of the log or the index, whichever has fewer; null until
+    /// that is measured.
+    pub disk_free_bytes: Option<u64>,
+    /// The size of that file system.
+    pub disk_size_bytes: Option<u64>,
+    /// Seconds since the newest complete backup was begun; null if there is none.
+    pub backup_age_s: Option<u64>,
+}
+
 /// What a compaction did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Compaction)]

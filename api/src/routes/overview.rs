@@ -4,7 +4,7 @@
 use super::describe::{AdminProblems, ExportProblems};
 use super::{App, DescribedRoutes, admin, keys};
 use crate::access::{ListedKey, OwnRights};
-use crate::database::{NodeReport, RepairStatus, StatusReport};
+use crate::database::{NodeGauges, NodeReport, RepairStatus, StatusReport};
 use crate::problem::RequestFault;
 use crate::query::{self, AccessQuery};
 use axum::Json;
@@ -22,6 +22,8 @@ const FORWARDING: [&str; 3] = ["forwarded", "x-forwarded-for", "x-forwarded-prot
 pub(crate) struct ClusterOverview {
     /// The node that was asked, a summary of the cluster, and the findings.
     status: StatusReport,
+    /// Counters, free space and the age of the backup, of the node that was asked.
+    gauges: NodeGauges,
     /// Every node; empty if this node cannot tell of the cluster now.
     nodes: Vec<NodeReport>,
     /// Repair between this node and its peers.
@@ -76,6 +78,7 @@ pub(crate) async fn cluster_overview(
     );
     Ok(Json(ClusterOverview {
         status: status?.0,
+        gauges: database.observe()?.gauges(),
         nodes: nodes.map(|Json(all)| all.nodes).unwrap_or_default(),
         repair,
         keys: keys.ok().map(|Json(all)| all.keys),

@@ -24,7 +24,7 @@ use api::database::{
     CountPlan, CountingAlias, CurrentAuthorities, Database, DatabaseFuture, DatedRuling,
     DefinedPredicate, EraseError, ErasureOrder, ErasureReceipt, ExportPage, ExportPosition, Feed,
     FeedError, FeedPlan, FileCopies, GoldPage, HttpObservation, LearningOrder, LearningReport,
-    LoginError, MembershipChange, NodeIdentity, NodeJudgement, NodeStatus, NodeView,
+    LoginError, MembershipChange, NodeGauges, NodeIdentity, NodeJudgement, NodeStatus, NodeView,
     OperatorRuling, QueryPlan, ReadError, ReadinessPart, RecordError, RecordTrace, RepairStatus,
     RepairSteering, ReportedFinding, SearchPage, SearchPlan, ServedRequest, Speaks, StoredEnvelope,
     SubjectErasure, SubjectErasureOrder, SubmitError, SubmitTerms, Versions, WriteReceipt,
@@ -545,6 +545,10 @@ impl Database for SharedDatabase {
             .feed
             .set(i64::try_from(self.0.relays.readers()).unwrap_or(i64::MAX));
         self.0.state.metrics.text()
+    }
+
+    fn gauges(&self) -> NodeGauges {
+        self.0.state.metrics.gauges(self.0.state.clock.wall_ms())
     }
 
     fn monotonic(&self) -> Duration {
