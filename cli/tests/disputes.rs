@@ -5,9 +5,10 @@ use crate::aliased_reads::{
 };
 use crate::support::cluster::until;
 use crate::support::{claim, key};
+use api::json::envelope_json;
 use cli::client::NodeClient;
-use model::record::{Brief, Retraction};
-use model::{Record, RecordBody};
+use model::record::{Authors, Brief, Content, Retraction, Source, SourceClass};
+use model::{Record, RecordBody, Timestamp, acceptance};
 use serde_json::{Value, json};
 
 /// A page of a survey that is complete.
@@ -30,6 +31,30 @@ fn rows(list: &Value, row: impl Fn(&Value) -> String) -> Vec<String> {
 
 fn held(answer: &Value) -> String {
     rows(&answer["values"], |value| value["value"].to_string()).join("+")
+}
+
+fn change(it: &Value) -> String {
+    let (before, after) = (held(&it["before"]), held(&it["after"]));
+    format!("{} {} {before}>{after}", it["subject"], it["kind"])
+}
+
+/// The rows of a list, from pages of one entry at most.
+fn paged(
+    client: &NodeClient,
+    path: &str,
+    query: &str,
+    list: &str,
+    row: impl Fn(&Value) -> String,
+) -> Vec<String> {
+    let (mut all, mut cursor) = (Vec::new(), String::new());
+    loop {
+        let page = get(client, path, &format!("limit=1&{query}{cursor}"));
+        all.extend(rows(&page["result"][list], &row));
+        match page["meta"]["cursor"].as_str() {
+            Some(next) => cursor = format!("&cursor={next}"),
+            None => return all,
+        }
+    }
 }
 
 /// The contested questions with what holds, from pages of two.
@@ -94,6 +119,11 @@ fn disputes_are_sorted_counted_and_kept_current_at_every_node_and_for_each_key()
     let counts = json!({"substance": 3, "near_numbers": 0, "spelling": 1});
     let first = surveyed(client, "/v1/contested", "");
     assert_eq!(first["result"]["counts"], counts);
+    let bolivia = get(client, "/v1/query", "subject=geo://BO&predicate=is");
+    assert_eq!(
+        first["result"]["questions"][2]["values"],
+        bolivia["result"]["answers"][0]["values"]
+    );
     assert_eq!(contested(client, "prefix=hr://"), all[1..2]);
     assert_eq!(contested(client, "kind=spelling").len(), 1);
     let by = |number, role| contested(client, &format!("author={}&role={role}", agent(number)));
@@ -173,8 +203,124 @@ fn disputes_are_sorted_counted_and_kept_current_at_every_node_and_for_each_key()
         all.taken().map(drop)
     });
     assert_eq!(contested(client, ""), ["geo://FR Lyon", "hr://ann chief"]);
-    let nodes = get(client, "/v1/cluster", "")["nodes"].clone();
-    assert_eq!(nodes.as_array().unwrap().len(), 3);
+    let overview = get(client, "/v1/cluster", "");
+    assert_eq!(overview["nodes"].as_array().unwrap().len(), 3);
+    let gauge = |name: &str| overview["gauges"][name].as_u64();
+    assert!(gauge("requests_answered") > Some(10), "{overview}");
+    assert!(
+        gauge("disk_size_bytes") > gauge("disk_free_bytes"),
+        "{overview}"
+    );
+    assert_eq!(gauge("backup_age_s"), None);
+}
+
+#[test]
+fn the_finding_of_missing_copies_ends_when_their_count_is_zero() {
+    let mut cluster = AliasCluster::start();
+    let client = &cluster.0.clients[0].clone();
+    let status = || get(client, "/v1/cluster", "")["status"].clone();
+    let finds_missing = |status: &Value| status["findings"].to_string().contains(" not on all ");
+    cluster.0.kill(2);
+    let mut number = 0;
+    until("copies are missing", || {
+        number += 1;
+        let claim = says(1, &format!("n://{number}"), "is", "new");
+        let body = envelope_json(claim.envelope());
+        client
+            .post("/v1/assert", &[], "application/json", &body)
+            .unwrap();
+        finds_missing(&status()).then_some(()).ok_or("none yet")
+    });
+    cluster.0.run(2);
+    until("no copy is missing", || {
+        let status = status();
+        let none = json!({"records": 0, "is_exact": true});
+        let is_whole = status["cluster"]["under_replicated"] == none;
+        assert!(!(is_whole && finds_missing(&status)), "{status}");
+        is_whole.then_some(()).ok_or(status)
+    });
+}
+
+#[test]
+fn a_survey_that_may_not_wait_shows_one_page_of_questions_and_goes_on_from_there() {
+    let cluster = AliasCluster::start();
+    let client = &cluster.0.clients[0];
+    let says_of =
+        |author, number: u32, value| says(author, &format!("n://{number:04}"), "is", value);
+    let mut claims = Vec::from_iter((0..1_100).map(|number| says_of(1, number, "a")));
+    claims.extend((990..1_100).map(|number| says_of(2, number, "b")));
+    cluster.store(&claims);
+
+    let first = get(client, "/v1/contested", "wait_ms=0");
+    let survey =
+        json!({"complete": false, "passes": 0, "questions_checked": 1_000, "truncated": false});
+    assert_eq!(first["meta"]["survey"], survey);
+    assert_eq!(first["result"]["total"], 10);
+    let all = surveyed(client, "/v1/contested", "limit=1000");
+    assert_eq!(all["result"]["total"], 110);
+    assert_eq!(all["result"]["questions"].as_array().unwrap().len(), 100);
+    let too_long = client.get("/v1/contested?wait_ms=5001", &[]).unwrap();
+    assert!(String::from_utf8_lossy(&too_long.body).contains("from 0 to 5000"));
+}
+
+/// A source of the first author, and then its claims on these subjects.
+fn import(timestamp: u64, values: &[(&str, &str)]) -> Vec<Record> {
+    let signed = |body| acceptance::sign(body, &[key(1)]).unwrap();
+    let source = signed(RecordBody::Source(Box::new(Source {
+        authors: Authors::new(vec![agent(1)]).unwrap(),
+        timestamp: Timestamp::from_ms(timestamp).unwrap(),
+        title: Brief::new("Atlas").unwrap(),
+        url: Brief::new("").unwrap(),
+        content: Content::new("").unwrap(),
+        source_class: SourceClass::Expert,
+    })));
+    let id = source.id();
+    let claims = values.iter().map(|(subject, value)| {
+        let claim = later(1, subject, value, timestamp).into_envelope();
+        let (RecordBody::Assertion(mut claim), _) = claim.into_parts() else {
+            panic!("it is no claim");
+        };
+        claim.source_hash = Some(id);
+        signed(RecordBody::Assertion(claim))
+    });
+    [source].into_iter().chain(claims).collect()
+}
+
+#[test]
+fn the_changes_of_an_import_are_those_on_its_subjects_while_it_ran() {
+    let cluster = AliasCluster::start();
+    let first = import(1, &[("geo://KZ", "Astana"), ("geo://PE", "Lima")]);
+    let second = import(
+        2,
+        &[
+            ("geo://FR", "Paris"),
+            ("geo://KZ", "Nur-Sultan"),
+            ("geo://PE", "Lima"),
+        ],
+    );
+    let unused = import(3, &[]);
+    cluster.store(&first);
+    // This source comes after one of its claims, and another author writes meanwhile.
+    cluster.store(&second[1..2]);
+    cluster.store(&[second[0].clone(), says(2, "geo://BO", "is", "Sucre")]);
+    cluster.store(&second[2..]);
+    cluster.store(&[later(1, "geo://KZ", "Aqmola", 3), unused[0].clone()]);
+
+    let changes = |client: &NodeClient, import: &[Record]| {
+        let query = format!("source={}", import[0].id());
+        paged(client, "/v1/changes", &query, "changes", change)
+    };
+    let renamed = ["geo://FR new >Paris", "geo://KZ changed Astana>Nur-Sultan"];
+    for client in &cluster.0.clients {
+        assert_eq!(
+            changes(client, &first),
+            ["geo://KZ new >Astana", "geo://PE new >Lima"]
+        );
+        assert_eq!(changes(client, &second), renamed);
+        assert_eq!(changes(client, &unused), [""; 0]);
+    }
+    let team = &cluster.clients_with(&["read geo://KZ"])[0];
+    assert_eq!(changes(team, &second), renamed[1..]);
 }
 
 #[test]
@@ -204,22 +350,10 @@ fn a_history_and_a_difference_tell_when_and_how_answers_changed() {
         let now = get(client, "/v1/query", "prefix=nobody");
         now["meta"]["as_of"].as_str().unwrap().to_owned()
     });
-    // Every page has one entry at most.
-    let paged = |path, query: &str, list: &str, row: &dyn Fn(&Value) -> String| {
-        let (mut all, mut cursor) = (Vec::new(), String::new());
-        loop {
-            let page = get(client, path, &format!("limit=1&{query}{cursor}"));
-            all.extend(rows(&page["result"][list], row));
-            match page["meta"]["cursor"].as_str() {
-                Some(next) => cursor = format!("&cursor={next}"),
-                None => return all,
-            }
-        }
-    };
 
     let history = |subject: &str| {
         let question = format!("subject={subject}&predicate=is");
-        paged("/v1/history", &question, "steps", &|step| {
+        paged(client, "/v1/history", &question, "steps", |step| {
             let as_of = step["as_of"].as_str().unwrap();
             let then = get(client, "/v1/query", &format!("{question}&as_of={as_of}"));
             assert_eq!(
@@ -258,10 +392,7 @@ fn a_history_and_a_difference_tell_when_and_how_answers_changed() {
 
     let changes = |more: &str| {
         let query = format!("from={}&to={}&{more}", times[0], times[1]);
-        paged("/v1/changes", &query, "changes", &|it| {
-            let (before, after) = (held(&it["before"]), held(&it["after"]));
-            format!("{} {} {before}>{after}", it["subject"], it["kind"])
-        })
+        paged(client, "/v1/changes", &query, "changes", change)
     };
     let all = [
         "geo://FR new >Paris",

@@ -2,11 +2,12 @@
 
 use super::claims::NumberedClaims;
 use super::{
-    Answer, ClaimObject, Conflict, Decimal, HeldAnswer, NamedSource, ShownReliability, Word,
+    Answer, ClaimObject, Conflict, Decimal, HeldAnswer, NamedSource, ShownReliability,
+    SupportedValue, Word, values,
 };
 use crate::database::{AnswerDetail, ResolvedQuestion};
 use model::comparison::{ConflictKind, UNIT_META_KEY};
-use model::lens::LensConflict;
+use model::lens::{LensConflict, LensOutcome};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,6 +15,8 @@ use utoipa::ToSchema;
 
 /// What a stronger kind of conflict adds to the weight: more than any score, in billionths.
 const KIND_WEIGHT: u64 = 2_000_000_000;
+/// The most values whose support a contested question shows.
+const SUPPORTED_VALUES_MAX: usize = 100;
 
 /// One page of the contested questions.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
@@ -74,6 +77,9 @@ pub struct ListedConflict<A = Answer> {
     pub answer: A,
     /// The answer of the default lens.
     pub holds: HeldAnswer,
+    /// The first 100 values with their support under that lens, as `/v1/query` gives them.
+    #[serde(default)]
+    pub values: Vec<SupportedValue>,
     /// With `role=decides`, that answer without the author's claims.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -227,4 +233,14 @@ pub fn conflict_weight(kind: ConflictKind, score: f64, spread: f64) -> u64 {
 /// The skeptic's conflict as clients are told it.
 pub(crate) fn shown_conflict(answer: &ResolvedQuestion, conflict: &LensConflict) -> Conflict {
     NumberedClaims::of(answer, AnswerDetail::Brief).conflict(conflict)
+}
+
+/// The values of an answer with their support, best first; none unless its lens picks a winner.
+pub(crate) fn supported_values(answer: &ResolvedQuestion) -> Vec<SupportedValue> {
+    let LensOutcome::Decision(decision) = &answer.resolution.outcome else {
+        return Vec::new();
+    };
+    let claims = NumberedClaims::of(answer, AnswerDetail::Brief);
+    let support = values::support(decision.as_ref(), SUPPORTED_VALUES_MAX - 1, claims);
+    support.values.unwrap_or_default()
 }

@@ -191,7 +191,10 @@ impl DisputeLedger {
             pairs.all(|(one, next)| one.authors == next.authors)
         };
         self.set_lone_author(question, authors.first().copied().filter(|_| is_alone));
+        self.set_conflict(question, conflict);
+    }
 
+    fn set_conflict(&mut self, question: &Question, conflict: Option<WorstConflict>) {
         let before = self.disputes.remove(question);
         self.dispute_bytes -= before.as_ref().map_or(0, |_| bytes_of(question));
         let has_room = self.dispute_bytes < DISPUTE_BYTES_MAX;
@@ -320,4 +323,67 @@ impl DisputeLedger {
 
 fn bytes_of(question: &Question) -> usize {
     DISPUTE_BYTES + 2 * (question.subject.as_str().len() + question.predicate.as_str().len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::comparison::ConflictKind;
+    use model::record::{Predicate, Subject};
+
+    const CONFLICT: WorstConflict = WorstConflict {
+        kind: ConflictKind::Substance,
+        verdict: ConflictVerdict::Contested,
+        is_settled: false,
+        score: 1.0,
+        spread: 1.0,
+        weight: 1,
+        moment: None,
+        other_periods: 0,
+    };
+
+    /// Its subject is long, so that few fill a ledger.
+    fn question(number: usize) -> Question {
+        Question {
+            subject: Subject::new(format!("{number:06}{}", "x".repeat(1_000)).as_str()).unwrap(),
+            predicate: Predicate::new("is").unwrap(),
+        }
+    }
+
+    fn author(number: usize) -> AgentId {
+        AgentId(*blake3::hash(&number.to_be_bytes()).as_bytes())
+    }
+
+    #[test]
+    fn disputes_beyond_the_limit_are_left_out_until_there_is_room() {
+        let mut ledger = DisputeLedger::default();
+        let room = DISPUTE_BYTES_MAX.div_ceil(bytes_of(&question(0)));
+        for number in (0..room).chain([0]) {
+            ledger.set_conflict(&question(number), Some(CONFLICT));
+        }
+        assert!(!ledger.is_truncated());
+        ledger.set_conflict(&question(room), Some(CONFLICT));
+        assert!(ledger.is_truncated());
+        assert_eq!(ledger.disputes().count(), room);
+
+        ledger.begin_pass();
+        ledger.set_conflict(&question(0), None);
+        ledger.set_conflict(&question(room), Some(CONFLICT));
+        ledger.end_pass();
+        assert!(!ledger.is_truncated());
+        assert_eq!(ledger.bytes(), bytes_of(&question(room)));
+    }
+
+    #[test]
+    fn authors_beyond_the_limit_are_left_out() {
+        let mut ledger = DisputeLedger::default();
+        let question = question(0);
+        for number in (0..AUTHORS_MAX).chain([0]) {
+            assert!(ledger.meet(author(number), None, &question).is_some());
+        }
+        assert!(!ledger.is_truncated());
+        assert_eq!(ledger.meet(author(AUTHORS_MAX), None, &question), None);
+        assert!(ledger.is_truncated());
+        assert_eq!(ledger.tallies().len(), AUTHORS_MAX);
+    }
 }

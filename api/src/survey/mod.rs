@@ -73,7 +73,8 @@ struct SurveyPass {
 }
 
 impl DisputeSurveys {
-    /// The survey of what a request may read, once it is complete or `wait` has passed.
+    /// The survey of what a request may read, once it is complete or `wait` has passed. It takes
+    /// one step at least.
     pub(crate) async fn advanced(
         &self,
         database: GuardedDatabase<'_>,
@@ -81,10 +82,20 @@ impl DisputeSurveys {
         wait: Duration,
     ) -> Result<(OwnedMutexGuard<DisputeSurvey>, SurveyProgress), RequestFault> {
         let deadline = database.monotonic() + wait;
-        let mut survey = self.of(database.reads()?).lock_owned().await;
-        let complete = Box::pin(survey.advance(database, depth, deadline)).await?;
+        let shared = self.of(database.reads()?);
+        let mut survey = Arc::clone(&shared).lock_owned().await;
+        let is_current = Box::pin(survey.read_news(database)).await?;
+        while survey.has_work(depth) {
+            Box::pin(survey.step(database, depth, deadline)).await?;
+            if database.monotonic() >= deadline {
+                break;
+            }
+            // Requests take turns, so that a long wait of one does not hold up another.
+            drop(survey);
+            survey = Arc::clone(&shared).lock_owned().await;
+        }
         let progress = SurveyProgress {
-            complete,
+            complete: is_current && !survey.has_work(depth),
             passes: survey.passes,
             questions_checked: survey.ledger.checked(),
             truncated: survey.ledger.is_truncated(),
@@ -108,13 +119,8 @@ impl DisputeSurveys {
 }
 
 impl DisputeSurvey {
-    /// Takes one step at least. Returns whether nothing is left to do.
-    async fn advance(
-        &mut self,
-        database: GuardedDatabase<'_>,
-        depth: SurveyDepth,
-        deadline: Duration,
-    ) -> Result<bool, RequestFault> {
+    /// Finds out what is to be done. Returns whether the feed was read to its end.
+    async fn read_news(&mut self, database: GuardedDatabase<'_>) -> Result<bool, RequestFault> {
         let now = database.present().await?;
         let is_outdated = |(began, rulings, lenses): (Stamp, usize, LensSettings)| {
             (rulings, lenses) != (database.rulings(), now.lenses)
@@ -123,30 +129,38 @@ impl DisputeSurvey {
         if self.began.is_none_or(is_outdated) {
             self.news.call_for_a_pass();
         }
-        let is_current = self.news.read(database, now.as_of).await?;
-        let mut is_first_step = true;
-        loop {
-            let needs_sides = depth == SurveyDepth::Sides && self.ledger.lacks_sides();
-            if !(self.news.has_any() || self.pass.is_some() || needs_sides) {
-                return Ok(is_current);
-            }
-            if !std::mem::take(&mut is_first_step) && database.monotonic() >= deadline {
-                return Ok(false);
-            }
-            if self.news.has_subjects() {
-                self.revisit(database).await?;
-            } else if needs_sides {
-                sides::find_some(database, &mut self.ledger).await?;
-            } else if self.pass.is_some() {
-                self.scan(database, deadline).await?;
-            } else {
-                let now = database.present().await?;
-                self.began = Some((now.as_of, database.rulings(), now.lenses));
-                self.news.begin_pass(now.as_of);
-                self.ledger.begin_pass();
-                self.pass = Some(SurveyPass::default());
-            }
+        self.news.read(database, now.as_of).await
+    }
+
+    fn has_work(&self, depth: SurveyDepth) -> bool {
+        self.news.has_any() || self.pass.is_some() || self.needs_sides(depth)
+    }
+
+    fn needs_sides(&self, depth: SurveyDepth) -> bool {
+        depth == SurveyDepth::Sides && self.ledger.lacks_sides()
+    }
+
+    /// Does a bounded part of the work.
+    async fn step(
+        &mut self,
+        database: GuardedDatabase<'_>,
+        depth: SurveyDepth,
+        deadline: Duration,
+    ) -> Result<(), RequestFault> {
+        if self.news.has_subjects() {
+            return self.revisit(database).await;
         }
+        if self.needs_sides(depth) {
+            return sides::find_some(database, &mut self.ledger).await;
+        }
+        if self.pass.is_none() {
+            let now = database.present().await?;
+            self.began = Some((now.as_of, database.rulings(), now.lenses));
+            self.news.begin_pass(now.as_of);
+            self.ledger.begin_pass();
+            self.pass = Some(SurveyPass::default());
+        }
+        self.scan(database, deadline).await
     }
 
     /// Goes over the next page of all questions, or as much of it as the time allows.
@@ -240,4 +254,24 @@ async fn listed(
         }
     }
     Ok(page)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::SubjectPrefix;
+
+    #[test]
+    fn beyond_the_limit_the_survey_that_was_used_longest_ago_is_dropped() {
+        let surveys = DisputeSurveys::default();
+        let of_team = |number: usize| {
+            let prefix = SubjectPrefix::parse(&format!("team://{number}")).unwrap();
+            surveys.of(&SubjectScope::of([&prefix]))
+        };
+        let first: Vec<_> = (0..SURVEYS_MAX).map(of_team).collect();
+        assert!(Arc::ptr_eq(&of_team(0), &first[0]));
+        of_team(SURVEYS_MAX);
+        assert!(Arc::ptr_eq(&of_team(0), &first[0]));
+        assert!(!Arc::ptr_eq(&of_team(1), &first[1]));
+    }
 }

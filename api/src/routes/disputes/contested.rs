@@ -2,7 +2,7 @@
 
 use crate::answer::{
     ConflictCounts, ContestedList, ContestedMeta, ContestedResult, Decimal, HeldAnswer,
-    ListedConflict, PrintedAnswer, print_part,
+    ListedConflict, PrintedAnswer, print_part, supported_values,
 };
 use crate::database::ClaimWindow;
 use crate::problem::RequestFault;
@@ -14,6 +14,7 @@ use crate::routes::served::Requester;
 use crate::survey::{Dispute, DisputeLedger, SurveyDepth, WorstConflict, about};
 use axum::extract::RawQuery;
 use axum::response::Response;
+use futures_util::future::try_join;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::Question;
 use model::comparison::ConflictKind;
@@ -139,14 +140,13 @@ async fn answered(
     (question, conflict): &(Question, WorstConflict),
 ) -> Result<Option<(ListedConflict<PrintedAnswer>, AnswerFacts)>, RequestFault> {
     let database = app.database()?;
-    let held = async |without| {
-        let mut plan = about(question, None, conflict.moment);
+    let ask = |lens, without| {
+        let mut plan = about(question, lens, conflict.moment);
         plan.filter.without = without;
-        let answer = Box::pin(database.query(plan)).await?.answers.pop();
-        Ok::<_, RequestFault>(HeldAnswer::of(answer.as_deref()))
+        Box::pin(database.query(plan))
     };
-    let plan = about(question, Some(Rule::Skeptic.into()), conflict.moment);
-    let page = Box::pin(database.query(plan)).await?;
+    let (page, mut held) = try_join(ask(Some(Rule::Skeptic.into()), None), ask(None, None)).await?;
+    let held = held.answers.pop();
     let Some(answer) = page.answers.first() else {
         return Ok(None);
     };
@@ -164,9 +164,13 @@ async fn answered(
         valid_at,
         other_periods: conflict.other_periods,
         answer: print_part(answer, SHOWN_CLAIMS),
-        holds: held(None).await?,
+        holds: HeldAnswer::of(held.as_deref()),
+        values: held.as_deref().map(supported_values).unwrap_or_default(),
         without: match request.author {
-            Some((author, AuthorRole::Decides)) => Some(held(Some(author)).await?),
+            Some((author, AuthorRole::Decides)) => {
+                let answer = ask(None, Some(author)).await?.answers.pop();
+                Some(HeldAnswer::of(answer.as_deref()))
+            }
             Some((_, AuthorRole::Loses)) | None => None,
         },
     };
