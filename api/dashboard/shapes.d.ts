@@ -75,6 +75,7 @@ export interface Answer extends Question {
   beside?: Claim[];
   runners_up?: Claim[];
   excluded: Excluded[];
+  reason?: string;
   explanation?: string;
   confidence?: number;
   confidence_kind?: string;
@@ -88,7 +89,6 @@ export interface Answer extends Question {
 
 export interface Position extends Stated {
   variants?: ClaimObject[];
-  share: number | null;
   authors: string[];
   claims: Claim[];
 }
@@ -105,6 +105,7 @@ export interface Dispute extends Question {
   other_periods: number;
   answer: { conflict: { values: Position[] } };
   holds: Held;
+  values: ValueRow[];
   without?: Held;
 }
 
@@ -253,6 +254,13 @@ export interface Cluster {
       is_open: boolean;
       under_replicated: { records: number; is_exact: boolean };
     } | null;
+  };
+  gauges: {
+    claims_stored: number;
+    requests_answered: number;
+    disk_free_bytes: number | null;
+    disk_size_bytes: number | null;
+    backup_age_s: number | null;
   };
   nodes: NodeReport[];
   repair: { is_paused: boolean; peers: RepairPeer[] } | null;

@@ -47,6 +47,8 @@ CHECKS: tuple[Callable[[Stage, Tab], None], ...] = (
     reading.the_first_load_is_small_and_every_file_is_served,
     reading.find_shows_what_is_here_and_narrows_by_facets,
     reading.a_new_user_learns_who_disagrees_since_when_and_why,
+    reading.a_tie_is_marked_and_shares_are_the_same_in_the_queue,
+    reading.the_overview_shows_content_after_one_count,
     reading.a_claim_opens_to_its_proof_and_a_forged_one_fails,
     reading.a_view_shows_its_command_and_its_json,
     reading.a_subject_has_a_line_for_each_predicate,
@@ -65,6 +67,7 @@ CHECKS: tuple[Callable[[Stage, Tab], None], ...] = (
     operating.the_cluster_is_shown_with_its_quarantine,
     operating.a_key_with_one_prefix_sees_only_that,
     operating.a_login_returns_to_its_view_and_ends_with_its_key,
+    operating.disks_backups_and_rates_show_behind_a_load_balancer,
     operating.an_operator_reads_keys_and_audit_and_watches_a_node_die,
 )
 

@@ -1,6 +1,7 @@
 """Proxies, keys, logins, and a node that is down."""
 
 import json
+import re
 
 from browser import INSECURE_HOST, Tab
 from claims import KZ, SECRET
@@ -26,7 +27,7 @@ def it_works_under_the_path_of_a_proxy(stage: Stage, _: Tab) -> None:
         # An open cluster does not show its state to whoever reaches the proxy.
         tab.open("cluster")
         expect(tab.main).to_contain_text("You may not see this")
-        tab.close(FORBIDDEN, "/metrics")
+        tab.close(FORBIDDEN)
 
 
 def an_insecure_origin_reads_and_says_why_it_cannot_sign(stage: Stage, _: Tab) -> None:
@@ -92,6 +93,27 @@ def a_login_returns_to_its_view_and_ends_with_its_key(stage: Stage, tab: Tab) ->
     states = [key["state"] for key in keys if key["name"] == "login:ann@example.com"]
     require(states == ["revoked"], "the key of a login ends with it")
     tab.check_errors(UNAUTHORIZED)
+
+
+def disks_backups_and_rates_show_behind_a_load_balancer(stage: Stage, _: Tab) -> None:
+    class Balancer(UnderPath):
+        turn = 0
+
+        def do_GET(self) -> None:
+            if self.path.endswith("/v1/cluster"):
+                self.port = stage.cluster.ports[Balancer.turn]["BIND"]
+            super().do_GET()
+
+    with proxy(Balancer, stage.port) as port:
+        tab = stage.tab(f"http://127.0.0.1:{port}{PATH}/")
+        tab.open("cluster")
+        use_key(tab, new_key(stage, "watch", "--operate"))
+        shown = r"Requests a second[\d.,]+Free on disk\d.*Last backup"
+        expect(tab.card("This node")).to_contain_text(re.compile(shown))
+        Balancer.turn = 1
+        expect(tab.main.get_by_text("Free on disk")).to_have_count(2)
+        look_at(tab, "cluster-balanced", stage.pictures)
+        tab.close(UNAUTHORIZED)
 
 
 def an_operator_reads_keys_and_audit_and_watches_a_node_die(stage: Stage, tab: Tab) -> None:

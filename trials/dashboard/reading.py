@@ -11,6 +11,7 @@ from proxy import FILES
 from stage import Stage, require
 
 FIRST_LOAD_BYTES_MAX = 200_000
+SHARES = "bars => bars.map((bar) => Number(bar.style.getPropertyValue('--share')).toFixed(4))"
 
 
 def an_empty_database_says_how_to_fill_it(stage: Stage, tab: Tab) -> None:
@@ -84,6 +85,32 @@ def a_new_user_learns_who_disagrees_since_when_and_why(stage: Stage, tab: Tab) -
     expect(tab.main).to_contain_text("won because it is newer")
 
 
+def a_tie_is_marked_and_shares_are_the_same_in_the_queue(stage: Stage, tab: Tab) -> None:
+    tab.open("question", subject="geo://country/BO", predicate="capital")
+    shares = tab.card("Who says what").locator(".bar").evaluate_all(SHARES)
+    lenses = tab.card("What each lens says")
+    for untied in ("best supported", "surest author"):
+        expect(lenses.get_by_role("link", name=untied).locator(".badge")).to_have_count(0)
+    lenses.get_by_role("link", name="most authors tie").click()
+    expect(tab.main).to_contain_text("have the same support, 2 each")
+    expect(tab.main.locator(".marks .badge")).to_have_text("tied")
+    tab.open("contested", prefix="geo://country/BO")
+    queued = tab.card("Queue").locator(".bar").evaluate_all(SHARES)
+    require(queued == shares and len(set(shares)) == 2, f"the shares {queued} are {shares}")
+
+
+def the_overview_shows_content_after_one_count(stage: Stage, tab: Tab) -> None:
+    held: list[Route] = []
+    others = re.compile(r"/v1/(contested|terms\?by=(prefix|source))")
+    tab.page.route(others, lambda route: held.append(route))
+    tab.page.get_by_role("link", name="Find", exact=True).click()
+    expect(tab.card("Predicates")).to_contain_text("capital")
+    for route in held:
+        route.continue_()
+    tab.page.unroute(others)
+    expect(tab.card("Sources")).to_contain_text("Gazetteer")
+
+
 def a_claim_opens_to_its_proof_and_a_forged_one_fails(stage: Stage, tab: Tab) -> None:
     tab.open("question", subject=KZ, predicate="capital")
     tab.card("Who says what").get_by_role("button", name="Atlas").click()
@@ -128,6 +155,7 @@ def a_subject_has_a_line_for_each_predicate(stage: Stage, tab: Tab) -> None:
 def sources_are_ranked_and_each_has_a_profile(stage: Stage, tab: Tab) -> None:
     tab.open("sources")
     expect(tab.main).to_contain_text("until stemedb learn has run")
+    expect(tab.main).not_to_contain_text("reliability", ignore_case=True)
     tab.page.get_by_role("link", name="Gazetteer").click()
     expect(tab.card("Where it loses")).to_contain_text("it says La Paz")
     expect(tab.card("Whom it resembles").get_by_role("link", name="Wiki")).to_contain_text("alike")

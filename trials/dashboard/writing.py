@@ -132,3 +132,4 @@ def learning_ranks_the_sources(stage: Stage, tab: Tab) -> None:
         stage.learning.join()
     tab.open("sources")
     expect(tab.card("Ranking").get_by_role("row").nth(1)).to_contain_text("%")
+    expect(tab.main).to_contain_text("Ranked by reliability")

@@ -7,7 +7,8 @@ import { notice, prose } from "./blocks.js";
 /** @import { Child, Survey, Terms } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
 
-/** How long each further request advances an incomplete survey. */
+/** How long a view's first request advances an incomplete survey, and how long each further one. */
+const FIRST_WAIT_MS = 20;
 const SURVEY_WAIT_MS = 1000;
 const SURVEY_PAUSE_MS = 100;
 /** A placeholder that stays for less than this only flickers. */
@@ -65,7 +66,7 @@ export function more(label, load) {
  */
 export async function surveyed(visit, path, terms, render) {
   const place = h("div.surveyed");
-  /** @param {number} [wait_ms] */
+  /** @param {number} wait_ms */
   const advance = async (wait_ms) => {
     const reply = await visit.get(path, { ...terms, wait_ms });
     /** @type {Survey} */
@@ -79,7 +80,7 @@ export async function surveyed(visit, path, terms, render) {
   const follow = async () => {
     while (await visit.pause(SURVEY_PAUSE_MS) && !await advance(SURVEY_WAIT_MS));
   };
-  if (!await advance()) follow().catch((error) => place.append(failure(error)));
+  if (!await advance(FIRST_WAIT_MS)) follow().catch((error) => place.append(failure(error)));
   return place;
 }
 

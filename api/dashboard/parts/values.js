@@ -6,6 +6,7 @@ import { badge } from "./blocks.js";
 import { icon } from "./icons.js";
 
 /** @import { Answer, Author, Claim, ClaimObject, Held, Meta, Stated } from "../shapes.d.ts" */
+/** @import { ValueRow } from "../shapes.d.ts" */
 
 /** The strongest first. */
 export const TIERS = [
@@ -95,10 +96,32 @@ export function standing(answer) {
   if (isOfOtherPeriods(answer)) return badge("plain", icon("clock"), "other periods");
   if (winner === null) return badge("plain", words(answer.excluded[0]?.reason ?? "no claim"));
   if (opposing && conflict_kind === "near_numbers") return badge("plain", "≈ near numbers");
-  if (opposing) return badge("opposes", icon("split"), answer.tie ? "tied" : "contested");
+  if (opposing) return badge("opposes", icon("split"), isTied(answer) ? "tied" : "contested");
   const sources = values?.[0]?.sources ?? supporting + 1;
   if (sources > 1) return badge("holds", icon("check"), `${grouped(sources)} agree`);
   return badge("plain", "1 source");
+}
+
+/** Whether an opposing value is as good by the lens's own measure. @param {Answer} answer */
+export function isTied({ tie, reason, lens, winner, runners_up = [], values }) {
+  if (tie || !reason?.startsWith("tie_")) return Boolean(tie);
+  if (lens?.endsWith("consensus")) return true;
+  // The other lenses compare claims, and the one that is level may agree with the winner.
+  const rival = runners_up.find((claim) => values?.[claim.value_row ?? 0]?.stance === "opposed");
+  return rival?.weight !== undefined && rival.weight === winner?.weight &&
+    (lens !== "authority" || rival.effective_tier === winner.effective_tier);
+}
+
+/**
+ * A value's share of the evidence, which those of a weaker tier lack. Under a lens that weighs no
+ * values it is the share of the sources.
+ *
+ * @param {ValueRow} row
+ * @param {ValueRow[]} rows
+ */
+export function shareOf(row, rows) {
+  if (rows.some((one) => one.share !== undefined)) return row.share;
+  return row.sources / rows.reduce((sum, one) => sum + one.sources, 0);
 }
 
 /** Whether nothing holds only because no claim is valid now. @param {Answer} answer */
@@ -108,7 +131,8 @@ export function isOfOtherPeriods({ winner, excluded }) {
 
 /** @param {string} name */
 export function tier(name) {
-  return h("span.tier", { "--strength": TIERS.length - TIERS.indexOf(name) }, name);
+  const title = `Tiers of sources, the strongest first: ${TIERS.join(", ")}`;
+  return h("span.tier", { title, "--strength": TIERS.length - TIERS.indexOf(name) }, name);
 }
 
 /**

@@ -75,7 +75,7 @@ async function compare(visit, terms) {
     const { result, meta } = await visit.get("v1/changes", {
       ...terms,
       cursor,
-      limit: cursor && CHANGES_MAX,
+      limit: cursor ? CHANGES_MAX : ROWS_PER_PAGE,
     });
     /** @type {Change[]} */
     const changes = result.changes;
@@ -104,7 +104,7 @@ async function compare(visit, terms) {
       }
       const goOn = h("button.link", { onclick: readOn }, "Go on");
       fill(status, cursor && h("p.footnote", "More questions remain to be compared. ", goOn));
-      if (!cursor) fill(status, remark(counts, checked, terms));
+      if (!cursor) fill(status, remark(counts, terms));
     } catch (error) {
       fill(status, failure(error));
     }
@@ -121,11 +121,11 @@ async function compare(visit, terms) {
   );
 }
 
-/** @param {Record<string, number>} counts @param {number} checked @param {Terms} terms */
-function remark(counts, checked, { source }) {
+/** @param {Record<string, number>} counts @param {Terms} terms */
+function remark(counts, { source }) {
   if (!KINDS.some((kind) => counts[kind])) return nothing("No answer changed.");
   const advice = "All of these are new in this time. Pick one import to see what it changed.";
-  return counts.new === checked && !source && h("p.footnote", advice);
+  return !counts.changed && !counts.gone && !source && h("p.footnote", advice);
 }
 
 /** A list that grows, and shows a page of its changes at a time. @param {Visit} visit */

@@ -58,7 +58,11 @@ export async function show(visit) {
     h("span", keys.split(" ").map((key) => h("kbd", key)), action)
   );
   return [
-    heading("Contested", "Questions on which sources disagree, those of substance first."),
+    heading(
+      "Contested",
+      "Questions on which sources disagree, those of substance first. A bar shows a value’s " +
+        "share in the answer; it is empty if a stronger tier outranks the value.",
+    ),
     h("div.toolbar", kinds, filters(visit)),
     h("section.card.queue", { "aria-label": "Queue" }, h("p.shortcuts", shortcuts), list),
   ];

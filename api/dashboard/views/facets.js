@@ -63,7 +63,10 @@ export async function descended(visit, filters, page) {
  * @param {(filter: Terms) => string} linkTo
  */
 export function termList(visit, by, terms, linkTo) {
-  const sorted = terms.toSorted((one, other) => other.claims - one.claims);
+  const sorted = terms.toSorted((one, other) =>
+    other.claims - one.claims ||
+    (one.title ?? "").localeCompare(other.title ?? "", "en", { numeric: true })
+  );
   /** @param {Term} term */
   const entry = ({ name, title, claims }) => {
     const isSubject = by === "prefix" && !name.endsWith("/");

@@ -82,7 +82,7 @@ async function pageOfHits(visit, terms, cursor) {
   /** @type {{ answer: Answer }[]} */
   const hits = result.hits;
   if (!hits.length && !cursor && !meta.cursor) {
-    const advice = "Try fewer words, or remove a filter. Replaced claims do not match.";
+    const advice = "Try fewer words, or remove a filter. Only claims that count match.";
     return empty("h2", "Nothing found", h("p", advice));
   }
   const guessed = meta.guessed_words?.join(", ");

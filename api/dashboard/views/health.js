@@ -1,18 +1,9 @@
 // The health of a cluster, kept current: findings first, then figures and nodes.
 
 import { fill, h } from "../dom.js";
-import {
-  bytes,
-  capitalised,
-  clock,
-  command,
-  counted,
-  duration,
-  grouped,
-  words,
-} from "../format.js";
+import { capitalised, clock, command, counted, duration, grouped, words } from "../format.js";
 import { Refusal } from "../login.js";
-import { badge, bar, card, facts, prose, tile } from "../parts/blocks.js";
+import { badge, card, facts, prose, tile } from "../parts/blocks.js";
 import { icon } from "../parts/icons.js";
 import { failure } from "../parts/loading.js";
 import { Gauges } from "./gauges.js";
@@ -34,18 +25,19 @@ const TONES = {
 /** @param {Visit} visit */
 export async function health(visit) {
   visit.command = command("status");
-  const gauges = new Gauges(visit.signal);
+  const gauges = new Gauges();
   const [outage, findings, figures, nodes, own] = [part(), part(), part(), part(), part()];
   let heardAt = 0;
   const update = async () => {
-    /** @type {[Cluster, void]} */
-    const [cluster] = await Promise.all([visit.get("v1/cluster"), gauges.read()]);
+    /** @type {Cluster} */
+    const cluster = await visit.get("v1/cluster");
+    gauges.add(cluster);
     heardAt = Date.now();
     outage.show(null);
     findings.show(verdict(cluster));
     figures.show(tiles(cluster));
     nodes.show(zones(cluster));
-    own.show(thisNode(cluster, gauges));
+    own.show(gauges.cards());
   };
   /** @param {Error} error */
   const tell = (error) => {
@@ -188,31 +180,6 @@ function repairOf({ state, records_moved, records_wanted, seconds_left }) {
   if (state !== "repairing") return state === "same" ? "in sync" : state;
   const left = seconds_left === null ? "" : `, ${duration(seconds_left)} left`;
   return `${grouped(records_moved)} of ${grouped(records_wanted)}${left}`;
-}
-
-/** @param {Cluster} cluster @param {Gauges} gauges */
-function thisNode({ status }, gauges) {
-  const stored = `${counted(status.records, "record")}, up for ${duration(status.uptime_s)}`;
-  const [free, size] = [gauges.of("disk_free_bytes"), gauges.of("disk_size_bytes")];
-  const backupAge = gauges.of("backup_age_seconds");
-  const used = `log ${bytes(status.log_bytes)}, index ${bytes(status.index_bytes)}`;
-  const lack = "Rates, free space and the backup’s age come from `/metrics`, which your key or " +
-    "a load balancer does not let this page read.";
-  return card(
-    "This node",
-    stored,
-    !gauges.isReadable ? h("p.nothing", `On disk: ${used}. `, prose(lack)) : h(
-      "div.tiles.inset",
-      gauges.rateTile("Claims a second", "assertions_total"),
-      gauges.rateTile("Requests a second", "http_requests_total"),
-      free !== undefined && size
-        ? tile("Free on disk", bytes(free), bar("plain", 1 - free / size), used)
-        : tile("On disk", bytes(status.log_bytes + status.index_bytes), used),
-      backupAge === undefined
-        ? tile("Last backup", "None", h("code", "stemedb backup"), " makes one")
-        : tile("Last backup", `${duration(backupAge)} ago`, "later writes are in no backup"),
-    ),
-  );
 }
 
 /** @param {number} count */

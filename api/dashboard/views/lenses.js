@@ -2,7 +2,8 @@
 
 import { h } from "../dom.js";
 import { words } from "../format.js";
-import { heldIn, heldValues, isSame, value } from "../parts/values.js";
+import { badge } from "../parts/blocks.js";
+import { heldIn, heldValues, isSame, isTied, value } from "../parts/values.js";
 
 /** @import { Answer, Claim, Question } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
@@ -12,7 +13,7 @@ const RULES = {
   evidence: "best supported",
   recency: "newest claim",
   consensus: "most authors",
-  vote_aware_consensus: "authors and votes",
+  vote_aware_consensus: "with votes",
   authority: "strongest tier",
   trust_aware_authority: "confidence × trust",
   confidence: "surest author",
@@ -34,9 +35,14 @@ export async function lenses(visit, question, shown) {
     const answer = lens === shown.lens ? shown : await under(lens);
     return h(
       "a.lens",
-      { href: visit.link({ lens }), "aria-current": lens === shown.lens && "true" },
+      {
+        href: visit.link({ lens }),
+        title: answer.explanation,
+        "aria-current": lens === shown.lens && "true",
+      },
       h("span.name", words(lens)),
       h("small", rule),
+      isTied(answer) && badge("plain", "tie"),
       h("span.says", { class: toneOf(answer.winner) }, heldValues(heldIn(answer))),
     );
   });

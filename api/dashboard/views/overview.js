@@ -10,7 +10,7 @@ import { heldValues, isSame, rivals } from "../parts/values.js";
 import { access } from "../session.js";
 import { descended, termList, termsOf } from "./facets.js";
 
-/** @import { Dispute, Terms } from "../shapes.d.ts" */
+/** @import { Dispute, Term, Terms } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
 /** @import { Facet, TermPage } from "./facets.js" */
 
@@ -24,28 +24,27 @@ export async function overview(visit) {
     const cluster = h("a.link", { href: "#/cluster" }, "Go to the cluster");
     return empty("h2", "Your key may not read claims", cluster);
   }
-  const [prefixes, predicates, sources] = await Promise.all([
-    termsOf(visit, "prefix", {}),
-    termsOf(visit, "predicate", {}),
-    termsOf(visit, "source", {}),
-  ]);
+  // Each count is a pass over the index, so only one stands before the first content.
+  const predicates = await termsOf(visit, "predicate", {});
   if (!predicates.terms.length) return firstSteps();
+  const prefixes = termsOf(visit, "prefix", {});
+  const sources = termsOf(visit, "source", {});
   /** @param {Facet} by @param {TermPage} page */
   const list = (by, { terms }) =>
     terms.length
       ? termList(visit, by, terms, (/** @type {Terms} */ filter) => addressOf("find", filter))
       : nothing("No claim cites a source.");
-  const whole = predicates.cursor ? prefixes : predicates;
-  const claims = whole.terms.reduce((sum, term) => sum + term.claims, 0);
+  const whole = predicates.cursor ? prefixes : Promise.resolve(predicates);
+  const claims = figure(whole, (term) => term.claims);
   const contested = h("span", "…");
-  const subjects = descended(visit, {}, prefixes).then((page) => list("prefix", page));
+  const subjects = prefixes.then(async (page) => list("prefix", await descended(visit, {}, page)));
   return h(
     "div.stack.wide",
     h(
       "div.tiles",
-      tile("Claims", atLeast(claims, whole), "each signed by its author"),
+      tile("Claims", claims, "each signed by its author"),
       tile("Predicates", atLeast(predicates.terms.length, predicates), "kinds of question"),
-      tile("Sources", atLeast(sources.terms.length, sources), "documents that claims cite"),
+      tile("Sources", figure(sources, () => 1), "documents that claims cite"),
       tile("Contested", contested, "questions in dispute"),
     ),
     card(
@@ -57,9 +56,24 @@ export async function overview(visit) {
       "div.columns",
       card("Subjects", "claims", later(subjects)),
       card("Predicates", "claims", list("predicate", predicates)),
-      card("Sources", "claims", list("source", sources)),
+      card("Sources", "claims", later(sources.then((page) => list("source", page)))),
     ),
   );
+}
+
+/**
+ * A sum over terms, once they are there. Their card tells of a failure.
+ *
+ * @param {Promise<TermPage>} coming
+ * @param {(term: Term) => number} amount
+ */
+function figure(coming, amount) {
+  const shown = h("span", "…");
+  coming
+    .then((page) => atLeast(page.terms.reduce((sum, term) => sum + amount(term), 0), page))
+    .catch(() => "–")
+    .then((text) => shown.textContent = text);
+  return shown;
 }
 
 /** @param {number} count @param {TermPage} page */

@@ -9,7 +9,7 @@ import { icon } from "../parts/icons.js";
 import { later } from "../parts/loading.js";
 import { fallbackPeriod, periodLabel, periodsOf } from "../parts/periods.js";
 import { crumbs, nameOf } from "../parts/subjects.js";
-import { heldIn, heldValues, standing, tier, value, who } from "../parts/values.js";
+import { heldIn, heldValues, shareOf, standing, tier, value, who } from "../parts/values.js";
 import { access, covers } from "../session.js";
 import { AS_COMMANDS } from "../visit.js";
 import { lenses } from "./lenses.js";
@@ -177,7 +177,6 @@ function periods(visit, answer) {
 
 /** @param {Visit} visit @param {Answer} answer @param {Row[]} rows @param {Meta} meta */
 function valuesCard(visit, answer, rows, meta) {
-  const sources = rows.reduce((sum, row) => sum + row.sources, 0);
   const isWeighed = rows.some((row) => row.share !== undefined);
   /** @param {Claim} claim */
   const line = (claim) =>
@@ -191,8 +190,7 @@ function valuesCard(visit, answer, rows, meta) {
     );
   const shown = rows.map((row) => {
     const tone = row.stance === "opposed" ? "opposes" : answer.decision ? "decided" : "holds";
-    const share = isWeighed ? row.share : row.sources / sources;
-
+    const share = shareOf(row, rows);
     const spellings = row.variants?.map((object) => value({ object }));
     const rest = row.claims.slice(CLAIMS_SHOWN);
     return h(

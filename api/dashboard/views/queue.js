@@ -7,7 +7,7 @@ import { bar } from "../parts/blocks.js";
 import { toast, toastFailure } from "../parts/dialog.js";
 import { icon } from "../parts/icons.js";
 import { questionTitle } from "../parts/subjects.js";
-import { isSame, tier, TIERS, value, valueText, who } from "../parts/values.js";
+import { isSame, shareOf, tier, TIERS, value, valueText, who } from "../parts/values.js";
 
 /** @import { Dispute, Meta } from "../shapes.d.ts" */
 /** @import { Choice } from "../signing/forms.js" */
@@ -220,10 +220,14 @@ export class Queue {
  *
  * @returns {Option[]}
  */
-function optionsOf({ answer: { conflict }, holds, kind }, meta) {
+function optionsOf({ answer: { conflict }, holds, values, kind }, meta) {
   const isBySpelling = kind === "spelling" || conflict.values.length === 1;
   const options = conflict.values.flatMap((position) => {
     const spellings = [position.object, ...position.variants ?? []];
+    const row = values.find(({ object, unit }) =>
+      unit === position.unit && spellings.some((one) => isSame(one, object))
+    );
+    const share = (row && shareOf(row, values)) ?? 0;
     const groups = isBySpelling ? spellings.map((object) => [object]) : [spellings];
     return groups.map((group) => {
       const claims = position.claims.filter((claim) =>
@@ -238,7 +242,7 @@ function optionsOf({ answer: { conflict }, holds, kind }, meta) {
         valid_from: claims[0]?.valid_from,
         valid_to: claims[0]?.valid_to,
         who: names.slice(0, SOURCES_NAMED).join(", ") + (rest > 0 ? ` and ${rest} more` : ""),
-        share: (position.share ?? 0) * claims.length / Math.max(1, position.claims.length),
+        share: share * claims.length / Math.max(1, position.claims.length),
         tier: TIERS.find((name) => claims.some((claim) => claim.effective_tier === name)) ?? "",
         isChosen: Boolean(held),
       };

@@ -1,7 +1,7 @@
-// Sources: all authors, the most reliable first.
+// Sources: all authors, by their learned reliability or else by the disputes that they win.
 
 import { addressOf } from "../address.js";
-import { h } from "../dom.js";
+import { fill, h } from "../dom.js";
 import { command, grouped, percent } from "../format.js";
 import { bar, empty, heading, notice, prose, table } from "../parts/blocks.js";
 import { more, surveyed } from "../parts/loading.js";
@@ -12,16 +12,22 @@ import { authorName, tier } from "../parts/values.js";
 /** @typedef {{ authors: Author[], cursor: string | null }} Page */
 
 const COLUMNS = ["Source", "Tier", "Reliability", "In disputes", "#Decides", "#Alone"];
+const BY_RELIABILITY = "Ranked by reliability, which is learned from how their claims agree.";
+const BY_WINS = "Ordered by the share of disputes that they win.";
 const PAGE = { limit: 50 };
 
 /** @param {Visit} visit */
 export async function show(visit) {
   visit.title = "Sources";
   visit.command = command("learn --dry-run");
+  const lead = h("span", "Who makes the claims, and how each fares in disputes.");
   /** @param {Author[]} before @param {Page} page @returns {Child} */
   const ranking = (before, { authors, cursor }) => {
     const all = [...before, ...authors];
-    const shown = table(COLUMNS, all.map(row));
+    /** @param {unknown} _ @param {number} at */
+    const isShown = (_, at) => COLUMNS[at] !== "Reliability" || all[0].reliability;
+    const rows = all.map(row).map((cells) => cells.filter(isShown));
+    const shown = table(COLUMNS.filter(isShown), rows);
     const next = async () => {
       const longer = ranking(all, await visit.get("v1/authors", { ...PAGE, cursor }));
       shown.remove();
@@ -34,9 +40,12 @@ export async function show(visit) {
     if (!page.authors.length) {
       return isComplete && empty("h2", "No sources yet", h("p", "Each import adds its sources."));
     }
-    const advice = "All sources count as equally reliable until `stemedb learn` has run.";
+    // An incomplete survey may not have read yet what was learned.
+    const isLearned = Boolean(page.authors[0].reliability);
+    if (isLearned || isComplete) fill(lead, isLearned ? BY_RELIABILITY : BY_WINS);
+    const advice = "Sources of one tier count as equally reliable until `stemedb learn` has run.";
     return [
-      !page.authors[0].reliability && notice("plain", "info", prose(advice)),
+      !isLearned && isComplete && notice("plain", "info", prose(advice)),
       h("section.card", { "aria-label": "Ranking" }, ranking([], page)),
       h(
         "p.footnote",
@@ -45,10 +54,7 @@ export async function show(visit) {
       ),
     ];
   };
-  return [
-    heading("Sources", "Ranked by reliability, which is learned from how their claims agree."),
-    await surveyed(visit, "v1/authors", PAGE, render),
-  ];
+  return [heading("Sources", lead), await surveyed(visit, "v1/authors", PAGE, render)];
 }
 
 /** @param {Author} author @param {number} at */
