@@ -17,6 +17,11 @@ use rkyv::bytecheck::CheckBytes;
 use rkyv::rancor::Error;
 use rkyv::ser::allocator::ArenaHandle;
 use rkyv::{Archive, Serialize};
+use std::any::Any;
+use std::fmt;
+
+/// Room for the archive of an ordinary claim.
+const ARCHIVE_BYTES: usize = 1 << 10;
 
 /// What `$known` comes to with `$body` as the type of the body of this kind, or `$opaque` where no
 /// type is known.
@@ -111,7 +116,7 @@ where
             body: body.clone(),
             signatures: signatures.to_vec(),
         },
-        Vec::new(),
+        Vec::with_capacity(ARCHIVE_BYTES),
     )
 }
 
@@ -130,7 +135,37 @@ pub struct StoredRecord {
     home: Home,
     stamp: Stamp,
     kind: ArchiveKind,
-    archive: Vec<u8>,
+    archive: CheckedArchive,
+}
+
+type ClaimInPlace<'a> = Option<&'a ArchivedStoredBody<Assertion>>;
+
+self_cell::self_cell! {
+    /// An archive, and the claim in it if it has one: a query looks at each claim many times.
+    struct CheckedArchive {
+        owner: Box<[u8]>,
+        #[covariant]
+        dependent: ClaimInPlace,
+    }
+    impl {PartialEq, Eq}
+}
+
+impl CheckedArchive {
+    fn of(archive: &[u8], is_claim: bool) -> Self {
+        Self::new(archive.into(), |bytes| is_claim.then(|| access(bytes))?)
+    }
+}
+
+impl Clone for CheckedArchive {
+    fn clone(&self) -> Self {
+        Self::of(self.borrow_owner(), self.borrow_dependent().is_some())
+    }
+}
+
+impl fmt::Debug for CheckedArchive {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.borrow_owner().fmt(f)
+    }
 }
 
 impl StoredRecord {
@@ -145,12 +180,17 @@ impl StoredRecord {
             archive,
             ..
         } = *record;
-        Self::checked(kind, archive).then(|| Self {
+        let checked = CheckedArchive::of(archive, kind == ArchiveKind::Assertion);
+        let is_well_formed = match checked.borrow_dependent() {
+            Some(claim) => claim.is_well_formed(),
+            None => Self::checked(kind, archive),
+        };
+        is_well_formed.then_some(Self {
             id,
             home,
             stamp,
             kind,
-            archive: archive.to_vec(),
+            archive: checked,
         })
     }
 
@@ -195,16 +235,33 @@ impl StoredRecord {
 
     /// The archive.
     pub fn archive(&self) -> &[u8] {
-        &self.archive
+        self.archive.borrow_owner()
+    }
+
+    /// The assertion in place, if it is one.
+    pub fn assertion(&self) -> Option<&ArchivedStoredBody<Assertion>> {
+        *self.archive.borrow_dependent()
+    }
+
+    /// The archive in place, if it has a body of type `B`. That of a claim is not checked again.
+    fn in_place<B>(&self) -> Option<&ArchivedStoredBody<B>>
+    where
+        B: Archive<Archived: for<'a> CheckBytes<HighValidator<'a, Error>>> + 'static,
+    {
+        match self.assertion() {
+            Some(claim) => <dyn Any>::downcast_ref(claim),
+            None => access(self.archive()),
+        }
     }
 
     /// The envelope, decoded; `None` only if the archive breaks a rule that every release has kept.
     pub fn to_envelope(&self) -> Option<Envelope> {
         by_kind!(self.kind, Known => {
-            let signed = rkyv::from_bytes::<StoredBody<Known>, Error>(&self.archive).ok()?;
+            let signed = self.in_place::<Known>()?;
+            let signed = rkyv::deserialize::<StoredBody<Known>, Error>(signed).ok()?;
             Envelope::new(signed.body.into(), signed.signatures).ok()
         }, opaque => {
-            let signed = rkyv::from_bytes::<StoredOpaque, Error>(&self.archive).ok()?;
+            let signed = rkyv::from_bytes::<StoredOpaque, Error>(self.archive()).ok()?;
             let StoredOpaque { authors, canonical, signatures } = signed;
             Envelope::new(
                 RecordBody::Opaque(Box::new(OpaqueBody { home: self.home, authors, canonical })),
@@ -217,7 +274,7 @@ impl StoredRecord {
     /// The signatures, in the order of the authors; read in place.
     pub fn signatures(&self) -> Vec<Signature> {
         let signatures = by_kind!(self.kind,
-            Known => access::<Known>(&self.archive).map(|signed| signed.signatures.as_slice()),
+            Known => self.in_place::<Known>().map(|signed| signed.signatures.as_slice()),
             opaque => self.opaque().map(|signed| signed.signatures.as_slice())
         );
         signatures
@@ -230,7 +287,7 @@ impl StoredRecord {
     /// The authors, ascending; read in place.
     pub fn agents(&self) -> Vec<AgentId> {
         let agents = by_kind!(self.kind,
-            Known => access::<Known>(&self.archive).map(|signed| signed.body.agents()),
+            Known => self.in_place::<Known>().map(|signed| signed.body.agents()),
             opaque => self.opaque().map(|signed| signed.authors.as_slice())
         );
         agents
@@ -254,7 +311,7 @@ impl StoredRecord {
     }
 
     fn opaque(&self) -> Option<&ArchivedStoredOpaque> {
-        rkyv::access::<ArchivedStoredOpaque, Error>(&self.archive).ok()
+        rkyv::access::<ArchivedStoredOpaque, Error>(self.archive()).ok()
     }
 
     /// BLAKE3 of the signatures: what the element of a record in its home's set, and an `erased`
@@ -274,10 +331,10 @@ impl StoredRecord {
 
     /// The id computed anew from the canonical bytes of what is stored.
     pub fn computed_id(&self) -> Option<RecordId> {
-        let mut bytes = Vec::with_capacity(self.archive.len() * 2);
+        let mut bytes = Vec::with_capacity(self.archive().len() * 2);
         by_kind!(
             self.kind,
-            Known => access::<Known>(&self.archive)?.body.write_canonical(&mut bytes),
+            Known => self.in_place::<Known>()?.body.write_canonical(&mut bytes),
             opaque => {
                 bytes.extend_from_slice(self.opaque()?.canonical.as_slice());
             }
@@ -293,7 +350,7 @@ macro_rules! in_place {
                 $(#[$doc])*
                 pub fn $name(&self) -> Option<&ArchivedStoredBody<$kind>> {
                     if self.kind == ArchiveKind::$kind {
-                        access::<$kind>(&self.archive)
+                        access::<$kind>(self.archive())
                     } else {
                         None
                     }
@@ -304,21 +361,19 @@ macro_rules! in_place {
 }
 
 in_place! {
-    /// The assertion in place, if it is one. Cost: a check of the archive, about 100 ns.
-    assertion: Assertion;
-    /// The vote in place, if it is one. Cost as [`StoredRecord::assertion`].
+    /// The vote in place, if it is one. Cost: a check of the archive, about 100 ns.
     vote: Vote;
-    /// The alias in place, if it is one. Cost as [`StoredRecord::assertion`].
+    /// The alias in place, if it is one. Cost as [`StoredRecord::vote`].
     alias: Alias;
-    /// The retraction in place, if it is one. Cost as [`StoredRecord::assertion`].
+    /// The retraction in place, if it is one. Cost as [`StoredRecord::vote`].
     retraction: Retraction;
     /// The source in place, if it is one. Cost: a check of the archive, about 1 ns a byte of text.
     source: Source;
-    /// The epoch in place, if it is one. Cost as [`StoredRecord::assertion`].
+    /// The epoch in place, if it is one. Cost as [`StoredRecord::vote`].
     epoch: Epoch;
-    /// The gold standard in place, if it is one. Cost as [`StoredRecord::assertion`].
+    /// The gold standard in place, if it is one. Cost as [`StoredRecord::vote`].
     gold_standard: GoldStandard;
-    /// The outcome in place, if it is one. Cost as [`StoredRecord::assertion`].
+    /// The outcome in place, if it is one. Cost as [`StoredRecord::vote`].
     outcome: Outcome;
 }
 

@@ -10,6 +10,7 @@ use std::path::Path;
 pub(crate) const SMALL: IndexSettings = IndexSettings {
     cache_bytes: 4 << 20,
     sled_segment_bytes: 8 << 10,
+    sled_memtable_entries: 24,
     sled_flush_ms: None,
 };
 
@@ -33,7 +34,12 @@ fn batch(changes: &[(&str, Option<&str>)]) -> IndexBatch {
     batch
 }
 
-fn scanned(index: &dyn Index, prefix: &[u8], from: &[u8], most: usize) -> Vec<(Vec<u8>, Vec<u8>)> {
+pub(super) fn scanned(
+    index: &dyn Index,
+    prefix: &[u8],
+    from: &[u8],
+    most: usize,
+) -> Vec<(Vec<u8>, Vec<u8>)> {
     let mut found = Vec::new();
     let mut visit = |key: &[u8], value: &[u8]| {
         found.push((key.to_vec(), value.to_vec()));
@@ -47,7 +53,7 @@ fn scanned(index: &dyn Index, prefix: &[u8], from: &[u8], most: usize) -> Vec<(V
     found
 }
 
-fn everything(index: &dyn Index) -> ModelIndex {
+pub(super) fn everything(index: &dyn Index) -> ModelIndex {
     scanned(index, b"", b"", usize::MAX).into_iter().collect()
 }
 

@@ -10,10 +10,10 @@ use std::str::FromStr;
 /// An index engine, chosen by setting. A change of it is a rebuild, by itself, at the next start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum IndexEngine {
-    /// sled: the default. Takes about 400 bytes of memory an entry, whatever its cache is set to.
+    /// sled: the default. Slows down once the index outgrows its cache.
     #[default]
     Sled,
-    /// fjall: several times faster to write, and its memory stays within what is configured.
+    /// fjall: for many millions of records. Its memory stays within what is configured.
     Fjall,
     /// An ordered map in memory, empty at every start and rebuilt from the log: for simulation and
     /// tests.
@@ -80,6 +80,9 @@ pub struct IndexSettings {
     /// Size of the segments of sled's file: bytes, a power of two from 256. Default 512 KiB, sled's
     /// own.
     pub sled_segment_bytes: usize,
+    /// How many changes wait in memory for their pages in sled, at some 200 bytes each. Default
+    /// 100,000.
+    pub sled_memtable_entries: usize,
     /// How often sled writes unflushed changes by itself: milliseconds. Default 500, sled's own.
     /// `None`: never, so that the state after a kill depends on no clock.
     pub sled_flush_ms: Option<u64>,
@@ -90,6 +93,7 @@ impl Default for IndexSettings {
         Self {
             cache_bytes: 256 << 20,
             sled_segment_bytes: 512 << 10,
+            sled_memtable_entries: 100_000,
             sled_flush_ms: Some(500),
         }
     }

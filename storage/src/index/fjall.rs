@@ -140,7 +140,7 @@ impl Index for FjallIndex {
             // Changes lost in a crash are replayed from the log: fjall writes when its buffer is
             // full, and not for each batch.
             let mut changes = database.batch().durability(None);
-            for (key, value) in batch {
+            for (key, value) in batch.changes_from(&[]) {
                 match value {
                     Some(value) => changes.insert(entries, key, value),
                     None => changes.remove(entries, key),

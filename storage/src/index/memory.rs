@@ -16,10 +16,10 @@ pub(super) struct MemoryIndex {
 impl Index for MemoryIndex {
     fn apply(&self, batch: IndexBatch) -> Result<(), IndexError> {
         let mut entries = self.entries.write().unwrap_or_else(PoisonError::into_inner);
-        for (key, value) in batch {
+        for (key, value) in batch.changes_from(&[]) {
             match value {
-                Some(value) => entries.insert(key, value),
-                None => entries.remove(&key),
+                Some(value) => entries.insert(key.to_vec(), value.to_vec()),
+                None => entries.remove(key),
             };
         }
         Ok(())

@@ -110,10 +110,7 @@ impl IndexCopy {
         let is_reached = |key: &[u8]| self.next.as_deref().is_none_or(|next| key < next);
         let mut reached = IndexBatch::default();
         for (key, value) in batch.changes_under(&[]).filter(|(key, _)| is_reached(key)) {
-            match value {
-                Some(value) => reached.put(key.to_vec(), value.to_vec()),
-                None => reached.delete(key.to_vec()),
-            }
+            reached.set(key, value);
         }
         if self.failure.is_none() && !reached.is_empty() {
             self.failure = self.index.apply(reached).err();

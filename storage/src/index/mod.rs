@@ -22,7 +22,8 @@ pub(crate) mod conformance;
 pub use engine::{IndexEngine, IndexSettings, UnknownEngine};
 
 use crate::disk::is_full;
-use std::collections::{BTreeMap, btree_map};
+use smallvec::SmallVec;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::{Bound, ControlFlow};
 
@@ -115,18 +116,22 @@ impl IndexError {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct IndexBatch {
     /// The new value, or `None` for a key that goes.
-    changes: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
+    changes: BTreeMap<InlineKey, Option<InlineValue>>,
 }
+
+/// Most keys and values lie in the map's own nodes, so a search follows no pointer for each.
+type InlineKey = SmallVec<[u8; 64]>;
+type InlineValue = SmallVec<[u8; 24]>;
 
 impl IndexBatch {
     /// Sets `key` to `value`.
     pub fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
-        self.changes.insert(key, Some(value));
+        self.set(&key, Some(&value));
     }
 
     /// Removes `key`, if it is there.
     pub fn delete(&mut self, key: Vec<u8>) {
-        self.changes.insert(key, None);
+        self.set(&key, None);
     }
 
     /// What this batch makes of `key`: `None` if it does not change it, `Some(None)` if it removes
@@ -137,11 +142,8 @@ impl IndexBatch {
 
     /// The changes of keys that start with `prefix`, in ascending order of their keys.
     pub fn changes_under(&self, prefix: &[u8]) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {
-        let from = self
-            .changes
-            .range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded));
-        from.take_while(move |(key, _)| key.starts_with(prefix))
-            .map(|(key, value)| (key.as_slice(), value.as_deref()))
+        let changes = self.changes_from(prefix);
+        changes.take_while(move |(key, _)| key.starts_with(prefix))
     }
 
     /// How many keys change.
@@ -153,14 +155,26 @@ impl IndexBatch {
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty()
     }
-}
 
-impl IntoIterator for IndexBatch {
-    type Item = (Vec<u8>, Option<Vec<u8>>);
-    type IntoIter = btree_map::IntoIter<Vec<u8>, Option<Vec<u8>>>;
+    fn changes_from(&self, from: &[u8]) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> + use<'_> {
+        let changes = (self.changes).range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
+        changes.map(|(key, value)| (key.as_slice(), value.as_deref()))
+    }
 
-    fn into_iter(self) -> Self::IntoIter {
-        self.changes.into_iter()
+    fn set(&mut self, key: &[u8], value: Option<&[u8]>) {
+        self.changes
+            .insert(SmallVec::from_slice(key), value.map(SmallVec::from_slice));
+    }
+
+    /// Takes over the changes of a later batch.
+    fn absorb(&mut self, later: Self) {
+        self.changes.extend(later.changes);
+    }
+
+    /// Drops the changes of the keys from `first` to `last`.
+    fn forget(&mut self, first: &[u8], last: &[u8]) {
+        let range = SmallVec::from_slice(first)..=SmallVec::from_slice(last);
+        self.changes.extract_if(range, |_, _| true).for_each(drop);
     }
 }
 

@@ -44,16 +44,10 @@ impl IndexChanges<'_> {
             .posting_keys(position)
             .for_each(|key| self.batch.put(key, posting.value()));
         if let Some((question, origins)) = filing.claim {
-            let predicate = predicate_key(&question);
-            // A new question has no earlier statements.
-            let is_new = self.get(&predicate)?.is_none();
-            if is_new {
-                self.batch.put(predicate, Vec::new());
-            }
-            for key in origins.iter().map(|origin| origin_key(origin, &question)) {
-                if is_new || self.get(&key)?.is_none() {
-                    self.batch.put(key, Vec::new());
-                }
+            // To put an entry again costs less than to look whether it is there.
+            self.batch.put(predicate_key(&question), Vec::new());
+            for origin in &origins {
+                self.batch.put(origin_key(origin, &question), Vec::new());
             }
         }
         Ok(digest_of(Some(&stored)))

@@ -1,0 +1,139 @@
+//! The journal: what happened to the memtable, so that it can be made again on opening.
+//!
+//! A record's key is `J` and its number (8 bytes, big-endian). Its value is a byte for its kind,
+//! and a block. After a crash sled is as it was at some moment, so only the last batch can lack its
+//! end; it is then left out.
+
+use super::block::{BlockReader, BlockWriter, malformed};
+use super::plain;
+use crate::index::IndexBatch;
+use ::sled::{Batch, Tree};
+use std::io;
+
+const PREFIX: u8 = b'J';
+/// Changes of a batch that goes on in the next record.
+const PART: u8 = 1;
+/// The last changes of a batch.
+const COMMIT: u8 = 2;
+/// The first and the last key of a range whose changes went from the memtable into pages.
+const SWEPT: u8 = 3;
+/// How many obsolete records are removed for each new one, so that no write waits for all.
+const REMOVED_PER_RECORD: usize = 4;
+
+/// The numbers of the records that are in sled.
+#[derive(Debug, Default)]
+pub(super) struct IndexJournal {
+    first: u64,
+    /// All changes of the records before it are in pages.
+    needed_from: u64,
+    /// The first record that the present sweep may leave changes of.
+    sweep_began: u64,
+    next: u64,
+}
+
+impl IndexJournal {
+    /// Reads the journal, and returns it with the memtable.
+    pub(super) fn replay(tree: &Tree) -> io::Result<(Self, IndexBatch)> {
+        let mut memtable = IndexBatch::default();
+        let mut uncommitted = Vec::new();
+        let mut numbers = None;
+        for record in tree.scan_prefix([PREFIX]) {
+            let (key, value) = record.map_err(plain)?;
+            let number = u64::from_be_bytes(*key.last_chunk().ok_or_else(malformed)?);
+            numbers.get_or_insert(number..number).end = number.saturating_add(1);
+            match value.split_first() {
+                Some((&PART, block)) => uncommitted.push((key, block.to_vec())),
+                Some((&COMMIT, block)) => {
+                    for (_, part) in uncommitted.drain(..) {
+                        decode_into(&mut memtable, &part)?;
+                    }
+                    decode_into(&mut memtable, block)?;
+                }
+                Some((&SWEPT, block)) => {
+                    let mut keys = BlockReader::seek(block, &[])?;
+                    let first = keys.current().ok_or_else(malformed)?.0.to_vec();
+                    keys.advance()?;
+                    memtable.forget(&first, keys.current().ok_or_else(malformed)?.0);
+                }
+                _ => return Err(malformed()),
+            }
+        }
+        // The next batch would commit them.
+        for (key, _) in uncommitted {
+            tree.remove(key).map_err(plain)?;
+        }
+        let numbers = numbers.unwrap_or_default();
+        let journal = Self {
+            first: numbers.start,
+            needed_from: numbers.start,
+            sweep_began: numbers.end,
+            next: numbers.end,
+        };
+        Ok((journal, memtable))
+    }
+
+    /// How many records are still needed.
+    pub(super) fn needed_records(&self) -> u64 {
+        self.next - self.needed_from
+    }
+
+    /// Appends a batch, in records of about `record_bytes`.
+    pub(super) fn append(
+        &mut self,
+        tree: &Tree,
+        batch: &IndexBatch,
+        record_bytes: usize,
+    ) -> io::Result<()> {
+        let mut block = BlockWriter::with_capacity(2 * record_bytes);
+        for change in batch.changes_from(&[]) {
+            if block.bytes().len() >= record_bytes {
+                self.write(tree, PART, &block)?;
+                block.clear();
+            }
+            block.push(change);
+        }
+        self.write(tree, COMMIT, &block)
+    }
+
+    /// Adds to `writes` that they have all changes from `first` to `last`.
+    pub(super) fn note_swept(&mut self, first: &[u8], last: &[u8], writes: &mut Batch) {
+        let mut block = BlockWriter::with_capacity(first.len() + last.len());
+        block.push((first, None));
+        block.push((last, None));
+        writes.insert(&key(self.next), [&[SWEPT], block.bytes()].concat());
+        self.next += 1;
+    }
+
+    /// Notes that a sweep has gone over all keys, and that the next one begins.
+    pub(super) fn end_sweep(&mut self) {
+        self.needed_from = std::mem::replace(&mut self.sweep_began, self.next);
+    }
+
+    fn write(&mut self, tree: &Tree, kind: u8, block: &BlockWriter) -> io::Result<()> {
+        // The oldest go first: any end of the journal gives each of its keys the latest value.
+        for obsolete in (self.first..self.needed_from).take(REMOVED_PER_RECORD) {
+            tree.remove(key(obsolete)).map_err(plain)?;
+            self.first += 1;
+        }
+        let value = [&[kind], block.bytes()].concat();
+        tree.insert(key(self.next), value).map_err(plain)?;
+        self.next += 1;
+        Ok(())
+    }
+}
+
+fn key(number: u64) -> [u8; 9] {
+    let mut key = [PREFIX; 9];
+    let [_, rest @ ..] = &mut key;
+    *rest = number.to_be_bytes();
+    key
+}
+
+fn decode_into(memtable: &mut IndexBatch, block: &[u8]) -> io::Result<()> {
+    let mut changes = BlockReader::seek(block, &[])?;
+    while let Some((key, value)) = changes.current() {
+        memtable.set(key, value);
+        changes.advance()?;
+    }
+    Ok(())
+}

@@ -1,0 +1,119 @@
+//! A page: the entries of one range of keys, as a block in sled.
+//!
+//! It is stored under the greatest key that it may hold, so the page of a key is the first one at
+//! or after it. The last page has no such bound. An empty page is not stored, and its range falls
+//! to the next one.
+
+use super::block::{BlockReader, BlockWriter, KeyChange};
+use super::plain;
+use crate::index::EntryVisitor;
+use ::sled::{Batch, IVec, Tree};
+use std::cmp::Ordering;
+use std::io;
+use std::ops::ControlFlow;
+
+/// What stands before a page's bound in its key.
+const BOUNDED: &[u8] = b"P";
+/// The key of the last page, and the last key in sled.
+const LAST: &[u8] = b"Q";
+
+/// A page as it was read.
+#[derive(Debug)]
+pub(super) struct IndexPage {
+    sled_key: IVec,
+    block: IVec,
+}
+
+impl IndexPage {
+    /// The page whose range has `key`.
+    pub(super) fn of(tree: &Tree, key: &[u8]) -> io::Result<Self> {
+        let found = tree.range([BOUNDED, key].concat()..).next();
+        let found = found.transpose().map_err(plain)?;
+        let (sled_key, block) = found.unwrap_or_else(|| (LAST.into(), IVec::default()));
+        Ok(Self { sled_key, block })
+    }
+
+    /// The greatest key of its range; `None` for the last page.
+    pub(super) fn bound(&self) -> Option<&[u8]> {
+        self.sled_key.strip_prefix(BOUNDED)
+    }
+
+    /// Whether its range reaches as far as `key`.
+    pub(super) fn reaches(&self, key: &[u8]) -> bool {
+        self.bound().is_none_or(|bound| key <= bound)
+    }
+
+    pub(super) fn get(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        let entries = BlockReader::seek(&self.block, key)?;
+        let entry = entries.current().filter(|(found, _)| *found == key);
+        Ok(entry.and_then(|(_, value)| value).map(<[u8]>::to_vec))
+    }
+
+    /// Visits its entries from a key on, as `changes` leave them, until `visit` breaks.
+    pub(super) fn scan<'a>(
+        &self,
+        from: &[u8],
+        changes: impl Iterator<Item = KeyChange<'a>>,
+        visit: &mut EntryVisitor<'_>,
+    ) -> io::Result<ControlFlow<()>> {
+        let mut entries = BlockReader::seek(&self.block, from)?;
+        let mut changes = changes.peekable();
+        loop {
+            let order = match (entries.current(), changes.peek()) {
+                (Some((stored, _)), Some((changed, _))) => stored.cmp(changed),
+                (Some(_), None) => Ordering::Less,
+                (None, Some(_)) => Ordering::Greater,
+                (None, None) => return Ok(ControlFlow::Continue(())),
+            };
+            let next = match order {
+                Ordering::Less => entries.current(),
+                Ordering::Equal | Ordering::Greater => changes.next(),
+            };
+            if let Some((key, Some(value))) = next
+                && visit(key, value).is_break()
+            {
+                return Ok(ControlFlow::Break(()));
+            }
+            if order.is_le() {
+                entries.advance()?;
+            }
+        }
+    }
+
+    /// Adds the page with `changes` to `writes`, split evenly if it outgrows `bytes_max`.
+    pub(super) fn rewrite<'a>(
+        &self,
+        changes: impl Iterator<Item = KeyChange<'a>>,
+        bytes_max: usize,
+        writes: &mut Batch,
+    ) -> io::Result<()> {
+        let mut merged = BlockWriter::with_capacity(2 * bytes_max);
+        let _whole = self.scan(&[], changes, &mut |key, value| {
+            merged.push((key, Some(value)));
+            ControlFlow::Continue(())
+        })?;
+        match merged.bytes() {
+            same if same == &*self.block => {}
+            [] => writes.remove(&self.sled_key),
+            short if short.len() <= bytes_max => writes.insert(&self.sled_key, short),
+            long => self.split(long, long.len().div_ceil(bytes_max), writes)?,
+        }
+        Ok(())
+    }
+
+    fn split(&self, block: &[u8], parts: usize, writes: &mut Batch) -> io::Result<()> {
+        let part_bytes = block.len().div_ceil(parts);
+        let mut part = BlockWriter::with_capacity(2 * part_bytes);
+        let mut entries = BlockReader::seek(block, &[])?;
+        while let Some(entry) = entries.current() {
+            if part.bytes().len() >= part_bytes {
+                writes.insert([BOUNDED, part.last_key()].concat(), part.bytes());
+                part.clear();
+            }
+            part.push(entry);
+            entries.advance()?;
+        }
+        writes.insert(&self.sled_key, part.bytes());
+        Ok(())
+    }
+}

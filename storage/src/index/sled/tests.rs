@@ -1,0 +1,154 @@
+use super::*;
+use crate::index::conformance::{SMALL, copy_folder, everything, scanned};
+use proptest::prelude::*;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU16, Ordering};
+
+/// Sets thirty keys to one value.
+fn all_to(value: u8) -> IndexBatch {
+    let mut batch = IndexBatch::default();
+    (0..30).for_each(|key| batch.put(vec![key], vec![value; 1 + usize::from(value % 7)]));
+    batch
+}
+
+fn first_bytes(index: &SledIndex) -> Vec<u8> {
+    everything(index).values().map(|value| value[0]).collect()
+}
+
+#[test]
+fn a_closed_index_can_be_opened_again_at_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = IndexSettings {
+        sled_flush_ms: Some(1),
+        ..SMALL
+    };
+    for n in 0..60 {
+        let index = SledIndex::open(dir.path(), &settings).unwrap();
+        index.apply(all_to(n)).unwrap();
+    }
+}
+
+#[test]
+fn a_kill_leaves_only_whole_batches() {
+    let dir = tempfile::tempdir().unwrap();
+    let live = dir.path().join("live");
+    let index = SledIndex::open(&live, &SMALL).unwrap();
+    for n in 0..60 {
+        index.apply(all_to(n)).unwrap();
+        if n % 10 == 0 {
+            index.flush().unwrap();
+        }
+        let copy = dir.path().join(n.to_string());
+        copy_folder(&live, &copy);
+        let found = first_bytes(&SledIndex::open(&copy, &SMALL).unwrap());
+        assert_eq!(found, [found[0]; 30]);
+        assert!((n / 10 * 10..=n).contains(&found[0]), "{n}: {found:?}");
+    }
+}
+
+#[test]
+fn a_batch_without_its_end_is_left_out_for_good() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = IndexSettings {
+        sled_memtable_entries: 1_000,
+        ..SMALL
+    };
+    let open = || SledIndex::open(dir.path(), &settings).unwrap();
+    let index = open();
+    index.apply(all_to(1)).unwrap();
+    let records = index.tree.len();
+    index.apply(all_to(6)).unwrap();
+    index.tree.pop_max().unwrap();
+    assert!(index.tree.len() > records, "a part of the batch is left");
+    drop(index);
+    open().apply(IndexBatch::default()).unwrap();
+    assert_eq!(first_bytes(&open()), [1; 30]);
+}
+
+#[test]
+fn the_journal_stays_short_while_the_same_keys_change() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = IndexSettings {
+        sled_memtable_entries: 200,
+        ..SMALL
+    };
+    let index = SledIndex::open(dir.path(), &settings).unwrap();
+    (0..=250).for_each(|n| index.apply(all_to(n)).unwrap());
+    assert!(index.tree.scan_prefix("J").count() < 100);
+    assert_eq!(first_bytes(&index), [250; 30]);
+}
+
+#[test]
+fn a_reader_misses_no_entry_while_pages_split() {
+    let dir = tempfile::tempdir().unwrap();
+    let index = SledIndex::open(dir.path(), &SMALL).unwrap();
+    let key = |n: u16| n.wrapping_mul(40_503).to_be_bytes().to_vec();
+    let written = AtomicU16::new(0);
+    std::thread::scope(|threads| {
+        let writer = threads.spawn(|| {
+            for n in 0..2_000 {
+                let mut batch = IndexBatch::default();
+                batch.put(key(n), Vec::new());
+                index.apply(batch).unwrap();
+                written.store(n + 1, Ordering::Release);
+            }
+        });
+        while !writer.is_finished() {
+            let count = written.load(Ordering::Acquire);
+            let found = scanned(&index, &[], &[], usize::MAX);
+            assert!(found.is_sorted_by(|one, next| one < next));
+            assert!((0..count).all(|n| found.binary_search(&(key(n), Vec::new())).is_ok()));
+        }
+    });
+}
+
+fn keys(length_min: usize) -> impl Strategy<Value = Vec<u8>> {
+    prop::collection::vec(prop::sample::select(vec![0, 1, 2, 9, 255]), length_min..7)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn reads_agree_with_a_map_wherever_the_sweep_is(
+        sled_memtable_entries in prop::sample::select(vec![0, 40, 200, 5_000]),
+        steps in prop::collection::vec(
+            (
+                prop::collection::vec((keys(1), prop::option::weighted(0.7, keys(0))), 0..200),
+                (keys(0), 0..3_usize, keys(0)),
+                prop::bool::weighted(0.2),
+            ),
+            1..30,
+        ),
+    ) {
+        let dir = tempfile::tempdir().unwrap();
+        let settings = IndexSettings { sled_memtable_entries, ..SMALL };
+        let mut index = SledIndex::open(dir.path(), &settings).unwrap();
+        let mut map = BTreeMap::new();
+        for (changes, (mut prefix, prefix_length, from), reopens) in steps {
+            let mut batch = IndexBatch::default();
+            for (key, value) in changes {
+                prop_assert!(
+                    batch.change(&key).is_some() || index.get(&key)?.as_ref() == map.get(&key)
+                );
+                batch.set(&key, value.as_deref());
+                match value {
+                    Some(value) => map.insert(key, value),
+                    None => map.remove(&key),
+                };
+            }
+            index.apply(batch)?;
+            if reopens {
+                index.flush()?;
+                drop(index);
+                index = SledIndex::open(dir.path(), &settings)?;
+            }
+            prop_assert!(index.memtable().len() <= sled_memtable_entries);
+            prop_assert_eq!(&everything(&index), &map);
+            prefix.truncate(prefix_length);
+            let mut wanted = Vec::from_iter(map.clone());
+            wanted.retain(|(key, _)| key.starts_with(&prefix) && *key >= from);
+            prop_assert_eq!(scanned(&index, &prefix, &from, usize::MAX), wanted);
+        }
+    }
+}
