@@ -196,11 +196,15 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         let LensOutcome::Decision(Some(decision)) = &outcome else {
             return (outcome, None);
         };
-        let kind = match matches!(rule, Rule::Consensus | Rule::VoteAwareConsensus) {
+        let counts_voices = matches!(rule, Rule::Consensus | Rule::VoteAwareConsensus);
+        let kind = match counts_voices {
             true => ConfidenceKind::Share,
             false => ConfidenceKind::Stated,
         };
-        let support = self.support(decision, &voices, &[], kind);
+        let mut support = self.support(decision, &voices, &[], kind);
+        // These lenses compare values, so any tiebreak is between two of them.
+        let tiebreaks = [DecidingReason::TieNewer, DecidingReason::TieMoreAuthors];
+        support.is_tie |= counts_voices && tiebreaks.contains(&decision.reason);
         (outcome, Some(support))
     }
 
