@@ -16,6 +16,9 @@ use tantivy::{Directory as _, Index, IndexReader, IndexWriter, ReloadPolicy, Ter
 const MEMORY_BYTES: usize = 32 << 20;
 /// Parts of the index with so many documents are not merged any more.
 const MERGED_DOCUMENTS_MAX: usize = 5_000_000;
+/// Parts with up to so many documents are merged as equals. At tantivy's 10,000 the result of one
+/// merge is written again by each of the next, since a commit adds a small part every second.
+const SMALLEST_TIER_DOCUMENTS: u32 = 1_000;
 /// How many parts of the index are written anew at most for one commit.
 const MERGES_MAX: usize = 256;
 
@@ -104,6 +107,7 @@ impl ClaimIndex {
         let writer: IndexWriter = index.writer_with_options(options)?;
         let mut merges = LogMergePolicy::default();
         merges.set_max_docs_before_merge(MERGED_DOCUMENTS_MAX);
+        merges.set_min_layer_size(SMALLEST_TIER_DOCUMENTS);
         writer.set_merge_policy(Box::new(merges));
         let reader: IndexReader = index
             .reader_builder()

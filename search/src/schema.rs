@@ -7,7 +7,7 @@ use tantivy::schema::{
 };
 
 /// Changes with the fields and with what a word is. An index of another version is made anew.
-pub(crate) const VERSION: &str = "1";
+pub(crate) const VERSION: &str = "2";
 
 /// Names of columns, by which they are read.
 pub(crate) const ID_PARTS: [&str; 4] = ["id_0", "id_1", "id_2", "id_3"];

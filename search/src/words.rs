@@ -10,8 +10,11 @@ use unicode_segmentation::UnicodeSegmentation as _;
 
 /// Under this name the index knows [`analyzer`].
 pub(crate) const NAME: &str = "words";
-/// Longer words are cut, in bytes. A hash of 512 bits fits.
+/// The longest word that is kept whole, in bytes. A hash of 512 bits fits.
 const BYTES_MAX: usize = 160;
+/// A longer one is encoded data, and each byte of it would cost a node in the term dictionary. So
+/// many bytes of its beginning stand for it, with the hash of the whole.
+const BEGINNING_BYTES: usize = 16;
 /// What may stand behind a word, and before a number, as a part of it.
 pub(crate) const SUFFIXES: [&str; 4] = ["++", "+", "#", "-"];
 pub(crate) const SIGNS: [char; 2] = ['-', '+'];
@@ -75,7 +78,11 @@ impl TokenStream for WordStream {
         let Some(mut word) = self.words.next() else {
             return false;
         };
-        word.truncate(word.floor_char_boundary(BYTES_MAX));
+        if word.len() > BYTES_MAX {
+            let hash = blake3::hash(word.as_bytes()).to_hex();
+            word.truncate(word.floor_char_boundary(BEGINNING_BYTES));
+            word.extend(hash.chars().take(BEGINNING_BYTES / 2));
+        }
         self.token.text = word;
         self.token.position = self.token.position.wrapping_add(1);
         true
@@ -93,6 +100,10 @@ impl TokenStream for WordStream {
 impl WordSplitter {
     fn split(self, text: &str) -> Vec<String> {
         let mut words = Vec::new();
+        if text.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+            words.extend((!text.is_empty()).then(|| text.to_ascii_lowercase()));
+            return words;
+        }
         if text.is_ascii() {
             split_spaced(&text.to_ascii_lowercase(), &mut words);
             return words;
@@ -161,6 +172,9 @@ fn split_chunk(chunk: &str, words: &mut Vec<String>) {
 
 /// The viramas of Indic scripts and the joiner of Persian are no letters, but stand within words.
 fn is_letter(letter: char) -> bool {
+    if letter.is_ascii() {
+        return letter.is_ascii_alphanumeric();
+    }
     let is_indic_mark = ('\u{900}'..='\u{dff}').contains(&letter) && !"।॥".contains(letter);
     letter.is_alphanumeric() || is_indic_mark || matches!(letter, '\u{200c}' | '\u{200d}')
 }
@@ -244,5 +258,14 @@ mod tests {
             assert_eq!(words(text).join(" "), expected, "{text}");
         }
         assert_eq!(tokens(analyzer(), "喜欢猫").join(" "), "喜 欢 猫 喜欢 欢猫");
+    }
+
+    #[test]
+    fn a_very_long_word_is_kept_short_and_differs_from_one_with_another_end() {
+        let hash = "ab".repeat(64);
+        assert_eq!(words(&hash), [hash.as_str()]);
+        let [one, same, other] = ["X", "x.", "y"].map(|end| words(&format!("{hash}{hash}{end}")));
+        assert_eq!((one[0].len(), &one), (24, &same));
+        assert_ne!(one, other);
     }
 }
