@@ -243,12 +243,12 @@ impl<'a> GuardedDatabase<'a> {
                 None => scope.parts(selection.prefix.as_ref()),
             };
             return match parts {
-                Some(parts) => self.query_parts(plan, parts).await,
+                Some(parts) => Box::pin(self.query_parts(plan, parts)).await,
                 None => Ok(self.database.query(plan).await?),
             };
         };
         if !scope.contains(subject) {
-            return self.query_nobody(plan).await;
+            return Box::pin(self.query_nobody(plan)).await;
         }
         // Without other names, the answer is that of everybody, and may be kept for all.
         if selection.follow_aliases || !subject.as_str().is_ascii() {
@@ -340,7 +340,7 @@ impl<'a> GuardedDatabase<'a> {
                     .map(|last| last.question.clone()),
                 ..page
             }),
-            None => self.query_nobody(plan).await,
+            None => Box::pin(self.query_nobody(plan)).await,
         }
     }
 

@@ -115,34 +115,40 @@ pub(crate) fn asked_again(
     filled_in: &[(&str, String)],
     as_of: Stamp,
 ) -> String {
-    let mut all: Vec<(&str, String)> = parameters
-        .sorted_without(&["consistency"])
-        .into_iter()
-        .map(|(name, value)| (name, value.to_owned()))
-        .collect();
+    let mut all = parameters.sorted_without(&["consistency"]);
     // A cursor says as of when, and belongs to the very parameters that it came with.
     let as_of = (parameters.text("cursor").is_none()).then(|| ("as_of", as_of.to_string()));
-    for (name, value) in filled_in.iter().cloned().chain(as_of) {
-        all.retain(|(other, _)| *other != name);
+    for (name, value) in filled_in.iter().chain(&as_of) {
+        all.retain(|(other, _)| other != name);
         all.push((name, value));
     }
     all.sort_unstable();
-    let pairs: Vec<_> = all
-        .iter()
-        .map(|(name, value)| format!("{name}={}", encoded(value)))
-        .collect();
-    super::without_words(&format!("{route}?{}", pairs.join("&"))).into_owned()
+    let bytes = all.iter().map(|(name, value)| name.len() + value.len() + 2);
+    let mut text = String::with_capacity(route.len() + bytes.sum::<usize>());
+    text.push_str(route);
+    for (place, (name, value)) in all.into_iter().enumerate() {
+        text.extend([if place == 0 { "?" } else { "&" }, name, "="]);
+        push_encoded(value, &mut text);
+    }
+    super::without_words(&text).into_owned()
 }
 
 /// Percent-encodes everything that has a meaning in a query string.
 pub(crate) fn encoded(text: &str) -> String {
-    let byte = |byte: u8| match byte {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' | b'/' | b':' => {
-            char::from(byte).to_string()
+    let mut encoded = String::with_capacity(text.len());
+    push_encoded(text, &mut encoded);
+    encoded
+}
+
+fn push_encoded(text: &str, out: &mut String) {
+    for byte in text.bytes() {
+        match byte {
+            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' | b'/' | b':' => {
+                out.push(char::from(byte));
+            }
+            _ => out.push_str(&format!("%{byte:02X}")),
         }
-        _ => format!("%{byte:02X}"),
-    };
-    text.bytes().map(byte).collect()
+    }
 }
 
 #[cfg(test)]

@@ -27,6 +27,9 @@ use serde::Serialize;
 use std::convert::Infallible;
 use utoipa_axum::routes;
 
+/// Room for an ordinary `meta`.
+const META_BYTES: usize = 256;
+
 /// What is noted of an answer before it is rendered.
 #[derive(Debug, Default)]
 pub(crate) struct AnswerFacts {
@@ -102,7 +105,8 @@ pub(crate) fn noted(
     facts: AnswerFacts,
     (result, meta): (Vec<Bytes>, &impl Serialize),
 ) -> Result<Response, RequestFault> {
-    let mut rest = b",\"meta\":".to_vec();
+    let mut rest = Vec::with_capacity(META_BYTES);
+    rest.extend_from_slice(b",\"meta\":");
     serde_json::to_writer(&mut rest, meta).or(Err(RequestFault::Internal))?;
     rest.push(b'}');
     let begin = Bytes::from_static(b"{\"result\":");

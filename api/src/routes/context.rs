@@ -99,7 +99,7 @@ impl HandlerState {
         if !parameters.is_wanted("names")? {
             return Ok(BTreeMap::new());
         }
-        Ok(self.agents.of(self.database.as_ref(), answers).await)
+        Ok(Box::pin(self.agents.of(self.database.as_ref(), answers)).await)
     }
 
     /// What an author calls itself whose claims the request may read.

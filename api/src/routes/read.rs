@@ -234,7 +234,7 @@ pub(crate) async fn resolve(
             page if is_long(&page) => ask(app, request.plan.clone().unrelayed()).await?,
             page => page,
         },
-        wanted => ask_for(app, &request.plan, wanted, request.or_dated).await?,
+        wanted => Box::pin(ask_for(app, &request.plan, wanted, request.or_dated)).await?,
     };
     let mut facts = AnswerFacts::of(&page);
     let lens = answer::lens_of(&request.plan, &page);

@@ -7,11 +7,12 @@ use super::looked_up::LookedUp;
 use crate::access::{GuardedDatabase, KeyId};
 use crate::answer::NamedSource;
 use crate::database::Database;
+use memchr::memmem::Finder;
 use model::{AgentId, RecordId};
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 /// The most sources that are named beside one answer.
 const NAMED_MAX: usize = 100;
@@ -52,7 +53,7 @@ impl KnownSources {
                 let citations = citations.get_or_init(|| authors_by_source(answers));
                 Vec::from_iter(citations.get(&id).into_iter().flatten().copied())
             };
-            let source = self.one(databases, id, citing).await;
+            let source = Box::pin(self.one(databases, id, citing)).await;
             named.extend(source.map(|source| (id.to_string(), source)));
         }
         named
@@ -105,7 +106,8 @@ fn authors_by_source(answers: &[Arc<RawValue>]) -> BTreeMap<RecordId, BTreeSet<A
 fn ids(answer: &str) -> impl Iterator<Item = RecordId> {
     let length = answer.floor_char_boundary(LOOKED_AT_MAX);
     let answer = answer.get(..length).unwrap_or_default();
-    answer.match_indices(FIELD).filter_map(|(at, _)| {
+    static FINDER: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(FIELD));
+    FINDER.find_iter(answer.as_bytes()).filter_map(|at| {
         let begin = at + FIELD.len();
         RecordId::from_hex(answer.get(begin..begin + ID_CHARS)?)
     })

@@ -307,7 +307,7 @@ async fn take(
         SubmitOutcome::Exists(_) | SubmitOutcome::WouldCreate => StatusCode::OK,
     };
     let effect = match &asked {
-        Some(envelope) => effect(app, receipt.id, envelope).await,
+        Some(envelope) => Box::pin(effect(app, receipt.id, envelope)).await,
         None => None,
     };
     let proofs = if is_signed {
