@@ -3,13 +3,19 @@
 
 use crate::connections::Connections;
 use crate::http_preface::FirstBytes;
+use crate::unread_answers::end_unread;
+use crate::unread_requests::UnreadRest;
 use crate::world::{ByteStream, StreamListener};
 use axum::Router;
+use axum::body::Body;
 use axum::extract::{ConnectInfo, Request};
+use axum::response::Response;
+use hyper::Version;
+use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use hyper_util::server::graceful::GracefulConnection;
-use hyper_util::service::TowerToHyperService;
+use std::convert::Infallible;
 use std::future::{Future, pending};
 use std::io;
 use std::pin::{Pin, pin};
@@ -17,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
-use tower::util::MapRequest;
+use tower::Service as _;
 
 /// How long accepting pauses after the system refused a connection, for example for lack of file
 /// descriptors.
@@ -105,11 +111,11 @@ pub(crate) async fn run(
             }) = received
             {
                 let requests = Arc::clone(&here);
-                let service = MapRequest::new(router, move |mut request: Request<_>| {
+                let service = service_fn(move |mut request: Request<_>| {
                     request.extensions_mut().insert(ConnectInfo(from));
-                    requests.request(request)
+                    let request = requests.request(request).map(Body::new);
+                    respond(router.clone(), request, untaken_max)
                 });
-                let service = TowerToHyperService::new(service);
                 let stream = FirstBytes::on(stream, tokio::time::sleep(FIRST_WORDS_MAX));
                 let stream = here.watch(stream, untaken_max);
                 let connection = http
@@ -135,6 +141,28 @@ pub(crate) async fn run(
     }
     drop(listener);
     while tasks.join_next().await.is_some() {}
+}
+
+/// Routes a request, and sees to what either side leaves unread. This is no layer of the router:
+/// each of those costs every request a copy of the layers below it.
+fn respond(
+    mut router: Router,
+    mut request: Request,
+    untaken_max: Duration,
+) -> impl Future<Output = Result<Response, Infallible>> {
+    let is_multiplexed = request.version() >= Version::HTTP_2;
+    let rest = (!is_multiplexed).then(|| UnreadRest::of(&mut request));
+    let routed = router.call(request); // a router is always ready
+    async move {
+        let mut response = routed.await?;
+        if let Some(rest) = rest.flatten() {
+            rest.discard(&mut response).await;
+        }
+        Ok(match is_multiplexed {
+            true => end_unread(response, untaken_max),
+            false => response,
+        })
+    }
 }
 
 /// Serves a connection to its end; after `dismissed` it answers only the requests that it had

@@ -45,6 +45,8 @@ mod services;
 mod status;
 mod store;
 mod timed_disk;
+mod unread_answers;
+mod unread_requests;
 mod write;
 
 use lock::lock;

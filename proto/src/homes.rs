@@ -17,7 +17,10 @@ impl HomeSet {
 
     /// Every home.
     pub fn all() -> Self {
-        (0..Home::COUNT).filter_map(Home::from_number).collect()
+        let mut bytes = [u8::MAX; BYTES];
+        let [.., last] = &mut bytes;
+        *last >>= BYTES * 8 - usize::from(Home::COUNT);
+        Self(bytes)
     }
 
     /// Adds a home.
@@ -36,7 +39,12 @@ impl HomeSet {
 
     /// The homes, ascending.
     pub fn iter(&self) -> impl Iterator<Item = Home> + '_ {
-        (0..Home::COUNT)
+        let bytes = (0..)
+            .step_by(8)
+            .zip(&self.0)
+            .filter(|(_, byte)| **byte != 0);
+        bytes
+            .flat_map(|(first, _)| first..first + 8)
             .filter_map(Home::from_number)
             .filter(|home| self.contains(*home))
     }

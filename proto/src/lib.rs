@@ -23,11 +23,11 @@ pub use convert::{
     FetchRequest, FindReply, FindRequest, FindTask, FollowPage, FollowRequest, FoundRecord,
     FoundState, GreetReply, GreetRequest, GreetedMembership, HeldRecord, HomeHints, HomeMark,
     HomeShortfall, HomeSum, KeyUse, MessageHeader, NodeGreeting, NodeReport, NodeStanding, PeerLag,
-    ProposeReply, ProposeRequest, RaftKind, RaftReply, RaftRequest, RecordLoss, ReportRequest,
-    RestingSums, SalvagedRecords, ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector,
-    StoreReply, StoreRequest, StoreVerdict, SyncQuestion, SyncReply, SyncRequest, TableReply,
-    TableRequest, UnnamedRecord, ValidMoments, VoteForm, WireAnswer, WireFinding, WirePlace,
-    WireRecord,
+    ProposeReply, ProposeRequest, RaftKind, RaftReply, RaftRequest, RecordLoss, RelayOutcome,
+    RelayedQuestion, ReportRequest, RestingSums, SalvagedRecords, ScanEnd, ScanPage, ScanPiece,
+    ScanRequest, ScanSelector, StoreReply, StoreRequest, StoreVerdict, SyncQuestion, SyncReply,
+    SyncRequest, TableReply, TableRequest, UnnamedRecord, ValidMoments, VoteForm, WireAnswer,
+    WireFinding, WirePlace, WireRecord,
 };
 #[cfg(feature = "next")]
 pub use convert::{RaisedReply, RaisedRequest};

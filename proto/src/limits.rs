@@ -29,6 +29,8 @@ pub const PAGE_RECORDS_MAX: usize = 1024;
 pub const ANSWER_BYTES_MAX: usize = 1 << 20;
 /// The most ids that are told beside one.
 pub const ANSWER_IDS_MAX: usize = 64;
+/// The most questions in one request for answers.
+pub const ANSWER_QUESTIONS_MAX: usize = 32;
 /// The most questions that one scan asks for.
 pub const SCAN_QUESTIONS_MAX: u32 = 100_000;
 /// The most questions or names that one search asks for.

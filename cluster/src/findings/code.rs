@@ -138,6 +138,10 @@ codes! {
     IndexUnchecked: "index_unchecked", Index, Note,
         "everything; this comparison finds the records that the index lacks",
         "wait until the comparison finishes";
+    /// The node has more records than its index engine suits.
+    IndexOutgrown: "index_outgrown", Index, Note,
+        "everything, but writes slow down and the index takes more memory and disk",
+        "set `index.engine = \"fjall\"` and restart, one node at a time: docs/sizing.md";
     /// The clock is wrong.
     ClockWrong: "clock_wrong", Clock, RefusesTraffic,
         "the other nodes take reads and writes",

@@ -24,7 +24,7 @@ const CALL_DEADLINE: Duration = Duration::from_secs(2);
 const STORED_AT_ONCE: usize = 16;
 /// How many hints are forgotten in one step. Each takes several changes to the index, and meanwhile
 /// the nodes that keep hints serve all clients.
-const FORGOTTEN_AT_ONCE: usize = 8;
+const FORGOTTEN_AT_ONCE: usize = 32;
 /// How many ids an owner is asked about in one step. It reads each record.
 const CONFIRMED_AT_ONCE: usize = 128;
 /// How often to check for a newer placement table, and for nodes that are back.
@@ -120,7 +120,11 @@ fn carry_out(
         }),
         Output::Discharge(places) => Box::pin(async move {
             let places: Vec<_> = places.into_iter().collect();
-            for some in places.chunks(FORGOTTEN_AT_ONCE) {
+            let at_once = match this.node.store.state.is_idle() {
+                true => SETTINGS.window,
+                false => FORGOTTEN_AT_ONCE,
+            };
+            for some in places.chunks(at_once) {
                 let began = this.node.clock.monotonic();
                 if let Err(error) = this.node.store.discharge(some.to_vec()).await {
                     tracing::warn!(%error, "delivered hints could not be dropped; trying again");

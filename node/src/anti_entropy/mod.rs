@@ -43,8 +43,11 @@ impl AntiEntropy {
         }
     }
 
-    /// Rests after the step that began at `began`, so that clients get their turn.
+    /// Rests after the step that began at `began`, so that any clients get their turn.
     async fn rest(&self, work: BackgroundWork, began: Duration) {
+        if self.node.store.state.is_idle() {
+            return;
+        }
         let took = self.node.clock.monotonic().saturating_sub(began);
         tokio::time::sleep(work.rest_after(took)).await;
     }

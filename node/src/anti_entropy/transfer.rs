@@ -31,15 +31,12 @@ pub(crate) const RUN_BYTES: usize = 64 << 10;
 /// How many records are named in one question. Records of usual length fit in its answer, so that
 /// none is named twice.
 const NAMED_AT_ONCE: usize = 48;
-/// How many records are stored in one step while several nodes take homes over. The write of a
-/// client may have to wait for a step on each of them.
+/// How many records are stored in one step on a node that has clients. Their writes may have to
+/// wait for a step on each owner.
 const STORED_AT_ONCE: usize = 16;
 /// The same while one node takes homes over: a write waits for one such step at most. Records for
 /// another node are read in steps of this size, too.
 const STORED_AT_ONCE_ALONE: usize = 32;
-/// The same while no node takes homes over. The records that come then were missed earlier. They
-/// are few, and clients write to this node already; they hardly notice so short a step.
-const STORED_AT_ONCE_MISSED: usize = 8;
 const _: () = assert!(NAMED_AT_ONCE <= proto::limits::NAMED_ITEMS_MAX);
 /// How long a page may take, with the rests that the receiver needs.
 const PAGE_DEADLINE: Duration = Duration::from_secs(5);
@@ -110,8 +107,10 @@ impl AntiEntropy {
         let is_drain = takers > 1 && !missing;
         let mut taken = Vec::with_capacity(records.len());
         let mut bytes_taken = 0;
+        // A node that takes homes over may have no clients yet, but the nodes that send them do.
+        let is_unhindered = takers == 0 && self.node.store.state.is_idle();
         let at_once = match takers {
-            0 => STORED_AT_ONCE_MISSED,
+            _ if is_unhindered => records.len(),
             1 => STORED_AT_ONCE_ALONE,
             _ => STORED_AT_ONCE,
         };
@@ -155,7 +154,10 @@ impl AntiEntropy {
             } else {
                 100
             };
-            let rest_percent = rest_percent(takers, missing) * longer_percent / 100;
+            let rest_percent = match is_unhindered {
+                true => 0,
+                false => rest_percent(takers, missing) * longer_percent / 100,
+            };
             let free_at = self.sessions.take(
                 StoredStep {
                     bytes,

@@ -3,15 +3,16 @@
 //! It carries out the decisions of [`cluster::replication::read`]. Claims come from owners. Lenses
 //! are decided in `read::answer`, either on this node or on the owner that relays its answer.
 
+use crate::read::QueryCoordinator;
 use crate::read::aliased_list::AliasedList;
 use crate::read::aliases::{FollowedAliases, composed_name};
 use crate::read::answer::{ResolvedHere, is_answered, resolve, selector};
-use crate::read::answer_cache::CacheableAnswer;
+use crate::read::answer_cache::QuestionSize;
 use crate::read::by_name::{NamedThing, ThingRequest};
 use crate::read::lens_context::ClaimContext;
+use crate::read::own_store::OwnAnswer;
 use crate::read::owners::GatheredAnswers;
 use crate::read::scan::ScannedQuestion;
-use crate::read::{QueryCoordinator, answer_cache};
 use api::access::SubjectScope;
 use api::database::{AbridgedQuestion, AnswerPage, Consistency, QueryPlan, ReadError, ValidAt};
 use model::lens::Rule;
@@ -29,6 +30,12 @@ const ROUNDS_MAX: usize = 64;
 
 /// The most bytes of claims on a page of several questions; the one that exceeds them ends it.
 const PAGE_BYTES_MAX: u64 = 4 << 20;
+
+/// A relayed answer is late after so many times its owner's usual latency. If even the nearest
+/// owner is slow, the cause is load, and to fetch the claims as well would multiply it.
+const HEDGE_LATENCIES: u32 = 4;
+/// How many times `read.hedge_ms` that may be at most.
+const HEDGE_STRETCH_MAX: u32 = 10;
 
 /// Which claims on a question are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +75,7 @@ impl QueryCoordinator {
         self.replica.must_answer()?;
         // Before aliases are looked up: the stable time must not cover one that comes in between.
         let stable_at = self.replica.global_stable_at();
-        let Some(plain) = self.without_aliases(&plan).await? else {
+        let Some(plain) = Box::pin(self.without_aliases(&plan)).await? else {
             return Box::pin(self.with_votes(plan)).await;
         };
         let page = Box::pin(self.with_votes(plain)).await?;
@@ -126,9 +133,9 @@ impl QueryCoordinator {
                 listed => return listed,
             }
         }
-        let page = match self.from_own_store(plan, now).await? {
-            Some(page) => page,
-            None => self.from_others(plan.clone(), now).await?,
+        let page = match self.from_own_store(plan, now, QuestionSize::Any).await? {
+            OwnAnswer::Page(page) => *page,
+            OwnAnswer::None | OwnAnswer::TooLarge => self.from_others(plan, now).await?,
         };
         let is_one_question =
             plan.selection.subject.is_some() && plan.selection.predicate.is_some();
@@ -143,21 +150,24 @@ impl QueryCoordinator {
     /// Answers one page with the help of others, if there are any.
     async fn from_others(
         self: &Arc<Self>,
-        plan: QueryPlan,
+        plan: &QueryPlan,
         now: Stamp,
     ) -> Result<AnswerPage, ReadError> {
         if plan.selection.near.is_some() && plan.selection.subject.is_none() {
-            return Box::pin(self.nearest(plan, now)).await;
+            return Box::pin(self.nearest(plan.clone(), now)).await;
         }
-        let ask = self.whom_to_ask_for_an_answer(&plan);
-        let from_claims = || Box::pin(self.from_claims(plan, now, WantedClaims::ThatCount));
+        let ask = self.whom_to_ask_for_an_answer(plan);
+        let from_claims = || Box::pin(self.from_claims(plan.clone(), now, WantedClaims::ThatCount));
         let Some(ask) = ask else {
             return from_claims().await;
         };
         // The claims on the question need not be transferred, unless the other node fails or is
         // slow to answer.
+        let hedge = self.node.settings.read_hedge;
+        let usual = self.node.peers.latency(ask.0).unwrap_or_default();
+        let hedge = (usual * HEDGE_LATENCIES).clamp(hedge, hedge * HEDGE_STRETCH_MAX);
         let mut answer = pin!(self.answer_of_another(ask));
-        match timeout(self.node.settings.read_hedge, &mut answer).await {
+        match timeout(hedge, &mut answer).await {
             Ok(Some(page)) => Ok(page),
             Ok(None) => from_claims().await,
             Err(_elapsed) => tokio::select! {
@@ -293,75 +303,6 @@ impl QueryCoordinator {
         all.united.found = found;
         all.united.looked_to = after;
         Ok((names, all))
-    }
-
-    /// The answer to one question that is kept, or that may be: this node reads its home by itself.
-    /// Nothing if the question is of another kind, or is better put to others. Of a large question
-    /// the page says only that it is abridged.
-    pub(super) async fn from_own_store(
-        self: &Arc<Self>,
-        plan: &QueryPlan,
-        now: Stamp,
-    ) -> Result<Option<AnswerPage>, ReadError> {
-        let home = plan.selection.subject.as_ref().map(Home::of);
-        let Some((key, home)) = answer_cache::key(plan)
-            .zip(home)
-            .filter(|(_, home)| self.reads_by_itself(*home))
-        else {
-            return Ok(None);
-        };
-        let homes = [home].into_iter().collect();
-        let freshness_ms = if self.node.is_alone() {
-            Some(0)
-        } else {
-            self.replica.cutoff_age_ms(&homes)
-        };
-        // Before the standing is looked up: the stable time must not cover a ruling made in
-        // between.
-        let stable_at = self
-            .replica
-            .stable_at(&homes)
-            .min(self.replica.global_stable_at());
-        let standing = self.node.standing(now);
-        let page = AnswerPage {
-            copies_consulted: 1,
-            freshness_ms,
-            stable_at,
-            ..self.page(now)
-        };
-        let kept = self.answers.get(&key, &standing, now);
-        let answer = match kept {
-            Some(answer) => answer,
-            None => {
-                let this = Arc::clone(self);
-                let plan = plan.clone();
-                let as_of = self.node.ahead_of(now);
-                let made = self.node.store.read_until(move |reader, abandoned| {
-                    let request = request(&plan, (now, as_of), None, 1);
-                    this.answers.make(
-                        (key, &plan),
-                        (&request, now),
-                        standing,
-                        (reader, &this.caches),
-                        abandoned,
-                    )
-                });
-                match made.await.or(Err(ReadError::Fault))?? {
-                    CacheableAnswer::Whole(answer) => answer,
-                    CacheableAnswer::Abridged(abridged) => {
-                        let abridged = vec![abridged];
-                        return Ok(Some(AnswerPage { abridged, ..page }));
-                    }
-                    CacheableAnswer::Nothing => return Ok(None),
-                }
-            }
-        };
-        let seen = answer.claims.iter().map(|claim| claim.received_at).max();
-        Ok(Some(AnswerPage {
-            as_of: seen.map_or(now, |seen| seen.max(now)),
-            answers: vec![answer],
-            ..page
-        }))
     }
 
     /// Whether this node may answer for a home without asking anybody.

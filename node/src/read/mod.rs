@@ -22,6 +22,7 @@ pub(crate) mod lookup;
 pub(crate) mod merge;
 pub(crate) mod nearest;
 pub(crate) mod observation;
+mod own_store;
 pub(crate) mod owners;
 pub(crate) mod predicates;
 pub(crate) mod relayed;
@@ -34,6 +35,7 @@ pub(crate) mod vote_counts;
 
 use crate::membership::LocalNode;
 use crate::read::answer_cache::AnswerCache;
+use crate::read::own_store::ReadBatcher;
 use crate::read::scan::ReadCaches;
 use crate::replica::LocalReplica;
 use std::sync::Arc;
@@ -45,6 +47,7 @@ pub(crate) struct QueryCoordinator {
     node: Arc<LocalNode>,
     replica: Arc<LocalReplica>,
     answers: AnswerCache,
+    small_questions: ReadBatcher,
     /// What scans of this node's store keep for the next ones.
     caches: Arc<ReadCaches>,
     /// One similarity scan runs at a time.
@@ -64,6 +67,7 @@ impl QueryCoordinator {
             node,
             replica,
             answers: AnswerCache::default(),
+            small_questions: ReadBatcher::default(),
             caches: Arc::new(caches),
             similarity_turn: Arc::default(),
             large_questions: Semaphore::new(1),

@@ -3,15 +3,18 @@
 
 use crate::read::QueryCoordinator;
 use crate::read::aliases::has_other_names;
+use crate::read::answer_cache::QuestionSize;
 use crate::read::coordinator::lacks_votes;
+use crate::read::own_store::OwnAnswer;
 use ::cluster::NodeId;
 use api::database::{
     AnswerDetail, AnswerPage, QueryPlan, QuestionSelection, ReadError, RelayedAnswer,
 };
+use futures_util::future::join_all;
 use model::lens::{LensVersion, Rule};
 use model::{Home, Question, Stamp};
 use proto::limits::{ANSWER_BYTES_MAX, ANSWER_IDS_MAX};
-use proto::{AnswerRequest, Bytes, WireAnswer};
+use proto::{AnswerReply, AnswerRequest, Bytes, RelayOutcome, RelayedQuestion, WireAnswer};
 use serde_json::value::RawValue;
 use std::sync::Arc;
 
@@ -21,7 +24,7 @@ impl QueryCoordinator {
     pub(super) fn whom_to_ask_for_an_answer(
         &self,
         plan: &QueryPlan,
-    ) -> Option<(NodeId, AnswerRequest)> {
+    ) -> Option<(NodeId, RelayedQuestion)> {
         let QuestionSelection {
             subject: Some(subject),
             predicate: Some(predicate),
@@ -57,7 +60,7 @@ impl QueryCoordinator {
         let nearest = others.min_by_key(|other| (other.latency_us, other.node))?;
         Some((
             nearest.node,
-            AnswerRequest {
+            RelayedQuestion {
                 question,
                 lens: plan.lens.or(inherited),
                 brief: plan.detail == AnswerDetail::Brief,
@@ -68,16 +71,14 @@ impl QueryCoordinator {
     /// The answer that another node gives its clients; nothing if it gives none.
     pub(super) async fn answer_of_another(
         &self,
-        (node, request): (NodeId, AnswerRequest),
+        (node, request): (NodeId, RelayedQuestion),
     ) -> Option<AnswerPage> {
         let wants_brief = request.brief;
         let answered = self
             .node
             .peers
             .answer(node, request, self.node.settings.read_deadline)
-            .await
-            .ok()?
-            .0?;
+            .await?;
         let WireAnswer {
             text,
             ids,
@@ -103,55 +104,56 @@ impl QueryCoordinator {
         })
     }
 
-    /// The answer to one question for another node to give its clients; nothing if this node has
-    /// none by itself.
-    pub(crate) async fn answer_for_another(
+    /// The answers that another node is to give its clients. Of several questions the large ones
+    /// are deferred, so that the others do not wait for them.
+    pub(crate) async fn answers_for_another(
         self: &Arc<Self>,
-        AnswerRequest {
-            question,
-            lens,
-            brief,
-        }: AnswerRequest,
-    ) -> Result<Option<WireAnswer>, ReadError> {
+        AnswerRequest(questions): AnswerRequest,
+    ) -> Result<AnswerReply, ReadError> {
         self.replica.must_answer()?;
         let now = self.node.store.reader().now(self.node.clock.wall_ms());
-        let detail = if brief {
-            AnswerDetail::Brief
-        } else {
-            AnswerDetail::Full
+        let size = match questions.len() {
+            1 => QuestionSize::Any,
+            _ => QuestionSize::Small,
         };
-        let plan = QueryPlan::by_default(question, lens);
-        let page = self.from_own_store(&plan, now).await?;
-        let page = page.filter(|page| !lacks_votes(&plan, page));
-        Ok(page.and_then(
-            |AnswerPage {
-                 answers,
-                 as_of,
-                 freshness_ms,
-                 stable_at,
-                 ..
-             }| {
-                let (answer, cutoff_age_ms) = answers.first().zip(freshness_ms)?;
-                let text = answer.text(detail);
-                let ids: Vec<_> = answer
-                    .claims
-                    .iter()
-                    .map(|claim| claim.id)
-                    .take(ANSWER_IDS_MAX)
-                    .collect();
-                let fits = text.get().len() <= ANSWER_BYTES_MAX && !ids.is_empty();
-                let text = Bytes::copy_from_slice(text.get().as_bytes());
-                let claims = answer.claims.len() as u64;
-                fits.then_some(WireAnswer {
-                    text,
-                    ids,
-                    claims,
-                    as_of,
-                    cutoff_age_ms,
-                    stable_at,
-                    brief,
-                })
-            },
+        let bytes_max = ANSWER_BYTES_MAX / questions.len().max(1);
+        let answer = |asked: RelayedQuestion| async move {
+            let plan = QueryPlan::by_default(asked.question, asked.lens);
+            let answer = match self.from_own_store(&plan, now, size).await {
+                Ok(OwnAnswer::Page(page)) if !lacks_votes(&plan, &page) => {
+                    to_wire(&page, asked.brief)
+                }
+                Ok(OwnAnswer::TooLarge) => return RelayOutcome::Deferred,
+                // The caller then asks for the claims, and learns of the error.
+                Ok(OwnAnswer::Page(_) | OwnAnswer::None) | Err(_) => None,
+            };
+            match answer.filter(|answer| answer.text.len() <= ANSWER_BYTES_MAX) {
+                Some(answer) if answer.text.len() <= bytes_max => RelayOutcome::Answered(answer),
+                Some(_) => RelayOutcome::Deferred,
+                None => RelayOutcome::Declined,
+            }
+        };
+        Ok(AnswerReply(
+            join_all(questions.into_iter().map(answer)).await,
         ))
     }
+}
+
+/// The answer on a page, if it has one whose freshness is known.
+fn to_wire(page: &AnswerPage, brief: bool) -> Option<WireAnswer> {
+    let answer = page.answers.first().filter(|it| !it.claims.is_empty())?;
+    let detail = match brief {
+        true => AnswerDetail::Brief,
+        false => AnswerDetail::Full,
+    };
+    let ids = answer.claims.iter().map(|claim| claim.id);
+    Some(WireAnswer {
+        cutoff_age_ms: page.freshness_ms?,
+        text: Bytes::copy_from_slice(answer.text(detail).get().as_bytes()),
+        ids: ids.take(ANSWER_IDS_MAX).collect(),
+        claims: answer.claims.len() as u64,
+        as_of: page.as_of,
+        stable_at: page.stable_at,
+        brief,
+    })
 }

@@ -447,7 +447,7 @@ fn with_successors(
 }
 
 /// The claims on one question, with what else is wanted of them.
-fn claims(
+pub(super) fn claims(
     (reader, caches): (&StoreReader, &ReadCaches),
     question: &Question,
     (request, standing): (&ScanRequest, &AuthorStanding),

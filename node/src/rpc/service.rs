@@ -109,7 +109,7 @@ pub trait RpcService: Send + Sync + 'static {
         request: FetchRequest,
     ) -> impl Future<Output = Result<FetchReply, CallRefusal>> + Send;
 
-    /// Answers one question as for its clients, if it can do so by itself.
+    /// Answers questions as for its clients, as far as it can do so by itself.
     fn answer(
         &self,
         caller: CallingNode,

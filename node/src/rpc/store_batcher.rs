@@ -15,17 +15,8 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
-use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
-/// The most messages in flight at once. With one, the requests that come meanwhile are sent,
-/// verified and synced together. With four, hardly any message of a busy node held more than one
-/// write.
-pub(crate) const UNDER_WAY_MAX: usize = 1;
-/// How many times other ready tasks may run before a message is sent. Under load they add more
-/// requests. That makes fewer messages, larger batches of signatures and fewer syncs, and saves a
-/// tenth of a write's processor time. At rest it takes microseconds.
-const TURNS: usize = 8;
 /// The most requests in the queue; further callers wait for room.
 const WAITING_MAX: usize = 1024;
 /// The most bytes of records that are queued or in flight, in units of [`UNIT`].
@@ -165,7 +156,6 @@ where
     S: Fn(TableEpoch, StoreRequest, Duration) -> F + Clone + Send + 'static,
     F: Future<Output = Result<StoreReply, CallError>> + Send + 'static,
 {
-    let mut under_way = JoinSet::new();
     let mut left_over = None;
     loop {
         let first = match left_over.take() {
@@ -175,18 +165,13 @@ where
                 None => break,
             },
         };
-        while under_way.try_join_next().is_some() {} // those that have ended
-        if under_way.len() == UNDER_WAY_MAX {
-            under_way.join_next().await;
-        }
-        let_batch_grow(TURNS).await;
-        // Fill the message only now: requests that arrived while others were in flight leave with
-        // it.
+        let_batch_grow(|| queue.len()).await;
         let (load, rest) = fill(first, &mut queue);
         left_over = rest;
-        under_way.spawn(deliver(role, load, send.clone()));
+        // One message at a time: the requests that come meanwhile are sent, verified and synced
+        // together. With four, hardly any message of a busy node held more than one write.
+        deliver(role, load, send.clone()).await;
     }
-    while under_way.join_next().await.is_some() {}
 }
 
 /// The requests for one message: the first one, and as many of those in the queue as fit. The
@@ -270,6 +255,7 @@ mod tests {
     use proto::StoreVerdict;
     use std::sync::Mutex;
     use tokio::sync::Semaphore;
+    use tokio::task::JoinSet;
 
     fn record(number: u8, bytes: usize) -> WireRecord {
         WireRecord {
@@ -373,11 +359,7 @@ mod tests {
         expected.sort_by_key(|verdict| format!("{verdict:?}"));
         assert_eq!(stamps, expected);
         let sizes = peer.sizes();
-        assert_eq!(
-            (sizes.len(), sizes.iter().sum()),
-            (UNDER_WAY_MAX + 1, 100),
-            "{sizes:?}"
-        );
+        assert_eq!((sizes.len(), sizes.iter().sum()), (2, 100), "{sizes:?}");
     }
 
     #[tokio::test]

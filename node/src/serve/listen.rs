@@ -2,14 +2,11 @@
 
 use super::StartError;
 use super::https::HttpsCertificate;
-use super::unread_answers::end_unread;
-use super::unread_requests::discard_unread;
 use crate::accept;
 use crate::settings::Settings;
 use crate::world::{Network, StreamListener};
 use api::access::KeyLimits;
 use api::{Database, ProxyNetworks};
-use axum::middleware::{from_fn, from_fn_with_state};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use hyper_util::server::conn::auto;
 use std::future::Future;
@@ -67,11 +64,6 @@ impl HttpListeners {
         let http = http(Duration::from_millis(settings.http_idle_ms_max));
         let pause_max = Duration::from_millis(settings.http_answer_pause_ms_max);
         let limits = (connections_max, pause_max);
-        let [clients, operators] = [clients, operators].map(|router| {
-            router
-                .layer(from_fn_with_state(pause_max, end_unread))
-                .layer(from_fn(discard_unread))
-        });
         let run = move |listener, router, stop| {
             let http = http.clone();
             let certificate = certificate.cloned();

@@ -27,8 +27,6 @@ mod regular_learning;
 mod restore;
 mod supervisor;
 mod undo;
-mod unread_answers;
-mod unread_requests;
 mod verify;
 
 pub use daemon::{Daemon, serve, serve_in};

@@ -138,6 +138,7 @@ impl RpcService for PeerService {
         request: StoreRequest,
     ) -> Result<StoreReply, CallRefusal> {
         self.0.node.note_called_by(caller.node);
+        self.0.node.store.state.note_request();
         let this = Arc::clone(&self.0.replica);
         // A store that has begun is finished, even if the caller no longer waits.
         let stored =
@@ -208,10 +209,8 @@ impl RpcService for PeerService {
         request: AnswerRequest,
     ) -> Result<AnswerReply, CallRefusal> {
         self.0.node.store.state.note_request();
-        let answered = self.0.queries.answer_for_another(request).await;
-        answered
-            .map(AnswerReply)
-            .map_err(|error| CallRefusal::Refused(error.to_string()))
+        let answered = self.0.queries.answers_for_another(request).await;
+        answered.map_err(|error| CallRefusal::Refused(error.to_string()))
     }
 
     async fn find(&self, _: CallingNode, request: FindRequest) -> Result<FindReply, CallRefusal> {

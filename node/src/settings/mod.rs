@@ -191,10 +191,11 @@ settings! {
     write_deadline_ms: u64 = "5s", "write.deadline_ms",
         SettingKind::Millis { min: 10, max: 600_000 };
     /// The maximum time that an owner may take to sync a write before another node stands in for
-    /// it; the wait is shorter when owners are faster.
+    /// it; the wait is shorter when owners are faster. A bulk upload gets it for every 32 records.
     write_owner_deadline_ms: u64 = "100ms", "write.owner_deadline_ms",
         SettingKind::Millis { min: 1, max: 60_000 };
-    /// How long a read waits for one node before it also asks another.
+    /// How long a read waits for one node before it also asks another. A relayed query waits up
+    /// to ten times as long for an owner that is usually slow.
     read_hedge_ms: u64 = "20ms", "read.hedge_ms", SettingKind::Millis { min: 1, max: 60_000 };
     /// How long a read waits for other nodes in total before it gets 503.
     read_deadline_ms: u64 = "2s", "read.deadline_ms", SettingKind::Millis { min: 10, max: 600_000 };

@@ -10,7 +10,7 @@ pub(crate) use crate::store::state::ClockReport;
 use crate::store::state::NodeState;
 use crate::store::text_index::TextIndex;
 use crate::store::verifier::{
-    Continuation, InlineVerifier, Submission, SubmitResults, VerifiedRecords,
+    Continuation, Submission, SubmitResults, VerifiedRecords, verify_inline,
 };
 use crate::store::writer::{WriterJob, WriterQueue};
 use crate::world::BrokenWork;
@@ -21,6 +21,7 @@ use model::set::SetSum;
 use model::{Envelope, ErasedRecord, Home, RecordId, Stamp};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use storage::index::IndexEngine;
 use storage::log::LogPosition;
 use storage::store::{IncomingRecord, MergeOutcome, StampError, Stamper, StoreReader, StoreState};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
@@ -37,7 +38,6 @@ pub(crate) type WritePermit = OwnedSemaphorePermit;
 pub(crate) struct LocalStore {
     pub(crate) reader: StoreReader,
     pub(crate) verifier: mpsc::Sender<Submission>,
-    pub(crate) quiet: Arc<InlineVerifier>,
     /// A permit for each record that is on its way to a disk; a batch of more than all of them
     /// takes all.
     pub(crate) queued: Arc<Semaphore>,
@@ -53,7 +53,6 @@ pub(crate) struct LocalStore {
 impl LocalStore {
     /// Waits for room for so many records.
     pub(crate) async fn permit(&self, records: usize) -> Result<WritePermit, SubmitError> {
-        self.state.note_request();
         let weight = u32::try_from(records.min(self.queued_max)).unwrap_or(u32::MAX);
         Arc::clone(&self.queued)
             .acquire_many_owned(weight)
@@ -79,11 +78,7 @@ impl LocalStore {
         &self,
         envelopes: Vec<Envelope>,
     ) -> Result<VerifiedRecords, SubmitError> {
-        let envelopes = match self
-            .quiet
-            .verify(envelopes, self.state.clock.monotonic())
-            .await
-        {
+        let envelopes = match verify_inline(envelopes) {
             Ok(passed) => return Ok(passed),
             Err(envelopes) => envelopes,
         };
@@ -314,6 +309,8 @@ impl LocalStore {
                 .clock_trouble()
                 .map(|trouble| (Code::ClockWrong, trouble)),
         );
+        let records = self.reader.counts().records();
+        (facts.noticed).extend(outgrown(self.reader.engine(), records));
         facts
     }
 
@@ -370,4 +367,22 @@ pub(crate) fn stopping() -> SubmitError {
     SubmitError::NotReady {
         what: "the node is stopping".to_owned(),
     }
+}
+
+/// The finding for a node with more records than its index engine suits.
+fn outgrown(engine: IndexEngine, records: u64) -> Option<(Code, String)> {
+    let max = engine.records_max().filter(|max| records > *max)?;
+    let what = format!("it has more than the {max} records that the {engine} index suits");
+    Some((Code::IndexOutgrown, what))
+}
+
+#[test]
+fn only_sled_is_outgrown_and_only_beyond_a_million_records() {
+    let code = |engine, records| outgrown(engine, records).map(|(code, _)| code);
+    assert_eq!(code(IndexEngine::Sled, 1_000_000), None);
+    assert_eq!(
+        code(IndexEngine::Sled, 1_000_001),
+        Some(Code::IndexOutgrown)
+    );
+    assert_eq!(code(IndexEngine::Fjall, 10_000_000), None);
 }

@@ -111,7 +111,6 @@ pub(crate) fn start_loops(
     let local = LocalStore {
         reader,
         verifier: verifier_queue,
-        quiet: Arc::default(),
         queued: Arc::new(Semaphore::new(queued_max)),
         queued_max,
         writer: writer_queue,

@@ -28,8 +28,6 @@ const HEALED_MAX: usize = 4_096;
 const COMPARED_EVERY: Duration = Duration::from_secs(24 * 3_600);
 /// How often the worker looks for something to do by itself.
 const PERIOD: Duration = Duration::from_millis(250);
-/// How long after its last request a node counts as idle.
-const IDLE_AFTER: Duration = Duration::from_millis(500);
 /// The worker measures once in this many periods: once a second.
 const PERIODS_A_ROUND: u64 = 4;
 /// How many bytes of the log are scrubbed at a time: this takes a millisecond, so it hardly delays
@@ -73,7 +71,6 @@ impl MaintenanceWorker {
     pub(crate) async fn work(mut self, mut spares: Receiver<SpareJob>) {
         let mut period: u64 = 0;
         let mut rounded_at = self.state.clock.monotonic();
-        let mut requested_at = rounded_at;
         let mut pause = Duration::ZERO; // a rebuild begun while opening goes on at once
         loop {
             match next(&mut spares, pause).await {
@@ -82,13 +79,9 @@ impl MaintenanceWorker {
                     let began = self.state.clock.monotonic();
                     let busy = self.step();
                     let now = self.state.clock.monotonic();
-                    if self.state.take_requests() {
-                        requested_at = now;
-                    }
-                    let is_idle = now.saturating_sub(requested_at) >= IDLE_AFTER;
                     pause = match busy {
                         true if self.is_urgent() => Duration::ZERO,
-                        true if is_idle && self.reader.checking() => Duration::ZERO,
+                        true if self.state.is_idle() && self.reader.checking() => Duration::ZERO,
                         true => BackgroundWork::Maintenance.rest_after(now.saturating_sub(began)),
                         false => PERIOD,
                     };

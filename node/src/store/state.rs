@@ -8,11 +8,14 @@ use crate::world::{NodeTasks, TaskEnd};
 use ::cluster::Millis;
 use ::cluster::findings::{Code, FindingSeverity, NodeFacts, OpenFiles};
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::log::LogPosition;
 use tokio::sync::{Notify, watch};
+
+/// How long after its last request a node counts as idle.
+const IDLE_AFTER: Duration = Duration::from_millis(500);
 
 /// What other nodes report on this node's wall clock: the node itself cannot notice that the clock
 /// was wrong before it started.
@@ -56,8 +59,8 @@ pub(crate) struct NodeState {
     /// The open files at the last check; `None` if the system does not report them.
     files: Mutex<Option<OpenFiles>>,
     leaving: AtomicBool,
-    /// Whether a write or a query has come since the maintenance last asked.
-    had_requests: AtomicBool,
+    /// From when on the node is idle unless a request comes: milliseconds of monotonic time.
+    idle_from_ms: AtomicU64,
     /// The position up to which the index reflects the log; signals when a record was stored.
     stored: watch::Sender<LogPosition>,
     fatal: watch::Sender<Option<String>>,
@@ -81,7 +84,7 @@ impl NodeState {
             clock_word,
             noticed: Mutex::default(),
             leaving: AtomicBool::new(false),
-            had_requests: AtomicBool::new(false),
+            idle_from_ms: AtomicU64::new(0),
             stored: watch::channel(LogPosition::START).0,
             fatal,
         }
@@ -204,12 +207,13 @@ impl NodeState {
 
     /// Notes a write or a query, from a client or relayed by another node.
     pub(crate) fn note_request(&self) {
-        self.had_requests.store(true, Ordering::Relaxed);
+        let Millis(idle_from_ms) = Millis::from(self.clock.monotonic() + IDLE_AFTER);
+        self.idle_from_ms.store(idle_from_ms, Ordering::Relaxed);
     }
 
-    /// Whether a request was noted since the last call.
-    pub(crate) fn take_requests(&self) -> bool {
-        self.had_requests.swap(false, Ordering::Relaxed)
+    /// Whether no request has come for a while, so that background work need not pause.
+    pub(crate) fn is_idle(&self) -> bool {
+        Millis::from(self.clock.monotonic()).0 >= self.idle_from_ms.load(Ordering::Relaxed)
     }
 
     /// Notes the position up to which the store can be read.

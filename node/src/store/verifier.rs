@@ -4,19 +4,14 @@
 //! [`VERIFY_RECORDS_MAX`], and each record gets the verdict that it would get alone. The verifier
 //! never touches the disk.
 //!
-//! A write that comes alone, a while after the last one, is verified on the task that brought it:
-//! waking a worker, and being woken by it, would cost more than a batch saves. See
-//! [`InlineVerifier`].
+//! A few signatures are verified on the task that brought them: see [`verify_inline`].
 
-use crate::batching::let_batch_grow;
 use crate::store::writer::{VerifiedSubmission, WriterJob, WriterQueue};
 use api::database::{SubmitError, SubmitTerms};
 use model::acceptance::{self, KeyCache};
 use model::{Envelope, InputRefusal, Record};
 use std::cell::RefCell;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard, mpsc, oneshot};
 
 /// A worker takes no more submissions once it has this many records: more is hardly faster.
@@ -26,13 +21,8 @@ pub(crate) const VERIFY_RECORDS_MAX: usize = 512;
 /// form: this many cost hardly more than one.
 const VERIFY_RECORDS_MIN: usize = 16;
 
-/// How long there must have been no write for the next one to count as alone.
-const ALONE_AFTER: Duration = Duration::from_millis(1);
-/// How often all other tasks that are ready get a turn before a write counts as alone: on a busy
-/// machine a node may get many requests at once after a pause.
-const TURNS: usize = 2;
-/// The most signatures that are verified without a worker: a quarter of a millisecond at most.
-const ALONE_SIGNATURES_MAX: usize = 3;
+/// The most signatures that are verified without a worker: less than a millisecond.
+const INLINE_SIGNATURES_MAX: usize = 32;
 
 /// How many decoded public keys a worker keeps, about 200 bytes each.
 const KEYS_MAX: usize = 16_384;
@@ -97,40 +87,17 @@ impl WaitingSubmissions {
 /// The right to take submissions.
 type VerifierTurn<'a> = MutexGuard<'a, mpsc::Receiver<Submission>>;
 
-/// Verifies writes that come alone. It holds the time of the last write, in nanoseconds of
-/// monotonic time.
-#[derive(Debug, Default)]
-pub(crate) struct InlineVerifier(AtomicU64);
-
-impl InlineVerifier {
-    /// Verifies a few envelopes right away if there was no other write for a while, nor is one now;
-    /// otherwise returns them.
-    pub(crate) async fn verify(
-        &self,
-        envelopes: Vec<Envelope>,
-        now: Duration,
-    ) -> Result<VerifiedRecords, Vec<Envelope>> {
-        let now = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX);
-        let last = self.0.swap(now, Ordering::Relaxed);
-        let is_alone = u128::from(now.saturating_sub(last)) >= ALONE_AFTER.as_nanos();
-        if !is_alone
-            || envelopes
-                .iter()
-                .map(|it| it.signatures().len())
-                .sum::<usize>()
-                > ALONE_SIGNATURES_MAX
-        {
-            return Err(envelopes);
-        }
-        let_batch_grow(TURNS).await;
-        if self.0.load(Ordering::Relaxed) != now {
-            return Err(envelopes);
-        }
-        thread_local! {
-            static KEYS: RefCell<KeyCache> = RefCell::new(KeyCache::new(KEYS_MAX));
-        }
-        Ok(KEYS.with_borrow_mut(|keys| acceptance::accept_batch_with(envelopes, keys)))
+/// Verifies envelopes right away if they are few, and returns them otherwise: to wake a worker, and
+/// be woken by it, costs as much as a signature.
+pub(crate) fn verify_inline(envelopes: Vec<Envelope>) -> Result<VerifiedRecords, Vec<Envelope>> {
+    thread_local! {
+        static KEYS: RefCell<KeyCache> = RefCell::new(KeyCache::new(KEYS_MAX));
     }
+    let signatures = envelopes.iter().map(|it| it.signatures().len());
+    if signatures.sum::<usize>() > INLINE_SIGNATURES_MAX {
+        return Err(envelopes);
+    }
+    Ok(KEYS.with_borrow_mut(|keys| acceptance::accept_batch_with(envelopes, keys)))
 }
 
 /// Verifies submissions until all senders are dropped.
@@ -180,39 +147,4 @@ fn verify(
     rest.into_iter()
         .map(|(count, then)| (verdicts.by_ref().take(count).collect(), then))
         .collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::store::verifier::*;
-
-    #[tokio::test]
-    async fn only_a_write_that_comes_alone_is_verified_inline() {
-        let quiet = InlineVerifier::default();
-        let is_verified = async |at| {
-            quiet
-                .verify(Vec::new(), Duration::from_micros(at))
-                .await
-                .is_ok()
-        };
-        for (at, expected) in [
-            (10_000, true),
-            (12_000, true),
-            (12_000, false),
-            (12_000, false),
-            (14_000, true),
-        ] {
-            assert_eq!(is_verified(at).await, expected);
-        }
-        let together = tokio::join!(
-            is_verified(16_000),
-            is_verified(16_001),
-            is_verified(16_002)
-        );
-        assert_eq!(
-            together,
-            (false, false, false),
-            "after a while many came at once"
-        );
-    }
 }

@@ -494,6 +494,8 @@ impl StoreWriterTask {
                 self.state.stop_for_good(chain(error))
             }
             Some(AppendError::Log(LogError::DiskFull(_))) => self.state.set_disk_full(true),
+            // No fault: the sender tries again, and a finding reports the rebuild.
+            Some(AppendError::Rebuilding(_)) => {}
             Some(error) => tracing::error!(error = error as &dyn Error, "records were not stored"),
             None => self.state.set_disk_full(false),
         }

@@ -124,8 +124,8 @@ const UNWATCHED: [(&str, &str); 16] = [
     ),
     ("feed", "a subscription: its reader is told of its end"),
     ("rpc/admission.rs", "a call"),
-    ("rpc/store_batcher.rs", "a message"),
-    ("serve/unread_answers.rs", "an answer, which ends with it"),
+    ("batching.rs", "a batch that its callers wait for"),
+    ("unread_answers.rs", "an answer, which ends with it"),
     (
         "serve/daemon.rs",
         "word to the supervisor, which ends a node that is silent",

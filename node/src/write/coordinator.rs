@@ -10,6 +10,7 @@ use crate::rpc::encoding::{EncodedRecords, StampedRecord};
 use crate::store::local::WritePermit;
 use crate::store::verifier::SubmitResults;
 use crate::write::WriteCoordinator;
+use crate::write::group_commit::BATCH_WRITES_MAX;
 use crate::write::replies::WriteReplies;
 use crate::write::routing::RoutingTable;
 use ::cluster::placement::HomeRoute;
@@ -18,18 +19,20 @@ use ::cluster::{NodeId, TableEpoch};
 use api::database::{
     AckLevel, DurableRecord, SubmitError, SubmitOutcome, SubmitTerms, WriteReceipt,
 };
-use futures_util::StreamExt;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
+use futures_util::{Stream, StreamExt};
 use model::{Envelope, Home, Record, RecordBody};
 use std::collections::BTreeMap;
+use std::iter::Zip;
 use std::sync::Arc;
 use std::time::Duration;
+use std::vec::IntoIter;
 use tokio::sync::oneshot;
 
-/// Up to this many records, an owner is held to the adaptive timeout. How long more records take
-/// says nothing about the owner, and storing them on a stand-in would cost more than it gains.
-const PROMPT_RECORDS_MAX: usize = 16;
+/// Up to this many records, an owner is held to the adaptive timeout. For more it gets the longest
+/// timeout for each such part: hints for a bulk upload would add to the load that makes it late.
+const PROMPT_RECORDS_MAX: usize = BATCH_WRITES_MAX;
 /// How many targets of votes are looked up at once. The lookup of a target that no node has waits
 /// for the slowest node.
 const TARGETS_AT_ONCE: usize = 16;
@@ -40,6 +43,9 @@ struct RouteGroup {
     places: Vec<usize>,
     records: Vec<StampedRecord>,
 }
+
+/// The results of a group's records, each with its place in the submission.
+type PlacedResults = Zip<IntoIter<usize>, IntoIter<Result<WriteReceipt, SubmitError>>>;
 
 /// The outcome of a store call: the epoch of the placement table that routed it, the node that was
 /// asked, and its answer.
@@ -85,9 +91,10 @@ impl WriteCoordinator {
 
     async fn try_submit(
         self: &Arc<Self>,
-        envelopes: Vec<Envelope>,
+        mut envelopes: Vec<Envelope>,
         terms: SubmitTerms,
     ) -> Result<SubmitResults, SubmitError> {
+        self.node.store.state.note_request();
         self.node
             .must_coordinate()
             .map_err(|what| SubmitError::NotReady { what })?;
@@ -97,7 +104,22 @@ impl WriteCoordinator {
                 return self.node.store.write(envelopes, terms).await;
             }
         }
-        let permit = Arc::new(self.node.store.permit(envelopes.len()).await?);
+        let permit = self.node.store.permit(envelopes.len()).await?;
+        let is_single = envelopes.len() == 1 && !terms.dry_run;
+        if let Some(claim) = envelopes.pop_if(|it| is_single && it.body().assertion().is_some()) {
+            return Ok(vec![self.write_in_group((claim, permit), terms.ack).await]);
+        }
+        // Boxed, so that a single claim's future is small.
+        Box::pin(self.write_apart(envelopes, terms, permit)).await
+    }
+
+    /// Writes the records of one submission as a batch of their own.
+    async fn write_apart(
+        self: &Arc<Self>,
+        envelopes: Vec<Envelope>,
+        terms: SubmitTerms,
+        permit: WritePermit,
+    ) -> Result<SubmitResults, SubmitError> {
         let verified = self.node.store.verify(envelopes).await?;
         // A verdict is a fault until its group has answered.
         let mut verdicts = vec![Err(SubmitError::Fault); verified.len()];
@@ -119,8 +141,9 @@ impl WriteCoordinator {
                 Err(refusal) => *slot = Err(refusal.into()),
             }
         }
-        for (places, answer) in self.write_all(records, terms.ack, &permit).await? {
-            for (place, verdict) in places.into_iter().zip(answer) {
+        let mut groups = self.write_all(records, terms.ack, [permit].into()).await?;
+        while let Some(results) = groups.next().await {
+            for (place, verdict) in results {
                 if let Some(slot) = verdicts.get_mut(place) {
                     *slot = verdict;
                 }
@@ -182,13 +205,13 @@ impl WriteCoordinator {
         tokio::time::timeout(deadline, stored).await.ok();
     }
 
-    /// Stamps records and writes them, grouped by route.
-    async fn write_all(
+    /// Stamps records and writes them, grouped by route. Yields the results of each group.
+    pub(super) async fn write_all(
         self: &Arc<Self>,
         records: Vec<(usize, Record)>,
         ack: AckLevel,
-        permit: &Arc<WritePermit>,
-    ) -> Result<Vec<(Vec<usize>, SubmitResults)>, SubmitError> {
+        permits: Arc<[WritePermit]>,
+    ) -> Result<impl Stream<Item = PlacedResults> + Unpin + use<>, SubmitError> {
         let stamps = self.node.store.stamps(records.len()).await?;
         let routing = self.newest_routing();
         let mut groups: BTreeMap<Arc<HomeRoute>, RouteGroup> = BTreeMap::new();
@@ -199,13 +222,14 @@ impl WriteCoordinator {
         }
         let answers = FuturesUnordered::new();
         for (_, RouteGroup { places, records }) in groups {
-            let answer = self.begin(records, ack, Arc::clone(permit))?;
+            let answer = self.begin(records, ack, Arc::clone(&permits))?;
             answers.push(async move {
-                let lost = vec![Err(SubmitError::Fault); places.len()];
-                (places, answer.await.unwrap_or(lost))
+                let lost = |_| vec![Err(SubmitError::Fault); places.len()];
+                let results = answer.await.unwrap_or_else(lost);
+                places.into_iter().zip(results)
             });
         }
-        Ok(answers.collect().await)
+        Ok(answers)
     }
 
     /// Starts the write of one group. The group keeps its share of the write queue until it is
@@ -214,14 +238,14 @@ impl WriteCoordinator {
         self: &Arc<Self>,
         records: Vec<StampedRecord>,
         ack: AckLevel,
-        permit: Arc<WritePermit>,
+        permits: Arc<[WritePermit]>,
     ) -> Result<oneshot::Receiver<SubmitResults>, SubmitError> {
         let batch = Arc::new(EncodedRecords::pack(records).ok_or(SubmitError::Fault)?);
         let (reply, answer) = oneshot::channel();
         let this = Arc::clone(self);
         tokio::spawn(async move {
             this.drive(&batch, ack, reply).await;
-            drop(permit);
+            drop(permits);
         });
         Ok(answer)
     }
@@ -289,7 +313,7 @@ impl WriteCoordinator {
                     }
                     Output::Refetch(newer) => {
                         awaited = Some(newer);
-                        self.node.refetch(newer, None).await;
+                        Box::pin(self.node.refetch(newer, None)).await;
                     }
                     Output::Done => return,
                 }
@@ -395,7 +419,12 @@ impl WriteCoordinator {
         let owner_deadline = if is_prompt(batch) {
             lock(&self.owner_timeout).deadline(longest)
         } else {
-            longest
+            let parts = batch.records().len().div_ceil(PROMPT_RECORDS_MAX);
+            let scaled = longest.saturating_mul(u32::try_from(parts).unwrap_or(u32::MAX));
+            // Stand-ins must have time left.
+            scaled
+                .min(self.node.settings.write_deadline / 4)
+                .max(longest)
         };
         Settings {
             ack,

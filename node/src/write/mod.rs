@@ -3,6 +3,7 @@
 //! [`cluster::replication::write`] decides which nodes a write waits for.
 
 pub(crate) mod coordinator;
+mod group_commit;
 pub(crate) mod receipt;
 pub(crate) mod replies;
 pub(crate) mod routing;
@@ -11,6 +12,7 @@ use crate::identity::NodeSecret;
 use crate::membership::LocalNode;
 use crate::read::QueryCoordinator;
 use crate::replica::LocalReplica;
+use crate::write::group_commit::GroupCommit;
 use crate::write::routing::RoutingTable;
 use ::cluster::replication::adaptive_timeout::AdaptiveTimeout;
 use std::sync::{Arc, Mutex};
@@ -28,6 +30,8 @@ pub(crate) struct WriteCoordinator {
     routing: Mutex<Arc<RoutingTable>>,
     /// The timeout for owners, from how long they took to sync lately.
     owner_timeout: Mutex<AdaptiveTimeout>,
+    /// One for each acknowledgement level.
+    group_commits: [GroupCommit; 3],
 }
 
 impl WriteCoordinator {
@@ -45,6 +49,7 @@ impl WriteCoordinator {
             secret,
             routing: Mutex::new(Arc::new(RoutingTable::of(Arc::default()))),
             owner_timeout: Mutex::default(),
+            group_commits: Default::default(),
         }
     }
 }

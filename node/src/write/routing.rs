@@ -32,9 +32,13 @@ impl RoutingTable {
             .settings()
             .map_or(1, |settings| usize::from(settings.replication_factor.get()));
         let route = |table| {
-            homes()
-                .map(|home| Arc::new(HomeRoute::of(home, table, &members)))
-                .collect()
+            let routes = homes().map(|home| {
+                let mut route = HomeRoute::of(home, table, &members);
+                // All owners are asked at once, so homes with the same ones can share a write.
+                route.owners.sort_unstable();
+                Arc::new(route)
+            });
+            routes.collect()
         };
         Self {
             routes: table.map(route).unwrap_or_default(),

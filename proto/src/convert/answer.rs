@@ -1,17 +1,21 @@
-//! The answer to one question as an owner gives it to its clients.
+//! The answers to questions as an owner gives them to its clients.
 
 use super::headed;
 use crate::convert::scan::{question_from_wire, question_into_wire};
 use crate::field::{ids, optional_bits, optional_stamp, put_ids, required, within};
-use crate::limits::{ANSWER_BYTES_MAX, ANSWER_IDS_MAX};
+use crate::limits::{ANSWER_BYTES_MAX, ANSWER_IDS_MAX, ANSWER_QUESTIONS_MAX};
 use crate::malformed::{FieldFault, MalformedMessage};
 use crate::{Message, MessageHeader, wire};
 use model::lens::{Lens, Rule};
 use model::{Question, RecordId, Stamp};
 
-/// Asks for the answer to one question, of all claims and as of now.
+/// Asks for the answers to 1 to [`ANSWER_QUESTIONS_MAX`] questions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AnswerRequest {
+pub struct AnswerRequest(pub Vec<RelayedQuestion>);
+
+/// A question, of all claims and as of now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RelayedQuestion {
     /// The question.
     pub question: Question,
     /// How it is resolved; none for its default, which earlier releases refuse.
@@ -20,9 +24,20 @@ pub struct AnswerRequest {
     pub brief: bool,
 }
 
-/// An answer, if the receiver gives one by itself.
+/// What became of each question, in their order. An earlier release tells only of the first.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AnswerReply(pub Option<WireAnswer>);
+pub struct AnswerReply(pub Vec<RelayOutcome>);
+
+/// What became of one question.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RelayOutcome {
+    /// The receiver has answered it.
+    Answered(WireAnswer),
+    /// The receiver does not answer it by itself: ask for the claims.
+    Declined,
+    /// It is too large to be answered with others: ask it alone.
+    Deferred,
+}
 
 /// An answer as clients are told it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,16 +62,37 @@ impl Message for AnswerRequest {
     headed!(AnswerRequest);
 
     fn seal(self, header: &MessageHeader) -> Self::Wire {
+        let mut questions = self.0.into_iter().map(RelayedQuestion::into_wire);
+        let first = questions.next().unwrap_or_default();
         wire::AnswerRequest {
             header: header.into_wire(),
+            more: questions.collect(),
+            ..first
+        }
+    }
+
+    fn open(mut first: Self::Wire) -> Result<Self, MalformedMessage> {
+        let more = std::mem::take(&mut first.more);
+        within(more.len(), ANSWER_QUESTIONS_MAX - 1, "more")?;
+        let all = [first].into_iter().chain(more);
+        all.map(RelayedQuestion::from_wire)
+            .collect::<Result<_, _>>()
+            .map(Self)
+    }
+}
+
+impl RelayedQuestion {
+    fn into_wire(self) -> wire::AnswerRequest {
+        wire::AnswerRequest {
             question: Some(question_into_wire(self.question)),
             rule: self.lens.map_or("", |lens| lens.rule.as_str()).to_owned(),
             epoch_aware: self.lens.is_some_and(|lens| lens.epoch_aware),
             brief: self.brief,
+            ..wire::AnswerRequest::default()
         }
     }
 
-    fn open(wire: Self::Wire) -> Result<Self, MalformedMessage> {
+    fn from_wire(wire: wire::AnswerRequest) -> Result<Self, MalformedMessage> {
         let rule = match wire.rule.as_str() {
             "" => None,
             word => Some(Rule::from_word(word).ok_or(FieldFault::OutOfRange.of("rule"))?),
@@ -77,60 +113,63 @@ impl Message for AnswerReply {
     headed!(AnswerReply);
 
     fn seal(self, header: &MessageHeader) -> Self::Wire {
-        let header = header.into_wire();
-        let Some(answered) = self.0 else {
-            return wire::AnswerReply {
-                header,
-                ..wire::AnswerReply::default()
-            };
-        };
-        let WireAnswer {
-            text,
-            ids,
-            claims,
-            as_of,
-            cutoff_age_ms,
-            stable_at,
-            brief,
-        } = answered;
-        let as_of = as_of.to_bits();
-        let stable_at = optional_bits(stable_at);
+        let mut outcomes = self.0.into_iter().map(RelayOutcome::into_wire);
+        let first = outcomes.next().unwrap_or_default();
         wire::AnswerReply {
-            header,
-            text,
-            ids: put_ids(&ids),
-            claims,
-            as_of,
-            fence_age_ms: cutoff_age_ms,
-            stable_at,
-            brief,
+            header: header.into_wire(),
+            more: outcomes.collect(),
+            ..first
         }
     }
 
-    fn open(wire: Self::Wire) -> Result<Self, MalformedMessage> {
-        let wire::AnswerReply {
-            header: _,
-            text,
-            ids: first,
-            claims,
-            as_of,
-            fence_age_ms,
-            stable_at,
-            brief,
-        } = wire;
-        if text.is_empty() {
-            return Ok(Self(None));
+    fn open(mut first: Self::Wire) -> Result<Self, MalformedMessage> {
+        let more = std::mem::take(&mut first.more);
+        within(more.len(), ANSWER_QUESTIONS_MAX - 1, "more")?;
+        let all = [first].into_iter().chain(more);
+        all.map(RelayOutcome::from_wire)
+            .collect::<Result<_, _>>()
+            .map(Self)
+    }
+}
+
+impl RelayOutcome {
+    fn into_wire(self) -> wire::AnswerReply {
+        let empty = wire::AnswerReply {
+            deferred: self == Self::Deferred,
+            ..wire::AnswerReply::default()
+        };
+        let Self::Answered(answer) = self else {
+            return empty;
+        };
+        wire::AnswerReply {
+            text: answer.text,
+            ids: put_ids(&answer.ids),
+            claims: answer.claims,
+            as_of: answer.as_of.to_bits(),
+            fence_age_ms: answer.cutoff_age_ms,
+            stable_at: optional_bits(answer.stable_at),
+            brief: answer.brief,
+            ..empty
         }
-        within(text.len(), ANSWER_BYTES_MAX, "text")?;
-        Ok(Self(Some(WireAnswer {
-            text,
-            ids: ids(&first, ANSWER_IDS_MAX, "ids")?,
-            claims,
-            as_of: Stamp::from_bits(as_of),
-            cutoff_age_ms: fence_age_ms,
-            stable_at: optional_stamp(stable_at),
-            brief,
-        })))
+    }
+
+    fn from_wire(wire: wire::AnswerReply) -> Result<Self, MalformedMessage> {
+        if wire.deferred {
+            return Ok(Self::Deferred);
+        }
+        if wire.text.is_empty() {
+            return Ok(Self::Declined);
+        }
+        within(wire.text.len(), ANSWER_BYTES_MAX, "text")?;
+        Ok(Self::Answered(WireAnswer {
+            text: wire.text,
+            ids: ids(&wire.ids, ANSWER_IDS_MAX, "ids")?,
+            claims: wire.claims,
+            as_of: Stamp::from_bits(wire.as_of),
+            cutoff_age_ms: wire.fence_age_ms,
+            stable_at: optional_stamp(wire.stable_at),
+            brief: wire.brief,
+        }))
     }
 }
 
@@ -148,11 +187,12 @@ mod tests {
         let lenses = (prop::sample::select(Rule::ALL), any::<bool>());
         let lenses = lenses.prop_map(|(rule, epoch_aware)| Lens { rule, epoch_aware });
         let requests = (questions, prop::option::of(lenses), any::<bool>());
-        laws::holds(requests.prop_map(|(question, lens, brief)| AnswerRequest {
+        let requests = requests.prop_map(|(question, lens, brief)| RelayedQuestion {
             question,
             lens,
             brief,
-        }));
+        });
+        laws::holds(vec(requests, 1..4).prop_map(AnswerRequest));
         let times = (
             stamps(),
             any::<u64>(),
@@ -176,7 +216,12 @@ mod tests {
                 brief,
             },
         );
-        laws::holds(prop::option::of(answered).prop_map(AnswerReply));
+        let outcomes = prop_oneof![
+            answered.prop_map(RelayOutcome::Answered),
+            Just(RelayOutcome::Declined),
+            Just(RelayOutcome::Deferred),
+        ];
+        laws::holds(vec(outcomes, 1..4).prop_map(AnswerReply));
     }
 
     #[test]
@@ -185,11 +230,11 @@ mod tests {
             subject: model::record::Subject::new("a").unwrap(),
             predicate: model::record::Predicate::new("b").unwrap(),
         };
-        let request = sealed(AnswerRequest {
+        let request = sealed(AnswerRequest(vec![RelayedQuestion {
             question,
             lens: Some(Rule::Authority.into()),
             brief: false,
-        });
+        }]));
         let odd = wire::AnswerRequest {
             rule: "whim".to_owned(),
             ..request

@@ -27,7 +27,7 @@ mod table;
 #[cfg(test)]
 mod laws;
 
-pub use answer::{AnswerReply, AnswerRequest, WireAnswer};
+pub use answer::{AnswerReply, AnswerRequest, RelayOutcome, RelayedQuestion, WireAnswer};
 pub use bequeath::{BequeathReply, BequeathRequest, SalvagedRecords};
 pub use bodies::{BodiesPage, BodiesRequest};
 pub use compare::{

@@ -1658,7 +1658,7 @@ pub struct FetchReply {
     #[prost(bool, optional, tag = "50")]
     pub purged: ::core::option::Option<bool>,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AnswerRequest {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<Header>,
@@ -1672,8 +1672,11 @@ pub struct AnswerRequest {
     /// Claims that did not win are to say little of themselves.
     #[prost(bool, tag = "5")]
     pub brief: bool,
+    /// Further questions, each without `header` and `more`. Earlier releases leave them unanswered.
+    #[prost(message, repeated, tag = "6")]
+    pub more: ::prost::alloc::vec::Vec<AnswerRequest>,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AnswerReply {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<Header>,
@@ -1699,6 +1702,12 @@ pub struct AnswerReply {
     /// As it was asked for; a node that does not know of that answers at length.
     #[prost(bool, tag = "8")]
     pub brief: bool,
+    /// The replies to further questions, in their order, each without `header` and `more`.
+    #[prost(message, repeated, tag = "9")]
+    pub more: ::prost::alloc::vec::Vec<AnswerReply>,
+    /// The question is too large to be answered with others: the caller has to ask it alone.
+    #[prost(bool, tag = "10")]
+    pub deferred: bool,
 }
 /// Claims to which all of this applies; an empty or missing field matches all claims.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2590,7 +2599,7 @@ pub mod data_client {
                 .insert(GrpcMethod::new("stemedb.node.v1.Data", "Fetch"));
             self.inner.unary(req, path, codec).await
         }
-        /// Asks for the answer to one question as the receiver gives it to its clients.
+        /// Asks for the answers to questions as the receiver gives them to its clients.
         pub async fn answer(
             &mut self,
             request: impl tonic::IntoRequest<super::AnswerRequest>,
@@ -2766,7 +2775,7 @@ pub mod data_server {
             &self,
             request: tonic::Request<super::FetchRequest>,
         ) -> std::result::Result<tonic::Response<super::FetchReply>, tonic::Status>;
-        /// Asks for the answer to one question as the receiver gives it to its clients.
+        /// Asks for the answers to questions as the receiver gives them to its clients.
         async fn answer(
             &self,
             request: tonic::Request<super::AnswerRequest>,

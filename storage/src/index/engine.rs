@@ -42,6 +42,11 @@ impl IndexEngine {
         }
     }
 
+    /// The most records of a node that it suits, if it has such a limit.
+    pub fn records_max(self) -> Option<u64> {
+        (self == Self::Sled).then_some(1_000_000)
+    }
+
     /// Whether its entries outlive the process, in a folder.
     pub fn has_folder(self) -> bool {
         self != Self::Memory

@@ -3,25 +3,30 @@
 //! The store watches the reads behind an answer ([`storage::store::ReadWatch`]). The first record
 //! that is filed under one of those reads evicts the answer; no other record does. An answer is
 //! cached only if it comes from this node's own store and does not change as time passes.
+//!
+//! A full cache admits only some of the small questions that miss it. One that is asked often soon
+//! gets in, and a client that goes over all questions does not push the others out. Source: bimodal
+//! insertion, Qureshi et al., ISCA 2007.
 
 use crate::lock;
 use crate::read::aliases::has_other_names;
 use crate::read::answer::{ResolvedHere, resolve};
+use crate::read::error::to_client_error;
 use crate::read::lens_context::ClaimContext;
-use crate::read::scan::{ReadCaches, scan};
+use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, claims};
 use api::database::{
-    AbridgedQuestion, ClaimView, Consistency, QueryPlan, ReadError, ResolvedQuestion,
+    AbridgedQuestion, ClaimFilter, ClaimView, Consistency, QueryPlan, ReadError, ResolvedQuestion,
+    ValidAt,
 };
 use lru::LruCache;
 use model::lens::{AuthorStanding, HalfLife};
-use model::{Stamp, Timestamp};
-use proto::ScanRequest;
+use model::{Question, Stamp, Timestamp};
+use proto::{ScanRequest, VoteForm};
 use std::collections::hash_map::DefaultHasher;
-use std::hash::BuildHasherDefault;
+use std::hash::{BuildHasher as _, BuildHasherDefault};
 use std::num::NonZeroUsize;
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard};
-use storage::store::{ReadWatch, StoreReader};
+use storage::store::{self, ReadWatch, StoreReader};
 
 /// The most answers that are kept.
 const VIEWS_MAX: NonZeroUsize = NonZeroUsize::new(4_096).expect("it is not zero");
@@ -29,13 +34,29 @@ const VIEWS_MAX: NonZeroUsize = NonZeroUsize::new(4_096).expect("it is not zero"
 const CLAIMS_MAX: usize = 1_024;
 /// The most claims of all that are kept. An ordinary one takes some 2 KB, printed and not.
 const CLAIMS_IN_ALL_MAX: usize = 50_000;
+/// A full cache admits one in so many small questions.
+const ADMITTED_ONE_IN: u64 = 16;
+/// The most bytes of claims on a small question: some fifty ordinary ones.
+const SMALL_BYTES_MAX: u64 = 32 << 10;
+
+/// Which questions a read takes on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum QuestionSize {
+    /// Those with few claims, and no votes to count.
+    Small,
+    /// All.
+    Any,
+}
 
 /// What came of an attempt to answer from this node's own store.
+#[derive(Debug)]
 pub(crate) enum CacheableAnswer {
     /// The answer. It is kept if it may be.
     Whole(Arc<ResolvedQuestion>),
     /// More is said than counts in a read that others are made beside.
     Abridged(AbridgedQuestion),
+    /// It is not a small question. No claim was read.
+    TooLarge,
     /// There is no answer, or a damaged claim is in its way.
     Nothing,
 }
@@ -50,6 +71,8 @@ struct CachedAnswer {
     views: LruCache<String, AnswerView, BuildHasherDefault<DefaultHasher>>,
     /// How many claims they have together.
     claims: usize,
+    /// How many small questions have missed the cache.
+    misses: u64,
 }
 
 #[derive(Debug)]
@@ -92,6 +115,7 @@ impl Default for AnswerCache {
         Self(Mutex::new(CachedAnswer {
             views: LruCache::with_hasher(VIEWS_MAX, BuildHasherDefault::default()),
             claims: 0,
+            misses: 0,
         }))
     }
 }
@@ -121,35 +145,56 @@ impl AnswerCache {
     /// Answers a plan anew by the scan `request`, and keeps the answer under `key` if it may be.
     pub(crate) fn make(
         &self,
-        (key, plan): (String, &QueryPlan),
+        (key, plan): (&str, &QueryPlan),
         (request, now): (&ScanRequest, Stamp),
         standing: Arc<AuthorStanding>,
         (reader, caches): (&StoreReader, &ReadCaches),
-        abandoned: &AtomicBool,
+        size: QuestionSize,
     ) -> Result<CacheableAnswer, ReadError> {
-        let (reader, watch) = reader.watched();
-        let scanned = scan(&reader, caches, (request, &standing), abandoned)
-            .map_err(|error| error.to_read_error())?;
-        let Some(found) = scanned.found.first() else {
+        let is_small = size == QuestionSize::Small;
+        if is_small && request.votes != VoteForm::None {
+            return Ok(CacheableAnswer::TooLarge);
+        }
+        let selection = &plan.selection;
+        let (Some(subject), Some(predicate)) =
+            (selection.subject.clone(), selection.predicate.clone())
+        else {
             return Ok(CacheableAnswer::Nothing);
+        };
+        let question = Question { subject, predicate };
+        let watched = (!is_small || self.lock().admits()).then(|| reader.watched());
+        let reader = watched.as_ref().map_or(reader, |(reader, _)| reader);
+        let bytes_max = match size {
+            QuestionSize::Small => SMALL_BYTES_MAX,
+            QuestionSize::Any => SCAN_BYTES_MAX,
+        };
+        let found = match claims((reader, caches), &question, (request, &standing), bytes_max) {
+            Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) if is_small => {
+                return Ok(CacheableAnswer::TooLarge);
+            }
+            found => found.map_err(|error| to_client_error(&error))?,
         };
         if found.left_out > 0 {
             return Ok(CacheableAnswer::Abridged(AbridgedQuestion {
-                question: found.question.clone(),
+                question,
                 claims_left_out: found.left_out,
             }));
         }
         let mut claim_context =
-            ClaimContext::new((&reader, caches), Arc::clone(&standing), request.as_of);
+            ClaimContext::new((reader, caches), Arc::clone(&standing), request.as_of);
         let seen = found.claims.iter().map(|held| held.record.stamp()).max();
         let time = seen.map_or(now, |seen| seen.max(now));
         let times = (request.as_of, time);
-        let ResolvedHere::Answer(answer) = resolve(plan, times, found, &mut claim_context)? else {
+        let ResolvedHere::Answer(answer) = resolve(plan, times, &found, &mut claim_context)? else {
             return Ok(CacheableAnswer::Nothing);
         };
-        if claim_context.lasts() && answer.claims.len() <= CLAIMS_MAX && watch.is_current() {
+        if claim_context.lasts()
+            && answer.claims.len() <= CLAIMS_MAX
+            && let Some((_, watch)) = watched
+            && watch.is_current()
+        {
             self.lock().keep(
-                key,
+                key.to_owned(),
                 AnswerView {
                     answer: Arc::clone(&answer),
                     standing,
@@ -163,6 +208,16 @@ impl AnswerCache {
 }
 
 impl CachedAnswer {
+    /// Whether the answer to the next small question is to be kept.
+    fn admits(&mut self) -> bool {
+        self.misses += 1;
+        let has_room =
+            self.views.len() < VIEWS_MAX.get() && self.claims + CLAIMS_MAX <= CLAIMS_IN_ALL_MAX;
+        // Hashed, so that no order of questions keeps one out for ever.
+        let lot = BuildHasherDefault::<DefaultHasher>::default().hash_one(self.misses);
+        has_room || lot.is_multiple_of(ADMITTED_ONE_IN)
+    }
+
     /// Keeps an answer, in the place of those that were not asked for the longest.
     fn keep(&mut self, key: String, view: AnswerView) {
         self.claims += view.answer.claims.len();
@@ -203,10 +258,24 @@ pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
     }
     let subject = selection.subject.as_ref()?;
     let predicate = selection.predicate.as_ref()?;
-    // A control character parts them: neither has one.
-    Some(format!(
-        "{subject}\n{predicate}\n{lens:?} {reads_votes} {comparison:?} {filter:?} {valid_at:?}"
-    ))
+    let terms = (reads_votes, comparison, filter, valid_at);
+    let usual = (
+        &false,
+        &Default::default(),
+        &ClaimFilter::default(),
+        &ValidAt::AsOf,
+    );
+    let terms = match terms == usual {
+        true => String::new(),
+        false => format!("{terms:?}"),
+    };
+    let rule = lens.map_or("", |lens| lens.rule.as_str());
+    let epochs = match lens.is_some_and(|lens| lens.epoch_aware) {
+        true => "epochs",
+        false => "",
+    };
+    // A control character separates them: no subject or predicate has one.
+    Some([subject.as_str(), predicate.as_str(), rule, epochs, &terms].join("\n"))
 }
 
 #[cfg(test)]

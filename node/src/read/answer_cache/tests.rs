@@ -323,15 +323,16 @@ fn made(
     standing: &Arc<AuthorStanding>,
 ) -> Option<Arc<ResolvedQuestion>> {
     let made = views.make(
-        (key_of(plan), plan),
+        (&key_of(plan), plan),
         (request, reader.last_stamp()),
         Arc::clone(standing),
         (reader, caches),
-        &AtomicBool::new(false),
+        QuestionSize::Any,
     );
     match made.unwrap() {
         CacheableAnswer::Whole(answer) => Some(answer),
         CacheableAnswer::Abridged(_) | CacheableAnswer::Nothing => None,
+        CacheableAnswer::TooLarge => panic!("any size was asked for"),
     }
 }
 
@@ -572,4 +573,59 @@ fn only_a_record_that_can_change_an_answer_evicts_it() {
         assert_eq!(is_kept(), !concerns, "{written:?}");
         assert!(is_kept(), "{written:?}");
     }
+}
+
+/// A store with so many claims on the first subject.
+fn with_claims(count: usize) -> StoreReader {
+    let (mut appender, reader) = open();
+    let claim = WrittenChange::Claim {
+        author: 0,
+        subject: 0,
+        value: 0,
+        rests: false,
+        of_epoch: false,
+        follows: false,
+    };
+    let claims = (1..)
+        .take(count)
+        .flat_map(|number| record(claim, number, &[]));
+    appender.append(claims.collect(), WALL_MS).unwrap();
+    reader
+}
+
+fn make_small(views: &AnswerCache, reader: &StoreReader, key: &str) -> CacheableAnswer {
+    let plan = plan(SUBJECTS[0], Rule::Authority.into());
+    let now = reader.last_stamp();
+    let request = request(&plan, (now, Stamp::MAX), None, 1);
+    let store = (reader, &ReadCaches::default());
+    let size = QuestionSize::Small;
+    (views.make((key, &plan), (&request, now), Arc::default(), store, size)).unwrap()
+}
+
+#[test]
+fn a_question_with_many_claims_is_not_read_among_small_ones() {
+    let made = |claims| make_small(&AnswerCache::default(), &with_claims(claims), "");
+    assert!(matches!(made(20), CacheableAnswer::Whole(answer) if answer.claims.len() == 20));
+    assert!(matches!(made(200), CacheableAnswer::TooLarge));
+}
+
+#[test]
+fn a_pass_over_other_questions_spares_the_cache_and_a_repeated_question_gets_in() {
+    let reader = with_claims(1);
+    let views = AnswerCache::default();
+    let is_kept = |key: &str| {
+        views
+            .get(key, &Arc::default(), reader.last_stamp())
+            .is_some()
+    };
+    let size = VIEWS_MAX.get();
+    for number in 0..2 * size {
+        make_small(&views, &reader, &number.to_string());
+    }
+    let spared = (0..size).filter(|number| is_kept(&number.to_string()));
+    assert!((size * 9 / 10..size).contains(&spared.count()));
+    for _ in 0..100 {
+        make_small(&views, &reader, "repeated");
+    }
+    assert!(is_kept("repeated"));
 }

@@ -1,7 +1,6 @@
 //! Calls arrive as they were made and are answered, for members only.
 
 use super::node::{AWHILE, EPOCH, HERE, KEY, RpcNode, SOON, greeting, question, record};
-use crate::rpc::store_batcher::UNDER_WAY_MAX;
 use crate::rpc::{CallError, Credentials, ScanItem};
 use crate::world::World;
 #[cfg(feature = "next")]
@@ -387,15 +386,30 @@ async fn concurrent_stores_are_sent_in_few_messages() {
             });
         }
     };
-    for sent in 1..=UNDER_WAY_MAX {
-        store(1);
-        fake.until(|fake| fake.messages() == sent).await;
-    }
+    store(1);
+    fake.until(|fake| fake.messages() == 1).await;
     store(200);
     fake.lets.add_permits(1000);
     stores.join_all().await;
     let sizes = fake.stores.lock().unwrap().clone();
-    assert_eq!(sizes.iter().sum::<usize>(), 200 + UNDER_WAY_MAX);
+    assert_eq!(sizes.iter().sum::<usize>(), 201);
     // The first of the 200 may leave before the last one is queued.
-    assert!(sizes.len() <= 2 * UNDER_WAY_MAX + 2, "{sizes:?}");
+    assert!(sizes.len() <= 4, "{sizes:?}");
+}
+
+#[tokio::test]
+async fn relayed_questions_share_a_call_and_those_left_open_are_asked_alone() {
+    let nodes = RpcNode::cluster(2).await;
+    let ask = async |number| {
+        let asked = proto::RelayedQuestion {
+            question: question(number),
+            lens: None,
+            brief: false,
+        };
+        let answer = nodes[0].peers.answer(nodes[1].id, asked, SOON).await?;
+        assert_eq!(answer.text, question(number).subject.as_str());
+        Some(answer.claims)
+    };
+    let call_sizes = futures_util::future::join_all((0..5).map(ask)).await;
+    assert_eq!(call_sizes, [Some(5), Some(1), None, Some(5), Some(1)]);
 }

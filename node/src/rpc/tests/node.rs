@@ -384,8 +384,27 @@ impl RpcService for FakeService {
         })
     }
 
-    async fn answer(&self, _: CallingNode, _: AnswerRequest) -> Result<AnswerReply, CallRefusal> {
-        Ok(AnswerReply(None))
+    /// Defers the second question, declines the third, and tells of no more than four. An answer
+    /// has its subject as its text, and counts the questions of its call.
+    async fn answer(
+        &self,
+        _: CallingNode,
+        AnswerRequest(questions): AnswerRequest,
+    ) -> Result<AnswerReply, CallRefusal> {
+        let outcomes = (0..4).zip(&questions).map(|(place, asked)| match place {
+            1 => proto::RelayOutcome::Deferred,
+            2 => proto::RelayOutcome::Declined,
+            _ => proto::RelayOutcome::Answered(proto::WireAnswer {
+                text: asked.question.subject.to_string().into(),
+                ids: vec![RecordId([0; 32])],
+                claims: questions.len() as u64,
+                as_of: Stamp::ZERO,
+                cutoff_age_ms: 0,
+                stable_at: None,
+                brief: asked.brief,
+            }),
+        });
+        Ok(AnswerReply(outcomes.collect()))
     }
 
     async fn find(&self, _: CallingNode, _: FindRequest) -> Result<FindReply, CallRefusal> {

@@ -4,6 +4,7 @@
 //! whose checksum holds and which matches its index entry.
 
 use super::lookup::IdLookup;
+use crate::index::IndexEngine;
 use crate::index::entry::IdEntry;
 use crate::log::{self, Frame, LogDamage, LogPosition, ScanItem};
 use crate::store::entries::summary::RecordCounts;
@@ -80,6 +81,11 @@ impl StoreReader {
     /// How many records there are.
     pub fn counts(&self) -> RecordCounts {
         self.shared.counts()
+    }
+
+    /// The engine of the index.
+    pub fn engine(&self) -> IndexEngine {
+        self.shared.place.engine
     }
 
     /// What the store can do now.

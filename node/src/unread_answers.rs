@@ -5,9 +5,6 @@
 
 use crate::lock;
 use axum::body::{Body, Bytes, HttpBody as _};
-use axum::extract::{Request, State};
-use axum::http::Version;
-use axum::middleware::Next;
 use axum::response::Response;
 use hyper::body::{Frame, SizeHint};
 use std::io;
@@ -23,18 +20,12 @@ use tokio::time::sleep;
 const PIECE_BYTES: usize = 64 * 1024;
 
 /// Ends an answer of which the client takes nothing for `pause_max`, or up to twice as long.
-pub(super) async fn end_unread(
-    State(pause_max): State<Duration>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let is_shared = request.version() == Version::HTTP_2;
-    let answer = next.run(request).await;
+pub(crate) fn end_unread(answer: Response, pause_max: Duration) -> Response {
     let is_short = |body: &Body| {
         let bytes = body.size_hint().upper();
         bytes.is_some_and(|bytes| bytes <= PIECE_BYTES as u64)
     };
-    if !is_shared || is_short(answer.body()) {
+    if pause_max == Duration::MAX || is_short(answer.body()) {
         return answer;
     }
     answer.map(|body| Body::new(WatchedAnswer::new(body, pause_max)))
@@ -144,7 +135,8 @@ impl hyper::body::Body for WatchedAnswer {
 mod tests {
     use super::*;
     use axum::Router;
-    use axum::middleware::from_fn_with_state;
+    use axum::extract::Request;
+    use axum::middleware::map_response;
     use axum::routing::get;
     use futures_util::stream;
     use hyper::client::conn::http2;
@@ -172,7 +164,7 @@ mod tests {
         let router = Router::new()
             .route("/long", get(long))
             .route("/short", get(|| async { "here" }))
-            .layer(from_fn_with_state(PAUSE, end_unread));
+            .layer(map_response(async |answer| end_unread(answer, PAUSE)));
         let (server, client) = tokio::io::duplex(1 << 20);
         tokio::spawn(async move {
             let service = TowerToHyperService::new(router);

@@ -6,9 +6,8 @@
 
 use axum::body::{Body, Bytes, HttpBody as _, to_bytes};
 use axum::extract::Request;
+use axum::http::HeaderValue;
 use axum::http::header::{CONNECTION, EXPECT};
-use axum::http::{HeaderValue, Version};
-use axum::middleware::Next;
 use axum::response::Response;
 use hyper::body::{Frame, SizeHint};
 use std::pin::Pin;
@@ -22,25 +21,39 @@ const REST_BYTES_MAX: usize = 64 * 1024;
 /// How long an answer waits for that rest.
 const REST_DEADLINE: Duration = Duration::from_millis(250);
 
-/// Discards what a route left of a short body. If more is left, the answer closes the connection.
-pub(super) async fn discard_unread(request: Request, next: Next) -> Response {
-    if request.version() >= Version::HTTP_2 || request.body().is_end_stream() {
-        return next.run(request).await;
+/// Gets what a route leaves of a request's body.
+pub(crate) struct UnreadRest {
+    returned: oneshot::Receiver<Body>,
+    /// To read would ask such a client for a body that the route does not want.
+    waits_to_be_asked: bool,
+}
+
+impl UnreadRest {
+    /// Watches the body of a request, if it has one.
+    pub(crate) fn of(request: &mut Request) -> Option<Self> {
+        if request.body().is_end_stream() {
+            return None;
+        }
+        let (lender, returned) = oneshot::channel();
+        let lender = Some(lender);
+        let body = std::mem::take(request.body_mut());
+        *request.body_mut() = Body::new(LentBody { body, lender });
+        Some(Self {
+            returned,
+            waits_to_be_asked: request.headers().contains_key(EXPECT),
+        })
     }
-    // To read would ask such a client for a body that the route does not want.
-    let waits_to_be_asked = request.headers().contains_key(EXPECT);
-    let (lender, mut returned) = oneshot::channel();
-    let lender = Some(lender);
-    let request = request.map(|body| Body::new(LentBody { body, lender }));
-    let mut answer = next.run(request).await;
-    // Nothing is returned of a body that has ended, or that is read while the answer is sent.
-    if let Ok(rest) = returned.try_recv()
-        && (waits_to_be_asked || !discard(rest).await)
-    {
-        let close = HeaderValue::from_static("close");
-        answer.headers_mut().insert(CONNECTION, close);
+
+    /// Discards the rest of a short body. If more is left, the answer closes the connection.
+    pub(crate) async fn discard(mut self, answer: &mut Response) {
+        // Nothing is returned of a body that has ended, or that is read while the answer is sent.
+        if let Ok(rest) = self.returned.try_recv()
+            && (self.waits_to_be_asked || !Box::pin(discard(rest)).await)
+        {
+            let close = HeaderValue::from_static("close");
+            answer.headers_mut().insert(CONNECTION, close);
+        }
     }
-    answer
 }
 
 /// Reads the rest of a body, and returns whether it ended within the limits.
@@ -96,7 +109,7 @@ mod tests {
     use super::*;
     use axum::Router;
     use axum::http::StatusCode;
-    use axum::middleware::from_fn;
+    use axum::middleware::{Next, from_fn};
     use axum::routing::post;
     use hyper_util::rt::TokioIo;
     use hyper_util::service::TowerToHyperService;
@@ -123,7 +136,14 @@ mod tests {
         let router = Router::new()
             .route("/read", post(async |_: Bytes| StatusCode::FORBIDDEN))
             .fallback(async || StatusCode::FORBIDDEN)
-            .layer(from_fn(discard_unread));
+            .layer(from_fn(async |mut request: Request, next: Next| {
+                let rest = UnreadRest::of(&mut request);
+                let mut answer = next.run(request).await;
+                if let Some(rest) = rest {
+                    rest.discard(&mut answer).await;
+                }
+                answer
+            }));
         let (server, client) = tokio::io::duplex(1024 * 1024);
         let connection = hyper::server::conn::http1::Builder::new()
             .serve_connection(TokioIo::new(server), TowerToHyperService::new(router));

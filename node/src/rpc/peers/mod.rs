@@ -3,6 +3,8 @@
 //! It knows addresses, connections and deadlines. Its callers decide which node to call, and what a
 //! failure leads to.
 
+mod relay;
+
 use super::certificate::ShownKey;
 use super::conversation::SyncStream;
 use super::credentials::{CallDemand, Credentials};
@@ -23,11 +25,11 @@ use proto::wire::data_client::DataClient;
 use proto::wire::next::next_client::NextClient;
 use proto::wire::raft_client::RaftClient;
 use proto::{
-    AnswerReply, AnswerRequest, BequeathReply, BequeathRequest, BodiesPage, BodiesRequest,
-    CompareRequest, ConfirmReply, ConfirmRequest, FetchReply, FetchRequest, FindReply, FindRequest,
-    FollowPage, FollowRequest, GreetReply, GreetRequest, Message, NodeReport, ProposeReply,
-    ProposeRequest, RaftReply, RaftRequest, ReportRequest, SalvagedRecords, ScanPage, ScanRequest,
-    StoreReply, TableReply, TableRequest, WireRecord, wire,
+    BequeathReply, BequeathRequest, BodiesPage, BodiesRequest, CompareRequest, ConfirmReply,
+    ConfirmRequest, FetchReply, FetchRequest, FindReply, FindRequest, FollowPage, FollowRequest,
+    GreetReply, GreetRequest, Message, NodeReport, ProposeReply, ProposeRequest, RaftReply,
+    RaftRequest, ReportRequest, SalvagedRecords, ScanPage, ScanRequest, StoreReply, TableReply,
+    TableRequest, WireRecord, wire,
 };
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -62,6 +64,7 @@ struct RpcPeer {
     followed: Arc<Semaphore>,
     owned: StoreBatcher,
     hints: StoreBatcher,
+    questions: relay::QuestionBatcher,
     latency: PeerLatency,
 }
 
@@ -411,28 +414,6 @@ impl RpcPeers {
         }
     }
 
-    /// Asks for a node's answer to one question, as its clients get it.
-    ///
-    /// # Errors
-    ///
-    /// [`CallError`]; also from a node whose release does not have this call.
-    pub async fn answer(
-        &self,
-        to: NodeId,
-        request: AnswerRequest,
-        deadline: Duration,
-    ) -> Result<AnswerReply, CallError> {
-        let peer = self.peer(to)?;
-        let send = |wire| {
-            let mut stub = data(&peer.channels.bulk);
-            async move { stub.answer(wire).await }
-        };
-        let ask = peer
-            .client
-            .ask("answer", CallDemand::Member, deadline, request, send);
-        self.measured(&peer, ask).await
-    }
-
     /// Has a node find claims in some of its homes.
     ///
     /// # Errors
@@ -635,6 +616,7 @@ impl RpcPeer {
             followed,
             owned,
             hints,
+            questions: relay::QuestionBatcher::default(),
             latency: PeerLatency::default(),
         }
     }

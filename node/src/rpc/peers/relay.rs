@@ -1,0 +1,79 @@
+//! Relays questions to a peer: those that come together share a call.
+
+use super::{RpcPeer, RpcPeers, data};
+use crate::batching::{OpenBatch, RequestBatcher};
+use crate::rpc::credentials::CallDemand;
+use crate::rpc::error::CallError;
+use cluster::NodeId;
+use futures_util::future::join_all;
+use proto::limits::ANSWER_QUESTIONS_MAX;
+use proto::{AnswerReply, AnswerRequest, RelayOutcome, RelayedQuestion, WireAnswer};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The questions that wait for the next call to a peer.
+pub(super) type QuestionBatcher = RequestBatcher<RelayedQuestion, WireAnswer, ANSWER_QUESTIONS_MAX>;
+
+impl RpcPeers {
+    /// A node's answer to one question, as its clients get it. `None` if it declines, or if the
+    /// call fails.
+    pub async fn answer(
+        &self,
+        to: NodeId,
+        question: RelayedQuestion,
+        deadline: Duration,
+    ) -> Option<WireAnswer> {
+        let peer = self.peer(to).ok()?;
+        let serve = |batch| self.clone().relay(Arc::clone(&peer), batch, deadline);
+        peer.questions.call(question, serve).await.ok()
+    }
+
+    async fn relay(
+        self,
+        peer: Arc<RpcPeer>,
+        batch: OpenBatch<RelayedQuestion, WireAnswer>,
+        deadline: Duration,
+    ) {
+        let batch = batch.close().await;
+        let ask = |questions| Box::pin(self.ask_for_answers(&peer, questions, deadline));
+        let questions = batch.iter().map(|(question, _)| question.clone());
+        let Ok(outcomes) = ask(questions.collect()).await else {
+            return;
+        };
+        let mut outcomes = outcomes.into_iter();
+        let mut asked_alone = Vec::new();
+        for (question, reply) in batch {
+            match outcomes.next() {
+                Some(RelayOutcome::Answered(answer)) => drop(reply.send(answer)),
+                Some(RelayOutcome::Declined) => {}
+                // An earlier release answers only the first question of a call.
+                Some(RelayOutcome::Deferred) | None => asked_alone.push(async move {
+                    let outcome = ask(vec![question]).await.unwrap_or_default().pop();
+                    if let Some(RelayOutcome::Answered(answer)) = outcome {
+                        reply.send(answer).ok(); // the caller may have left
+                    }
+                }),
+            }
+        }
+        join_all(asked_alone).await;
+    }
+
+    async fn ask_for_answers(
+        &self,
+        peer: &RpcPeer,
+        questions: Vec<RelayedQuestion>,
+        deadline: Duration,
+    ) -> Result<Vec<RelayOutcome>, CallError> {
+        if questions.is_empty() {
+            return Ok(Vec::new());
+        }
+        let send = |wire| {
+            let mut stub = data(&peer.channels.bulk);
+            async move { stub.answer(wire).await }
+        };
+        let request = AnswerRequest(questions);
+        let ask = (peer.client).ask("answer", CallDemand::Member, deadline, request, send);
+        let AnswerReply(outcomes) = self.measured(peer, ask).await?;
+        Ok(outcomes)
+    }
+}
