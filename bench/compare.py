@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares programs in one run: the cost of writes and queries, and the time that a repair takes.
+"""Compares programs in one run: the cost of writes and queries, of a repair and of an import.
 
     bench/compare.py OLD NEW      the first program signs the claims and is the client of all
 
@@ -15,7 +15,7 @@ import statistics
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
@@ -26,7 +26,10 @@ from nodes import (
     ask_once,
     connect,
     fail,
+    import_claims,
+    make_claims,
     make_envelopes,
+    question,
     run,
     start_alone,
     upload,
@@ -37,6 +40,7 @@ RATE = 2_000  # requests a second
 SECONDS = 4
 HELD = 4_000  # claims that queries ask about
 MISSED = 60_000  # claims that are written while a node is away
+LONE = 600  # requests whose latency is measured, one at a time
 LINES_AT_ONCE = 2_000
 
 Figures = Iterator[tuple[str, float]]
@@ -53,7 +57,7 @@ def main() -> None:
     programs = [program.resolve() for program in options.programs]
     parts = [part for part in (alone, cluster) if options.only in (None, part.__name__)]
     with tempfile.TemporaryDirectory() as work, Processes(Path(work)) as processes:
-        claims = make_envelopes(programs[0], processes, "bench://missed", MISSED)
+        claims = make_envelopes(programs[0], processes, "bench://missed", LONE + MISSED)
     measured: dict[str, dict[Path, list[float]]] = collections.defaultdict(
         lambda: collections.defaultdict(list)
     )
@@ -77,7 +81,8 @@ def alone(program: Path, client: Path, processes: Processes, claims: list[bytes]
     yield from load(client, processes, [port])
     before = core_seconds(processes)
     write(port, claims)
-    yield "core time of an uploaded claim, us", (core_seconds(processes) - before) / MISSED * 1e6
+    spent = core_seconds(processes) - before
+    yield "core time of an uploaded claim, us", spent / len(claims) * 1e6
 
 
 def cluster(program: Path, client: Path, processes: Processes, claims: list[bytes]) -> Figures:
@@ -85,13 +90,38 @@ def cluster(program: Path, client: Path, processes: Processes, claims: list[byte
     nodes.found()
     yield from load(client, processes, [ports["BIND"] for ports in nodes.ports])
     nodes.rest()
+    port = nodes.ports[0]["BIND"]
+    lone = claims[:LONE]
+    writes = [("POST", "/v1/assert", claim, b'"id"') for claim in lone]
+    yield "latency of a lone write, us", latency_us(port, writes)
+    yield "latency of a lone query, us", latency_us(port, [question(claim) for claim in lone])
     nodes.stop(2)
-    write(nodes.ports[0]["BIND"], claims)
+    write(port, claims[LONE:])
     begun = time.monotonic()
     nodes.start(2)
     nodes.rest()
     run(program, "repair", "--now", "--admin-url", url(nodes.ports[2]["ADMIN"]))
     yield "repair of a node that was away, s", time.monotonic() - begun
+    file = processes.work / "imported.ndjson"
+    make_claims(file, "bench://imported", MISSED)
+    begun = time.monotonic()
+    import_claims(program, processes, file, port)
+    yield "import of as many claims, s", time.monotonic() - begun
+    status = Path(f"/proc/{nodes.pid(0)}/status").read_text()
+    yield "peak memory of a node, MiB", int(status.partition("VmHWM:")[2].split()[0]) / 1024
+
+
+def latency_us(port: int, requests: Sequence[tuple[str, str, bytes | None, bytes]]) -> float:
+    """The median time of requests that are sent one after the other."""
+    connection = connect(port, 60)
+    times = []
+    for request in requests:
+        begun = time.monotonic()
+        if failure := ask_once(connection, *request):
+            fail(failure)
+        times.append(time.monotonic() - begun)
+    connection.close()
+    return statistics.median(times) * 1e6
 
 
 def load(client: Path, processes: Processes, ports: list[int]) -> Figures:

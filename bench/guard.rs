@@ -8,17 +8,15 @@
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 
+mod claims;
+
 use api::json::{envelope_json, parse_envelope};
-use ed25519_dalek::SigningKey;
-use model::acceptance::{self, SignatureItem, verify_batch};
+use claims::{NOW_MS, rival};
+use model::acceptance::{SignatureItem, verify_batch};
 use model::canonical::signing_message;
 use model::lens::{LensContext, LensTerms, Rule, StoredClaim, resolve};
-use model::record::{
-    Assertion, Authors, Confidence, Lifecycle, Meta, Object, Predicate, SourceClass, Subject, Text,
-    Validity, Vector,
-};
 use model::set::SetKey;
-use model::{AgentId, Record, RecordBody, Stamp, Timestamp};
+use model::{Record, Stamp};
 use std::hint::black_box;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -50,7 +48,6 @@ const ROUNDS: usize = 20;
 const IN_A_ROW: usize = 10;
 const RIVALS: u8 = 100;
 const BATCH: usize = 64;
-const NOW_MS: u64 = 1_785_000_000_000;
 
 fn main() -> ExitCode {
     let work = Work::new();
@@ -93,7 +90,9 @@ struct Work {
 
 impl Work {
     fn new() -> Self {
-        let records: Vec<_> = (0..RIVALS).map(rival).collect();
+        let records: Vec<_> = (0..RIVALS)
+            .map(|number| rival(number, "geo://country/BO", "capital"))
+            .collect();
         let (mut appender, reader) = open();
         appender.append(records.clone(), NOW_MS).unwrap();
         let lines = records
@@ -209,40 +208,6 @@ fn timed(work: impl FnOnce()) -> Duration {
     let begun = Instant::now();
     work();
     begun.elapsed()
-}
-
-/// One of ten values, in one of three tiers, by an author of its own.
-fn rival(number: u8) -> Record {
-    let key = SigningKey::from_bytes(&[number + 1; 32]);
-    let tiers = [
-        SourceClass::Observational,
-        SourceClass::Expert,
-        SourceClass::Community,
-    ];
-    let assertion = Assertion {
-        authors: Authors::new(vec![AgentId(key.verifying_key().to_bytes())]).unwrap(),
-        timestamp: Timestamp::from_ms(NOW_MS - u64::from(number)).unwrap(),
-        subject: Subject::new("geo://country/BO").unwrap(),
-        predicate: Predicate::new("capital").unwrap(),
-        object: Object::Text(
-            Text::new(format!(
-                "Capital number {}, and why it is that",
-                number % 10
-            ))
-            .unwrap(),
-        ),
-        confidence: Confidence::new(f64::from(number % 37) / 37.0).unwrap(),
-        source_class: *tiers.iter().cycle().nth(number.into()).unwrap(),
-        lifecycle: Lifecycle::Proposed,
-        source_hash: None,
-        parent_hash: None,
-        epoch: None,
-        visual_hash: None,
-        vector: Vector::default(),
-        validity: Validity::default(),
-        meta: Meta::default(),
-    };
-    acceptance::sign(RecordBody::Assertion(Box::new(assertion)), &[key]).unwrap()
 }
 
 /// An empty store without a disk.
