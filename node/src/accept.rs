@@ -145,7 +145,7 @@ pub(crate) async fn run(
 
 /// Routes a request, and sees to what either side leaves unread. This is no layer of the router:
 /// each of those costs every request a copy of the layers below it.
-fn respond(
+pub(crate) fn respond(
     mut router: Router,
     mut request: Request,
     untaken_max: Duration,

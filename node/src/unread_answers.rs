@@ -134,15 +134,15 @@ impl hyper::body::Body for WatchedAnswer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::accept::respond;
     use axum::Router;
     use axum::extract::Request;
-    use axum::middleware::map_response;
     use axum::routing::get;
     use futures_util::stream;
     use hyper::client::conn::http2;
+    use hyper::service::service_fn;
     use hyper_util::rt::{TokioExecutor, TokioIo};
     use hyper_util::server::conn::auto;
-    use hyper_util::service::TowerToHyperService;
     use std::convert::Infallible;
 
     const PAUSE: Duration = Duration::from_secs(30);
@@ -163,11 +163,12 @@ mod tests {
         };
         let router = Router::new()
             .route("/long", get(long))
-            .route("/short", get(|| async { "here" }))
-            .layer(map_response(async |answer| end_unread(answer, PAUSE)));
+            .route("/short", get(|| async { "here" }));
         let (server, client) = tokio::io::duplex(1 << 20);
         tokio::spawn(async move {
-            let service = TowerToHyperService::new(router);
+            let service = service_fn(move |request: Request<_>| {
+                respond(router.clone(), request.map(Body::new), PAUSE)
+            });
             let builder = auto::Builder::new(TokioExecutor::new());
             builder
                 .serve_connection(TokioIo::new(server), service)

@@ -107,12 +107,12 @@ impl hyper::body::Body for LentBody {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::accept::respond;
     use axum::Router;
     use axum::http::StatusCode;
-    use axum::middleware::{Next, from_fn};
     use axum::routing::post;
+    use hyper::service::service_fn;
     use hyper_util::rt::TokioIo;
-    use hyper_util::service::TowerToHyperService;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
     use tokio::time::sleep;
 
@@ -135,18 +135,13 @@ mod tests {
     async fn check(path: &str, headers: &str, delay: Duration, body: &str) -> Afterwards {
         let router = Router::new()
             .route("/read", post(async |_: Bytes| StatusCode::FORBIDDEN))
-            .fallback(async || StatusCode::FORBIDDEN)
-            .layer(from_fn(async |mut request: Request, next: Next| {
-                let rest = UnreadRest::of(&mut request);
-                let mut answer = next.run(request).await;
-                if let Some(rest) = rest {
-                    rest.discard(&mut answer).await;
-                }
-                answer
-            }));
+            .fallback(async || StatusCode::FORBIDDEN);
+        let service = service_fn(|request: Request<_>| {
+            respond(router.clone(), request.map(Body::new), Duration::MAX)
+        });
         let (server, client) = tokio::io::duplex(1024 * 1024);
         let connection = hyper::server::conn::http1::Builder::new()
-            .serve_connection(TokioIo::new(server), TowerToHyperService::new(router));
+            .serve_connection(TokioIo::new(server), service);
         let head = format!("POST {path} HTTP/1.1\r\n{headers}\r\n\r\n");
         let (_, found) = tokio::join!(connection, ask_twice(client, &head, delay, body));
         found
