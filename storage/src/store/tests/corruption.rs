@@ -74,6 +74,8 @@ fn flip(path: &Path, at: u64) {
 fn closed_twice(engine: IndexEngine, dir: &Path) -> TestStore {
     let mut world = TestStore::on(engine, dir);
     world.settings.index.sled_segment_bytes = 2 << 10;
+    // A sweep would write each entry once more, as a page of its own in so small a segment.
+    world.settings.index.sled_memtable_entries = IndexSettings::default().sled_memtable_entries;
     let world = world.filled(0..FEWER).filled(0..0);
     let bytes = every_byte(dir).len() as u64;
     assert!(
