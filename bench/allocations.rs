@@ -2,8 +2,8 @@
 //!
 //! `cargo run --example allocations`. The nodes run in this process, with default settings. Each
 //! request goes alone, and to each node in turn, since a node that is no owner has more to do. A
-//! figure is the first quartile of many turns, which leaves out the nodes' background work. It fails
-//! if one is a tenth above `GUARDED`. After a saving, write the new figure there.
+//! figure is the first quartile of many turns, which leaves out the nodes' background work. It
+//! fails if one is a tenth above `GUARDED`. After a saving, write the new figure there.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 

@@ -29,6 +29,7 @@ from nodes import (
     import_claims,
     make_claims,
     make_envelopes,
+    peak_mib,
     question,
     run,
     start_alone,
@@ -107,8 +108,7 @@ def cluster(program: Path, client: Path, processes: Processes, claims: list[byte
     begun = time.monotonic()
     import_claims(program, processes, file, port)
     yield "import of as many claims, s", time.monotonic() - begun
-    status = Path(f"/proc/{nodes.pid(0)}/status").read_text()
-    yield "peak memory of a node, MiB", int(status.partition("VmHWM:")[2].split()[0]) / 1024
+    yield "peak memory of a node, MiB", peak_mib(nodes.pid(0))
 
 
 def latency_us(port: int, requests: Sequence[tuple[str, str, bytes | None, bytes]]) -> float:

@@ -23,7 +23,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
-from nodes import HOST, Processes, fail, find_stemedb, get, run, start_alone, until
+from nodes import HOST, Processes, fail, find_stemedb, get, peak_mib, run, start_alone, until
 
 SYLLABLES = (
     "ba be bi bo da de di do fa ga ka ke ki ko la le li lo ma me mi mo "
@@ -89,11 +89,7 @@ def main() -> None:
                 f"{'with' if has_index else 'without'} the index: "
                 f"{options.claims / took:,.0f} claims/s, {spent:.1f} us of a core each"
             )
-            status = Path(f"/proc/{process.pid}/status").read_text()
-            print(
-                "resident memory at most: "
-                f"{int(status.split('VmHWM:')[1].split()[0]) / 1024:.0f} MiB"
-            )
+            print(f"resident memory at most: {peak_mib(process.pid):.0f} MiB")
         size = sum(
             file.stat().st_size
             for file in (processes.work / "node index True" / "search").rglob("*")

@@ -462,6 +462,12 @@ def build(program, *features):
     return ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release" / program
 
 
+def peak_mib(pid: int) -> float:
+    """The most resident memory that a process has had."""
+    status = Path(f"/proc/{pid}/status").read_text()
+    return int(status.partition("VmHWM:")[2].split()[0]) / 1024
+
+
 def free_ports(count, candidates=iter(random.sample(PORTS, len(PORTS)))):
     """Ports that are free for TCP and UDP, and that were not returned before."""
     ports = []
