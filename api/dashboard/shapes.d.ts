@@ -213,6 +213,7 @@ export interface NodeReport {
   state: string;
   is_self: boolean;
   is_leader: boolean;
+  is_voter: boolean;
   is_draining: boolean;
   addresses: { client: string };
   zone: string | null;
@@ -253,6 +254,7 @@ export interface Cluster {
       copies: number;
       is_open: boolean;
       under_replicated: { records: number; is_exact: boolean };
+      survives?: { summary: string; zone_risk: string | null; remedy: string | null };
     } | null;
   };
   gauges: {

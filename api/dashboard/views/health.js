@@ -3,7 +3,7 @@
 import { fill, h } from "../dom.js";
 import { capitalised, clock, command, counted, duration, grouped, words } from "../format.js";
 import { Refusal } from "../login.js";
-import { badge, card, facts, prose, tile } from "../parts/blocks.js";
+import { badge, card, facts, notice, prose, tile } from "../parts/blocks.js";
 import { icon } from "../parts/icons.js";
 import { failure } from "../parts/loading.js";
 import { Gauges } from "./gauges.js";
@@ -72,6 +72,7 @@ function verdict({ status: { findings, cluster } }) {
   const title = problems.length ? counted(problems.length, "problem") : "All is well";
   const state = cluster
     ? `${cluster.nodes_up} of ${counted(cluster.nodes, "node")} up. ` +
+      (cluster.survives ? `Survives ${cluster.survives.summary}. ` : "") +
       (cluster.is_open ? "Access is open to all who reach a node." : "Access is by key.")
     : "This node knows nothing of its cluster now.";
   return h(
@@ -129,7 +130,7 @@ function tiles({ status: { cluster, works }, nodes, repair }) {
 }
 
 /** @param {Cluster} cluster */
-function zones({ nodes, repair }) {
+function zones({ status, nodes, repair }) {
   const names = [...new Set(nodes.map((node) => node.zone))].sort();
   const shown = names.map((zone) =>
     h(
@@ -145,14 +146,17 @@ function zones({ nodes, repair }) {
     )
   );
   const how = prose("`stemedb node` joins, drains and replaces them");
-  return nodes.length > 0 && card("Nodes", how, h("div.zones", shown));
+  const { zone_risk, remedy } = status.cluster?.survives ?? {};
+  const risk = zone_risk &&
+    notice("plain", "alert", prose(`${capitalised(zone_risk)}. What helps: ${remedy}`));
+  return nodes.length > 0 && [risk, card("Nodes", how, h("div.zones", shown))];
 }
 
 /** @param {NodeReport} node @param {RepairPeer | undefined} peer */
 function nodeOf(node, peer) {
   const tone = TONES[node.state] ?? "plain";
   const roles = [
-    node.is_leader && "leader",
+    node.is_leader ? "leader" : node.is_voter && "voter",
     node.is_draining && "draining",
     node.is_self && "this node",
   ];

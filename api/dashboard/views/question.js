@@ -34,7 +34,9 @@ export async function show(visit) {
   const answer = reply.result.answers[0];
   visit.title = `${words(predicate)} of ${name}`;
   visit.command = command("query", [subject, predicate], { lens, as_of, valid_at });
-  if (!answer) return [crumbs(subject), pastNotice(visit), unanswered(visit, question)];
+  if (!answer) {
+    return [crumbs(subject), pastNotice(visit), caveats(reply.meta), unanswered(visit, question)];
+  }
   const period = !valid_at && fallbackPeriod(answer);
   if (period) {
     visit.rewrite({ valid_at: period.valid_at });
@@ -146,9 +148,13 @@ function pastNotice(visit) {
     notice("plain", "clock", `This is what the database knew on ${moment(msOf(as_of))}. `, back);
 }
 
-/** @param {{ may_be_incomplete?: boolean, more_claims?: unknown[], abridged?: unknown[] }} meta */
+/**
+ * @param {{ stale?: boolean, may_be_incomplete?: boolean, more_claims?: unknown[],
+ *   abridged?: unknown[] }} meta
+ */
 function caveats(meta) {
   return [
+    meta.stale && "This zone is cut off from the others: their latest claims may be missing.",
     meta.may_be_incomplete && "A node has lost records that this answer may depend on.",
     meta.abridged && "This question has so many claims that only the newest count.",
     meta.more_claims && `Only the ${CLAIMS_MAX} strongest claims are listed; the others count too.`,
