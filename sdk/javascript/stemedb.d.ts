@@ -24,6 +24,8 @@ export interface Fields extends Body {
 export interface MemoryOptions {
   /** That of a cluster that asks for one. */
   accessKey?: string;
+  /** What writes wait for, in place of the cluster's setting. */
+  ack?: "zones" | "local" | "1" | "all";
   /** Makes the vector of a text. All agents that share a memory must use the same model. */
   embed?: (text: string) => ArrayLike<number> | Promise<ArrayLike<number>>;
   /** Is told why an answer may lack claims, or a retraction has no effect; else the console is. */
@@ -129,6 +131,8 @@ export interface Receipt {
   ids: string[];
   /** When the cluster took it: `as_of` takes this. */
   received_at: string;
+  /** Where the copies are; absent with one zone, or if nothing was written. */
+  ack?: "zones" | "local" | "nodes";
   /** Whether all that was said holds now; `undefined` if that could not be read. */
   holds: boolean | undefined;
   /** The answer after the write: who holds what. */

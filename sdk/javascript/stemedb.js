@@ -198,6 +198,7 @@ export class Memory {
   #nodes;
   #key;
   #embed;
+  #writeQuery;
   #warn;
   /** The time of the last record on each question, while the clock has not passed `#latest`. */
   #said = new Map();
@@ -211,10 +212,15 @@ export class Memory {
    * @param {Signer} key
    * @param {MemoryOptions} [options]
    */
-  constructor(nodes, key, { accessKey, embed, onWarning = (text) => console.warn(text) } = {}) {
+  constructor(
+    nodes,
+    key,
+    { accessKey, ack, embed, onWarning = (text) => console.warn(text) } = {},
+  ) {
     this.#nodes = new Nodes([nodes].flat(), accessKey, onWarning);
     this.#key = key;
     this.#embed = embed;
+    this.#writeQuery = ack ? `?${queryOf({ ack })}` : "";
     this.#warn = onWarning;
   }
 
@@ -529,7 +535,9 @@ export class Memory {
   async #receipt(subject, predicate, stored) {
     const ids = stored.map(({ id }) => id);
     const received_at = stored.map((one) => one.received_at).sort(byStamp)[stored.length - 1];
-    const receipt = { id: ids[0], ids, received_at };
+    // A list is in two zones only if each of its values is.
+    const { ack } = stored.find((one) => one.ack !== "zones") ?? stored[0];
+    const receipt = { id: ids[0], ids, received_at, ...ack && { ack } };
     // The first copy that is read may lack the write, which stands even if none can be read.
     for (const terms of [{}, { consistency: "all" }]) {
       const answer = await this.ask(subject, predicate, terms).catch(() => null);
@@ -615,7 +623,10 @@ export class Memory {
     for (let at = 0; at < bodies.length; at += WRITES_MAX) {
       // A record has the same id each time, so it may be sent again.
       const sent = bodies.slice(at, at + WRITES_MAX).map(async (body) =>
-        await this.#nodes.request(path, JSON.stringify(await sign(body, this.#key)))
+        await this.#nodes.request(
+          path + this.#writeQuery,
+          JSON.stringify(await sign(body, this.#key)),
+        )
       );
       stored.push(...await Promise.all(sent));
     }
@@ -686,7 +697,8 @@ export class Memory {
 
 /**
  * @typedef {Record<string, unknown>} RequestTerms Terms, and perhaps a vector.
- * @typedef {{ id: string, received_at: string, effect?: Omit<Retraction, "id"> }} Stored
+ * @typedef {Pick<Receipt, "id" | "received_at" | "ack"> & { effect?: Omit<Retraction, "id"> }}
+ *   Stored
  */
 
 /** The nodes of one cluster. Where one fails, the next one is asked. */
@@ -959,6 +971,7 @@ function hitsOf(hits, isBehind) {
  * @param {any} meta */
 function* warningsOf(meta) {
   if (meta.may_be_incomplete) yield "the answer may be incomplete: a node has lost records";
+  if (meta.stale) yield "the answer may be stale: the node's zone is cut off";
   for (const name of meta.too_many_names ?? []) {
     yield `the aliases of ${name} are too many to follow`;
   }

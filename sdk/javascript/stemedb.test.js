@@ -137,6 +137,20 @@ test("a runner-up has a stance, also from a node that names none", async (contex
   assert.deepEqual(stances, ["supporting", "opposing", "supporting"]);
 });
 
+test("a local write and a stale answer say so", async (context) => {
+  const reply = (url, { body }) => {
+    const receipt = { id: "1", received_at: "1.0", ack: new URL(url).searchParams.get("ack") };
+    const page = { result: { answers: [] }, meta: { stale: true } };
+    return Promise.resolve(Response.json(body ? receipt : page));
+  };
+  context.mock.method(globalThis, "fetch", reply);
+  const warnings = [];
+  const options = { ack: "local", onWarning: (text) => warnings.push(text) };
+  const memory = new Memory("http://127.0.0.1:18180", await AgentKey.create(), options);
+  assert.equal((await memory.write("a://b", "is", 1)).ack, "local");
+  assert.match(warnings[0], /may be stale/);
+});
+
 test("opaque records have a node's ids", { skip: !process.env.STEMEDB_URL }, async () => {
   const key = await AgentKey.create();
   const part = await sign({ kind: "learned_part", data: "01f3" }, key);

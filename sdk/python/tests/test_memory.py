@@ -380,6 +380,31 @@ def test_a_feed_goes_on_at_the_next_node_and_tells_each_claim_once(
     assert transport.hosts[:2] == ["127.0.0.1", "localhost"]
 
 
+class CutOffZone(httpx.AsyncHTTPTransport):
+    """Adds what a node says whose zone has just been cut off."""
+
+    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        """Ask the node, and add to its answer."""
+        reply = json.loads(await (await super().handle_async_request(request)).aread())
+        if request.method == "POST":
+            reply["ack"] = request.url.params["ack"]
+        else:
+            assert request.url.params["max_staleness"] == "1m"
+            reply["meta"]["stale"] = True
+        return httpx.Response(200, json=reply)
+
+
+@pytest.mark.parametrize("signed", [False, True])
+def test_a_local_write_and_a_stale_answer_say_so(subject: str, *, signed: bool) -> None:
+    async def write_and_ask() -> None:
+        async with AsyncMemory("ann", ack="local", transport=CutOffZone()) as memory:
+            assert (await memory.say(subject, "is", 1, signed=signed, check=False)).ack == "local"
+            with pytest.warns(UserWarning, match="may be stale"):
+                await memory.ask(subject, "is", max_staleness="1m")
+
+    asyncio.run(write_and_ask())
+
+
 class AbridgesAnswers(httpx.AsyncHTTPTransport):
     """Says of each answer what a node says of one with more than 200,000 claims."""
 

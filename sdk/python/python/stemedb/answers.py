@@ -244,6 +244,8 @@ class Receipt:
     """Whether all that was said holds now. `None` if that was not checked or cannot be read."""
     answer: Answer | None = field(default=None, repr=False, compare=False)
     """The answer to the question after the write."""
+    ack: str | None = field(default=None, repr=False, compare=False)
+    """Where the copies are: `zones`, `local` or `nodes`. `None` with one zone, or with no write."""
 
     def __str__(self) -> str:
         """Return whether the claim holds, and if not, who holds what."""

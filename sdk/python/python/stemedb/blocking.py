@@ -34,11 +34,12 @@ class Memory:
         key: AgentKey | None = None,
         access_key: str | None = None,
         embed: Callable[[str], Iterable[float]] | None = None,
+        ack: str | None = None,
     ) -> None:
         """Make the memory of the agent `name`, as `AsyncMemory` does."""
 
         async def make() -> AsyncMemory:
-            return AsyncMemory(name, url=url, key=key, access_key=access_key, embed=embed)
+            return AsyncMemory(name, url=url, key=key, access_key=access_key, embed=embed, ack=ack)
 
         self.behind = finish(make())
         """What does the work, in a thread of its own."""

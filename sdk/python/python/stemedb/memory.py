@@ -52,16 +52,19 @@ class AsyncMemory:
         key: AgentKey | None = None,
         access_key: str | None = None,
         embed: Callable[[str], Iterable[float]] | None = None,
+        ack: str | None = None,
         transport: httpx.AsyncBaseTransport | None = None,
     ) -> None:
         """Make the memory of the agent `name`, whose key is made on first use.
 
         `url` has one or more nodes; the variables of the command `stemedb` count here, too. `embed`
-        makes vectors of texts, so that claims are found by what they mean.
+        makes vectors of texts, so that claims are found by what they mean. `ack` says what writes
+        wait for, such as `zones` or `local`, in place of the cluster's setting.
         """
         urls = [url] if isinstance(url, str) else url
         self.key = key or find_key(name)
-        self._nodes = Nodes(urls or default_nodes(), access_key or default_access_key(), transport)
+        access_key = access_key or default_access_key()
+        self._nodes = Nodes(urls or default_nodes(), access_key, transport, ack)
         self.embed = embed
         self._names = LocalNames(self.key)
         self._reads = Reads(self._nodes, self._names)
@@ -115,7 +118,8 @@ class AsyncMemory:
                 stated["vector"] = await self._vector(text)
             records.append(sign(stated, self.key))
         if signed:
-            results = [await self._nodes.post("/v1/assert", records[0], signed="true")]
+            terms = self._nodes.write_terms
+            results = [await self._nodes.post("/v1/assert", records[0], signed="true", **terms)]
             if not results[0].get("signed_by"):
                 raise UnavailableError(
                     "the claim is stored, but no node signed for it: say it again"
@@ -127,6 +131,8 @@ class AsyncMemory:
             received_at=max((result["received_at"] for result in results), key=_stamp),
             copies=min(result["copies"] for result in results),
             signed_by=tuple(results[0].get("signed_by", ())),
+            # A list is in two zones only if each of its values is.
+            ack=min((result.get("ack") for result in results), key=lambda ack: ack == "zones"),
         )
         return await self._checked(receipt, subject, predicate) if check else receipt
 

@@ -54,8 +54,10 @@ class Nodes:
         urls: Sequence[str],
         access_key: str | None,
         transport: httpx.AsyncBaseTransport | None = None,
+        ack: str | None = None,
     ) -> None:
-        """`transport` takes the place of the network in tests."""
+        """`transport` takes the place of the network in tests. Writes ask for `ack`."""
+        self.write_terms = {"ack": ack} if ack else {}
         self._urls = [url.strip().rstrip("/") for url in urls]
         for url in self._urls:
             if not url.startswith(("http://", "https://")):
@@ -86,7 +88,9 @@ class Nodes:
         for attempt in range(_TRIES_MAX):
             url, content = self._urls[0], "".join(f"{records[place]}\n" for place in left)
             try:
-                sent = await self._request("POST", "/v1/records", content=content, headers=headers)
+                sent = await self._request(
+                    "POST", "/v1/records", content=content, headers=headers, params=self.write_terms
+                )
             except UnavailableError:
                 if attempt == 0:
                     raise
