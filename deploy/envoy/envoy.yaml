@@ -119,6 +119,13 @@ static_resources:
                               "@type": "type.googleapis.com/envoy.extensions.\
                                 retry.host.previous_hosts.v3.PreviousHostsPredicate"
                         host_selection_retry_max_attempts: 5
+                        # With zones.yaml, the third try goes to another zone.
+                        retry_priority: &another_zone
+                          name: envoy.retry_priorities.previous_priorities
+                          typed_config:
+                            "@type": "type.googleapis.com/envoy.extensions.\
+                              retry.priority.previous_priorities.v3.PreviousPrioritiesConfig"
+                            update_frequency: 2
                       routes:
                         # Metrics are per node, so scrape each node directly. The admin API is on a
                         # different port; it is blocked here in case somebody lists that port in the
@@ -138,6 +145,7 @@ static_resources:
                               retry_on: connect-failure,refused-stream,gateway-error
                               num_retries: 2
                               retry_host_predicate: *another_node
+                              retry_priority: *another_zone
                               host_selection_retry_max_attempts: 5
                           typed_per_filter_config:
                             envoy.filters.http.buffer:
