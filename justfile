@@ -87,6 +87,11 @@ contract:
 balancers *args:
     trials/balancers/run.py {{args}}
 
+# Needs root and nginx. `just regions --help` names the runs.
+# six nodes in three distant zones: latency, traffic, and what the loss of a zone costs
+regions *args:
+    trials/regions/run.py {{args}}
+
 # two agents remember and ask through nginx while one of three machines is killed: no call may fail
 agents:
     trials/balancers/agents.py

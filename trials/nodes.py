@@ -127,6 +127,10 @@ class Cluster:
     def folder(self, node):
         return self.processes.work / self.name_of(node)
 
+    def upstreams(self):
+        """Where a load balancer reaches each node: host and port."""
+        return [(HOST, ports["BIND"]) for ports in self.ports]
+
     def pid(self, node):
         return self.processes.running[self.name_of(node)].pid
 
