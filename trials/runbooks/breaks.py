@@ -6,7 +6,7 @@ import socketserver
 import threading
 import time
 
-from nodes import HOST, ROOT, Unheld, ask_once, find_next, get, question, run, stuttering
+from nodes import HOST, ROOT, Unheld, ask_once, find_next, get, question, run, stuttering, write
 from trial import Balancer
 
 MANY = 10_000  # claims, where few would be over at once
@@ -74,6 +74,42 @@ def lost_quorum(trial):
     )
     trial.follow({"any other node": 0, "the new machine": site.add()}, page="replace-node")
     trial.follow({"a node that runs": 0}, "Proof")
+    trial.settle()
+
+
+def lost_zone(trial):
+    """One of three zones is destroyed; then one of two, that with fewer voters."""
+    place = {"a node in another zone": 0}
+    site = found_zones(trial, "abcabc", copies=3)
+    for node in (2, 5):
+        lose(site, node)
+    trial.follow(place, "Check", "Remove the zone", "Proof")
+    trial.settle()
+    trial.end()
+
+    site = found_zones(trial, "acaca", copies=2)
+    for node in (1, 3):
+        lose(site, node)
+    trial.follow(place, "Check", "Only one zone is left")
+    trial.wait("writes go on", lambda: ask_once(Balancer(site), *write(trial.envelopes[-1])))
+    trial.follow(place, "Remove the zone", "Proof")
+    trial.settle()
+
+
+def zone_returns(trial):
+    """Both nodes of one of three zones are killed, and miss writes."""
+    site = found_zones(trial, "abcabc", copies=3)
+    for node in (2, 5):
+        site.kill(node)
+    trial.follow({"a node in another zone": 0}, "Check", page="lost-zone")
+    trial.follow({"each node of the zone": [2, 5], "any node": 0})
+    trial.settle()
+
+
+def add_zone(trial):
+    """Four nodes in two zones, and two machines on which StemeDB was just installed."""
+    site = found_zones(trial, "abab", copies=2)
+    trial.follow({"each new machine": [site.add(), site.add()], "any node": 0})
     trial.settle()
 
 
@@ -310,6 +346,16 @@ def damage(log, subject):
                 file.write(b"X")
 
 
+def found_zones(trial, zones, copies):
+    """A cluster with a node for each letter, in the zone of that name."""
+
+    def place(site):
+        for node, zone in enumerate(zones):
+            site.set(node, STEMEDB_ZONE=zone)
+
+    return trial.found(len(zones), {"STEMEDB_REPLICATION_FACTOR": str(copies)}, place)
+
+
 def alone(site):
     """Has the only node know nothing of others."""
     settings = site.folder(0) / "etc/stemedb.env"
@@ -341,6 +387,9 @@ TESTS = {
         replace_node,
         remove_node,
         lost_quorum,
+        lost_zone,
+        zone_returns,
+        add_zone,
         server_wont_start,
         disk_full,
         high_replication_lag,
