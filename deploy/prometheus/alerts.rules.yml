@@ -24,11 +24,27 @@ groups:
             too.
           runbook: '{{ $externalLabels.runbooks }}/lost-quorum.md'
 
+      # If Prometheus cannot reach the zone either, StemeDBNodeDown fires for its nodes instead.
+      - alert: StemeDBZoneCutOff
+        expr: |
+          count(count by (node) (stemedb_findings{code="zone_cut_off"}))
+          unless on () ALERTS{alertname="StemeDBNoLeader", alertstate="firing"}
+        for: 1m
+        labels:
+          severity: page
+        annotations:
+          summary: A zone is cut off, as {{ $value }} of the nodes report
+          impact: These nodes refuse writes, and their answers may be stale.
+          runbook: '{{ $externalLabels.runbooks }}/lost-zone.md'
+
       # A node reports this finding after 15 s without a commit. Having a leader does not prove that
       # the control plane makes progress.
       - alert: StemeDBControlStalled
         expr: |
-          count(stemedb_findings{code="control_stalled"})
+          count(
+            stemedb_findings{code="control_stalled"}
+            unless on (instance) stemedb_findings{code="zone_cut_off"}
+          )
           unless on () ALERTS{alertname="StemeDBNoLeader", alertstate="firing"}
         for: 2m
         labels:
@@ -42,6 +58,7 @@ groups:
       - alert: StemeDBNodeDown
         expr: |
           (up{job="stemedb"} == 0 or stemedb_ready == 0)
+          unless on (instance) stemedb_findings{code="zone_cut_off"}
           unless on () ALERTS{alertname="StemeDBNoLeader", alertstate="firing"}
         for: 3m
         labels:
@@ -88,6 +105,7 @@ groups:
             alertname=~"StemeDB(NoLeader|NodeDown|DiskFull|ReplicationLagHigh|UnderReplicated)",
             alertstate="firing"
           }
+          unless on () ALERTS{alertname="StemeDBZoneCutOff", alertstate="firing"}
         for: 5m
         labels:
           severity: ticket
@@ -108,13 +126,27 @@ groups:
           impact: The node refuses writes. Reads continue.
           runbook: '{{ $externalLabels.runbooks }}/disk-full.md'
 
+      # Only local acknowledgement leaves writes in one zone; the replication alerts cover any other
+      # lag between zones. The threshold is half of the default `--zone-lag-max`.
+      - alert: StemeDBZoneLag
+        expr: |
+          max(max_over_time(stemedb_zone_backlog_seconds[1m])) > 5
+          unless on () ALERTS{alertname=~"StemeDB(NoLeader|ZoneCutOff)", alertstate="firing"}
+        for: 3m
+        labels:
+          severity: page
+        annotations:
+          summary: Acknowledged writes stay in one zone for {{ $value | humanizeDuration }}
+          impact: They are lost with that zone. At `--zone-lag-max` it refuses writes.
+          runbook: '{{ $externalLabels.runbooks }}/lost-zone.md'
+
       # -- replication: these alerts are suppressed while a node is down or refuses writes, and
       # their `for` timers start over when it recovers
 
       - alert: StemeDBReplicationLagHigh
         expr: |
           peer:replication_lag_seconds:max > 10
-          unless on () ALERTS{alertname=~"StemeDBNoLeader|StemeDBNodeDown|StemeDBDiskFull"}
+          unless on () ALERTS{alertname=~"StemeDB(NoLeader|ZoneCutOff|NodeDown|DiskFull)"}
         for: 3m
         labels:
           severity: page
@@ -129,7 +161,7 @@ groups:
       - alert: StemeDBReplicationLag
         expr: |
           max_over_time(peer:replication_lag_seconds:max[2m]) > 5
-          unless on () ALERTS{alertname=~"StemeDBNoLeader|StemeDBNodeDown|StemeDBDiskFull"}
+          unless on () ALERTS{alertname=~"StemeDB(NoLeader|ZoneCutOff|NodeDown|DiskFull)"}
           unless on (peer) ALERTS{alertname="StemeDBReplicationLagHigh", alertstate="firing"}
         for: 10m
         labels:
@@ -144,7 +176,7 @@ groups:
       - alert: StemeDBUnderReplicated
         expr: |
           cluster:stemedb_under_replicated_records:sum > 10 * cluster:stemedb_assertions:rate5m
-          unless on () ALERTS{alertname=~"StemeDBNoLeader|StemeDBNodeDown|StemeDBDiskFull"}
+          unless on () ALERTS{alertname=~"StemeDB(NoLeader|ZoneCutOff|NodeDown|DiskFull)"}
           unless on () ALERTS{alertname="StemeDBReplicationLagHigh", alertstate="firing"}
         for: 5m
         labels:
@@ -160,7 +192,7 @@ groups:
       - alert: StemeDBRepairStalled
         expr: |
           max(stemedb_repair_same_age_seconds unless stemedb_repair_left_seconds) > 600
-          unless on () ALERTS{alertname=~"StemeDBNoLeader|StemeDBNodeDown|StemeDBDiskFull"}
+          unless on () ALERTS{alertname=~"StemeDB(NoLeader|ZoneCutOff|NodeDown|DiskFull)"}
           unless on () ALERTS{
             alertname=~"StemeDBReplicationLagHigh|StemeDBUnderReplicated", alertstate="firing"
           }

@@ -47,7 +47,7 @@ TESTS = sorted(ROOT.glob("trials/prometheus/tests/*.yml"))
 
 RUNBOOKS = {
     "add-node", "disaster-recovery", "disk-full", "high-query-latency", "high-replication-lag",
-    "lost-quorum", "remove-node", "replace-node", "restore-from-backup",
+    "lost-quorum", "lost-zone", "remove-node", "replace-node", "restore-from-backup",
     "rotate-keys", "server-wont-start", "upgrade",
 }  # fmt: skip
 RUNBOOK = re.compile(r"\{\{ \$externalLabels\.runbooks \}\}/([a-z-]+)\.md")

@@ -178,6 +178,32 @@ def a_node_cut_off_at_rest(world):
     world.has_writes = True
 
 
+# --- zones
+
+
+@fault("StemeDBZoneCutOff", "one of three zones cut off, but for gossip", "StemeDBErrors")
+def a_zone_cut_off(world):
+    with in_zones(world, "abc"), cut_off(world, 2):
+        yield
+
+
+@fault(
+    "StemeDBZoneLag",
+    "local acknowledgement, and each fsync in the other zone takes 4 s",
+    "StemeDBReplicationLagHigh",
+    "StemeDBFsyncSlow",
+    "StemeDBErrors",
+)
+def a_zone_that_runs_ahead(world):
+    admin = f"http://{HOST}:{world.cluster.ports[0]['ADMIN']}"
+    configure = (world.cluster.program, "--admin-url", admin, "cluster", "config", "set")
+    with in_zones(world, "aba"):
+        run(*configure, "--ack", "local", "--zone-lag-max", "10m")
+        with slow_fsync(world, 4_000):
+            yield
+        run(*configure, "--ack", "zones", "--zone-lag-max", "10s")
+
+
 # --- clients
 
 
@@ -312,6 +338,22 @@ def start_again(world, node):
     count them."""
     (world.cluster.folder(node) / "crashes").unlink(missing_ok=True)
     world.cluster.start(node)
+
+
+@contextlib.contextmanager
+def in_zones(world, zones):
+    """Has each node be in the zone that its letter names, by rolling restarts."""
+
+    def restart(own):
+        world.cluster.own = own
+        for node in range(NODES):
+            world.cluster.stop(node)
+            start_again(world, node)
+            world.cluster.rest()
+
+    restart({node: {"STEMEDB_ZONE": zone} for node, zone in enumerate(zones)})
+    yield
+    restart({})
 
 
 @contextlib.contextmanager
