@@ -40,3 +40,5 @@ pub use settings::ApiSettings;
 
 /// The header that marks an answer without a `meta` object while a node has lost records.
 pub const MAY_BE_INCOMPLETE: &str = "stemedb-may-be-incomplete";
+/// The header that marks every answer of a zone that is cut off from the others.
+pub const STALE: &str = "stemedb-stale";

@@ -121,6 +121,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
         stable_at: None,
         damaged: Vec::new(),
         may_be_incomplete: false,
+        is_stale: false,
         abridged: Vec::new(),
         names: Vec::new(),
         too_many_names: std::collections::BTreeSet::new(),

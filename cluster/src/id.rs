@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::ops::{Add, Sub};
+use std::ops::{Add, Mul, Sub};
 use std::time::Duration;
 
 /// The permanent id of a node: the first 8 bytes of its public key, big-endian. Shown as 16 hex
@@ -68,6 +68,20 @@ impl From<Duration> for Millis {
     /// In whole milliseconds, rounded down.
     fn from(time: Duration) -> Self {
         Self(u64::try_from(time.as_millis()).unwrap_or(u64::MAX))
+    }
+}
+
+impl From<Millis> for Duration {
+    fn from(time: Millis) -> Self {
+        Self::from_millis(time.0)
+    }
+}
+
+impl Mul<u64> for Millis {
+    type Output = Self;
+
+    fn mul(self, times: u64) -> Self {
+        Self(self.0.saturating_mul(times))
     }
 }
 

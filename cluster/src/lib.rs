@@ -17,7 +17,9 @@ pub mod membership;
 pub mod placement;
 pub mod replication;
 pub mod throttle;
+pub mod timing;
 mod wire;
+pub mod zones;
 
 pub use id::{ClusterId, Millis, NodeGeneration, NodeId, NodeKey, TableEpoch};
 pub use wire::WireError;

@@ -48,6 +48,7 @@ mod timed_disk;
 mod unread_answers;
 mod unread_requests;
 mod write;
+mod zone_metrics;
 
 use lock::lock;
 

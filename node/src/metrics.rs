@@ -2,6 +2,7 @@
 //! process-wide registry, so several nodes can run in one process.
 
 use crate::key_metrics::KeyMetrics;
+use crate::zone_metrics::ZoneMetrics;
 use ::cluster::anti_entropy::write_delay::ClientWrites;
 use api::database::{
     AckLevel, HttpObservation, NodeGauges, RepairPeer, RepairStatus, ReportedFinding,
@@ -90,6 +91,7 @@ pub struct NodeMetrics {
     pub cluster_keys: IntGaugeVec,
     /// Seconds that each other owner lags behind this node, by peer.
     replication_lag: GaugeVec,
+    pub(crate) zones: ZoneMetrics,
     /// Records on fewer live nodes than wanted, in the homes that this node counts.
     under_replicated: IntGauge,
     /// Age of the stable time of this node's homes; without a series while it is unknown.
@@ -298,7 +300,6 @@ impl NodeMetrics {
     ///
     /// Only if two metrics share a name, which a test rules out.
     pub fn new() -> Result<Self, prometheus::Error> {
-        let registry = Registry::new();
         let latency = |name, help| HistogramOpts::new(name, help).buckets(LATENCY_BUCKETS.to_vec());
         let gauges = |name: &str, help: &str, labels: &[&str]| {
             IntGaugeVec::new(Opts::new(name, help), labels)
@@ -440,6 +441,7 @@ impl NodeMetrics {
                 ),
                 &["peer"],
             )?,
+            zones: ZoneMetrics::new()?,
             under_replicated: IntGauge::new(
                 "stemedb_under_replicated_records",
                 "Under-replicated records in the partitions that this node counts; a lower bound.",
@@ -462,7 +464,7 @@ impl NodeMetrics {
             )?,
             keys: KeyMetrics::new()?,
             repairs: RepairMetrics::new()?,
-            registry,
+            registry: Registry::new(),
         };
         metrics
             .own()
@@ -509,6 +511,7 @@ impl NodeMetrics {
         own.push(Box::new(self.keys.clone()));
         own.extend(self.repairs.own());
         own.extend(self.readers.own());
+        own.extend(self.zones.own());
         own
     }
 

@@ -177,6 +177,7 @@ fn meta(lens: Lens, page: AnswerPage) -> Meta {
         agents: BTreeMap::new(),
         damaged: page.damaged.into_iter().map(unanswered).collect(),
         may_be_incomplete: page.may_be_incomplete,
+        stale: page.is_stale,
         abridged: page.abridged.into_iter().map(abridged).collect(),
         too_many_names: page.too_many_names.into_iter().collect(),
         names: page.names.iter().map(ToString::to_string).collect(),

@@ -1,7 +1,7 @@
 //! The answer to a write.
 
 use super::Word;
-use crate::database::{self, SubmitOutcome};
+use crate::database::{self, AckScope, SubmitOutcome};
 use crate::routes::describe::Hex64;
 use model::StorageProof;
 use serde::{Deserialize, Serialize};
@@ -17,6 +17,10 @@ pub struct Receipt {
     pub status: Word,
     /// A lower bound on the number of distinct nodes on which the record is durable.
     pub copies: u16,
+    /// Where these copies are; absent in a cluster with one zone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub ack: Option<AckScope>,
     /// When a node first accepted the record: `<ms>.<counter>`; absent in a dry run of a new
     /// record.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -114,6 +118,7 @@ impl From<database::WriteReceipt> for Receipt {
             id: receipt.id.to_string(),
             status: status.into(),
             copies: durable.map_or(0, |durable| durable.copies),
+            ack: durable.and_then(|durable| durable.scope),
             received_at: durable.map(|durable| durable.received_at.to_string()),
             target_known: receipt.target_known,
             effect: None,

@@ -173,6 +173,10 @@ pub struct Meta {
     /// them back or an operator has accepted the loss.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
+    /// True if the node's zone is cut off from the others: their writes of the last `freshness_ms`
+    /// may be missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stale: bool,
     /// Questions on this page with more claims than one answer can take: only their newest claims
     /// count.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

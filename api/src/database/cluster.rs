@@ -1,6 +1,6 @@
 //! A node's view of its cluster: the members, the health of each, and the number of missing copies.
 
-use super::PendingMoves;
+use super::{AckScope, PendingMoves};
 use model::lens::LensSettings;
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU8;
@@ -26,6 +26,26 @@ pub struct Cluster {
     pub moves: PendingMoves,
     /// Nodes that are waiting to join, ascending by name.
     pub candidates: Vec<Candidate>,
+    /// What it survives, if this node can tell.
+    pub survives: Option<SurvivedFailures>,
+}
+
+/// The further failures that a cluster survives: it loses no acknowledged record, serves all reads
+/// and writes, and can elect a leader.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SurvivedFailures {
+    /// The same in words.
+    #[schema(examples("any 2 nodes, or any 1 zone"))]
+    pub summary: String,
+    /// How many nodes may be lost, whichever they are.
+    pub nodes: usize,
+    /// How many zones may be lost instead: 0 or 1. With local acknowledgement, a zone takes its
+    /// last writes with it.
+    pub zones: usize,
+    /// Why a cluster with several zones does not survive the loss of each; otherwise null.
+    pub zone_risk: Option<String>,
+    /// What removes that risk.
+    pub remedy: Option<String>,
 }
 
 /// A new node that has the cluster key and has been discovered.
@@ -58,6 +78,10 @@ pub struct Member {
     pub homes: u16,
     /// Whether it is handing over its partitions, after which it is removed.
     pub is_draining: bool,
+    /// Whether it votes in the control plane.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub is_voter: bool,
     /// The versions of formats and protocol that it supports, as reported when it started.
     pub speaks: Speaks,
 }
@@ -101,6 +125,9 @@ pub struct Addresses {
 pub const REPLICATION_FACTORS: RangeInclusive<NonZeroU8> =
     NonZeroU8::new(2).expect("not 0")..=NonZeroU8::new(7).expect("not 0");
 
+/// The bounds on a zone's lag that may be asked for, in seconds. A cut takes three to notice.
+pub const ZONE_LAGS_S: RangeInclusive<u16> = 5..=3_600;
+
 /// The cluster-wide settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClusterSettings {
@@ -122,6 +149,19 @@ pub struct ClusterSettings {
     #[serde(default)]
     #[schema(required = true)]
     pub lens_version: u32,
+    /// Where the copies of a write must be before it is acknowledged, if there are several zones.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub ack: AckScope,
+    /// How many nodes must have synced a write before it is acknowledged, if as many store it.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub ack_copies: u8,
+    /// How many seconds a locally acknowledged write may be in one zone alone before that zone
+    /// refuses writes.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub zone_lag_max_s: u16,
 }
 
 impl Default for ClusterSettings {
@@ -133,6 +173,9 @@ impl Default for ClusterSettings {
             agents_open: true,
             default_lens: LensSettings::FOUNDED.default_lens.as_str().to_owned(),
             lens_version: LensSettings::FOUNDED.version.number(),
+            ack: AckScope::Zones,
+            ack_copies: 2,
+            zone_lag_max_s: 10,
         }
     }
 }
@@ -247,6 +290,7 @@ mod tests {
             zone: None,
             homes: 1,
             is_draining: false,
+            is_voter: true,
             speaks: Speaks { min: 1, max: 1 },
         };
         NodeView {

@@ -34,7 +34,7 @@ pub use change::{
 };
 pub use cluster::{
     Addresses, Candidate, Cluster, ClusterSettings, Member, NodeFigures, NodeState, NodeView,
-    REPLICATION_FACTORS, Shortfall, Speaks, Versions,
+    REPLICATION_FACTORS, Shortfall, Speaks, SurvivedFailures, Versions, ZONE_LAGS_S,
 };
 pub use erasure::{
     FileCopies, RecordErasure, SubjectErasure, SubjectErasureOrder, SubjectErasureStatus,
@@ -61,8 +61,8 @@ pub use status::{
 };
 pub use trace::{GoldPage, HiddenAncestors, JudgingRecord, NamedEvidence, RecordTrace};
 pub use write::{
-    AckLevel, BackupCopies, DurableRecord, EraseError, ErasureOrder, ErasureReceipt, SubmitError,
-    SubmitOutcome, SubmitTerms, WriteReceipt,
+    AckChange, AckLevel, AckScope, BackupCopies, DurableRecord, EraseError, ErasureOrder,
+    ErasureReceipt, SubmitError, SubmitOutcome, SubmitTerms, WriteReceipt,
 };
 
 use crate::access::{
@@ -231,6 +231,10 @@ pub trait Database: Send + Sync + 'static {
     /// this node when this returns, and for those of others soon after.
     fn set_default_lens(&self, lens: Lens) -> DatabaseFuture<'_, Result<(), ChangeError>>;
 
+    /// Changes how writes are acknowledged: at this node when this returns, and at others soon
+    /// after.
+    fn set_ack(&self, change: AckChange) -> DatabaseFuture<'_, Result<(), ChangeError>>;
+
     /// Changes who is in the cluster or what moves in it, or says what that would come to. It is
     /// decided when this returns; the data follows by itself.
     fn change(
@@ -316,6 +320,11 @@ pub trait Database: Send + Sync + 'static {
 
     /// Changes something of that, until the node stops. It counts when this returns.
     fn steer_repair(&self, steering: RepairSteering);
+
+    /// Whether this node's zone reaches no other one, so that its answers may be stale. Cheap.
+    fn is_zone_cut_off(&self) -> bool {
+        false
+    }
 
     /// Whether a node has lost records that no other has sent back, and no operator has accepted
     /// that. Cheap.

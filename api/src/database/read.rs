@@ -115,6 +115,8 @@ pub struct QueryPlan {
     pub half_life: HalfLife,
     /// How many owners must be heard.
     pub consistency: Consistency,
+    /// The greatest [`AnswerPage::freshness_ms`] that the client takes.
+    pub max_staleness_ms: Option<u64>,
     /// The most questions to answer.
     pub limit: NonZeroUsize,
     /// Only questions after this one: in ascending order of (subject, predicate), and where claims
@@ -187,6 +189,7 @@ impl QueryPlan {
             valid_at: ValidAt::default(),
             half_life: HalfLife::Off,
             consistency: Consistency::One,
+            max_staleness_ms: None,
             limit: NonZeroUsize::MIN,
             after: None,
             detail: AnswerDetail::Full,
@@ -250,6 +253,8 @@ pub struct AnswerPage {
     pub damaged: Vec<DamagedQuestion>,
     /// Whether a node has lost records of the homes that were read, and has not got them back.
     pub may_be_incomplete: bool,
+    /// Whether the answering node's zone is cut off from the others.
+    pub is_stale: bool,
     /// Questions of this page on which more is said than one answer takes, so that only the newest
     /// claims on them count.
     pub abridged: Vec<AbridgedQuestion>,
@@ -267,6 +272,7 @@ impl AnswerPage {
         self.answers.extend(other.answers);
         self.damaged.extend(other.damaged);
         self.may_be_incomplete |= other.may_be_incomplete;
+        self.is_stale |= other.is_stale;
         self.abridged.extend(other.abridged);
         let new = |name: &Subject| !self.names.contains(name);
         let names = other.names.into_iter().filter(new).collect::<Vec<_>>();

@@ -2,7 +2,7 @@
 
 use super::{
     Addresses, Candidate, Cluster, ClusterSettings, Member, NodeFigures, NodeState, NodeStatus,
-    NodeView, PendingMoves, ReportedFinding, ServedHomes, Shortfall, Speaks,
+    NodeView, PendingMoves, ReportedFinding, ServedHomes, Shortfall, Speaks, SurvivedFailures,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -104,6 +104,10 @@ pub struct NodeReport {
     #[serde(default)]
     #[schema(required = true)]
     pub is_draining: bool,
+    /// Whether it votes in the control plane.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub is_voter: bool,
     /// The versions of formats and protocol that it supports, as reported when it started.
     pub speaks: Speaks,
     /// The version of its program.
@@ -134,6 +138,7 @@ impl NodeReport {
             zone,
             homes,
             is_draining,
+            is_voter,
             speaks,
         } = member;
         let lag = |figures: &NodeFigures| {
@@ -148,6 +153,7 @@ impl NodeReport {
             zone,
             homes,
             is_draining,
+            is_voter,
             speaks,
             replication_lag_seconds: figures.as_ref().map(lag),
             hints_pending: figures.as_ref().map(|figures| figures.hints_pending),
@@ -205,6 +211,9 @@ pub struct ClusterGlance {
     // `None` only in the answer of a release without keys.
     #[schema(value_type = bool)]
     pub is_open: Option<bool>,
+    /// What the cluster survives; omitted if this node cannot tell.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub survives: Option<SurvivedFailures>,
 }
 
 impl ClusterGlance {
@@ -227,6 +236,7 @@ impl ClusterGlance {
                 .fold(0, |sum, figures| sum.saturating_add(figures.hints_pending)),
             under_replicated: Shortfall::of(nodes),
             is_open: Some(is_open),
+            survives: cluster.survives,
         }
     }
 }

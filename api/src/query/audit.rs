@@ -115,7 +115,7 @@ pub(crate) fn asked_again(
     filled_in: &[(&str, String)],
     as_of: Stamp,
 ) -> String {
-    let mut all = parameters.sorted_without(&["consistency"]);
+    let mut all = parameters.sorted_without(&["consistency", "max_staleness"]);
     // A cursor says as of when, and belongs to the very parameters that it came with.
     let as_of = (parameters.text("cursor").is_none()).then(|| ("as_of", as_of.to_string()));
     for (name, value) in filled_in.iter().chain(&as_of) {

@@ -68,17 +68,17 @@ parameters_of! {
     Query: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
         "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "lens" "as_of" "valid_at"
         "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor"
-        "compare" "tolerance";
+        "compare" "tolerance" "max_staleness";
     /// The parameters of `GET /v1/skeptic`.
     SkepticQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash"
         "bits" "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "verdict" "as_of"
         "valid_at" "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit"
-        "cursor" "compare" "tolerance" "kind" "dated";
+        "cursor" "compare" "tolerance" "kind" "dated" "max_staleness";
     /// The parameters of reads whose path names the lens.
     LensedQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
         "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "as_of" "valid_at"
         "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor"
-        "compare" "tolerance";
+        "compare" "tolerance" "max_staleness";
     /// The parameters of `GET /v1/search`.
     SearchQuery: "q" "id" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "lens"
         "as_of" "valid_at" "half_life" "detail" "claims" "names" "limit" "cursor" "compare"
@@ -101,7 +101,8 @@ parameters_of! {
     ChangesQuery: "from" "to" "source" "only" "prefix" "predicate" "aliases" "lens" "valid_at"
         "compare" "tolerance" "limit" "cursor";
     /// The parameters of `GET /v1/constraints`.
-    ConstraintsQuery: "context" "aliases" "as_of" "valid_at" "half_life" "consistency";
+    ConstraintsQuery: "context" "aliases" "as_of" "valid_at" "half_life" "consistency"
+        "max_staleness";
 }
 
 /// The parameters of `GET /v1/query` as members of an object.
@@ -391,6 +392,12 @@ const PARAMETERS: &[Described] = &[
         name: "consistency",
         takes: Takes::Words(CONSISTENCY),
         what: "How many owners must answer; `one` if not given.",
+    },
+    Described {
+        name: "max_staleness",
+        takes: Takes::Pattern("^[1-9][0-9]*[smhdwy]$"),
+        what: "The greatest `freshness_ms` to accept, as a duration such as `10s`. If one owner's \
+               answer may be older, all owners are asked; if they cannot be, the status is 503.",
     },
     Described {
         name: "detail",

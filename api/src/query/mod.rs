@@ -102,6 +102,7 @@ pub(crate) fn request(
         "lens",
         "limit",
         "consistency",
+        "max_staleness",
         "claims",
         "claims_from",
         "names",
@@ -190,6 +191,14 @@ fn plan(
                 consistency,
             )?
             .unwrap_or_default(),
+        max_staleness_ms: parameters
+            .get(
+                "max_staleness",
+                RefusalCode::UnknownValue,
+                "a duration such as `10s`",
+                time::duration,
+            )?
+            .map(|bound| bound.ms().get()),
         limit,
         after: None,
         detail: parameters

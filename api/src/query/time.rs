@@ -34,7 +34,7 @@ pub(crate) fn half_life(text: &str) -> Option<HalfLife> {
     }
 }
 
-fn duration(text: &str) -> Option<Duration> {
+pub(super) fn duration(text: &str) -> Option<Duration> {
     const UNITS: [(char, u64); 6] = [
         ('s', 1),
         ('m', 60),

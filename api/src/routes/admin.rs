@@ -6,10 +6,10 @@ use super::describe::{
 };
 use super::{App, DescribedRoutes};
 use crate::database::{
-    AcceptedLosses, BackupCopies, BackupSummary, ChangeReceipt, ClusterGlance, ClusterReport,
-    ClusterSettings, CompactionReport, CurrentAuthorities, DatedRuling, ErasureReceipt, FileCopies,
-    NodeJudgement, NodeReports, OperatorRuling, RecordErasure, RepairStatus, RepairSteering,
-    StatusReport,
+    AcceptedLosses, AckChange, BackupCopies, BackupSummary, ChangeReceipt, ClusterGlance,
+    ClusterReport, ClusterSettings, CompactionReport, CurrentAuthorities, DatedRuling,
+    ErasureReceipt, FileCopies, NodeJudgement, NodeReports, OperatorRuling, RecordErasure,
+    RepairStatus, RepairSteering, StatusReport,
 };
 use crate::json::{ChangeRequest, ErasureRequest, RulingRequest, SettingsChange};
 use crate::problem::RequestFault;
@@ -179,7 +179,22 @@ pub(crate) async fn settings(
             expected,
         )));
     }
-    // First, so that nothing else has changed if it is refused.
+    let copies = (new.replication_factor).map_or(settings.replication_factor, Into::into);
+    if new.ack_copies > Some(copies) {
+        let expected = "at most the `replication_factor`: raise that too";
+        let refusal = InputRefusal::new(RefusalCode::OutOfRange, "ack_copies", expected);
+        return Err(RequestFault::Body(refusal));
+    }
+    // These two come first, so that nothing else has changed if they are refused.
+    let ack = AckChange {
+        scope: new.ack,
+        copies: new.ack_copies,
+        zone_lag_max_s: new.zone_lag_max_s,
+    };
+    if ack != AckChange::default() {
+        database.set_ack(ack).await?;
+        settings = database.cluster().await?.settings;
+    }
     if let Some(lens) = default_lens {
         database.set_default_lens(lens).await?;
         settings = database.cluster().await?.settings;

@@ -156,6 +156,11 @@ impl HandlerState {
         Ok(self.database.log_in(tokens).await?)
     }
 
+    /// As [`Database::is_zone_cut_off`].
+    pub(crate) fn is_zone_cut_off(&self) -> bool {
+        self.database.is_zone_cut_off()
+    }
+
     /// As [`Database::has_lost_records`].
     pub(crate) fn has_lost_records(&self) -> bool {
         self.database.has_lost_records()

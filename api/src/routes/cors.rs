@@ -12,7 +12,8 @@ use std::net::IpAddr;
 const MAX_AGE_S: &str = "3600";
 /// Headers of answers that pages may read besides those that they always may.
 const EXPOSED: &str = "location, retry-after, stemedb-may-be-incomplete, stemedb-received-at, \
-                       stemedb-target, x-quota-limit, x-quota-remaining, x-quota-reset";
+                       stemedb-stale, stemedb-target, x-quota-limit, x-quota-remaining, \
+                       x-quota-reset";
 
 /// The origin of the page that sent a request, if that is one of those named; `*` names all.
 pub(super) fn origin(named: &[String], headers: &HeaderMap) -> Option<HeaderValue> {

@@ -11,7 +11,7 @@ use crate::database::{HttpObservation, SubmitError};
 use crate::places::{ClientNetwork, HeldPlace, SharedPlaces};
 use crate::problem::{PROBLEM_JSON, RequestFault};
 use axum::extract::{ConnectInfo, MatchedPath, Request, State};
-use axum::http::{Method, StatusCode, header};
+use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures_util::FutureExt as _;
@@ -85,6 +85,9 @@ pub(crate) async fn front(
     };
     if let Some(origin) = origin {
         cors::allow(origin, response.headers_mut());
+    }
+    if app.is_zone_cut_off() {
+        (response.headers_mut()).insert(crate::STALE, HeaderValue::from_static("true"));
     }
     let seconds = app.monotonic().saturating_sub(before).as_secs_f64();
     let route = matched.as_ref().map_or("unmatched", MatchedPath::as_str);

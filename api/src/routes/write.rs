@@ -329,7 +329,7 @@ pub(crate) fn ack(parameters: &QueryParameters) -> Result<AckLevel, RequestFault
         .get(
             "ack",
             RefusalCode::UnknownValue,
-            "`default`, `1` or `all`",
+            "`default`, `1`, `all`, `zones` or `local`",
             read,
         )?
         .unwrap_or_default())

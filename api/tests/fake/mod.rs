@@ -119,6 +119,7 @@ impl FakeDatabase {
             return Err(error);
         }
         let durable = DurableRecord {
+            scope: None,
             copies: 1,
             received_at: Stamp::new(RECEIVED_AT, 0).unwrap(),
         };
@@ -436,6 +437,12 @@ impl Database for FakeDatabase {
         copies: NonZeroU8,
     ) -> DatabaseFuture<'_, Result<(), ReadError>> {
         self.cluster.lock().unwrap().settings.replication_factor = copies.get();
+        Box::pin(async { Ok(()) })
+    }
+
+    fn set_ack(&self, change: AckChange) -> DatabaseFuture<'_, Result<(), ChangeError>> {
+        let settings = &mut self.cluster.lock().unwrap().settings;
+        settings.ack = change.scope.unwrap_or(settings.ack);
         Box::pin(async { Ok(()) })
     }
 

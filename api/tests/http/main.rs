@@ -214,6 +214,7 @@ fn page() -> api::database::AnswerPage {
         stable_at: None,
         damaged: Vec::new(),
         may_be_incomplete: false,
+        is_stale: false,
         abridged: Vec::new(),
         names: Vec::new(),
         too_many_names: BTreeSet::new(),

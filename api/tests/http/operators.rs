@@ -18,6 +18,7 @@ fn nodes() -> (Cluster, Vec<NodeView>) {
             ..Addresses::default()
         };
         Member {
+            is_voter: true,
             node_id: name.into(),
             addresses,
             zone: (name == "fake").then(|| "a".into()),
@@ -189,6 +190,7 @@ async fn an_operator_appoints_authorities_and_sees_since_when() {
         serde_json::json!({
             "replication_factor": 2, "tiers_open": false, "agents_open": true,
             "default_lens": "evidence", "lens_version": 5,
+            "ack": "zones", "ack_copies": 2, "zone_lag_max_s": 10,
         })
     );
     let choose = async |lens: &str| {

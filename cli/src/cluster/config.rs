@@ -1,9 +1,11 @@
 //! `stemedb cluster config`: shows and changes the settings of the whole cluster.
 
+use crate::arguments::time_flags;
 use crate::client::NodeClient;
 use crate::client::typed::post;
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
+use api::database::{AckScope, ZONE_LAGS_S};
 use api::json::SettingsChange;
 use serde_json::Value;
 use std::num::NonZeroU8;
@@ -37,6 +39,17 @@ pub struct SetSettings {
     /// Answers as of an earlier time do not change
     #[arg(long, value_name = "LENS")]
     pub default_lens: Option<String>,
+    /// Where a write must be before it is acknowledged: in two `zones`, in the `local` zone, or on
+    /// any `nodes`
+    #[arg(long, value_name = "WHERE", value_parser = ack_scope)]
+    pub ack: Option<AckScope>,
+    /// How many nodes must sync a write before it is acknowledged; 3 survives any two nodes
+    #[arg(long, value_name = "COPIES", value_parser = clap::value_parser!(u8).range(2..=7))]
+    pub ack_copies: Option<u8>,
+    /// How long a locally acknowledged write may be in one zone alone before that zone refuses
+    /// writes, like 10s
+    #[arg(long, value_name = "DURATION", value_parser = zone_lag_s)]
+    pub zone_lag_max: Option<u16>,
 }
 
 impl SettingsCommand {
@@ -62,6 +75,9 @@ impl SettingsCommand {
                     tiers_open: new.tiers_open,
                     agents_open: new.agents_open,
                     default_lens: new.default_lens.clone(),
+                    ack: new.ack,
+                    ack_copies: new.ack_copies,
+                    zone_lag_max_s: new.zone_lag_max,
                 };
                 post(admin, "/v1/admin/settings", &request)?
             }
@@ -74,6 +90,16 @@ impl SettingsCommand {
         }
         Ok(())
     }
+}
+
+fn ack_scope(word: &str) -> Result<AckScope, &'static str> {
+    serde_json::from_value(word.into()).or(Err("expected `zones`, `local` or `nodes`"))
+}
+
+fn zone_lag_s(text: &str) -> Result<u16, String> {
+    let (min, max) = ZONE_LAGS_S.into_inner();
+    let seconds = time_flags::seconds(min.into()..=max.into())(text)?;
+    Ok(u16::try_from(seconds).unwrap_or(max))
 }
 
 /// A value without the quotes of JSON.

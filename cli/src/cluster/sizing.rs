@@ -17,6 +17,7 @@ const BUSY_MAX: f64 = 0.5;
 /// Up to so many records a node was measured.
 const MEASURED_RECORDS_MAX: f64 = 10e6;
 const SECONDS_A_DAY: f64 = 86_400.0;
+const DAYS_A_MONTH: f64 = 30.0;
 const MIB: f64 = 1_048_576.0;
 
 /// What the work of a cluster was measured to cost.
@@ -85,6 +86,10 @@ pub struct SizingCommand {
         value_parser = clap::value_parser!(u32).range(1..=1_000)
     )]
     nodes: u32,
+    /// How many zones share the nodes equally, to plan for the loss of one and for the traffic
+    /// between them
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(2..=1_000))]
+    zones: Option<u32>,
     /// The length of a record in bytes, as JSON
     #[arg(long, value_name = "BYTES", default_value_t = 600)]
     record_bytes: u32,
@@ -107,15 +112,15 @@ impl SizingCommand {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Usage`] if there are fewer nodes than copies.
+    /// [`CommandFailure::Usage`] if there are fewer nodes than copies, or the zones cannot have
+    /// equally many nodes.
     pub fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
-        if self.nodes < self.replication {
-            return Err(CommandFailure::Usage(format!(
-                "{} copies need at least as many --nodes",
-                self.replication
-            )));
+        self.check().map_err(CommandFailure::Usage)?;
+        let (mut needs, records) = self.needs(&MEASURED);
+        if let Some(zones) = self.zones {
+            needs.extend(self.needs_without_a_zone(zones, &MEASURED));
+            needs.push(self.traffic_across(zones, &MEASURED));
         }
-        let (needs, records) = self.needs(&MEASURED);
         if console.is_json {
             let needs = needs.iter().map(|need| {
                 (
@@ -123,9 +128,13 @@ impl SizingCommand {
                     json!({"value": need.value, "unit": need.unit}),
                 )
             });
+            let per_zone = self.zones.map(|zones| {
+                json!({"nodes": self.nodes / zones, "copies_max": self.replication.div_ceil(zones)})
+            });
             return Ok(console.json(&json!({
                 "records_per_node": records,
                 "per_node": needs.collect::<serde_json::Map<_, _>>(),
+                "per_zone": per_zone,
             }))?);
         }
         let mut table = console.table(&["Each node", "", "", "Calculation"]);
@@ -140,12 +149,32 @@ impl SizingCommand {
             table.add_row([Cell::new(what), value, Cell::new(unit), Cell::new(formula)]);
         }
         console.line(table.trim_fmt())?;
+        if let Some(zones) = self.zones {
+            console.line(self.layout(zones))?;
+        }
         if records > MEASURED_RECORDS_MAX {
             let words = "No node was measured with so many records: take more nodes, or measure \
                          with yours.";
             console.line(console.paint(TextTone::Warning, words))?;
         }
         Ok(())
+    }
+
+    fn check(&self) -> Result<(), String> {
+        if self.nodes < self.replication {
+            return Err(format!(
+                "{} copies need at least as many --nodes",
+                self.replication
+            ));
+        }
+        match self.zones {
+            Some(zones) if !self.nodes.is_multiple_of(zones) => Err(format!(
+                "{zones} zones cannot share {} nodes equally: try --nodes {}",
+                self.nodes,
+                self.nodes.next_multiple_of(zones)
+            )),
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// The figures, and how many records each node has.
@@ -237,6 +266,75 @@ impl SizingCommand {
         needs.extend(full.filter(|need| need.value.is_finite()));
         (needs, records)
     }
+
+    /// What a node needs once the other zones have taken over the work and the copies of one.
+    fn needs_without_a_zone(&self, zones: u32, costs: &WorkCosts) -> Vec<SizingFigure> {
+        let nodes = self.nodes - self.nodes / zones;
+        let replication = self.replication.min(nodes);
+        let rest = Self {
+            replication,
+            nodes,
+            ..*self
+        };
+        let figures = rest.needs(costs).0.into_iter().filter_map(|need| {
+            let what = match need.what {
+                "cores" => "cores, a zone lost",
+                "memory" => "memory, a zone lost",
+                "disk" => "disk, a zone lost",
+                _ => return None,
+            };
+            let formula = format!("as above, with --nodes {nodes} --replication {replication}");
+            Some(SizingFigure {
+                what,
+                formula,
+                ..need
+            })
+        });
+        figures.collect()
+    }
+
+    /// A record crosses once for each other zone with an owner, and a question only if the zone
+    /// that is asked has none.
+    fn traffic_across(&self, zones: u32, costs: &WorkCosts) -> SizingFigure {
+        let owning_share = f64::from(self.replication.min(zones)) / f64::from(zones);
+        let crossings = owning_share * f64::from(zones - 1);
+        let remote_share = 1.0 - owning_share;
+        let nodes = f64::from(self.nodes);
+        let writes = f64::from(self.ingest_rate);
+        let queries = f64::from(self.query_rate);
+        let bytes = f64::from(self.record_bytes);
+        let bytes_per_s = writes * crossings * (bytes + costs.wire_copy)
+            + queries * remote_share * costs.wire_query;
+        SizingFigure {
+            what: "to other zones",
+            value: bytes_per_s / nodes * SECONDS_A_DAY * DAYS_A_MONTH / 1e9,
+            unit: "GB/month",
+            formula: format!(
+                "({writes} writes/s x {crossings:.2} zones x ({bytes} + {}) + {queries} \
+                 questions/s x {remote_share:.2} x {}) bytes / {nodes} nodes, if it went on for \
+                 {DAYS_A_MONTH} days",
+                costs.wire_copy, costs.wire_query
+            ),
+        }
+    }
+
+    /// What each zone holds, and the weakness of the layout if it has one.
+    fn layout(&self, zones: u32) -> String {
+        let weakness = if self.replication == 1 {
+            "\nWith one copy, a lost zone takes its records with it."
+        } else if zones == 2 {
+            "\nWith two zones, writes stop when one is lost: add a witness in a third."
+        } else if self.replication < zones {
+            "\nWith fewer copies than zones, some questions wait for another zone."
+        } else {
+            ""
+        };
+        format!(
+            "Each zone has {} of the nodes, and at most {} of a record's copies.{weakness}",
+            self.nodes / zones,
+            self.replication.div_ceil(zones)
+        )
+    }
 }
 
 /// Three digits that mean something, or all of a whole number.
@@ -265,6 +363,7 @@ mod tests {
             ingest_rate: 100,
             replication: 2,
             nodes,
+            zones: None,
             record_bytes: 600,
             disk,
         }
@@ -298,6 +397,48 @@ mod tests {
             );
         }
         assert!(value(&six, "full after") > 2.0 * value(&three, "full after"));
+    }
+
+    #[test]
+    fn six_nodes_that_lose_one_of_three_zones_need_as_much_as_four() {
+        let lost = sizing(10_000_000, 6).needs_without_a_zone(3, &MEASURED);
+        assert_eq!(lost.len(), 3);
+        for (need, what) in lost.iter().zip(["cores", "memory", "disk"]) {
+            assert!(
+                (need.value - value(&sizing(10_000_000, 4), what)).abs() < 1e-9,
+                "{what}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_record_crosses_once_a_zone_and_a_question_only_without_a_local_copy() {
+        // 75 kB/s are written, and 900 kB/s are read.
+        for (replication, zones, kb_per_s) in [(3, 3, 150.0), (4, 2, 75.0), (2, 3, 400.0)] {
+            let cluster = SizingCommand {
+                replication,
+                ..sizing(1, 6)
+            };
+            let gb = cluster.traffic_across(zones, &MEASURED).value * 6.0;
+            assert!(
+                (gb - kb_per_s * 2.592).abs() < 1e-6,
+                "{replication} in {zones}: {gb}"
+            );
+        }
+    }
+
+    #[test]
+    fn unequal_zones_are_refused_with_a_number_that_fits() {
+        let check = |nodes| {
+            SizingCommand {
+                zones: Some(3),
+                ..sizing(1, nodes)
+            }
+            .check()
+        };
+        assert_eq!(check(6), Ok(()));
+        assert!(check(2).unwrap_err().ends_with("--nodes 3"));
+        assert!(check(7).unwrap_err().ends_with("--nodes 9"));
     }
 
     #[test]

@@ -19,6 +19,10 @@ pub(super) fn warnings(meta: &Meta) -> impl Iterator<Item = String> {
     let warnings = [
         (meta.may_be_incomplete, INCOMPLETE),
         (
+            meta.stale,
+            "The latest claims may be missing: a zone is cut off.",
+        ),
+        (
             !meta.damaged.is_empty(),
             "Some claims are left out because they are damaged.",
         ),

@@ -78,6 +78,7 @@ fn row(node: &NodeReport) -> [Cell; 10] {
     let or_placeholder = |figure: Option<String>| figure.unwrap_or_else(|| PLACEHOLDER.to_owned());
     let roles = [
         (node.is_leader, "leader"),
+        (node.is_voter && !node.is_leader, "voter"),
         (node.is_self, "asked"),
         (node.is_draining, "draining"),
     ];

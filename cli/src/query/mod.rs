@@ -124,6 +124,9 @@ pub struct ReadTerms {
     /// How many replicas must answer: one or all
     #[arg(long)]
     pub consistency: Option<String>,
+    /// Refuses an answer that may be older than this, like 10s
+    #[arg(long, value_name = "DURATION")]
+    pub max_staleness: Option<String>,
     /// The maximum number of claims in each list, the strongest first
     #[arg(long, value_name = "NUMBER")]
     pub claims: Option<String>,
@@ -171,6 +174,7 @@ impl ReadTerms {
             ("valid_at", &self.valid_at),
             ("half_life", &self.half_life),
             ("consistency", &self.consistency),
+            ("max_staleness", &self.max_staleness),
             ("claims", &self.claims),
             ("claims_from", &self.claims_from),
             ("limit", &self.limit),

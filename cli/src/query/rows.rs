@@ -273,7 +273,8 @@ fn moment(time: Timestamp) -> Option<String> {
 
 /// What the rows of a page do not show.
 fn missing(meta: &Meta) -> impl Iterator<Item = String> {
-    let old = (meta.freshness_ms.is_none()).then(|| "the rows may be stale".to_owned());
+    let old =
+        (meta.stale || meta.freshness_ms.is_none()).then(|| "the rows may be stale".to_owned());
     let warning = |count: usize, what: &str| {
         (count > 0).then(|| format!("{} {what}: see --json", counted(count as u64, "question")))
     };

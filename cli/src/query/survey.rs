@@ -169,7 +169,7 @@ impl<'a> QuestionSurvey<'a> {
         let mut meta: Meta = understood(part("/meta"))?;
         let answers: Vec<Value> = understood(part("/result/answers"))?;
         self.may_be_incomplete |= meta.may_be_incomplete;
-        self.may_be_stale |= meta.freshness_ms.is_none();
+        self.may_be_stale |= meta.stale || meta.freshness_ms.is_none();
         if self.sources.len() + self.agents.len() < NAMES_MAX {
             self.sources.append(&mut meta.sources);
             self.agents.append(&mut meta.agents);

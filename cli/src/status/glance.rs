@@ -191,7 +191,9 @@ fn print_cluster(
         ("hints pending", grouped(cluster.hints_pending)),
         ("access", access(cluster).to_owned()),
     ];
+    let survives = (cluster.survives.as_ref()).map(|it| ("survives", harmless(&it.summary)));
     rows.iter()
+        .chain(&survives)
         .try_for_each(|(name, value)| console.line(format_args!("    {name:<17} {value}")))
 }
 

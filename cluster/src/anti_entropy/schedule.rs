@@ -51,6 +51,7 @@ pub enum Input {
 pub struct SyncSchedule {
     settings: Settings,
     peers: BTreeMap<NodeId, ScheduledPeer>,
+    is_held: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -69,6 +70,7 @@ impl SyncSchedule {
         Self {
             settings,
             peers: BTreeMap::new(),
+            is_held: false,
         }
     }
 
@@ -110,6 +112,11 @@ impl SyncSchedule {
             Input::Tick => {}
         }
         self.start(now, out);
+    }
+
+    /// Sets whether sessions that are due have to wait.
+    pub fn hold(&mut self, is_held: bool) {
+        self.is_held = is_held;
     }
 
     /// When the next [`Input::Tick`] is due; `None` if nothing is due before a session ends or a
@@ -175,7 +182,7 @@ impl SyncSchedule {
     }
 
     fn start(&mut self, now: Millis, out: &mut Vec<NodeId>) {
-        while self.has_room() {
+        while !self.is_held && self.has_room() {
             let due = self
                 .peers
                 .iter_mut()

@@ -8,10 +8,8 @@
 //! more questions, so a turn also ends some time after the peer's last sign of activity.
 
 use crate::id::{Millis, NodeId};
+use crate::timing::REPAIR_TURN_LASTS;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// How long a turn lasts after the last sign of activity: longer than one batch of records takes.
-const TURN_LASTS: Millis = Millis(2_000);
 
 /// The turns of a node's peers.
 ///
@@ -79,7 +77,9 @@ impl PeerTurns {
 
 /// Whether a peer's last sign of activity is recent enough for its turn to last.
 fn has_sign(signs: &BTreeMap<NodeId, Millis>, peer: NodeId, now: Millis) -> bool {
-    signs.get(&peer).is_some_and(|at| now - *at <= TURN_LASTS)
+    signs
+        .get(&peer)
+        .is_some_and(|at| now - *at <= REPAIR_TURN_LASTS)
 }
 
 #[cfg(test)]

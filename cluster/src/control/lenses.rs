@@ -15,7 +15,7 @@
 //! then on says that this release founded the cluster.
 
 use super::authorities::{AuthorityRuling, TimedRuling};
-use super::prefix_curators;
+use super::{ack_policy, prefix_curators};
 use model::lens::{Lens, LensSettings, LensVersion, Rule};
 use model::record::SourceClass;
 use model::{AgentId, Stamp};
@@ -40,7 +40,7 @@ impl TimedRuling {
 impl AuthorityRuling {
     /// The ruling that puts a version of the lenses in force.
     pub fn lens_version(version: LensVersion) -> Self {
-        let id = reserved(VERSION_5, Stamp::ZERO);
+        let id = reserved_id(RESERVED, VERSION_5, Stamp::ZERO);
         match version {
             LensVersion::V4 => Self::Revoke(id),
             LensVersion::V5 => Self::Grant(id, SourceClass::Anecdotal),
@@ -52,7 +52,7 @@ impl AuthorityRuling {
     pub fn default_lens(lens: Lens, asked: Stamp) -> Option<Self> {
         let setting = [DEFAULT_LENS, number(lens.rule)?, lens.epoch_aware.into(), 0];
         Some(Self::Grant(
-            reserved(setting, asked),
+            reserved_id(RESERVED, setting, asked),
             SourceClass::Anecdotal,
         ))
     }
@@ -60,7 +60,9 @@ impl AuthorityRuling {
     /// Whether it names a reserved id. Operators neither see nor make such a ruling as one on an
     /// agent.
     pub fn is_reserved(&self) -> bool {
-        self.is_on_lenses() || self.names_id_beginning(prefix_curators::RESERVED)
+        self.is_on_lenses()
+            || self.names_id_beginning(prefix_curators::RESERVED)
+            || self.names_id_beginning(ack_policy::RESERVED)
     }
 
     /// Whether it is a lens setting.
@@ -114,9 +116,9 @@ fn chosen_default(ruling: AuthorityRuling) -> Option<Lens> {
     Lens::all().find(|lens| AuthorityRuling::default_lens(*lens, asked) == Some(ruling))
 }
 
-fn reserved(setting: [u8; 4], asked: Stamp) -> AgentId {
+pub(super) fn reserved_id(beginning: &[u8; 20], setting: [u8; 4], asked: Stamp) -> AgentId {
     let asked = asked.to_bits().to_be_bytes();
-    let bytes = RESERVED.iter().chain(&setting).chain(&asked);
+    let bytes = beginning.iter().chain(&setting).chain(&asked);
     let mut id = [0; 32];
     id.iter_mut().zip(bytes).for_each(|(to, from)| *to = *from);
     AgentId(id)

@@ -28,6 +28,7 @@
 //! - The active version only grows, and every member has reported that it speaks it.
 //! - The standing as of a marked time never changes.
 
+mod ack_policy;
 mod authorities;
 mod command;
 mod entries;

@@ -2,14 +2,15 @@
 
 use super::ControlState;
 use crate::id::NodeId;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The most voters. The other members follow the log without a vote.
 pub const VOTERS_MAX: usize = 5;
 
 /// Chooses the voters, given the present ones in `now`. Their number is odd, since one more voter
-/// would not tolerate one more failure. Present voters come first and draining members last. A new
-/// voter must be `ready`: its log is as long as any other.
+/// would not tolerate one more failure. They are spread evenly over the zones; within that, present
+/// voters come first and draining members last. A new voter must be `ready`: its log is as long as
+/// any other.
 ///
 /// It chooses only among present voters and ready members, and at least one of them.
 pub fn voters(
@@ -17,23 +18,38 @@ pub fn voters(
     now: &BTreeSet<NodeId>,
     ready: impl Fn(NodeId) -> bool,
 ) -> BTreeSet<NodeId> {
-    let members: Vec<NodeId> = state
-        .members()
-        .into_iter()
-        .flatten()
-        .map(|(node, _)| *node)
-        .collect();
     let draining: BTreeSet<_> = state.draining().collect();
-    let may = |node: &NodeId| now.contains(node) || ready(*node);
-    let mut ranked: Vec<_> = members.into_iter().filter(may).collect();
-    ranked.sort_by_key(|node| (draining.contains(node), !now.contains(node), *node));
-    let staying = ranked
-        .iter()
-        .filter(|node| !draining.contains(node))
-        .count()
-        .max(1);
-    let most = staying.min(VOTERS_MAX);
-    ranked.into_iter().take(most - (most + 1) % 2).collect()
+    let members = state.members().into_iter().flatten();
+    let mut ranked: Vec<_> = members
+        .map(|(node, member)| (*node, member.zone.as_str()))
+        .filter(|(node, _)| now.contains(node) || ready(*node))
+        .collect();
+    ranked.sort_by_key(|(node, _)| (draining.contains(node), !now.contains(node), *node));
+    let staying = ranked.iter().filter(|(node, _)| !draining.contains(node));
+    ranked.truncate(staying.count().max(1));
+
+    // The first of each zone, then the second of each, and so on.
+    let mut seats = BTreeMap::<_, usize>::new();
+    let seat = |(node, zone)| {
+        (
+            *seats.entry(zone).and_modify(|it| *it += 1).or_insert(1),
+            node,
+        )
+    };
+    let mut ranked: Vec<_> = ranked.into_iter().map(seat).collect();
+    ranked.sort_by_key(|(seat, _)| *seat);
+
+    // Three voters in three zones outlive any zone; five with three in one zone do not.
+    let counts = || {
+        (1..=VOTERS_MAX)
+            .rev()
+            .step_by(2)
+            .filter(|it| *it <= ranked.len())
+    };
+    let is_spread =
+        |count: &usize| (ranked.iter().take(*count)).all(|(seat, _)| *seat <= count / 2);
+    let count = counts().find(is_spread).or(counts().next()).unwrap_or(0);
+    ranked.iter().take(count).map(|(_, node)| *node).collect()
 }
 
 #[cfg(test)]
@@ -43,6 +59,7 @@ mod tests {
     use crate::id::NodeKey;
     use std::num::NonZeroU8;
 
+    /// The tens of its id are its zone.
     fn member(id: u64) -> ClusterMember {
         let at = ([10, 0, 0, 1], 1).into();
         let mut key = [0; 32];
@@ -52,7 +69,7 @@ mod tests {
             rpc: at,
             gossip: at,
             api: at,
-            zone: String::new(),
+            zone: (id / 10).to_string(),
             versions: VersionRange::SHIPPED,
         }
     }
@@ -99,6 +116,19 @@ mod tests {
             of(&[1, 2, 3, 4, 5, 6, 7], &[], &[5, 6, 7], &[1, 2, 3, 4]),
             [1, 2, 5, 6, 7]
         );
+    }
+
+    #[test]
+    fn votes_move_until_no_zone_has_a_majority() {
+        let grown = [1, 2, 3, 11, 12, 21, 22];
+        assert_eq!(
+            of(&grown, &[], &[1, 2, 3, 11, 12], &grown),
+            [1, 2, 11, 12, 21]
+        );
+        let spread = [3, 11, 12, 21, 22];
+        assert_eq!(of(&grown, &[], &spread, &grown), spread);
+        let uneven = [1, 2, 3, 11, 21];
+        assert_eq!(of(&uneven, &[], &uneven, &uneven), [1, 11, 21]);
     }
 
     #[test]

@@ -168,7 +168,7 @@ codes! {
     /// The node sees a quorum, and still applies no decisions of the control plane.
     ControlStalled: "control_stalled", Cluster, NeedsAttention,
         "reads and writes; keys cannot be created or revoked, and nodes cannot join or leave",
-        "look at the round trips between nodes (50 ms at most) and at their disks: \
+        "look at the round trips between nodes (300 ms at most) and at their disks: \
          docs/runbooks/lost-quorum.md";
     /// The node was removed from its cluster.
     Removed: "removed", Cluster, RefusesTraffic,
@@ -183,6 +183,10 @@ codes! {
     CutOff: "cut_off", Cluster, RefusesTraffic,
         "the other nodes take reads and writes",
         "open the port for other nodes (`rpc_addr`, 18182): docs/runbooks/high-replication-lag.md";
+    /// The node cannot bring writes to a second zone as its cluster promises.
+    ZoneCutOff: "zone_cut_off", Cluster, RefusesTraffic,
+        "reads, which may be stale; zones that reach each other take reads and writes",
+        "restore the link to the other zones, or start their nodes: docs/runbooks/lost-zone.md";
     /// Another process uses the id of this node.
     DuplicateId: "duplicate_id", Cluster, RefusesTraffic,
         "the other nodes take reads and writes",

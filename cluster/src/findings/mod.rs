@@ -140,6 +140,8 @@ pub struct ClusterFacts<'a> {
     pub has_leader: bool,
     /// The replication factor.
     pub copies: u8,
+    /// How many nodes have to sync a write before it is acknowledged by default.
+    pub ack_copies: u8,
 }
 
 /// A member, as another node sees it.

@@ -8,9 +8,6 @@ use crate::id::NodeId;
 use crate::placement::homes;
 use std::collections::BTreeSet;
 
-/// How many nodes have to sync a write before it is acknowledged, unless the client asks for
-/// another number.
-const SYNCED_MIN: usize = 2;
 /// A node with one of these findings answers no reads.
 const UNREADABLE: [Code; 5] = [
     Code::LogFailed,
@@ -20,7 +17,12 @@ const UNREADABLE: [Code; 5] = [
     Code::Removed,
 ];
 /// A node with one of these findings answers reads, but takes no records.
-const UNWRITABLE: [Code; 3] = [Code::ClockWrong, Code::ClockUnconfirmed, Code::DiskFull];
+const UNWRITABLE: [Code; 4] = [
+    Code::ZoneCutOff,
+    Code::ClockWrong,
+    Code::ClockUnconfirmed,
+    Code::DiskFull,
+];
 
 /// How many homes can be read and written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -84,9 +86,7 @@ impl HomeAvailability {
 }
 
 fn synced(facts: ClusterFacts<'_>) -> usize {
-    SYNCED_MIN
-        .min(usize::from(facts.copies))
-        .min(facts.members.len())
+    usize::from(facts.ack_copies.min(facts.copies)).min(facts.members.len())
 }
 
 fn writable(facts: ClusterFacts<'_>) -> BTreeSet<NodeId> {

@@ -41,6 +41,7 @@ fn judged(
     let mut members = [A, B, C].map(|node| (node, well.clone())).into();
     change(&mut members);
     of_cluster(ClusterFacts {
+        ack_copies: 2,
         table: &table,
         members: &members,
         has_leader: true,
@@ -131,6 +132,7 @@ fn homes_on_too_few_nodes_are_a_finding_even_without_missing_records() {
     };
     let members = [A, B].map(|node| (node, well.clone())).into();
     let (findings, _) = of_cluster(ClusterFacts {
+        ack_copies: 2,
         table: &table,
         members: &members,
         has_leader: true,

@@ -44,6 +44,7 @@ pub use seal::{ClusterKey, ClusterKeys};
 pub use settings::{PACKET_BYTES_MAX, Settings, SettingsError};
 pub use stalls::{STALL_TICK, StallWatch};
 
+use crate::timing::GossipPace;
 use crate::{ClusterId, Millis, NodeGeneration, NodeId};
 use chance::SeededRng;
 use foca::{Foca, NoCustomBroadcast, PostcardCodec};
@@ -118,7 +119,9 @@ pub struct Membership {
     seeds: BTreeSet<SocketAddr>,
     /// The gossip addresses of the cluster's members, from the control plane.
     members: BTreeMap<NodeId, SocketAddr>,
-    removed: BTreeSet<NodeId>,
+    /// The nodes that are down and no members, and since when they are both.
+    departed: BTreeMap<NodeId, Millis>,
+    pace: GossipPace,
     /// Nodes that were known before this node reset its view, and were not heard of since.
     lost: BTreeMap<NodeId, MemberIdentity>,
     /// Whether `up` may be out of date.
@@ -183,7 +186,8 @@ impl Membership {
             settings,
             seeds: BTreeSet::new(),
             members: BTreeMap::new(),
-            removed: BTreeSet::new(),
+            departed: BTreeMap::new(),
+            pace: GossipPace::default(),
             lost: BTreeMap::new(),
             changed: false,
             up: BTreeMap::new(),
@@ -273,12 +277,9 @@ impl Membership {
         members.filter(|(node, _)| !self.is_alive(*node))
     }
 
-    /// Forgets a node that was removed from the cluster for ever, and refuses its packets from now
-    /// on. The others learn of the removal from the control plane, not by gossip.
-    pub fn remove(&mut self, node: NodeId, now: Millis, out: &mut Vec<Output>) {
-        self.removed.insert(node);
-        self.forget_removed(now, out);
-        self.report_changes(out);
+    /// Sets what later timers follow.
+    pub fn set_pace(&mut self, pace: GossipPace) {
+        self.pace = pace;
     }
 
     /// The present identity of this node.

@@ -9,18 +9,11 @@
 //! hears it.
 
 use crate::id::{Millis, NodeId};
+use crate::timing::{GONE_AFTER, QUIET_REPORT_EVERY, UNANSWERED_MAX, UNCALLED_MAX};
 use std::collections::BTreeMap;
-
-/// How long a member that gossips may leave calls unanswered before its path counts as blocked.
-const UNANSWERED_MAX: Millis = Millis(3_000);
-/// How long a member that answers calls may make none itself before that path counts as blocked.
-const UNCALLED_MAX: Millis = Millis(5_000);
 
 /// A member is slow if at least this many of its last sixteen reports were late.
 const LATE_MIN: u32 = 5;
-/// A member of which nothing was heard since this node started is down after this long without an
-/// answer.
-const GONE_AFTER: Millis = Millis(15_000);
 
 /// Which path between this node and a member is blocked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +48,10 @@ struct CallHistory {
     answered: Option<(Millis, Millis)>,
     /// Since when no call was answered.
     unanswered: Option<Millis>,
+    /// When it last answered a call.
+    last_answer: Option<Millis>,
+    /// Whether it may be [quiet](crate::timing), and call seldom.
+    may_be_quiet: bool,
     /// When it last called this node.
     came: Option<Millis>,
     /// A bit for each of the last sixteen reports, set if the report was late although the member
@@ -62,6 +59,12 @@ struct CallHistory {
     late: u16,
     /// Whether the last call ran into its deadline, and was not refused.
     is_overdue: bool,
+}
+
+impl CallHistory {
+    fn uncalled_max(&self) -> Millis {
+        UNCALLED_MAX + QUIET_REPORT_EVERY * u64::from(self.may_be_quiet)
+    }
 }
 
 impl Reachability {
@@ -74,9 +77,10 @@ impl Reachability {
             // meanwhile.
             let since = calls
                 .answered
-                .filter(|(_, last)| now - *last < UNCALLED_MAX)
+                .filter(|(_, last)| now - *last < calls.uncalled_max())
                 .map_or(now, |(since, _)| since);
             (calls.answered, calls.unanswered) = (Some((since, now)), None);
+            calls.last_answer = Some(now);
         } else {
             (calls.answered, calls.unanswered) = (None, calls.unanswered.or(Some(now)));
         }
@@ -97,8 +101,11 @@ impl Reachability {
     /// Whether a member has called this node within the time that one may take for that before
     /// `at`, or since. If so, the address that this node advertises is right.
     pub fn was_reached_around(&self, at: Millis) -> bool {
-        let mut came = self.0.values().filter_map(|calls| calls.came);
-        came.any(|came| at - came < UNCALLED_MAX)
+        (self.0.values()).any(|calls| {
+            calls
+                .came
+                .is_some_and(|came| at - came < calls.uncalled_max())
+        })
     }
 
     /// Records whether a member that answers calls sent its report in time.
@@ -119,6 +126,24 @@ impl Reachability {
         self.0
             .get(&node)
             .is_some_and(|calls| calls.unanswered.is_some())
+    }
+
+    /// Since when none of these members has answered, if each left its last call without an answer.
+    pub fn all_silent_since(&self, nodes: impl IntoIterator<Item = NodeId>) -> Option<Millis> {
+        nodes.into_iter().try_fold(None, |latest, node| {
+            let calls = self.0.get(&node)?;
+            Some(latest.max(Some(calls.last_answer.unwrap_or(calls.unanswered?))))
+        })?
+    }
+
+    /// Whether a member has answered a call since this node started.
+    pub fn has_answered(&self, node: NodeId) -> bool {
+        (self.0.get(&node)).is_some_and(|calls| calls.last_answer.is_some())
+    }
+
+    /// Sets whether a member may be [quiet](crate::timing), and call seldom.
+    pub fn allow_quiet(&mut self, node: NodeId, may_be_quiet: bool) {
+        self.0.entry(node).or_default().may_be_quiet = may_be_quiet;
     }
 
     /// Records a call of a member to this node.
@@ -143,7 +168,7 @@ impl Reachability {
     /// Which path between this node and a member is blocked. `is_gossiping` tells whether gossip
     /// hears it.
     pub fn closed(&self, node: NodeId, is_gossiping: bool, now: Millis) -> BlockedPath {
-        let CallHistory {
+        let calls @ CallHistory {
             answered,
             unanswered,
             came,
@@ -151,7 +176,7 @@ impl Reachability {
         } = self.0.get(&node).copied().unwrap_or_default();
         let is_silent = unanswered.is_some_and(|since| now - since >= UNANSWERED_MAX);
         let is_passed_by = answered.is_some_and(|(since, _)| {
-            now - came.map_or(since, |came| came.max(since)) >= UNCALLED_MAX
+            now - came.map_or(since, |came| came.max(since)) >= calls.uncalled_max()
         });
         match (is_gossiping, answered.is_some()) {
             (true, false) if is_silent => BlockedPath::CallsThere,

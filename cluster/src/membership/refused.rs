@@ -24,8 +24,6 @@ pub enum DropReason {
     Malformed,
     /// It came from this node itself.
     Ourselves,
-    /// From a node that was removed from the cluster.
-    Removed,
     /// It mentions more nodes than this one keeps.
     Full,
 }
@@ -40,7 +38,6 @@ impl fmt::Display for DropReason {
             Self::OtherCluster => "of another cluster with the same key",
             Self::Malformed => "that are malformed",
             Self::Ourselves => "that this node sent itself",
-            Self::Removed => "of a node that was removed",
             Self::Full => "that name more nodes than are kept",
         })
     }

@@ -38,7 +38,10 @@ pub struct Settings {
     /// The worst score of the node's own health. Suspected nodes get up to this many times as long
     /// to answer. Default 3.
     pub health_max: u8,
-    /// The most other nodes that are kept, those that are down included. Default 256.
+    /// How long a node is kept that is down and no member. The news of its death must have died
+    /// away, or it would spread again. Default 1 min.
+    pub forget_after: Millis,
+    /// The most other nodes that are kept, those that are down included. Default 1,024.
     pub members_max: usize,
     /// The most seeds that are kept. Default 64.
     pub seeds_max: usize,
@@ -57,7 +60,8 @@ impl Default for Settings {
             announce_period: Millis(2000),
             stall_min: Millis(100),
             health_max: 3,
-            members_max: 256,
+            forget_after: Millis(60_000),
+            members_max: 1_024,
             seeds_max: 64,
         }
     }

@@ -4,9 +4,10 @@ use super::effects::GossipEffects;
 use super::packet::GossipPacket;
 use super::timers::{DueTimer, SuspicionEnd};
 use super::{DropReason, FocaGossip, MemberIdentity, Membership, Output, gossip};
+use crate::timing::GossipPace;
 use crate::{Millis, NodeGeneration, NodeId};
 use foca::{Member, State, Timer};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 /// How often a verdict is checked again while it waits because this node is unhealthy.
@@ -67,7 +68,6 @@ impl Membership {
         let taken = self.foca.handle_data(packet.plain(), &mut effects);
         self.perform(effects, now, out);
         self.announce_to(outranking.into_iter().collect(), now, out);
-        self.forget_removed(now, out);
         self.outrank(now, out);
         taken.map_err(|_senseless| DropReason::Malformed)
     }
@@ -80,9 +80,6 @@ impl Membership {
         }
         if sender == self.own().id {
             return Err(DropReason::Ourselves);
-        }
-        if self.removed.contains(&sender) {
-            return Err(DropReason::Removed);
         }
         let known = self.foca.iter_membership_state();
         if known.len() + self.lost.len() + packet.names().count() <= self.settings.members_max {
@@ -168,23 +165,20 @@ impl Membership {
         });
     }
 
-    /// Makes foca forget the removed nodes that it has heard of.
-    pub(super) fn forget_removed(&mut self, now: Millis, out: &mut Vec<Output>) {
-        self.lost.retain(|node, _| !self.removed.contains(node));
-        let known = self.foca.iter_membership_state();
-        let removed: Vec<_> = known
-            .filter(|member| self.removed.contains(&member.id().id))
-            .cloned()
-            .collect();
-        for member in removed {
-            let id = *member.id();
-            let down = Member::new(id, member.incarnation(), State::Down);
-            self.received.remove(&id.id);
+    /// Forgets the nodes that have been down and no members for a while: removed ones, and those
+    /// that never joined. One that comes back is heard again, and so learns of its removal.
+    fn forget_departed(&mut self, now: Millis, out: &mut Vec<Output>) {
+        let is_stranger = |node: &_| !self.members.is_empty() && !self.members.contains_key(node);
+        let since = |node| (node, self.departed.get(&node).copied().unwrap_or(now));
+        let (due, departed): (BTreeMap<_, _>, _) = (self.down().filter(is_stranger).map(since))
+            .partition(|(_, since)| now - *since >= self.settings.forget_after);
+        self.departed = departed;
+        self.lost.retain(|node, _| !due.contains_key(node));
+        self.received.retain(|node, _| !due.contains_key(node));
+        let known = self.foca.iter_membership_state().map(|member| *member.id());
+        for member in Vec::from_iter(known.filter(|member| due.contains_key(&member.id))) {
             self.call(now, out, |foca, effects| {
-                foca.apply_many([down].into_iter(), false, effects)
-            });
-            self.call(now, out, |foca, effects| {
-                foca.handle_timer(Timer::RemoveDown(id), effects)
+                foca.handle_timer(Timer::RemoveDown(member), effects)
             });
         }
     }
@@ -205,7 +199,10 @@ impl Membership {
             match due {
                 DueTimer::Foca(timer) => self.fire(timer, now, out),
                 DueTimer::Verdict(verdict) => self.judge(verdict, now, out),
-                DueTimer::Announce => self.announce(now, out),
+                DueTimer::Announce => {
+                    self.forget_departed(now, out);
+                    self.announce(now, out);
+                }
             }
         }
     }
@@ -345,7 +342,7 @@ impl Membership {
             });
         }
         for (after, timer) in effects.timers {
-            let at = now + Millis::from(after);
+            let at = now + Millis::from(after) + delay(&timer, self.pace);
             self.timers.set(at, due(timer, now));
         }
     }
@@ -364,7 +361,6 @@ impl Membership {
             self.lost.remove(&member.id().id);
         }
         let present = self.foca.iter_members().map(|member| *member.id());
-        let present = present.filter(|member| !self.removed.contains(&member.id));
         let up = present.map(|member| (member.id, member)).collect();
         let before = std::mem::replace(&mut self.up, up);
         out.extend(
@@ -387,6 +383,19 @@ impl Membership {
 struct StepResult {
     asked: Vec<MemberIdentity>,
     suspects: bool,
+}
+
+/// What the pace adds to a timer of foca, whose own periods cannot change while it runs.
+fn delay(timer: &Timer<MemberIdentity>, pace: GossipPace) -> Millis {
+    match timer {
+        Timer::ProbeRandomMember(_) => pace.probe_delay(),
+        Timer::SendIndirectProbe { .. } => pace.farthest,
+        Timer::ChangeSuspectToDown { .. } => pace.suspicion_delay(),
+        Timer::PeriodicAnnounce(_)
+        | Timer::PeriodicAnnounceDown(_)
+        | Timer::PeriodicGossip(_)
+        | Timer::RemoveDown(_) => Millis(0),
+    }
 }
 
 fn due(timer: Timer<MemberIdentity>, now: Millis) -> DueTimer {

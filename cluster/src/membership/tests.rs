@@ -310,34 +310,34 @@ fn new_nodes_above_the_limit_are_refused_and_known_ones_are_kept() {
 }
 
 #[test]
-fn a_removed_node_is_gone_and_stays_gone() {
-    let mut nodes = [well(1), well(2), well(3)];
-    announce(&mut nodes, 1, address(1), Millis(0));
-    announce(&mut nodes, 2, address(1), Millis(0));
-    let mut out = Vec::new();
-    nodes[0].remove(NodeId(3), Millis(1), &mut out);
-    assert!(out.contains(&Output::Down(NodeId(3))));
-    let own = identity(1, 1);
-    assert_eq!(
-        datagram(
-            &mut nodes[0],
-            &packet(&KEY, Some(HERE), identity(3, 5), own, &[])
-        ),
-        []
-    );
-    assert_eq!(refused(&nodes[0]), [(DropReason::Removed, 1)]);
-    let reported = datagram(
-        &mut nodes[0],
-        &packet(&KEY, Some(HERE), identity(2, 1), own, &[identity(3, 6)]),
-    );
-    assert!(
-        !reported
-            .iter()
-            .any(|output| matches!(output, Output::Up(_))),
-        "{reported:?}"
-    );
-    assert_eq!(nodes[0].alive().count(), 1);
-    assert_eq!(nodes[0].down().count(), 0);
+fn machines_can_be_replaced_for_ever() {
+    let settings = Settings {
+        members_max: 3,
+        ..Settings::default()
+    };
+    let mut nodes = Vec::from([1, 2].map(|node| start(node, 1, settings.clone())));
+    let members = BTreeMap::from([1, 2, 3].map(|node| (NodeId(node), address(node))));
+    let mut now = Millis(0);
+    for node in &mut nodes {
+        node.set_members(members.clone(), now, &mut Vec::new());
+    }
+    for machine in [3, 4, 5, 6, 7, 4] {
+        nodes.push(well(machine));
+        announce(&mut nodes, 2, address(1), now);
+        assert!(nodes[0].is_alive(NodeId(machine)), "{machine} is found");
+        nodes.pop();
+        for tick in 0..3_000 {
+            now = now + Millis(25);
+            let mut out = Vec::new();
+            nodes[tick % 2].handle(Input::Tick, now, &mut out);
+            settle(&mut nodes, tick % 2, out, now);
+        }
+        assert_eq!(
+            Vec::from_iter(nodes[0].down()),
+            [NodeId(3)],
+            "only a member is kept"
+        );
+    }
 }
 
 #[test]

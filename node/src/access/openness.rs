@@ -5,6 +5,7 @@ use crate::access::ClientAccess;
 use crate::lock;
 use ::cluster::NodeId;
 use ::cluster::control::{OpennessLease, witness_all_decisions};
+use ::cluster::timing::CONTROL_STATE_DEADLINE;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use std::collections::BTreeSet;
@@ -13,8 +14,6 @@ use std::time::Duration;
 
 /// How soon the others are asked again at first. The pause doubles up to that between renewals.
 const RETRY_MIN: Duration = Duration::from_millis(10);
-/// How long one of them may take to send its state.
-const ANSWER_DEADLINE: Duration = Duration::from_secs(2);
 
 /// Confirms that the cluster is open, and again after each pause, until it has a key.
 pub(crate) async fn confirm_while_open(this: Arc<ClientAccess>) {
@@ -70,7 +69,7 @@ impl ClientAccess {
             let node = Arc::clone(&self.node);
             // Calls run to their end: HTTP/2 closes a connection on which many are cancelled.
             tokio::spawn(async move {
-                let has_answered = node.learn_from(other, ANSWER_DEADLINE).await;
+                let has_answered = node.learn_from(other, CONTROL_STATE_DEADLINE).await;
                 has_answered.then_some(other)
             })
         };

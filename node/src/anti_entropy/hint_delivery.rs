@@ -7,6 +7,7 @@ use crate::anti_entropy::{AntiEntropy, broken};
 use crate::rpc::{CallError, encoding};
 use ::cluster::replication::hint_delivery::{HintDelivery, HintPlace, Input, Output, Settings};
 use ::cluster::throttle::BackgroundWork;
+use ::cluster::timing::HINT_CALL_DEADLINE;
 use ::cluster::{Millis, NodeId, TableEpoch};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
@@ -18,8 +19,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::store::{IdLookup, ReadError, StoreReader};
 
-/// How long a call of a delivery may take.
-const CALL_DEADLINE: Duration = Duration::from_secs(2);
 /// How many hints are stored in one step. The write of a client may have to wait for one step.
 const STORED_AT_ONCE: usize = 16;
 /// How many hints are forgotten in one step. Each takes several changes to the index, and meanwhile
@@ -98,7 +97,7 @@ fn carry_out(
             Box::pin(async move { this.held(after, limit, but).await })
         }
         Output::Confirm { call, to, places } => Box::pin(async move {
-            let began = this.node.clock.monotonic();
+            let began = this.work_begins_at(to);
             let confirmed = this.confirm_at(to, places).await;
             this.rest(BackgroundWork::Comparison, began).await;
             confirmed.map_or(Input::Failed { call, by: to }, |synced| Input::Confirmed {
@@ -137,6 +136,11 @@ fn carry_out(
 }
 
 impl AntiEntropy {
+    /// The time from which a call that starts now counts as work: its round trip needs no rest.
+    fn work_begins_at(&self, to: NodeId) -> Duration {
+        self.node.clock.monotonic() + Duration::from(self.node.peers.round_trip(to).distance())
+    }
+
     /// The hints after a place, without those of some homes.
     async fn held(&self, after: Option<HintPlace>, limit: usize, but: BTreeSet<Home>) -> Input {
         let held = self
@@ -169,7 +173,11 @@ impl AntiEntropy {
         } else {
             self.node
                 .peers
-                .confirm(node, ConfirmRequest::unsigned(ids.clone()), CALL_DEADLINE)
+                .confirm(
+                    node,
+                    ConfirmRequest::unsigned(ids.clone()),
+                    HINT_CALL_DEADLINE,
+                )
                 .await?
                 .synced
         };
@@ -208,13 +216,13 @@ impl AntiEntropy {
             return Ok((BTreeSet::new(), 1));
         }
         let ids: Vec<_> = records.iter().map(|record| record.id).collect();
-        let began = self.node.clock.monotonic();
+        let began = self.work_begins_at(node);
         let StoreReply {
             verdicts,
             takes_next,
         } = self
             .replica
-            .store_at_owner(node, epoch, records, CALL_DEADLINE)
+            .store_at_owner(node, epoch, records, HINT_CALL_DEADLINE)
             .await?;
         self.rest(BackgroundWork::Repair, began).await;
         let synced = ids

@@ -7,6 +7,7 @@
 pub(crate) mod corruption_repair;
 pub(crate) mod handover;
 pub(crate) mod hint_delivery;
+mod own_zone;
 pub(crate) mod salvage;
 pub(crate) mod server;
 pub(crate) mod sessions;

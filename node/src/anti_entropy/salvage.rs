@@ -10,6 +10,7 @@ use crate::membership::removal::SalvageState;
 use crate::rpc::{CallError, encoding};
 use ::cluster::anti_entropy::salvage::{Input, Output, Salvage, Settings};
 use ::cluster::placement::homes as all_homes;
+use ::cluster::timing::SALVAGE_CALL_DEADLINE;
 use ::cluster::{Millis, NodeId};
 use futures_util::future::join_all;
 use model::{Home, RecordId, Stamp, StoreRole};
@@ -21,12 +22,8 @@ use proto::{
 use std::collections::BTreeSet;
 use std::future::pending;
 use std::sync::Arc;
-use std::time::Duration;
 use storage::store::{IdLookup, ReadError, StoreReader};
 
-/// How long a member may take for one answer. Meanwhile it asks all owners, or syncs the records
-/// that it got.
-const CALL_DEADLINE: Duration = Duration::from_secs(5);
 /// How often to check which members are alive.
 const LOOK_EVERY: Millis = Millis(500);
 /// How many ids are named in one request.
@@ -134,7 +131,7 @@ impl AntiEntropy {
             let safe = self
                 .node
                 .peers
-                .bequeath(to, request, CALL_DEADLINE)
+                .bequeath(to, request, SALVAGE_CALL_DEADLINE)
                 .await?
                 .safe;
             let lacking: Vec<_> = ids
@@ -165,7 +162,7 @@ impl AntiEntropy {
                             home,
                             what: Named::Records(records),
                         },
-                        CALL_DEADLINE,
+                        SALVAGE_CALL_DEADLINE,
                     )
                     .await?;
             }

@@ -23,6 +23,7 @@ use ::cluster::anti_entropy::session::{
 use ::cluster::anti_entropy::turns::PeerTurns;
 use ::cluster::anti_entropy::write_delay::WriteDelay;
 use ::cluster::throttle::{BackgroundWork, StorePace, StoredStep};
+use ::cluster::timing::{COMPARE_EVERY, COMPARISON_OPENING_DEADLINE, QUIET_COMPARE_EVERY};
 use ::cluster::{Millis, NodeId, TableEpoch};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -39,11 +40,9 @@ const CUTOFF_GRAIN_MS: u64 = 1_000;
 const JITTER_MS_MAX: u64 = 100;
 /// How often to check which peers share homes, and whether this node stalled.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// How long a peer may take to open a stream.
-const OPENING_MAX: Duration = Duration::from_secs(2);
 
 const SCHEDULE: schedule::Settings = schedule::Settings {
-    period: Millis(1_000),
+    period: COMPARE_EVERY,
     sessions_max: 4,
     pause_max: Millis(2_000),
     doubted_pause_max: Millis(60_000),
@@ -59,6 +58,8 @@ pub(crate) struct SyncSessions {
     /// The homes in transit that a session is fetching. Each is fetched from only one peer at a
     /// time.
     taken_up: Mutex<BTreeSet<Home>>,
+    /// When a peer in this zone last sent a record that this node lacked.
+    pub(super) supplied_at: Mutex<Option<Millis>>,
     /// Open streams that no session is using.
     idle: Mutex<BTreeMap<NodeId, SyncStream>>,
     /// Peers that compare with this node on their own.
@@ -79,6 +80,7 @@ impl SyncSessions {
             pace: Mutex::new(StorePace::new(bytes_per_second)),
             delay: Mutex::default(),
             taken_up: Mutex::default(),
+            supplied_at: Mutex::default(),
             idle: Mutex::default(),
             compared_by: Mutex::default(),
             turns: Mutex::default(),
@@ -157,6 +159,9 @@ pub(crate) async fn run(this: Arc<AntiEntropy>, mut jitter: impl FnMut(u64) -> u
                 inputs.extend(wanted.copied().map(schedule::Input::Wanted));
             }
             alive = up;
+            // All nodes pick the same cutoffs: a time is stable once all owners agree at one.
+            let is_turn = cutoff.ms() % QUIET_COMPARE_EVERY.0 < CUTOFF_GRAIN_MS;
+            machine.hold(this.node.is_quiet() && !is_turn);
             if this.sessions.orders.is_now() {
                 inputs.extend(known.iter().copied().map(schedule::Input::Wanted));
             }
@@ -277,7 +282,10 @@ pub(crate) async fn compare_by(
             };
         }
         let sends = matches!(output, Output::Fetch(_) | Output::Give(_));
-        if sends && terms.purpose == SessionPurpose::Repair && this.leaves_it_to(peer) {
+        let has_nearer = matches!(output, Output::Fetch(_)) && this.prefers_own_zone_to(peer);
+        if has_nearer
+            || (sends && terms.purpose == SessionPurpose::Repair && this.leaves_it_to(peer))
+        {
             machine.handle(Input::Failed, &mut out);
             continue;
         }
@@ -562,7 +570,11 @@ impl AntiEntropy {
         match last.filter(|last| last.epoch() == epoch && !last.is_over()) {
             Some(last) => Ok(last),
             None => {
-                let next = self.node.peers.converse(peer, OPENING_MAX).await?;
+                let next = self
+                    .node
+                    .peers
+                    .converse(peer, COMPARISON_OPENING_DEADLINE)
+                    .await?;
                 let theirs = next.epoch();
                 if theirs == epoch {
                     Ok(next)

@@ -14,6 +14,7 @@ use ::cluster::anti_entropy::session::TransferResult;
 use ::cluster::anti_entropy::{HomeDifference, SharedHomes};
 use ::cluster::frontier::RecordAdmission;
 use ::cluster::throttle::{StoredStep, rest_percent};
+use ::cluster::timing::{BODIES_DEADLINE, COMPARISON_DEADLINE, REPAIR_TURN_LASTS};
 use ::cluster::{NodeId, TableEpoch};
 use model::sketch::SketchItem;
 use model::tree::TimeSpan;
@@ -23,7 +24,6 @@ use proto::{
     SyncRequest, UnnamedRecord, WireRecord,
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::time::Duration;
 use storage::store::{HomeElement, IdLookup, ReadError, RecordSource, StoreReader};
 
 /// About how many bytes of records are sent at once.
@@ -38,10 +38,6 @@ const STORED_AT_ONCE: usize = 16;
 /// another node are read in steps of this size, too.
 const STORED_AT_ONCE_ALONE: usize = 32;
 const _: () = assert!(NAMED_AT_ONCE <= proto::limits::NAMED_ITEMS_MAX);
-/// How long a page may take, with the rests that the receiver needs.
-const PAGE_DEADLINE: Duration = Duration::from_secs(5);
-/// How long a call for records by id may take.
-const BODIES_DEADLINE: Duration = Duration::from_secs(2);
 
 /// The outcome for one record that another node sent.
 #[derive(Clone, Copy, Debug)]
@@ -83,6 +79,9 @@ impl AntiEntropy {
         epoch: TableEpoch,
         records: Vec<WireRecord>,
     ) -> Result<Vec<ReceivedRecord>, CallRefusal> {
+        if self.prefers_own_zone_to(peer) {
+            return Err(CallRefusal::Overloaded(REPAIR_TURN_LASTS.0));
+        }
         let source = |record: &WireRecord| {
             let settled = settled.and_then(|settled| settled.get(&record.home).copied());
             match self
@@ -136,6 +135,9 @@ impl AntiEntropy {
                 .replica
                 .store_here(epoch, request, Some(sources))
                 .await?;
+            if (stored.verdicts.iter()).any(|it| matches!(it, StoreVerdict::Created(_))) {
+                self.note_supplied_by(peer);
+            }
             let of = |((id, home, stamp), verdict): ((RecordId, Home, Stamp), StoreVerdict)| {
                 ReceivedRecord {
                     id,
@@ -536,7 +538,7 @@ impl AntiEntropy {
         let is_quick = matches!(question, SyncQuestion::Sums { .. });
         let began = self.node.clock.monotonic();
         let answer = conversation
-            .ask(SyncRequest { cutoff, question }, PAGE_DEADLINE)
+            .ask(SyncRequest { cutoff, question }, COMPARISON_DEADLINE)
             .await?;
         if is_quick {
             self.node

@@ -10,6 +10,7 @@ use ::cluster::control::{
     FormatVersion,
 };
 use ::cluster::placement::PlacementTable;
+use ::cluster::timing::{DECISION_KNOWN_DEADLINE, KNOWN_BY_GREETING_DEADLINE};
 use api::database::{
     Addresses, Candidate, ChangeError, ChangeReceipt, MembershipChange, NodeName, NodeShare,
     PendingMoves, Speaks,
@@ -20,11 +21,6 @@ use std::num::NonZeroU8;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long this node may take to learn of a change that was decided.
-const KNOWN_DEADLINE: Duration = Duration::from_secs(2);
-/// How long this node may take to hear of a node that waits to join: a round of greetings and the
-/// answers. Another member may have heard of that node earlier, and told the operator.
-const KNOWN_BY_GREETING_DEADLINE: Duration = Duration::from_secs(6);
 /// How often it checks meanwhile.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
@@ -93,7 +89,9 @@ impl ConsensusMember {
         // A client that asks this node for progress next must not see the state before the change.
         let mut newest = self.node.control_states();
         let known = newest.wait_for(|state| state.has_done(&command));
-        tokio::time::timeout(KNOWN_DEADLINE, known).await.ok();
+        tokio::time::timeout(DECISION_KNOWN_DEADLINE, known)
+            .await
+            .ok();
         Ok(changed)
     }
 

@@ -21,6 +21,7 @@ use ::cluster::control::{
 };
 use ::cluster::findings::Code;
 use ::cluster::founding::FoundingList;
+use ::cluster::timing::{MARK_EVERY, QUIET_COMPARE_EVERY};
 use ::cluster::{NodeId, NodeKey};
 use futures_util::future::join4;
 use model::lens::LensSettings;
@@ -35,8 +36,6 @@ use storage::control::ControlLogError;
 
 /// How often this node checks whether it has something to propose.
 const DUTY_EVERY: Duration = Duration::from_millis(100);
-/// The least time between two time marks.
-const MARK_EVERY: Duration = Duration::from_secs(1);
 /// How long to wait before the control plane is restarted after a full disk.
 const ROOM_EVERY: Duration = Duration::from_secs(5);
 
@@ -193,7 +192,7 @@ impl ConsensusMember {
     /// also founds the cluster, takes the next step that members and settings require, and sets
     /// time marks.
     async fn do_duties(&self, control: &ControlPlane, founding: Option<Founding<'_>>) {
-        let mut next_mark = self.node.now();
+        let mut marked_at = None;
         loop {
             let state = self.node.control_state();
             let raft = control.metrics();
@@ -216,10 +215,14 @@ impl ConsensusMember {
             if let Some(command) = command {
                 self.propose(&command).await;
             }
-            if self.node.now() >= next_mark
+            let mark_every = match self.node.is_quiet() {
+                true => QUIET_COMPARE_EVERY,
+                false => MARK_EVERY.into(),
+            };
+            if marked_at.is_none_or(|at| self.node.now() - at >= mark_every)
                 && let Some(mark) = self.due_mark(&control.metrics())
             {
-                next_mark = self.node.now() + MARK_EVERY.into();
+                marked_at = Some(self.node.now());
                 self.propose(&mark).await;
             }
             tokio::select! {

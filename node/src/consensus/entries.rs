@@ -5,12 +5,9 @@ use crate::consensus::ConsensusMember;
 use crate::control::KeptControlLog;
 use crate::lock;
 use ::cluster::control::{CommandOutcome, CommandRefusal, ControlCommand, ENTRIES_SINCE};
+use ::cluster::timing::DECISION_KNOWN_DEADLINE;
 use api::database::{ChangeError, MembershipChange};
 use std::sync::Arc;
-use std::time::Duration;
-
-/// How long this node may take to learn of an entry that was decided.
-const KNOWN_DEADLINE: Duration = Duration::from_secs(2);
 
 /// What became of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,7 +97,9 @@ impl ConsensusMember {
         }
         let mut newest = self.node.control_states();
         let known = newest.wait_for(|state| state.has_done(&command));
-        tokio::time::timeout(KNOWN_DEADLINE, known).await.ok(); // it is decided anyway
+        tokio::time::timeout(DECISION_KNOWN_DEADLINE, known)
+            .await
+            .ok(); // it is decided anyway
         Ok(EntryChange::Made)
     }
 }

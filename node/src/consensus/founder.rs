@@ -92,7 +92,9 @@ impl NodeFounder {
                         inputs.push(Input::Persisted);
                     }
                     // The answers arrive through `received`.
-                    Output::AskSeeds => drop(tokio::spawn(handshake_all(Arc::clone(&this)))),
+                    Output::AskSeeds => {
+                        drop(tokio::spawn(handshake_all(Arc::clone(&this), [].into())))
+                    }
                     // That round greets every node that lives.
                     Output::Ask(_) => {}
                     Output::Start(list) => belongs = Some(ClusterBelonging::Founder(list)),

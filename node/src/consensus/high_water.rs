@@ -10,6 +10,9 @@ use crate::lock;
 use crate::rpc::CallError;
 use ::cluster::NodeId;
 use ::cluster::control::{HighWater, SealedHighWater};
+use ::cluster::timing::{
+    HIGH_WATER_DEADLINE, HIGH_WATER_EVERY, HIGH_WATER_WAIT_MAX, QUIET_HIGH_WATER_EVERY,
+};
 use futures_util::future::join_all;
 use proto::{CallRefusal, RaftKind, RaftReply, RaftRequest};
 use std::time::Duration;
@@ -19,14 +22,6 @@ use std::time::Duration;
 pub(super) const KEY_CONTEXT: &str = "stemedb 2026 how far the control log of a node is";
 /// How many members keep the mark of a node: those with the lowest ids.
 const KEEPERS_MAX: usize = 5;
-/// How often the mark is sent to them. If a disk is rolled back, the loss of decisions that are
-/// more recent than this goes unnoticed.
-const SEND_EVERY: Duration = Duration::from_secs(1);
-/// How long one of them may take to answer.
-const SEND_DEADLINE: Duration = Duration::from_millis(500);
-/// How long a start waits until half of them have answered. They usually answer at once; where all
-/// nodes start together, none has a mark yet.
-const START_MAX: Duration = Duration::from_secs(2);
 /// How often they are asked until then.
 const START_EVERY: Duration = Duration::from_millis(100);
 
@@ -65,9 +60,9 @@ impl ConsensusMember {
     /// Checks, before this node takes part in Raft, that its control log has everything that it
     /// once reported.
     pub(super) async fn must_be_newest(&self, now: HighWater) -> Result<(), OlderDiskCopy> {
-        let until = self.node.now() + START_MAX.into();
+        let until = self.node.now() + HIGH_WATER_WAIT_MAX.into();
         loop {
-            let answers = self.send_high_water(now).await;
+            let answers = self.send_high_water(now, self.keepers()).await;
             let answered = answers.iter().filter(|answer| !is_silent(answer)).count();
             check(answers, now)?;
             if answered >= self.keepers().len().div_ceil(2) || self.node.now() >= until {
@@ -79,12 +74,21 @@ impl ConsensusMember {
 
     /// Returns once this node's control log lacks something that it once reported.
     pub(super) async fn until_older(&self, control: &ControlPlane) -> OlderDiskCopy {
+        let mut sent_to_all = None;
         loop {
-            tokio::time::sleep(SEND_EVERY).await;
+            tokio::time::sleep(HIGH_WATER_EVERY).await;
             let Some(now) = control.high_water().await else {
                 std::future::pending().await
             };
-            let answers = self.send_high_water(now).await;
+            let mut keepers = self.keepers();
+            let is_recent =
+                |(vote, at)| vote == now.vote && self.node.now() - at < QUIET_HIGH_WATER_EVERY;
+            if self.node.is_quiet() && sent_to_all.is_some_and(is_recent) {
+                keepers.retain(|node| !self.node.zones().topology.is_remote(*node));
+            } else {
+                sent_to_all = Some((now.vote, self.node.now()));
+            }
+            let answers = self.send_high_water(now, keepers).await;
             // Read the mark again: the answers may already include later progress of this node.
             let Some(now) = control.high_water().await else {
                 std::future::pending().await
@@ -97,7 +101,11 @@ impl ConsensusMember {
 
     /// Sends this node's mark to its keepers. Returns the mark that each gave back; an earlier
     /// release refuses.
-    async fn send_high_water(&self, now: HighWater) -> Vec<Result<Option<HighWater>, CallError>> {
+    async fn send_high_water(
+        &self,
+        now: HighWater,
+        keepers: Vec<NodeId>,
+    ) -> Vec<Result<Option<HighWater>, CallError>> {
         let sealed = now.seal(&self.high_water_secret).encode();
         let send = |node| {
             let request = RaftRequest {
@@ -105,13 +113,17 @@ impl ConsensusMember {
                 payload: sealed.clone().into(),
             };
             async move {
-                let reply = self.node.peers.raft(node, request, SEND_DEADLINE).await?;
+                let reply = self
+                    .node
+                    .peers
+                    .raft(node, request, HIGH_WATER_DEADLINE)
+                    .await?;
                 Ok(SealedHighWater::decode(&reply.payload)
                     .ok()
                     .and_then(|kept| kept.open(&self.high_water_secret)))
             }
         };
-        join_all(self.keepers().into_iter().map(send)).await
+        join_all(keepers.into_iter().map(send)).await
     }
 
     fn keepers(&self) -> Vec<NodeId> {

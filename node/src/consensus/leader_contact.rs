@@ -1,10 +1,8 @@
 //! Tracks when this node last knew that its control state was current.
 
 use ::cluster::Millis;
+use ::cluster::timing::LEADER_GONE_AFTER;
 use std::sync::atomic::{AtomicU64, Ordering};
-
-/// A leader that was not heard for so long is gone. It sends heartbeats several times a second.
-const LEADER_SILENCE_MAX: Millis = Millis(5_000);
 
 /// This node's last contact with a leader, by its monotonic clock.
 #[derive(Debug)]
@@ -41,7 +39,7 @@ impl LeaderContact {
     /// Notes that this node sees a quorum, and whether it leads.
     pub(super) fn see_quorum(&self, now: Millis, leads: bool) {
         let last_contact = Millis(self.leader_at.load(Ordering::Relaxed));
-        if leads || now < last_contact + LEADER_SILENCE_MAX {
+        if leads || now < last_contact + LEADER_GONE_AFTER {
             self.current_at.store(now.0, Ordering::Relaxed);
         }
     }

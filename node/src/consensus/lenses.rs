@@ -6,7 +6,6 @@
 //! answers that it got just now: two members with old greetings would undo each other's rulings.
 
 use crate::consensus::ConsensusMember;
-use crate::membership::handshake::HANDSHAKE_DEADLINE;
 use ::cluster::NodeId;
 use ::cluster::control::{AuthorityRuling, ControlCommand};
 use api::database::ChangeError;
@@ -76,7 +75,7 @@ impl ConsensusMember {
             .what_if(&ControlCommand::Rule { ruling, asked })
             .map_err(|refusal| ChangeError::Refused(refusal.to_string()))?;
         let greeted = join_all(others().map(|(node, member)| async move {
-            let reply = self.node.handshake(member.rpc, false, HANDSHAKE_DEADLINE);
+            let reply = self.node.handshake(member.rpc, false);
             let greeting = reply.await.ok()?.greeting;
             (NodeId(greeting.node) == *node).then_some(greeting)
         }));

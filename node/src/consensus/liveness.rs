@@ -1,4 +1,4 @@
-//! Decides when this node may stand for election, and tells when the control plane stands still.
+//! Paces elections and heartbeats, and tells when the control plane stands still.
 //!
 //! It proposes nothing, so it never waits for the control plane that it watches.
 
@@ -8,17 +8,14 @@ use ::cluster::Millis;
 use ::cluster::control::{CommitSample, CommitWatch};
 use ::cluster::findings::Code;
 use ::cluster::founding::FoundingList;
+use ::cluster::timing::{
+    GRACE_AFTER_STALL, QUORUM_UNHEARD_MAX, REMOTE_HEARTBEAT_EVERY, election_time,
+    leader_silence_max,
+};
 use std::time::Duration;
 
 /// How often it looks.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// A follower misses its leader after this many heartbeats. Its election timeout is nine at least.
-const HEARTBEATS_MISSED: u32 = 5;
-/// How long after a stall of its own a follower waits for its leader, which may have to connect
-/// again.
-const GRACE_AFTER_STALL: Millis = Millis(2_000);
-/// How long a leader and its quorum may not hear each other before that counts as waiting.
-const UNHEARD_MAX: Duration = Duration::from_secs(3);
 
 impl ConsensusMember {
     /// Watches as long as this node takes part in the control plane.
@@ -28,19 +25,41 @@ impl ConsensusMember {
         founders: Option<&FoundingList>,
     ) {
         let mut commits = CommitWatch::default();
+        let mut term_since = (control.metrics().term, Millis(0));
+        let mut next_beat = Millis(0);
         loop {
             let now = self.node.now();
             let raft = control.metrics();
             let sees_quorum = self.sees_quorum(&raft, founders);
             let silence = now - self.leader_contact.leader_at();
             let is_follower = raft.leader.is_some() && !raft.is_leader;
+            let zones = self.node.zones();
+            let farthest = self
+                .node
+                .farthest_of(&raft.voters)
+                .max(zones.topology.farthest());
+            let may_be_remote = zones.topology.may_be_remote();
+            let silence_max =
+                leader_silence_max(control.heartbeat().into(), farthest, may_be_remote);
             // Elections are off before a pause begins: at its end Raft's timer fires at once.
-            let misses_leader = silence >= (control.heartbeat() * HEARTBEATS_MISSED).into()
-                && !self.node.has_stalled_since(now - GRACE_AFTER_STALL);
-            control.allow_elections(sees_quorum && (!is_follower || misses_leader));
+            let misses_leader =
+                silence >= silence_max && !self.node.has_stalled_since(now - GRACE_AFTER_STALL);
+            if term_since.0 != raft.term {
+                term_since = (raft.term, now);
+            }
+            let is_electing = now - term_since.1 < election_time(farthest, self.node.id, raft.term);
+            control.allow_elections(sees_quorum && !is_electing && (!is_follower || misses_leader));
+
+            control.beat_by_itself(!zones.saves_traffic);
+            if zones.saves_traffic && raft.is_leader && now >= next_beat {
+                next_beat = now + REMOTE_HEARTBEAT_EVERY;
+                control.beat().await;
+            }
+
             let sample = CommitSample {
                 sees_quorum: sees_quorum && self.node.removed().is_none(),
-                is_led: (is_follower && silence < UNHEARD_MAX.into()) || leads(control, &raft),
+                is_led: (is_follower && silence < QUORUM_UNHEARD_MAX.into())
+                    || leads(control, &raft),
                 applied: raft.applied_index.unwrap_or(0),
                 known: raft
                     .last_index
@@ -65,6 +84,6 @@ impl ConsensusMember {
 fn leads(control: &ControlPlane, raft: &RaftMetrics) -> bool {
     let is_answered = control
         .since_quorum_answered()
-        .is_some_and(|since| since < UNHEARD_MAX);
+        .is_some_and(|since| since < QUORUM_UNHEARD_MAX);
     raft.is_leader && (raft.voters.len() == 1 || is_answered)
 }

@@ -4,6 +4,7 @@
 //! Reads and writes never wait for the control plane: they use the newest placement table that this
 //! node knows. A single node is a Raft group of one, with or without a cluster key.
 
+mod ack_policy;
 mod changes;
 mod curators;
 mod duties;
@@ -28,6 +29,7 @@ use crate::membership::LocalNode;
 use ::cluster::NodeId;
 use ::cluster::control::HighWaters;
 use proto::CallRefusal;
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 /// Takes part in the decisions of the cluster, and has commands decided.
@@ -67,6 +69,11 @@ impl ConsensusMember {
     /// The control plane, while this node takes part in it.
     pub(crate) fn control(&self) -> Option<ControlPlane> {
         lock(&self.control).clone()
+    }
+
+    /// The voters of the control plane; none while this node takes no part in it.
+    pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
+        (self.control().map(|control| control.metrics().voters)).unwrap_or_default()
     }
 
     /// The leader of the control plane, if this node knows one.

@@ -3,16 +3,14 @@
 use crate::consensus::ConsensusMember;
 use crate::consensus::not_running;
 use crate::control::ProposeError;
+use ::cluster::Millis;
 use ::cluster::control::{ClusterSetting, CommandOutcome, ControlCommand};
+use ::cluster::timing::{LEADER_DEADLINE, PROPOSE_DEADLINE, leader_silence_max};
 use api::database::ReadError;
 use proto::{CallRefusal, ProposeReply, ProposeRequest};
 use std::num::NonZeroU8;
 use std::time::Duration;
 
-/// How long a proposal may take.
-const PROPOSE_DEADLINE: Duration = Duration::from_secs(2);
-/// How long an operator's command waits for a leader: a few elections.
-const LEADER_DEADLINE: Duration = Duration::from_secs(5);
 /// How often the command is retried meanwhile.
 const LEADER_EVERY: Duration = Duration::from_millis(100);
 
@@ -24,7 +22,9 @@ impl ConsensusMember {
         &self,
         command: &ControlCommand,
     ) -> Result<CommandOutcome, ReadError> {
-        let until = self.node.now() + LEADER_DEADLINE.into();
+        let topology = &self.node.zones().topology;
+        let silence = leader_silence_max(Millis(0), topology.farthest(), topology.may_be_remote());
+        let until = self.node.now() + silence + LEADER_DEADLINE.into();
         loop {
             match self.carry_out(command).await {
                 Err(_) if self.node.now() < until => tokio::time::sleep(LEADER_EVERY).await,

@@ -8,13 +8,12 @@ use crate::consensus::ConsensusMember;
 use crate::consensus::curators::curator_rulings;
 use crate::control::RaftMetrics;
 use ::cluster::control::{self, CommandOutcome, ControlCommand};
+use ::cluster::timing::DECISION_KNOWN_DEADLINE;
 use api::database::{ChangeError, CurrentAuthorities, DatedRuling, OperatorRuling, ReadError};
 use model::Stamp;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How long this node may take to apply a ruling that was decided.
-const COUNTS_DEADLINE: Duration = Duration::from_secs(2);
 /// How often it checks meanwhile.
 const COUNTS_EVERY: Duration = Duration::from_millis(1);
 
@@ -135,7 +134,9 @@ impl ConsensusMember {
                 tokio::time::sleep(COUNTS_EVERY).await;
             }
         };
-        tokio::time::timeout(COUNTS_DEADLINE, counts).await.ok(); // it is decided anyway
+        tokio::time::timeout(DECISION_KNOWN_DEADLINE, counts)
+            .await
+            .ok(); // it is decided anyway
         Ok(())
     }
 

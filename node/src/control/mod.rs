@@ -432,6 +432,16 @@ impl ControlPlane {
         millis.map(Duration::from_millis)
     }
 
+    /// Sets whether a leader sends heartbeats by itself, or only by [`ControlPlane::beat`].
+    pub fn beat_by_itself(&self, by_itself: bool) {
+        self.raft.runtime_config().heartbeat(by_itself);
+    }
+
+    /// Sends a heartbeat now, if this node leads.
+    pub async fn beat(&self) {
+        self.raft.trigger().heartbeat().await.ok(); // `failed` tells why it has stopped
+    }
+
     /// Sets whether this node may stand for election. Off at the start.
     pub fn allow_elections(&self, allowed: bool) {
         self.raft.runtime_config().elect(allowed);

@@ -5,6 +5,7 @@
 //! would be alike.
 
 use crate::world::Entropy;
+use cluster::timing::{ROUND_TRIP_MAX, call_allowance};
 use openraft::{AsyncRuntime, OptionalSend, TokioInstant, TokioRuntime};
 use rand_core_06::{Error, RngCore};
 use std::future::Future;
@@ -87,11 +88,16 @@ impl AsyncRuntime for RaftRuntime {
         TokioRuntime::sleep_until(deadline)
     }
 
+    /// openraft gives an append one heartbeat and a vote one election timeout, whatever the peer.
+    /// The transport gets that time too, adds the peer's distance, and so ends the call first.
     fn timeout<R, F: Future<Output = R> + OptionalSend>(
         duration: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout(duration, future)
+        TokioRuntime::timeout(
+            duration + Duration::from(call_allowance(ROUND_TRIP_MAX)),
+            future,
+        )
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(

@@ -2,6 +2,7 @@
 
 use super::runtime::RaftRuntime;
 use cluster::control::CommandOutcome;
+use cluster::timing::{ELECTION_TIMEOUT, HEARTBEAT_EVERY, SNAPSHOT_CHUNK_DEADLINE_MS};
 use openraft::{Config, EmptyNode, SnapshotPolicy};
 use std::io::Cursor;
 use std::path::PathBuf;
@@ -37,8 +38,6 @@ pub const COMMAND_BYTES_MAX: usize = 768 << 10;
 pub(super) const ENTRIES_BYTES_MAX: usize = 512 << 10;
 /// How many bytes of a snapshot are sent in one message.
 const CHUNK_BYTES: u64 = 512 << 10;
-/// How long one message with a part of a snapshot may take.
-const CHUNK_DEADLINE_MS: u64 = 2_000;
 
 /// The settings of the control plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,11 +60,10 @@ pub struct RaftSettings {
 impl RaftSettings {
     /// The defaults, with the log in `dir`.
     pub fn in_dir(dir: PathBuf) -> Self {
-        let election = (Duration::from_millis(150), Duration::from_millis(300));
         Self {
             dir,
-            heartbeat: Duration::from_millis(50),
-            election,
+            heartbeat: HEARTBEAT_EVERY,
+            election: ELECTION_TIMEOUT,
             snapshot_every: 500,
             sync: None,
         }
@@ -89,7 +87,7 @@ impl RaftSettings {
             heartbeat_interval: millis(self.heartbeat),
             election_timeout_min: millis(self.election.0),
             election_timeout_max: millis(self.election.1),
-            install_snapshot_timeout: CHUNK_DEADLINE_MS,
+            install_snapshot_timeout: SNAPSHOT_CHUNK_DEADLINE_MS,
             snapshot_max_chunk_size: CHUNK_BYTES,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_every),
             replication_lag_threshold: self.snapshot_every.saturating_mul(2),

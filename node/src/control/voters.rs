@@ -8,6 +8,7 @@
 use crate::control::types::Raft;
 use cluster::NodeId;
 use cluster::control::{ControlState, voters};
+use cluster::timing::VOTERS_DEADLINE;
 use openraft::error::{ClientWriteError, RaftError};
 use openraft::{ChangeMembers, EmptyNode, RaftMetrics, ServerState};
 use std::collections::BTreeSet;
@@ -20,9 +21,6 @@ use tokio::time::timeout;
 const LAG_OF_A_VOTER_MAX: u64 = 64;
 /// How often to check whether a follower has caught up, and to retry what failed.
 const VOTERS_EVERY: Duration = Duration::from_millis(500);
-/// How long to wait for a change. openraft never answers for an entry that the snapshot of a later
-/// leader has replaced.
-const VOTERS_DEADLINE: Duration = Duration::from_secs(10);
 
 /// While this node leads, makes every member of the cluster a follower or a voter, and removes
 /// nodes that are no longer members.

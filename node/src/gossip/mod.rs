@@ -17,7 +17,8 @@ use crate::settings::SeedAddresses;
 use crate::world::{DatagramSocket, World};
 use cluster::control::ControlState;
 use cluster::membership::{ClusterKeys, Input, Membership, Output, PACKET_BYTES_MAX};
-use cluster::{ClusterId, Millis, NodeId};
+use cluster::timing::GossipPace;
+use cluster::{ClusterId, Millis};
 use prometheus::{IntCounterVec, IntGaugeVec};
 use std::future::pending;
 use std::net::SocketAddr;
@@ -69,7 +70,7 @@ pub struct AdvertisedAddresses {
 enum GossipOrder {
     Join(ClusterId),
     Keys(ClusterKeys),
-    Remove(NodeId),
+    Pace(GossipPace),
 }
 
 impl GossipHandle {
@@ -133,9 +134,9 @@ impl GossipHandle {
         GossipKeyring(self.orders.downgrade())
     }
 
-    /// Tells gossip that a node was removed from the cluster for ever.
-    pub async fn remove(&self, node: NodeId) {
-        self.order(GossipOrder::Remove(node)).await;
+    /// Sets what the timers of gossip follow.
+    pub async fn set_pace(&self, pace: GossipPace) {
+        self.order(GossipOrder::Pace(pace)).await;
     }
 
     async fn order(&self, order: GossipOrder) {
@@ -186,7 +187,7 @@ impl GossipTask {
             tokio::select! {
                 biased;
                 order = orders.recv() => match order {
-                    Some(order) => self.obey(order, &mut out),
+                    Some(order) => self.obey(order),
                     None => break,
                 },
                 received = socket.receive(&mut buffer) => match received {
@@ -232,11 +233,11 @@ impl GossipTask {
         }
     }
 
-    fn obey(&mut self, order: GossipOrder, out: &mut Vec<Output>) {
+    fn obey(&mut self, order: GossipOrder) {
         match order {
             GossipOrder::Keys(keys) => self.membership.set_keys(&keys),
             GossipOrder::Join(cluster) => self.membership.set_cluster(cluster),
-            GossipOrder::Remove(node) => self.membership.remove(node, self.now(), out),
+            GossipOrder::Pace(pace) => self.membership.set_pace(pace),
         }
     }
 

@@ -131,8 +131,6 @@ async fn nodes_find_each_other_through_one_seed_and_notice_a_departure() {
             .text()
             .contains("stemedb_members{state=\"down\"} 1")
     );
-    first.gossip.remove(NodeId(3)).await;
-    first.until(|view| view.down.is_empty()).await;
 }
 
 /// An address at which no node listens.

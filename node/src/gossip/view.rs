@@ -173,8 +173,7 @@ fn advice(reason: DropReason) -> Option<&'static str> {
             Some("seeds or data_dir: the seeds and this data_dir belong to different clusters")
         }
         DropReason::OtherVersion => Some("the others run another release"),
-        DropReason::Removed
-        | DropReason::NoPacket
+        DropReason::NoPacket
         | DropReason::TooLong
         | DropReason::Malformed
         | DropReason::Ourselves
@@ -192,7 +191,6 @@ pub(super) fn word(reason: DropReason) -> &'static str {
         DropReason::OtherCluster => "other_cluster",
         DropReason::Malformed => "malformed",
         DropReason::Ourselves => "ourselves",
-        DropReason::Removed => "removed",
         DropReason::Full => "full",
     }
 }

@@ -21,10 +21,15 @@ pub(super) struct ClockReadings {
 }
 
 impl LocalNode {
-    /// Notes the time on another node's clock.
+    /// Notes the time on another node's clock, by its greeting.
     pub(crate) fn note_clock(&self, received: &ReceivedGreeting) {
-        let ahead_ms = i64::try_from(received.greeting.wall_ms).unwrap_or(i64::MAX)
-            - i64::try_from(received.wall_ms).unwrap_or(i64::MAX);
+        self.compare_clocks(received.from, received.greeting.wall_ms, received.wall_ms);
+    }
+
+    /// Notes what another node's clock and this one's showed at the same moment.
+    pub(crate) fn compare_clocks(&self, node: NodeId, theirs_ms: u64, own_ms: u64) {
+        let ahead_ms = i64::try_from(theirs_ms).unwrap_or(i64::MAX)
+            - i64::try_from(own_ms).unwrap_or(i64::MAX);
         let base_ms =
             i64::try_from(self.clock.wall_ms().saturating_sub(self.now().0)).unwrap_or(i64::MAX);
         let mut readings = lock(&self.clock_readings);
@@ -33,7 +38,8 @@ impl LocalNode {
         if before_ms.abs_diff(base_ms) > Millis::from(self.settings.clock_offset_max).0 {
             readings.ahead.clear();
         }
-        readings.ahead.insert(received.from, (ahead_ms, self.now()));
+        (readings.ahead).retain(|_, (_, at)| (self.now() - *at).0 <= CLOCK_WORD_MS_MAX);
+        readings.ahead.insert(node, (ahead_ms, self.now()));
         drop(readings);
         let word = if self.clock_found_wrong().is_some() {
             ClockReport::Wrong

@@ -4,6 +4,7 @@ use super::LocalNode;
 use crate::store::state::ClockReport;
 use ::cluster::control::ControlState;
 use ::cluster::placement::PlacementTable;
+use ::cluster::timing::FETCH_TABLE_EVERY;
 use ::cluster::{NodeId, TableEpoch};
 use model::Home;
 use proto::TableRequest;
@@ -11,9 +12,6 @@ use std::collections::BTreeSet;
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
-
-/// How often to retry the fetch of a newer placement table.
-const FETCH_EVERY: Duration = Duration::from_millis(200);
 
 impl LocalNode {
     /// Takes over a control state if it is later than the newest known one. A node never goes back
@@ -58,14 +56,16 @@ impl LocalNode {
         }
     }
 
-    /// Learns the addresses of members that gossip does not show yet.
+    /// Learns the addresses of members that gossip does not show yet, and their zones.
     pub(crate) fn learn_addresses(&self) {
         let state = self.control_state();
+        let topology = &self.zones().topology;
         let view = self.view.borrow();
         for (node, member) in state.members().into_iter().flatten() {
             if *node != self.id && !view.alive.contains_key(node) {
                 self.peers.set_address(*node, member.rpc);
             }
+            (self.peers).set_in_other_zone(*node, topology.is_in_other_zone(*node));
         }
     }
 
@@ -153,7 +153,7 @@ impl LocalNode {
             for node in alive {
                 self.refetch(TableEpoch(1), Some(node)).await;
             }
-            tokio::time::sleep(FETCH_EVERY).await;
+            tokio::time::sleep(FETCH_TABLE_EVERY).await;
         }
     }
 
@@ -164,7 +164,7 @@ impl LocalNode {
             let newer = *named.borrow_and_update();
             if let Some((epoch, node)) = newer {
                 while !self.refetch(epoch, Some(node)).await {
-                    tokio::time::sleep(FETCH_EVERY).await;
+                    tokio::time::sleep(FETCH_TABLE_EVERY).await;
                 }
             }
             if named.changed().await.is_err() {

@@ -8,7 +8,6 @@
 
 use crate::lock;
 use crate::membership::LocalNode;
-use crate::membership::handshake::HANDSHAKE_DEADLINE;
 use ::cluster::control::ClusterMember;
 use ::cluster::{Millis, NodeId};
 use std::net::SocketAddr;
@@ -64,7 +63,7 @@ impl LocalNode {
     }
 
     async fn must_be_nobody_else_at(&self, address: SocketAddr) -> Result<(), RunsOnDiskCopy> {
-        let Ok(reply) = self.handshake(address, false, HANDSHAKE_DEADLINE).await else {
+        let Ok(reply) = self.handshake(address, false).await else {
             return Ok(());
         };
         let is_me =

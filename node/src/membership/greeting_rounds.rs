@@ -1,21 +1,15 @@
 //! Greets all live nodes regularly: to compare clocks, and to learn whether they reach this node.
 
 use crate::membership::LocalNode;
-use crate::membership::handshake::{HANDSHAKE_DEADLINE, ReceivedGreeting};
+use crate::membership::handshake::ReceivedGreeting;
 use crate::rpc::CallError;
 use ::cluster::NodeId;
+use ::cluster::timing::{GREET_AFTER_REFUSAL, GREET_EVERY};
 use futures_util::future::join_all;
 use proto::{CallBack, GreetedMembership};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::mpsc;
-
-/// How often other nodes are greeted.
-const HANDSHAKE_EVERY: Duration = Duration::from_secs(5);
-/// How soon other nodes are greeted again after one refused a call: this node may have been
-/// removed.
-const HANDSHAKE_AFTER_REFUSAL: Duration = Duration::from_millis(500);
 
 /// Notes the greetings of other nodes. It greets them regularly, and at once when a new one
 /// appears: a node gives no stamps before another one has told it the time.
@@ -24,16 +18,22 @@ pub(crate) async fn run(this: &Arc<LocalNode>, received: &mut mpsc::Receiver<Rec
     let mut view = this.view.clone();
     let mut known = BTreeSet::new();
     let mut soonest = next;
+    let mut was_refused = false;
     loop {
         let alive: BTreeSet<NodeId> = view.borrow_and_update().alive.keys().copied().collect();
         let is_new = !alive.is_subset(&known);
         known = alive;
         if is_new || this.now() >= next {
-            next = this.now() + HANDSHAKE_EVERY.into();
-            soonest = this.now() + HANDSHAKE_AFTER_REFUSAL.into();
+            let spared = match std::mem::take(&mut was_refused) || is_new {
+                true => BTreeSet::new(),
+                false => known_by_reports(this),
+            };
+            next = this.now() + GREET_EVERY.into();
+            soonest = this.now() + GREET_AFTER_REFUSAL.into();
             let this = Arc::clone(this);
             tokio::spawn(async move {
-                tokio::join!(biased; handshake_all(Arc::clone(&this)), this.keep_out_if_copied())
+                let greetings = handshake_all(Arc::clone(&this), spared);
+                tokio::join!(biased; greetings, this.keep_out_if_copied())
             });
         }
         tokio::select! {
@@ -47,33 +47,47 @@ pub(crate) async fn run(this: &Arc<LocalNode>, received: &mut mpsc::Receiver<Rec
                 }
             }
             Ok(()) = view.changed() => {}
-            () = this.peers.refused() => next = next.min(soonest),
+            () = this.peers.refused() => (next, was_refused) = (next.min(soonest), true),
             () = this.sleep_until(Some(next)) => {}
         }
     }
 }
 
-/// Greets all live nodes, and learns whether they reach this one at its advertised address. It also
-/// greets the address that gossips under this node's id: if a process answers there, it is another
-/// node.
-pub(crate) async fn handshake_all(this: Arc<LocalNode>) {
+/// The remote members that need no regular greeting: calls go both ways, their reports tell their
+/// clocks, and they have not restarted since their last greeting.
+fn known_by_reports(this: &LocalNode) -> BTreeSet<NodeId> {
+    let now = this.now();
+    let is_reached = this.reachability().was_reached_around(now);
+    let topology = &this.zones().topology;
+    let mut reports = this.reports.lately(now);
+    reports.retain(|node, report| {
+        let is_same_run =
+            (this.neighbour(*node)).is_some_and(|it| it.generation == report.generation);
+        is_reached && is_same_run && topology.is_remote(*node)
+    });
+    reports.into_keys().collect()
+}
+
+/// Greets all live nodes that are not `spared`, and learns whether they reach this one at its
+/// advertised address. It also greets the address that gossips under this node's id: if a process
+/// answers there, it is another node.
+pub(crate) async fn handshake_all(this: Arc<LocalNode>, spared: BTreeSet<NodeId>) {
     let began = this.now();
     let (addresses, duplicate) = {
         let view = this.view.borrow();
+        let greeted = view.alive.iter().filter(|(node, _)| !spared.contains(node));
         (
-            view.alive.values().copied().collect::<Vec<_>>(),
+            greeted.map(|(_, address)| *address).collect::<Vec<_>>(),
             view.duplicate,
         )
     };
     if let Some(duplicate) = duplicate {
-        this.handshake(duplicate, false, HANDSHAKE_DEADLINE)
-            .await
-            .ok(); // no answer: it was an old packet
+        this.handshake(duplicate, false).await.ok(); // no answer: it was an old packet
     }
     let replies = join_all(
         addresses
             .into_iter()
-            .map(|address| this.handshake(address, true, HANDSHAKE_DEADLINE)),
+            .map(|address| this.handshake(address, true)),
     )
     .await;
     let refused = |reply: &Result<_, CallError>| match reply {
@@ -81,7 +95,7 @@ pub(crate) async fn handshake_all(this: Arc<LocalNode>) {
         Ok(_) | Err(_) => None,
     };
     let refused: Vec<_> = replies.iter().filter_map(refused).collect();
-    this.note_refusals(replies.iter().flatten().count(), &refused);
+    this.note_refusals(replies.iter().flatten().count() + spared.len(), &refused);
     let reached: Vec<_> = replies
         .into_iter()
         .filter_map(Result::ok)

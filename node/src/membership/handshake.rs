@@ -7,19 +7,16 @@ use crate::gossip::AdvertisedAddresses;
 use crate::lock;
 use crate::membership::LocalNode;
 use ::cluster::founding::{FoundingList, FoundingState};
-use ::cluster::{ClusterId, NodeId};
+use ::cluster::timing::{GREETING_DEADLINE, ROUND_TRIP_MAX, ROUND_TRIPS_OF_A_CALL};
+use ::cluster::{ClusterId, Millis, NodeId};
 use model::lens::LensVersion;
 use proto::{CallBack, GreetedMembership, NodeGreeting};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// How long a greeting may take.
-pub(crate) const HANDSHAKE_DEADLINE: Duration = Duration::from_millis(500);
 /// The most nodes whose greetings are remembered.
 const NEIGHBOURS_MAX: usize = 1_024;
-/// How long a node may take to answer when it is called back.
-const CALL_BACK_DEADLINE: Duration = Duration::from_millis(500);
 
 /// What a node tells others about itself.
 #[derive(Debug)]
@@ -52,8 +49,7 @@ pub(crate) struct ReceivedGreeting {
     pub(crate) greeting: NodeGreeting,
     /// This node's membership, as the sender knows it.
     pub(crate) membership: GreetedMembership,
-    /// The time of the greeting by this node's wall clock. For an answer, it is halfway between
-    /// request and answer.
+    /// The time of the greeting by this node's wall clock, without its time on the way.
     pub(crate) wall_ms: u64,
 }
 
@@ -87,11 +83,13 @@ impl LocalNode {
     pub(crate) fn note_greeting(&self, from: NodeId, greeting: &NodeGreeting) {
         let greeting = greeting.clone();
         let membership = GreetedMembership::None;
+        let Millis(distance_ms) = self.peers.round_trip(from).distance();
+        let on_the_way_ms = distance_ms * ROUND_TRIPS_OF_A_CALL - distance_ms / 2;
         self.take(ReceivedGreeting {
             from,
             greeting,
             membership,
-            wall_ms: self.clock.wall_ms(),
+            wall_ms: self.clock.wall_ms().saturating_sub(on_the_way_ms),
         });
     }
 
@@ -100,16 +98,19 @@ impl LocalNode {
         &self,
         address: SocketAddr,
         call_back: bool,
-        deadline: Duration,
     ) -> Result<proto::GreetReply, crate::rpc::CallError> {
-        let began = self.clock.wall_ms();
+        let began = self.now();
+        let round_trips = ROUND_TRIPS_OF_A_CALL * (1 + u64::from(call_back));
+        let deadline = self.greeting_deadline(address, round_trips);
         let request = proto::GreetRequest {
             greeting: self.greeting(),
             call_back,
         };
         let reply = self.peers.greet(address, request, deadline).await?;
-        let wall_ms = began + self.clock.wall_ms().saturating_sub(began) / 2;
+        let round_trip = Millis((self.now() - began).0 / round_trips);
+        let wall_ms = self.clock.wall_ms().saturating_sub(round_trip.0 / 2);
         let from = NodeId(reply.greeting.node);
+        self.peers.guess_round_trip(from, round_trip.into());
         let greeting = reply.greeting.clone();
         self.take(ReceivedGreeting {
             from,
@@ -118,6 +119,16 @@ impl LocalNode {
             wall_ms,
         });
         Ok(reply)
+    }
+
+    /// Greetings come before all other calls, so an unknown address may be at any distance.
+    fn greeting_deadline(&self, address: SocketAddr, round_trips: u64) -> Duration {
+        let distance = match self.peers.round_trip_to(address) {
+            Some(measured) => measured.distance(),
+            None if address == self.info.rpc() => Millis(0),
+            None => ROUND_TRIP_MAX,
+        };
+        GREETING_DEADLINE + Duration::from(distance * round_trips)
     }
 
     /// Notes a greeting. If it comes from another process with this node's own id, operators are
@@ -182,7 +193,11 @@ impl LocalNode {
         };
         match self
             .peers
-            .greet(greeting.rpc, request, CALL_BACK_DEADLINE)
+            .greet(
+                greeting.rpc,
+                request,
+                self.greeting_deadline(greeting.rpc, ROUND_TRIPS_OF_A_CALL),
+            )
             .await
         {
             Ok(reply) if reply.greeting.node == greeting.node => CallBack::Yes,

@@ -18,6 +18,7 @@ pub(crate) mod removal;
 pub(crate) mod reports;
 mod stalls;
 pub(crate) mod versions;
+pub(crate) mod zones;
 
 use crate::clock::NodeClock;
 use crate::membership::author_standing::CachedStandings;
@@ -116,6 +117,7 @@ pub(crate) struct LocalNode {
     stalls: Mutex<StallWatch>,
     /// The other member that requests do not wait for.
     straggler: Mutex<Option<NodeId>>,
+    pub(crate) zone_state: zones::ZoneState,
     former_place: FormerAddress,
     founding: watch::Sender<FoundingState>,
     received: mpsc::Sender<ReceivedGreeting>,
@@ -169,6 +171,7 @@ impl LocalNode {
             reach: watch::Sender::default(),
             stalls: Mutex::default(),
             straggler: Mutex::default(),
+            zone_state: zones::ZoneState::default(),
             former_place: FormerAddress::default(),
             founding: watch::Sender::new(FoundingState::Fresh { expect: 1 }),
             superseded: OnceLock::new(),

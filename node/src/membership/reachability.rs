@@ -5,9 +5,11 @@
 //! members ask each other for reports every second, and it notes the outcome.
 
 use crate::gossip;
+use crate::lock;
 use crate::membership::LocalNode;
 use crate::rpc::CallError;
 use ::cluster::membership::{BlockedPath, DropReason, Reachability};
+use ::cluster::replication::read::OTHER_ZONE_US;
 use ::cluster::{Millis, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -48,7 +50,8 @@ impl LocalNode {
         self.view.borrow().down.clone()
     }
 
-    /// The recent latency of calls to a node, in microseconds; 0 for this node.
+    /// The recent latency of calls to a node, in microseconds; 0 for this node. Other zones come
+    /// after the own one.
     pub(crate) fn latency_us(&self, node: NodeId) -> u64 {
         if node == self.id {
             return 0;
@@ -58,9 +61,12 @@ impl LocalNode {
             return u64::MAX;
         }
         let latency = self.peers.latency(node).unwrap_or_default();
+        let topology = &self.zones().topology;
+        let latency = latency.max(topology.distance(node).into());
         u64::try_from(latency.as_micros())
             .unwrap_or(u64::MAX)
             .max(1)
+            .saturating_add(OTHER_ZONE_US * u64::from(topology.is_in_other_zone(node)))
     }
 
     /// Notes what came of a request for a member's report. A busy member counts as reached, even if
@@ -93,7 +99,12 @@ impl LocalNode {
         };
         let now = self.now();
         let members = self.member_ids();
+        let topology = &self.zones().topology;
         self.reach.send_modify(|reach| {
+            reach.allow_quiet(
+                node,
+                topology.may_be_remote() && topology.is_in_other_zone(node),
+            );
             reach.retain(|node| members.contains(&node));
             match answer {
                 Err(CallError::Deadline) if !answers => reach.timed_out(node, now),
@@ -178,6 +189,13 @@ impl LocalNode {
             Some((*node, problem))
         });
         problems.collect()
+    }
+
+    /// Drops what is known of a node that gossip has forgotten.
+    fn forget(&self, node: NodeId) {
+        self.peers.forget(node);
+        self.reports.forget(node);
+        lock(&self.greetings).remove(&node);
     }
 
     fn called_at(&self, node: NodeId) -> String {
@@ -265,6 +283,13 @@ pub(crate) async fn detect_failures(
             called.mark_unchanged();
             this.look_who_is_there(&gossip_view, &view.borrow())
         };
+        let forgotten = &(&this.down() - &now.down) - &this.member_ids();
+        for node in forgotten
+            .iter()
+            .filter(|node| !now.alive.contains_key(node))
+        {
+            this.forget(*node);
+        }
         view.send_if_modified(|known| {
             let is_new = **known != now;
             if is_new {

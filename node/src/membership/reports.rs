@@ -2,25 +2,40 @@
 
 use crate::lock;
 use ::cluster::findings::Code;
+use ::cluster::timing::{QUIET_REPORT_EVERY, REPORT_LASTS};
 use ::cluster::{Millis, NodeId};
 use proto::{NodeReport, RecordLoss};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-/// How long the report of a member counts. Members are asked every second, and may be slow under
-/// load.
-const REPORT_LASTS: Millis = Millis(5_000);
 /// How long a member's own word counts that it is slow: such a member misses many requests.
 const SLOWNESS_LASTS: Millis = Millis(15_000);
 
-/// The last report of each member, and when it came.
+/// The last report of each member, and since when it ages: that of a remote member only once the
+/// next one is due.
 #[derive(Debug, Default)]
 pub(crate) struct MemberReports(Mutex<BTreeMap<NodeId, (Millis, NodeReport)>>);
 
 impl MemberReports {
     /// Keeps the report of a member.
-    pub(crate) fn note(&self, node: NodeId, report: NodeReport, now: Millis) {
-        lock(&self.0).insert(node, (now, report));
+    pub(crate) fn note(&self, node: NodeId, report: NodeReport, is_remote: bool, now: Millis) {
+        let since = now + QUIET_REPORT_EVERY * u64::from(is_remote);
+        lock(&self.0).insert(node, (since, report));
+    }
+
+    /// Drops the report of a former member, unless it tells of a loss.
+    pub(super) fn forget(&self, node: NodeId) {
+        lock(&self.0).retain(|known, (_, report)| *known != node || report.loss.is_some());
+    }
+
+    /// Whether a member was ready at its last report, and had nothing to repair or hand over.
+    pub(super) fn is_at_rest(&self, node: NodeId) -> bool {
+        lock(&self.0).get(&node).is_some_and(|(_, report)| {
+            report.problems.is_empty()
+                && report.hints.is_empty()
+                && report.shortfalls.iter().all(|home| home.records == 0)
+                && (report.homes_fit, report.homes_stray) == (report.homes_owned, 0)
+        })
     }
 
     /// The recent reports.

@@ -6,7 +6,6 @@
 
 use crate::lock;
 use crate::membership::LocalNode;
-use crate::membership::handshake::HANDSHAKE_DEADLINE;
 use ::cluster::control::{ClusterMember, FormatVersion, VersionRange};
 use ::cluster::{Millis, NodeId};
 use futures_util::future::join_all;
@@ -147,11 +146,7 @@ impl LocalNode {
             .flatten()
             .filter(|(node, _)| **node != self.id);
         let answers = join_all(others.map(|(node, member)| async move {
-            let greeting = self
-                .handshake(member.rpc, false, HANDSHAKE_DEADLINE)
-                .await
-                .ok()?
-                .greeting;
+            let greeting = self.handshake(member.rpc, false).await.ok()?.greeting;
             let version = |number| u16::try_from(number).ok().map(FormatVersion);
             Some((
                 *node,

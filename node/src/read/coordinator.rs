@@ -13,6 +13,7 @@ use crate::read::lens_context::ClaimContext;
 use crate::read::own_store::OwnAnswer;
 use crate::read::owners::GatheredAnswers;
 use crate::read::scan::ScannedQuestion;
+use ::cluster::timing::hedge_allowance;
 use api::access::SubjectScope;
 use api::database::{AbridgedQuestion, AnswerPage, Consistency, QueryPlan, ReadError, ValidAt};
 use model::lens::Rule;
@@ -166,6 +167,7 @@ impl QueryCoordinator {
         let hedge = self.node.settings.read_hedge;
         let usual = self.node.peers.latency(ask.0).unwrap_or_default();
         let hedge = (usual * HEDGE_LATENCIES).clamp(hedge, hedge * HEDGE_STRETCH_MAX);
+        let hedge = hedge.max(hedge_allowance(self.node.peers.round_trip(ask.0).distance()).into());
         let mut answer = pin!(self.answer_of_another(ask));
         match timeout(hedge, &mut answer).await {
             Ok(Some(page)) => Ok(page),
@@ -328,6 +330,7 @@ impl QueryCoordinator {
             stable_at: None,
             damaged: Vec::new(),
             may_be_incomplete: false,
+            is_stale: false,
             abridged: Vec::new(),
             names: Vec::new(),
             too_many_names: BTreeSet::new(),

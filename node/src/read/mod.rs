@@ -29,6 +29,7 @@ pub(crate) mod relayed;
 pub(crate) mod scan;
 pub(crate) mod search;
 pub(crate) mod similar;
+mod staleness;
 pub(crate) mod standing_claims;
 pub(crate) mod trace;
 pub(crate) mod vote_counts;

@@ -11,6 +11,7 @@ use crate::rpc::CallError;
 use ::cluster::placement::homes;
 use ::cluster::replication::read::one::{Output, ReadOne, ReadOutcome, Settings};
 use ::cluster::replication::read::{Input, ReadReplica, cover};
+use ::cluster::timing::hedge_allowance;
 use ::cluster::{Millis, NodeId};
 use api::database::{Consistency, QueryPlan, ReadError};
 use futures_util::StreamExt;
@@ -137,10 +138,11 @@ impl QueryCoordinator {
         let mut why = None;
         let mut states = self.node.control_states();
         let mut epoch = self.node.epoch();
+        let candidates = self.candidates(home);
         let mut machine = ReadOne::start(
-            self.read_settings(deadline_factor(&request)),
+            self.read_settings(deadline_factor(&request), &candidates),
             epoch,
-            &self.candidates(home),
+            &candidates,
             self.node.now(),
             &mut out,
         );
@@ -346,11 +348,16 @@ impl QueryCoordinator {
         })
     }
 
-    fn read_settings(&self, deadline_factor: u32) -> Settings {
+    fn read_settings(&self, deadline_factor: u32, candidates: &[ReadReplica]) -> Settings {
+        let topology = &self.node.zones().topology;
+        let eligible = candidates.iter().filter(|it| it.is_eligible);
+        let nearest = eligible.map(|it| topology.distance(it.node)).min();
         let settings = &self.node.settings;
         Settings {
-            hedge_after: Millis::from(settings.read_hedge * deadline_factor),
-            owner_deadline: Millis::from(settings.owner_deadline * deadline_factor),
+            hedge_after: Millis::from(settings.read_hedge * deadline_factor)
+                + hedge_allowance(nearest.unwrap_or_default()),
+            owner_deadline: Millis::from(settings.owner_deadline * deadline_factor)
+                + hedge_allowance(topology.farthest()),
             read_deadline: Millis::from(settings.read_deadline * deadline_factor),
         }
     }

@@ -9,6 +9,7 @@ use crate::rpc::service::{CallingNode, RpcService};
 use crate::rpc::sink::{PageSink, StreamPage};
 #[cfg(feature = "next")]
 use cluster::control::FormatVersion;
+use cluster::timing::COMPARISON_OPENING_DEADLINE;
 use cluster::{NodeId, NodeKey};
 use proto::wire::{control_server::Control, data_server::Data, raft_server::Raft};
 use proto::{
@@ -20,7 +21,6 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -39,8 +39,6 @@ const STREAMS_MAX: usize = 64;
 const CONVERSATIONS_MAX: usize = 512;
 /// The most callers that follow what this node stores: a few from each node.
 const FOLLOWERS_MAX: usize = 256;
-/// How long a caller may take to send the first message of a comparison.
-const OPENING_MAX: Duration = Duration::from_secs(2);
 /// The most concurrent calls of removed nodes.
 const SALVAGES_MAX: usize = 2;
 /// The most unknown callers at once for which this node looks for a newer control state.
@@ -440,6 +438,14 @@ impl<S: RpcService> Data for CallAdmission<S> {
         self.answer(call, S::store).await
     }
 
+    async fn store_in_zone(
+        &self,
+        request: Request<wire::StoreRequest>,
+    ) -> CallResponse<wire::StoreReply> {
+        let call = self.admit_to_data(request, &self.0.data).await?;
+        self.answer(call, S::store_in_zone).await
+    }
+
     async fn confirm(
         &self,
         request: Request<wire::ConfirmRequest>,
@@ -480,7 +486,7 @@ impl<S: RpcService> Data for CallAdmission<S> {
         request: Request<Streaming<wire::Ask>>,
     ) -> CallResponse<Self::CompareStream> {
         let (metadata, extensions, mut asks) = request.into_parts();
-        let first = timeout(OPENING_MAX, asks.message())
+        let first = timeout(COMPARISON_OPENING_DEADLINE, asks.message())
             .await
             .or(Err(Status::deadline_exceeded("no first message")))?;
         let first = first?.ok_or_else(|| Status::invalid_argument("no first message"))?;

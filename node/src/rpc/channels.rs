@@ -1,21 +1,17 @@
 //! The connections to a peer, and their limits.
 
 use crate::rpc::corked::CorkedStream;
+use crate::rpc::link::PeerLink;
 use crate::world::{ByteStream, Network};
+use ::cluster::timing::{CONNECT_DEADLINE, KEEP_ALIVE, ZONE_KEEP_ALIVE};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint, Uri};
 
-/// How long opening a connection may take.
-const CONNECT_MAX: Duration = Duration::from_secs(1);
-/// How often a connection is checked with a ping, and how long the reply may take. Without it, a
-/// connection that was cut would stay silent for ever.
-const KEEP_ALIVE: Duration = Duration::from_secs(1);
 /// How many cancelled calls are remembered at once, for [`Network::late_frames_last`], so that late
 /// frames of them are ignored. A late frame of a call that is forgotten counts as an error of the
 /// peer. After a thousand of those, the connection ends with all calls on it.
@@ -47,15 +43,20 @@ pub(crate) struct PeerChannels {
     pub(crate) feed: Channel,
 }
 
+/// When a connection is checked with pings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KeepAlive {
+    /// Within a zone.
+    Always,
+    /// Between zones, where an idle connection must cost nothing.
+    DuringCalls,
+    /// For a connection that is dropped with its only call.
+    Never,
+}
+
 impl PeerChannels {
-    /// Connections to `address`. They are opened when they are first used, and again when they
-    /// break. With `seal`, they use TLS.
-    pub(crate) fn to(
-        address: SocketAddr,
-        network: &Arc<dyn Network>,
-        seal: Option<&Arc<ClientConfig>>,
-    ) -> Self {
-        let channel = || channel(address, network, seal);
+    /// Connections that `channel` makes.
+    pub(crate) fn of(channel: impl Fn() -> Channel) -> Self {
         Self {
             raft: channel(),
             control: channel(),
@@ -65,20 +66,24 @@ impl PeerChannels {
     }
 }
 
-/// Makes one connection.
+/// Makes one connection. It is opened when it is first used, and again when it breaks. With `seal`,
+/// it uses TLS.
 pub(crate) fn channel(
-    address: SocketAddr,
+    (address, link): (SocketAddr, &Arc<PeerLink>),
     network: &Arc<dyn Network>,
     seal: Option<&Arc<ClientConfig>>,
+    keep_alive: KeepAlive,
 ) -> Channel {
+    let link = Arc::clone(link);
     let given_up_kept = network.late_frames_last();
     let network = Arc::clone(network);
     let seal = seal.map(|seal| TlsConnector::from(Arc::clone(seal)));
     let connector = tower::service_fn(move |_: Uri| {
         let network = Arc::clone(&network);
         let seal = seal.clone();
+        let link = Arc::clone(&link);
         async move {
-            let stream = network.connect(address).await?;
+            let stream = link.counted(network.connect(address).await?);
             let stream = match seal {
                 None => stream,
                 // The name is not sent, and not checked: only the key counts.
@@ -90,11 +95,16 @@ pub(crate) fn channel(
         }
     });
     // The name is not looked up: the connector knows the address.
-    Endpoint::from_static("http://node")
-        .connect_timeout(CONNECT_MAX)
-        .http2_keep_alive_interval(KEEP_ALIVE)
-        .keep_alive_timeout(KEEP_ALIVE)
-        .keep_alive_while_idle(true)
+    let endpoint = Endpoint::from_static("http://node").connect_timeout(CONNECT_DEADLINE);
+    let pinged = |endpoint: Endpoint, time| {
+        (endpoint.http2_keep_alive_interval(time)).keep_alive_timeout(time)
+    };
+    let endpoint = match keep_alive {
+        KeepAlive::Always => pinged(endpoint, KEEP_ALIVE).keep_alive_while_idle(true),
+        KeepAlive::DuringCalls => pinged(endpoint, ZONE_KEEP_ALIVE.into()),
+        KeepAlive::Never => endpoint,
+    };
+    endpoint
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .http2_reset_stream_duration(given_up_kept)

@@ -4,8 +4,10 @@
 use crate::rpc::certificate::ShownKey;
 use crate::rpc::credentials::{CallDemand, Credentials};
 use crate::rpc::error::CallError;
+use crate::rpc::link::PeerLink;
 use crate::rpc::refusal;
 use crate::world::{RpcFaults, carry};
+use cluster::timing::call_allowance;
 use cluster::{NodeId, TableEpoch};
 use proto::{MalformedMessage, Message};
 use std::future::Future;
@@ -38,6 +40,8 @@ pub(crate) struct RpcClient {
     pub(crate) refused: Arc<Notify>,
     /// How many answers came from that address.
     pub(crate) answers: Arc<AtomicU64>,
+    /// The path there. Its round trips are added to every deadline.
+    pub(crate) link: Arc<PeerLink>,
 }
 
 impl RpcClient {
@@ -76,6 +80,7 @@ impl RpcClient {
         header.epoch = self.routed_by.map_or(header.epoch, |epoch| epoch.0);
         let attempt = || send(request.clone().seal(&header));
         let carried = carry(self.rpc_faults.as_ref(), self.address, name, attempt);
+        let deadline = deadline.saturating_add(call_allowance(self.link.distance()).into());
         match timeout(deadline, carried).await {
             Err(_) => Err(CallError::Deadline),
             Ok(answer) => answer.map_err(|status| self.failed(&status)),

@@ -57,6 +57,11 @@ impl EncodedRecords {
         &self.records
     }
 
+    /// Their bytes in a message.
+    pub(crate) fn bytes(&self) -> usize {
+        self.wire.iter().map(proto::WireRecord::weight).sum()
+    }
+
     /// The records for another node.
     pub(crate) fn wire(&self) -> Vec<proto::WireRecord> {
         self.wire.clone() // archives are shared, not copied

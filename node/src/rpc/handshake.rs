@@ -10,6 +10,7 @@ use crate::rpc::credentials::Credentials;
 use crate::world::ByteStream;
 use axum::{Extension, Router};
 use cluster::NodeKey;
+use cluster::timing::TLS_HANDSHAKE_DEADLINE;
 use prometheus::IntCounterVec;
 use std::future::{Future, pending};
 use std::io;
@@ -23,8 +24,6 @@ use tower::ServiceExt as _;
 
 /// The most concurrent handshakes. Further callers are turned away.
 const HANDSHAKES_MAX: usize = 64;
-/// How long a handshake may take. Callers do not wait longer for it.
-const HANDSHAKE_MAX: Duration = Duration::from_secs(2);
 /// The most connections of callers that are not members of this cluster: enough for greetings.
 const STRANGERS_MAX: usize = 64;
 /// How long such a connection may last, unless its caller becomes a member meanwhile.
@@ -89,7 +88,7 @@ impl TlsHandshake {
     /// Does the handshake, and checks that there is room.
     async fn meet(&self, stream: ByteStream) -> Result<TakenConnection, TurnedAway> {
         let place = self.handshakes.try_acquire().or(Err(TurnedAway::Crowded))?;
-        let shaken = timeout(HANDSHAKE_MAX, self.acceptor.accept(stream))
+        let shaken = timeout(TLS_HANDSHAKE_DEADLINE, self.acceptor.accept(stream))
             .await
             .or(Err(TurnedAway::Late))?;
         let mut stream = shaken.map_err(TurnedAway::Failed)?;

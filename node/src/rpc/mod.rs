@@ -20,6 +20,7 @@ mod corked;
 mod credentials;
 mod error;
 mod latency;
+mod link;
 mod pages;
 mod peers;
 mod refusal;

@@ -7,6 +7,7 @@ use crate::rpc::admission::CallAdmission;
 use crate::rpc::channels::{CONNECTION_WINDOW, STREAM_WINDOW};
 use crate::rpc::handshake::TlsHandshake;
 use crate::world::{Network, StreamListener};
+use ::cluster::timing::{CALLER_PING_DEADLINE, CALLER_PING_EVERY};
 use axum::Router;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use hyper_util::server::conn::auto;
@@ -32,9 +33,6 @@ const CONNECTIONS_MAX: usize = 1024;
 const CALLS_MAX: u32 = 256;
 /// The longest message of a caller that is not a member, in bytes: a greeting fits.
 const STRANGERS_MESSAGE_BYTES_MAX: usize = 4 << 10;
-/// How often a connection is checked with a ping, and how long the reply may take. After that, the
-/// resources that a dead peer holds are released. The peer sends pings more often.
-const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
 /// A bound socket for calls of other nodes, which does not answer yet.
 #[derive(Debug)]
@@ -123,8 +121,8 @@ fn http() -> auto::Builder<TokioExecutor> {
     http.http2()
         .auto_date_header(false)
         .timer(TokioTimer::new())
-        .keep_alive_interval(KEEP_ALIVE)
-        .keep_alive_timeout(KEEP_ALIVE)
+        .keep_alive_interval(CALLER_PING_EVERY)
+        .keep_alive_timeout(CALLER_PING_DEADLINE)
         .max_concurrent_streams(CALLS_MAX)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW);

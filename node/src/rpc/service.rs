@@ -95,6 +95,15 @@ pub trait RpcService: Send + Sync + 'static {
         request: StoreRequest,
     ) -> impl Future<Output = Result<StoreReply, CallRefusal>> + Send;
 
+    /// The same as an owner, once all other owners in this node's zone have synced them too.
+    fn store_in_zone(
+        &self,
+        _caller: CallingNode,
+        _request: StoreRequest,
+    ) -> impl Future<Output = Result<StoreReply, CallRefusal>> + Send {
+        async { Err(CallRefusal::Refused("it passes no records on".to_owned())) }
+    }
+
     /// Says which of these records this node has synced as an owner.
     fn confirm(
         &self,

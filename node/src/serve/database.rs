@@ -19,9 +19,9 @@ use api::access::{
     ClientKey, IssuedKey, KeyId, KeyRing, KeyUpdate, LoginTokens, NewKey, QuotaMeter, TokenIssuer,
 };
 use api::database::{
-    AcceptedLoss, AliasPlan, AnswerPage, AskedQuestion, AuditPage, AuditPlan, AuditedRequest,
-    BackupCopies, BackupSummary, ChangeError, ChangeReceipt, CompactionReport, CountPage,
-    CountPlan, CountingAlias, CurrentAuthorities, Database, DatabaseFuture, DatedRuling,
+    AcceptedLoss, AckChange, AliasPlan, AnswerPage, AskedQuestion, AuditPage, AuditPlan,
+    AuditedRequest, BackupCopies, BackupSummary, ChangeError, ChangeReceipt, CompactionReport,
+    CountPage, CountPlan, CountingAlias, CurrentAuthorities, Database, DatabaseFuture, DatedRuling,
     DefinedPredicate, EraseError, ErasureOrder, ErasureReceipt, ExportPage, ExportPosition, Feed,
     FeedError, FeedPlan, FileCopies, GoldPage, HttpObservation, LearningOrder, LearningReport,
     LoginError, MembershipChange, NodeGauges, NodeIdentity, NodeJudgement, NodeStatus, NodeView,
@@ -128,7 +128,7 @@ impl Database for SharedDatabase {
             let home = subject
                 .filter(|_| plan.selection.part_of.is_none())
                 .map(Home::of);
-            let mut page = self.0.services.queries.query(plan).await?;
+            let mut page = self.0.services.queries.query_fresh(plan).await?;
             let reads = |lacking| {
                 home.is_none_or(|home| home == lacking)
                     || page.names.iter().any(|name| Home::of(name) == lacking)
@@ -356,6 +356,10 @@ impl Database for SharedDatabase {
         Box::pin(self.0.services.consensus.set_default_lens(lens))
     }
 
+    fn set_ack(&self, change: AckChange) -> DatabaseFuture<'_, Result<(), ChangeError>> {
+        Box::pin(self.0.services.consensus.set_ack(change))
+    }
+
     fn change(
         &self,
         change: MembershipChange,
@@ -475,6 +479,10 @@ impl Database for SharedDatabase {
 
     fn steer_repair(&self, steering: RepairSteering) {
         self.0.services.repair.steer_repair(steering);
+    }
+
+    fn is_zone_cut_off(&self) -> bool {
+        self.0.services.node.zone_silence().is_some()
     }
 
     fn has_lost_records(&self) -> bool {

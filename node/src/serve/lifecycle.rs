@@ -75,11 +75,12 @@ impl ClusterLife {
         let watches = greeting_rounds::run(&this, &mut self.received);
         let follows = this.follow_tables();
         let reports = self.services.status.collect_reports();
+        let zones = this.watch_zones(&self.gossip);
         let as_member = async {
             tokio::select! {
                 biased;
                 () = this.until_removed() => {}
-                ((), ()) = async { tokio::join!(biased; reports, follows) } => {}
+                ((), (), ()) = async { tokio::join!(biased; reports, follows, zones) } => {}
             }
         };
         tokio::join!(biased; takes_part, watches, as_member, this.fetch_first_table());

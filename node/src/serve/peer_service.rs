@@ -1,10 +1,11 @@
 //! The calls that this node answers for other nodes.
 //!
 //! They read and write this node's own store and nothing else, so a call leads to no other call,
-//! with three exceptions:
+//! with four exceptions:
 //!
 //! - A newer placement table is fetched.
 //! - `greet` calls back if it is asked to. That second greeting asks for no call back.
+//! - Records for all owners in this zone are passed on to them.
 //! - The call of a removed node may lead to others, since removed nodes are never called.
 
 use crate::anti_entropy::hint_delivery::synced;
@@ -146,6 +147,16 @@ impl RpcService for PeerService {
         stored
             .await
             .unwrap_or_else(|_| Err(CallRefusal::Refused("the node is stopping".to_owned())))
+    }
+
+    async fn store_in_zone(
+        &self,
+        caller: CallingNode,
+        request: StoreRequest,
+    ) -> Result<StoreReply, CallRefusal> {
+        let passed_on = self.0.writes.pass_on(caller.epoch, request.records.clone());
+        let (stored, ()) = tokio::try_join!(biased; self.store(caller, request), passed_on)?;
+        Ok(stored)
     }
 
     async fn confirm(

@@ -50,6 +50,8 @@ impl StatusReporter {
         let trouble = self.trouble().or_else(keys).or_else(missed);
         facts.noticed.extend(trouble);
         facts.noticed.extend(self.strangers());
+        let cut_off = self.node.zone_trouble(self.node.zones().policy.durability);
+        (facts.noticed).extend(cut_off.map(|what| (Code::ZoneCutOff, what)));
         let lost = self.node.overdue_loss();
         facts
             .noticed
@@ -127,6 +129,7 @@ impl StatusReporter {
             members: &members,
             has_leader: self.consensus.leader().is_some(),
             copies,
+            ack_copies: self.node.zones().policy.copies,
         };
         let (mut findings, works) = findings::of_cluster(facts);
         let keys = self.access.client_keys();

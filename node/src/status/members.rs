@@ -1,11 +1,14 @@
 //! The cluster and each of its members, as the admin API shows them.
 
 use crate::status::StatusReporter;
-use crate::status::{REPORT_DEADLINE, count, lag_ms_of};
+use crate::status::{count, lag_ms_of};
 use ::cluster::findings::Code;
+use ::cluster::timing::REPORT_DEADLINE;
+use ::cluster::zones::Durability;
 use ::cluster::{NodeId, control};
 use api::database::{
-    Addresses, ClusterSettings, Member, NodeFigures, NodeState, NodeView, Shortfall, Speaks,
+    AckScope, Addresses, ClusterSettings, Member, NodeFigures, NodeState, NodeView, Shortfall,
+    Speaks,
 };
 use futures_util::future::join_all;
 use model::Stamp;
@@ -21,6 +24,7 @@ impl StatusReporter {
             .flatten()
             .map(|(node, member)| self.member(*node, member));
         let standing = self.node.standing(Stamp::MAX);
+        let policy = state.ack_policy();
         api::database::Cluster {
             cluster_id: state.cluster().map(|cluster| cluster.to_string()),
             epoch: self.node.epoch().0,
@@ -35,7 +39,15 @@ impl StatusReporter {
                 agents_open: !standing.admission.is_closed,
                 default_lens: standing.lenses.default_lens.as_str().to_owned(),
                 lens_version: standing.lenses.version.number(),
+                ack: match policy.durability {
+                    Durability::Nodes => AckScope::Nodes,
+                    Durability::Zones => AckScope::Zones,
+                    Durability::Local => AckScope::Local,
+                },
+                ack_copies: policy.copies,
+                zone_lag_max_s: policy.zone_lag_max_s,
             },
+            survives: self.survives(),
             moves: self.consensus.moves(),
             candidates: self.consensus.waiting_nodes(),
         }
@@ -56,9 +68,10 @@ impl StatusReporter {
                 };
                 // Findings go by the noted reports, and must not contradict these figures.
                 if let Ok(report) = &report {
+                    let is_remote = self.node.zones().topology.is_remote(*node);
                     self.node
                         .reports
-                        .note(*node, report.clone(), self.node.now());
+                        .note(*node, report.clone(), is_remote, self.node.now());
                 }
                 (*node, member, report.ok())
             });
@@ -116,6 +129,7 @@ impl StatusReporter {
                 .node
                 .table()
                 .map_or(0, |table| count(table.homes_of(node))),
+            is_voter: self.consensus.voters().contains(&node),
             is_draining: self
                 .node
                 .control_state()

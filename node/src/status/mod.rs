@@ -8,6 +8,7 @@ mod members;
 mod polling;
 mod report;
 mod trouble;
+mod zones;
 
 use crate::access::ClientAccess;
 use crate::consensus::ConsensusMember;
@@ -16,10 +17,6 @@ use crate::replica::LocalReplica;
 use ::cluster::NodeId;
 use proto::NodeReport;
 use std::sync::Arc;
-use std::time::Duration;
-
-/// How long a member may take to send its report.
-const REPORT_DEADLINE: Duration = Duration::from_millis(500);
 
 /// Reports on this node and its cluster, to other members and to operators.
 #[derive(Debug)]

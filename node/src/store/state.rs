@@ -216,6 +216,12 @@ impl NodeState {
         Millis::from(self.clock.monotonic()).0 >= self.idle_from_ms.load(Ordering::Relaxed)
     }
 
+    /// For how long no request has come, or else how long the node has run.
+    pub(crate) fn idle_for(&self) -> Millis {
+        let idle_from = Millis(self.idle_from_ms.load(Ordering::Relaxed));
+        Millis::from(self.clock.monotonic() + IDLE_AFTER) - idle_from
+    }
+
     /// Notes the position up to which the store can be read.
     pub(crate) fn note_stored(&self, until: LogPosition) {
         self.stored

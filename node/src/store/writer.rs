@@ -507,6 +507,7 @@ impl StoreWriterTask {
         appended: AppendOutcome,
     ) -> Result<WriteReceipt, SubmitError> {
         let durable = |stamp| DurableRecord {
+            scope: None,
             copies: 1,
             received_at: stamp,
         };
@@ -538,6 +539,7 @@ impl StoreWriterTask {
         let outcome = match self.reader.get(&sent.id) {
             Ok(IdLookup::Absent | IdLookup::Damaged(_)) => SubmitOutcome::WouldCreate,
             Ok(IdLookup::Found(record)) => SubmitOutcome::Exists(DurableRecord {
+                scope: None,
                 copies: 1,
                 received_at: record.stamp(),
             }),

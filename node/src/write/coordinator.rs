@@ -6,15 +6,19 @@
 //! answer does not stop the write.
 
 use crate::lock;
+use crate::rpc::CallError;
 use crate::rpc::encoding::{EncodedRecords, StampedRecord};
 use crate::store::local::WritePermit;
 use crate::store::verifier::SubmitResults;
 use crate::write::WriteCoordinator;
+use crate::write::durability::WriteGoal;
+use crate::write::fan_out::ZoneCall;
 use crate::write::group_commit::BATCH_WRITES_MAX;
 use crate::write::replies::WriteReplies;
 use crate::write::routing::RoutingTable;
 use ::cluster::placement::HomeRoute;
 use ::cluster::replication::write::{Input, Output, Settings, Write, WriteTargets};
+use ::cluster::zones::Durability;
 use ::cluster::{NodeId, TableEpoch};
 use api::database::{
     AckLevel, DurableRecord, SubmitError, SubmitOutcome, SubmitTerms, WriteReceipt,
@@ -52,7 +56,7 @@ type PlacedResults = Zip<IntoIter<usize>, IntoIter<Result<WriteReceipt, SubmitEr
 type StoreAnswer = (
     TableEpoch,
     NodeId,
-    Result<Vec<proto::StoreVerdict>, crate::rpc::CallError>,
+    Result<Vec<proto::StoreVerdict>, CallError>,
 );
 
 /// Times a store call to an owner. It is dropped when the owner has answered, or when the write no
@@ -60,6 +64,7 @@ type StoreAnswer = (
 struct TimedStore<'a> {
     writes: &'a WriteCoordinator,
     owner: NodeId,
+    /// Later by the distance of the owner, which the write allows for by itself.
     began: Duration,
 }
 
@@ -98,6 +103,7 @@ impl WriteCoordinator {
         self.node
             .must_coordinate()
             .map_err(|what| SubmitError::NotReady { what })?;
+        self.must_offer(terms.ack)?;
         {
             let _under_way = self.replica.health.under_way();
             if self.node.is_alone() {
@@ -212,6 +218,7 @@ impl WriteCoordinator {
         ack: AckLevel,
         permits: Arc<[WritePermit]>,
     ) -> Result<impl Stream<Item = PlacedResults> + Unpin + use<>, SubmitError> {
+        let goal = self.goal(ack)?;
         let stamps = self.node.store.stamps(records.len()).await?;
         let routing = self.newest_routing();
         let mut groups: BTreeMap<Arc<HomeRoute>, RouteGroup> = BTreeMap::new();
@@ -222,7 +229,7 @@ impl WriteCoordinator {
         }
         let answers = FuturesUnordered::new();
         for (_, RouteGroup { places, records }) in groups {
-            let answer = self.begin(records, ack, Arc::clone(&permits))?;
+            let answer = self.begin(records, goal, Arc::clone(&permits))?;
             answers.push(async move {
                 let lost = |_| vec![Err(SubmitError::Fault); places.len()];
                 let results = answer.await.unwrap_or_else(lost);
@@ -237,43 +244,55 @@ impl WriteCoordinator {
     fn begin(
         self: &Arc<Self>,
         records: Vec<StampedRecord>,
-        ack: AckLevel,
+        goal: WriteGoal,
         permits: Arc<[WritePermit]>,
     ) -> Result<oneshot::Receiver<SubmitResults>, SubmitError> {
         let batch = Arc::new(EncodedRecords::pack(records).ok_or(SubmitError::Fault)?);
         let (reply, answer) = oneshot::channel();
         let this = Arc::clone(self);
         tokio::spawn(async move {
-            this.drive(&batch, ack, reply).await;
+            let backlog = &this.node.zone_state.backlog;
+            let entry = (goal.durability == Durability::Local)
+                .then(|| lock(backlog).add(batch.bytes(), this.node.now()));
+            let is_in_two_zones = this.drive(&batch, goal, reply).await;
             drop(permits);
+            if let Some(entry) = entry {
+                if !is_in_two_zones {
+                    Box::pin(this.resend_to_second_zone(&batch)).await;
+                }
+                lock(backlog).remove(entry);
+            }
         });
         Ok(answer)
     }
 
     /// Drives one write to its end. If a newer placement table appears meanwhile, the write goes on
-    /// by that one.
-    async fn drive(
+    /// by that one. Returns whether two zones have the records.
+    pub(super) async fn drive(
         self: &Arc<Self>,
         batch: &Arc<EncodedRecords>,
-        ack: AckLevel,
+        goal: WriteGoal,
         reply: oneshot::Sender<SubmitResults>,
-    ) {
+    ) -> bool {
         let routing = self.newest_routing();
         let mut epoch = routing.epoch();
         let routes = routes(&routing, batch);
         let [route] = routes.as_slice() else {
-            return self.split(Arc::clone(batch), ack, reply).await;
+            return self.split(Arc::clone(batch), goal, reply).await;
         };
         let mut reply = Some(reply);
         let mut out = Vec::new();
         let mut replies = WriteReplies::new(batch.records());
-        let settings = self.write_settings(ack, routing.copies(), batch);
+        let settings = self.write_settings(goal, routing.copies(), batch);
+        let down = self.replica.asked_last();
+        let mut zone_calls = self.zone_calls((epoch, route), &down, batch);
         let mut machine = Write::start(
             settings,
             WriteTargets {
                 epoch,
                 route,
-                down: &self.replica.asked_last(),
+                down: &down,
+                topology: &self.node.zones().topology,
             },
             self.node.now(),
             &mut out,
@@ -294,6 +313,7 @@ impl WriteCoordinator {
                             (node, model::StoreRole::Owned),
                             epoch,
                             Arc::clone(batch),
+                            zone_calls.remove(&node),
                         ));
                     }
                     Output::Hint { holder } => {
@@ -302,20 +322,26 @@ impl WriteCoordinator {
                             (holder, model::StoreRole::Hint),
                             epoch,
                             Arc::clone(batch),
+                            None,
                         ));
                     }
                     Output::Reply(outcome) => {
-                        self.node.store.count_created(replies.created_assertions());
+                        if !goal.is_resent {
+                            self.node.store.count_created(replies.created_assertions());
+                        }
+                        let scope = self.scope(goal, machine.is_in_two_zones());
                         if let Some(reply) = reply.take() {
                             // The write stands, even if no client waits.
-                            reply.send(replies.answer(outcome, settings.ack)).ok();
+                            reply
+                                .send(replies.answer(outcome, settings.ack, scope))
+                                .ok();
                         }
                     }
                     Output::Refetch(newer) => {
                         awaited = Some(newer);
                         Box::pin(self.node.refetch(newer, None)).await;
                     }
-                    Output::Done => return,
+                    Output::Done => return machine.is_in_two_zones(),
                 }
             }
             let arrived = awaited.take_if(|newer| self.node.epoch() >= *newer);
@@ -325,10 +351,13 @@ impl WriteCoordinator {
                 let [route] = routes.as_slice() else {
                     // If the client has its answer already, anti-entropy brings the owners what
                     // they lack.
-                    let Some(reply) = reply.take() else { return };
-                    return self.split(Arc::clone(batch), ack, reply).await;
+                    let Some(reply) = reply.take() else {
+                        return machine.is_in_two_zones();
+                    };
+                    return self.split(Arc::clone(batch), goal, reply).await;
                 };
                 epoch = routing.epoch();
+                zone_calls.clear();
                 #[cfg(feature = "planted")]
                 planted::reached(planted::Decision::WriteRerouted);
                 machine.reroute(
@@ -336,6 +365,7 @@ impl WriteCoordinator {
                         epoch,
                         route,
                         down: &self.replica.asked_last(),
+                        topology: &self.node.zones().topology,
                     },
                     self.node.now(),
                     &mut out,
@@ -366,22 +396,26 @@ impl WriteCoordinator {
     fn split(
         self: &Arc<Self>,
         batch: Arc<EncodedRecords>,
-        ack: AckLevel,
+        goal: WriteGoal,
         reply: oneshot::Sender<SubmitResults>,
-    ) -> BoxFuture<'static, ()> {
+    ) -> BoxFuture<'static, bool> {
         let this = Arc::clone(self);
         Box::pin(async move {
             let mut verdicts = Vec::with_capacity(batch.records().len());
+            let mut in_two_zones = 0;
             for stamped in batch.records() {
                 let (part, answer) = oneshot::channel();
                 let Some(one) = EncodedRecords::pack(vec![stamped.clone()]).map(Arc::new) else {
                     verdicts.push(Err(SubmitError::Fault));
                     continue;
                 };
-                let ((), answer) = tokio::join!(biased; this.drive(&one, ack, part), answer);
+                let (is_spread, answer) =
+                    tokio::join!(biased; this.drive(&one, goal, part), answer);
+                in_two_zones += usize::from(is_spread);
                 verdicts.extend(answer.unwrap_or_else(|_| vec![Err(SubmitError::Overloaded)]));
             }
             reply.send(verdicts).ok(); // the write stands anyway
+            in_two_zones == batch.records().len()
         })
     }
 
@@ -390,31 +424,36 @@ impl WriteCoordinator {
         (node, role): (NodeId, model::StoreRole),
         epoch: TableEpoch,
         batch: Arc<EncodedRecords>,
+        zone_call: Option<ZoneCall>,
     ) -> StoreAnswer {
+        let topology = &self.node.zones().topology;
         let is_timed = role == model::StoreRole::Owned && is_prompt(&batch);
         let _timed = is_timed.then(|| TimedStore {
             writes: self,
             owner: node,
-            began: self.node.clock.monotonic(),
+            began: self.node.clock.monotonic() + Duration::from(topology.distance(node)),
         });
-        let answer = self
-            .replica
-            .store_at(
-                (node, role),
-                epoch,
-                &batch,
-                self.node.settings.write_deadline,
-            )
-            .await;
+        let store = async {
+            if let Some(call) = zone_call
+                && let Some(verdicts) = call.await
+            {
+                return Ok(verdicts);
+            }
+            let deadline = self.node.settings.write_deadline;
+            (self.replica.store_at((node, role), epoch, &batch, deadline)).await
+        };
+        // The client's balancer should not wait for the deadline before it tries another zone.
+        let answer = tokio::select! {
+            biased;
+            () = self.node.until_zone_is_cut_off(), if topology.is_in_other_zone(node) => {
+                Err(CallError::Deadline)
+            }
+            answer = store => answer,
+        };
         (epoch, node, answer)
     }
 
-    fn write_settings(&self, ack: AckLevel, copies: usize, batch: &EncodedRecords) -> Settings {
-        let ack = match ack {
-            AckLevel::Default => copies.min(2),
-            AckLevel::One => 1,
-            AckLevel::All => copies,
-        };
+    fn write_settings(&self, goal: WriteGoal, copies: usize, batch: &EncodedRecords) -> Settings {
         let longest = self.node.settings.owner_deadline;
         let owner_deadline = if is_prompt(batch) {
             lock(&self.owner_timeout).deadline(longest)
@@ -427,7 +466,8 @@ impl WriteCoordinator {
                 .max(longest)
         };
         Settings {
-            ack,
+            ack: goal.copies.min(copies),
+            durability: goal.durability,
             owner_deadline: owner_deadline.into(),
             write_deadline: self.node.settings.write_deadline.into(),
         }
@@ -440,6 +480,7 @@ impl WriteCoordinator {
             KnownRecord::Absent => SubmitOutcome::WouldCreate,
             KnownRecord::Record(known) => SubmitOutcome::Exists(DurableRecord {
                 copies: 1,
+                scope: None,
                 received_at: known.stamp,
             }),
             KnownRecord::Erased => return Err(SubmitError::Erased),

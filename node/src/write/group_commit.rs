@@ -69,11 +69,13 @@ impl WriteCoordinator {
     }
 
     fn group_commit(&self, ack: AckLevel) -> &GroupCommit {
-        let [default, one, all] = &self.group_commits;
+        let [default, one, all, zones, local] = &self.group_commits;
         match ack {
             AckLevel::Default => default,
             AckLevel::One => one,
             AckLevel::All => all,
+            AckLevel::Zones => zones,
+            AckLevel::Local => local,
         }
     }
 
@@ -82,7 +84,9 @@ impl WriteCoordinator {
         batch: OpenBatch<SingleWrite, WriteResult>,
         ack: AckLevel,
     ) {
-        let (batch, _turn) = self.group_commit(ack).pace.close(batch).await;
+        let (batch, turn) = self.group_commit(ack).pace.close(batch).await;
+        // A batch that waits for the network leaves the node free for the next one.
+        let _turn = turn.filter(|_| !self.node.zones().topology.may_be_remote());
         let batch = batch.into_iter().map(|(write, reply)| (write, Some(reply)));
         let (writes, mut replies): (Vec<_>, Vec<_>) = batch.unzip();
         if let Err(error) = self.commit(writes, ack, &mut replies).await {

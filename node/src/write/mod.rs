@@ -3,6 +3,8 @@
 //! [`cluster::replication::write`] decides which nodes a write waits for.
 
 pub(crate) mod coordinator;
+mod durability;
+mod fan_out;
 mod group_commit;
 pub(crate) mod receipt;
 pub(crate) mod replies;
@@ -15,7 +17,9 @@ use crate::replica::LocalReplica;
 use crate::write::group_commit::GroupCommit;
 use crate::write::routing::RoutingTable;
 use ::cluster::replication::adaptive_timeout::AdaptiveTimeout;
+use api::database::AckLevel;
 use std::sync::{Arc, Mutex};
+use tokio::sync::Semaphore;
 
 /// Stores the writes of clients on as many nodes as they ask for.
 #[derive(Debug)]
@@ -31,7 +35,9 @@ pub(crate) struct WriteCoordinator {
     /// The timeout for owners, from how long they took to sync lately.
     owner_timeout: Mutex<AdaptiveTimeout>,
     /// One for each acknowledgement level.
-    group_commits: [GroupCommit; 3],
+    group_commits: [GroupCommit; AckLevel::ALL.len()],
+    /// Places for writes that are sent again, since no second zone has them.
+    resends: Semaphore,
 }
 
 impl WriteCoordinator {
@@ -50,6 +56,7 @@ impl WriteCoordinator {
             routing: Mutex::new(Arc::new(RoutingTable::of(Arc::default()))),
             owner_timeout: Mutex::default(),
             group_commits: Default::default(),
+            resends: Semaphore::new(durability::RESENDS_MAX),
         }
     }
 }

@@ -6,7 +6,7 @@ use crate::rpc::CallError;
 use crate::rpc::encoding::StampedRecord;
 use ::cluster::NodeId;
 use ::cluster::replication::write::{Input, WriteOutcome as Reached};
-use api::database::{DurableRecord, SubmitError, SubmitOutcome, WriteReceipt};
+use api::database::{AckScope, DurableRecord, SubmitError, SubmitOutcome, WriteReceipt};
 use model::{InputRefusal, RecordBody, RecordId, RefusalCode, Stamp};
 use proto::StoreVerdict;
 use std::cmp::Ordering;
@@ -112,11 +112,12 @@ impl WriteReplies {
             .count() as u64
     }
 
-    /// The answer for a client that asked for `wanted` copies.
+    /// The answer for a client that asked for `wanted` copies. `scope` is where they are.
     pub(crate) fn answer(
         &self,
         reached: Reached,
         wanted: usize,
+        scope: Option<AckScope>,
     ) -> Vec<Result<WriteReceipt, SubmitError>> {
         let copies = match reached {
             Reached::Durable(copies) => Ok(count(copies)),
@@ -128,7 +129,8 @@ impl WriteReplies {
                     .collect();
                 Err(SubmitError::Unavailable {
                     durable: count(durable),
-                    wanted: count(wanted),
+                    // With enough copies, one in a second zone is missing.
+                    wanted: count(wanted.max(durable + 1)),
                     who: if owing.is_empty() {
                         "any further node".to_owned()
                     } else {
@@ -139,7 +141,10 @@ impl WriteReplies {
                 })
             }
         };
-        self.rows.iter().map(|row| row.answer(&copies)).collect()
+        self.rows
+            .iter()
+            .map(|row| row.answer(&copies, scope))
+            .collect()
     }
 }
 
@@ -177,7 +182,11 @@ impl RecordReplies {
         )
     }
 
-    fn answer(&self, copies: &Result<u16, SubmitError>) -> Result<WriteReceipt, SubmitError> {
+    fn answer(
+        &self,
+        copies: &Result<u16, SubmitError>,
+        scope: Option<AckScope>,
+    ) -> Result<WriteReceipt, SubmitError> {
         match self.end {
             Some(WriteRefusal::Erased) => return Err(SubmitError::Erased),
             Some(WriteRefusal::TooLarge) => {
@@ -193,6 +202,7 @@ impl RecordReplies {
         }
         let durable = DurableRecord {
             copies: copies?,
+            scope,
             received_at: self.stamp,
         };
         let outcome = if self.is_known() {
@@ -234,7 +244,10 @@ fn record_that_a_node_has_from_this_write_counts_as_created() {
                 Input::Synced(NodeId(1))
             );
         }
-        let answer = replies.answer(Reached::Durable(2), 2).remove(0).unwrap();
+        let answer = replies
+            .answer(Reached::Durable(2), 2, None)
+            .remove(0)
+            .unwrap();
         matches!(answer.outcome, SubmitOutcome::Created(_))
     };
     assert!(

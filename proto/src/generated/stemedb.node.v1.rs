@@ -2555,6 +2555,28 @@ pub mod data_client {
                 .insert(GrpcMethod::new("stemedb.node.v1.Data", "Store"));
             self.inner.unary(req, path, codec).await
         }
+        /// Has records synced by the receiver, an owner, and by all other owners in its zone.
+        pub async fn store_in_zone(
+            &mut self,
+            request: impl tonic::IntoRequest<super::StoreRequest>,
+        ) -> std::result::Result<tonic::Response<super::StoreReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/stemedb.node.v1.Data/StoreInZone",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("stemedb.node.v1.Data", "StoreInZone"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Asks which ids the receiver has synced as an owner.
         pub async fn confirm(
             &mut self,
@@ -2765,6 +2787,11 @@ pub mod data_server {
             &self,
             request: tonic::Request<super::StoreRequest>,
         ) -> std::result::Result<tonic::Response<super::StoreReply>, tonic::Status>;
+        /// Has records synced by the receiver, an owner, and by all other owners in its zone.
+        async fn store_in_zone(
+            &self,
+            request: tonic::Request<super::StoreRequest>,
+        ) -> std::result::Result<tonic::Response<super::StoreReply>, tonic::Status>;
         /// Asks which ids the receiver has synced as an owner.
         async fn confirm(
             &self,
@@ -2938,6 +2965,49 @@ pub mod data_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = StoreSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/stemedb.node.v1.Data/StoreInZone" => {
+                    #[allow(non_camel_case_types)]
+                    struct StoreInZoneSvc<T: Data>(pub Arc<T>);
+                    impl<T: Data> tonic::server::UnaryService<super::StoreRequest>
+                    for StoreInZoneSvc<T> {
+                        type Response = super::StoreReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StoreRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Data>::store_in_zone(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = StoreInZoneSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -81,6 +81,8 @@ pub enum PlantedBug {
     MarkOfAFormerSpeaker,
     /// A write counts the copy of a stand-in as soon as it is requested.
     StandInCountsWhenAsked,
+    /// A write takes any two nodes for two zones.
+    NodesCountedAsZones,
     /// A read of all owners leaves out the hints on other nodes.
     HintsLeftOutOfAll,
     /// A node that stalled answers as if it had missed nothing.
@@ -129,6 +131,7 @@ impl PlantedBug {
         Self::RulingOnThePast,
         Self::MarkOfAFormerSpeaker,
         Self::StandInCountsWhenAsked,
+        Self::NodesCountedAsZones,
         Self::HintsLeftOutOfAll,
         Self::StallUnnoticed,
         Self::HintsNotCounted,
@@ -169,6 +172,7 @@ impl PlantedBug {
             Self::RulingOnThePast => "ruling_on_the_past",
             Self::MarkOfAFormerSpeaker => "mark_of_a_former_speaker",
             Self::StandInCountsWhenAsked => "stand_in_counts_when_asked",
+            Self::NodesCountedAsZones => "nodes_counted_as_zones",
             Self::HintsLeftOutOfAll => "hints_left_out_of_all",
             Self::StallUnnoticed => "stall_unnoticed",
             Self::HintsNotCounted => "hints_not_counted",

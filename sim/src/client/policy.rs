@@ -9,7 +9,7 @@ use model::{Record, RecordKind};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// How long one attempt may take.
+/// How long one attempt may take on a LAN.
 pub const ATTEMPT_DEADLINE: Duration = Duration::from_millis(250);
 /// The pauses before the second, third and fourth attempt, each on another node. There is no fifth.
 pub const PAUSES: [Duration; 3] = [
@@ -26,6 +26,7 @@ pub async fn write(
     choice: &NodeChoice,
     start: usize,
     record: Record,
+    attempt_deadline: Duration,
     history: &RunHistory,
 ) {
     let path = submit_path(record.body().kind().unwrap_or(RecordKind::Assertion));
@@ -41,7 +42,7 @@ pub async fn write(
         let Some(to) = nodes.get(node) else { break };
         start = (node + 1) % nodes.len();
         let answer = http
-            .ask(*to, HttpRequest::post(path, body.clone()), ATTEMPT_DEADLINE)
+            .ask(*to, HttpRequest::post(path, body.clone()), attempt_deadline)
             .await;
         let ending = answer.map_or(AttemptEnding::Silence, |answer| {
             ending(answer.status, &answer.json())

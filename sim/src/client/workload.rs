@@ -6,7 +6,7 @@
 
 use super::choice::NodeChoice;
 use super::http::HttpClient;
-use super::policy::write;
+use super::policy::{ATTEMPT_DEADLINE, write};
 use super::record_generator::RecordGenerator;
 use crate::chance::SimRng;
 use crate::history::RunHistory;
@@ -31,6 +31,8 @@ pub struct Workload {
     pub subjects: u64,
     /// The longest value in bytes; from 1.
     pub value_bytes_max: u64,
+    /// How long one attempt of a write may take.
+    pub attempt_deadline: Duration,
 }
 
 impl Default for Workload {
@@ -39,6 +41,7 @@ impl Default for Workload {
             every: Duration::from_millis(20),
             subjects: 50,
             value_bytes_max: 400,
+            attempt_deadline: ATTEMPT_DEADLINE,
         }
     }
 }
@@ -78,10 +81,20 @@ pub async fn run(
         let choice = choice.clone();
         let history = history.clone();
         tokio::spawn(async move {
-            let first = write(&http, &nodes, &choice, start, record, &history);
+            let deadline = workload.attempt_deadline;
+            let first = write(&http, &nodes, &choice, start, record, deadline, &history);
             let second = async {
                 if let Some(record) = twice {
-                    write(&http, &nodes, &choice, start + 1, record, &history).await;
+                    write(
+                        &http,
+                        &nodes,
+                        &choice,
+                        start + 1,
+                        record,
+                        deadline,
+                        &history,
+                    )
+                    .await;
                 }
             };
             tokio::join!(biased; first, second);

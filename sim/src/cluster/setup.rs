@@ -112,6 +112,7 @@ impl SimCluster {
                 });
             }
         }
+        separate_zones(&sim, shape, &addresses);
         let fuses = vec![DiskCrash::DropUnsynced; shape.nodes];
         Self {
             sim,
@@ -134,6 +135,22 @@ impl SimCluster {
             control_logs: DiskLooks::default(),
             logs: DiskLooks::default(),
             faults: BTreeSet::new(),
+        }
+    }
+}
+
+/// Delays the packets between nodes that begin in different zones.
+fn separate_zones(sim: &turmoil::Sim<'_>, shape: ClusterShape, addresses: &[IpAddr]) {
+    let one_way = shape.zone_round_trip / 2;
+    let zone = |node| settings(shape, node, addresses).zone;
+    let nodes = || addresses.iter().take(shape.nodes).enumerate();
+    for (one, from) in nodes().filter(|_| !one_way.is_zero()) {
+        for (_, to) in nodes()
+            .skip(one)
+            .filter(|(other, _)| zone(one) != zone(*other))
+        {
+            sim.set_link_latency(*from, *to, one_way);
+            sim.set_link_max_message_latency(*from, *to, one_way + one_way / 5);
         }
     }
 }

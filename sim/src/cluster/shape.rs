@@ -26,6 +26,9 @@ pub struct ClusterShape {
     pub latency_min: Duration,
     /// The longest; most are near the least.
     pub latency_max: Duration,
+    /// The least round trip between nodes of two zones, unless it is zero. Jitter adds up to a
+    /// fifth.
+    pub zone_round_trip: Duration,
     /// How much time each step of the simulation takes: 1 ms, or more where hours are to pass. A
     /// longer step replaces "1 ms" in the two fields before, and no node can be stalled then.
     pub step: Duration,
@@ -44,6 +47,7 @@ impl Default for ClusterShape {
             workload: Workload::default(),
             latency_min: Duration::ZERO,
             latency_max: Duration::from_millis(2),
+            zone_round_trip: Duration::ZERO,
             step: STEP,
             settings: |_, _| {},
         }

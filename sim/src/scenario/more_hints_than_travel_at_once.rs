@@ -38,6 +38,7 @@ fn shape() -> ClusterShape {
         every: Duration::from_millis(4),
         subjects: 1,
         value_bytes_max: 16,
+        ..Workload::default()
     };
     ClusterShape {
         workload,

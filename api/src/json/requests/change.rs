@@ -2,7 +2,8 @@
 
 use super::RequestBody;
 use crate::database::{
-    MembershipChange, NodeName, REPAIR_RATES, REPLICATION_FACTORS, RepairSteering,
+    AckScope, MembershipChange, NodeName, REPAIR_RATES, REPLICATION_FACTORS, RepairSteering,
+    ZONE_LAGS_S,
 };
 use model::RefusalCode::{BadHex, MissingField, OutOfRange, UnknownField, UnknownValue};
 use model::lens::Lens;
@@ -147,6 +148,19 @@ pub struct SettingsChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("evidence"))]
     pub default_lens: Option<String>,
+    /// Where the copies of a write must be before it is acknowledged, if there are several zones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub ack: Option<AckScope>,
+    /// How many nodes must have synced a write before it is acknowledged, if as many store it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, minimum = 2, maximum = 7)]
+    pub ack_copies: Option<u8>,
+    /// How many seconds a locally acknowledged write may be in one zone alone before that zone
+    /// refuses writes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, minimum = 5, maximum = 3600)]
+    pub zone_lag_max_s: Option<u16>,
 }
 
 impl RequestBody for SettingsChange {
@@ -156,9 +170,13 @@ impl RequestBody for SettingsChange {
     const EXPECTED: &[(&str, &str)] = &[
         (
             "body",
-            "`replication_factor`, `tiers_open`, `agents_open` or `default_lens`",
+            "`replication_factor`, `tiers_open`, `agents_open`, `default_lens`, `ack`, \
+             `ack_copies` or `zone_lag_max_s`",
         ),
         ("replication_factor", "a whole number from 2 to 7"),
+        ("ack", "`zones`, `local` or `nodes`"),
+        ("ack_copies", "a whole number from 2 to 7"),
+        ("zone_lag_max_s", "a whole number from 5 to 3600"),
         (
             "default_lens",
             "a lens that picks a winner, such as `evidence` or `authority`",
@@ -171,6 +189,14 @@ impl RequestBody for SettingsChange {
         }
         if (self.replication_factor).is_some_and(|copies| !REPLICATION_FACTORS.contains(&copies)) {
             return Err(Self::refuse(OutOfRange, "replication_factor"));
+        }
+        let is_factor =
+            |copies| NonZeroU8::new(copies).is_some_and(|it| REPLICATION_FACTORS.contains(&it));
+        if !self.ack_copies.is_none_or(is_factor) {
+            return Err(Self::refuse(OutOfRange, "ack_copies"));
+        }
+        if (self.zone_lag_max_s).is_some_and(|seconds| !ZONE_LAGS_S.contains(&seconds)) {
+            return Err(Self::refuse(OutOfRange, "zone_lag_max_s"));
         }
         let lens = self.default_lens.as_deref().map(|word| {
             let lens = Lens::from_word(word).filter(|lens| lens.rule.picks_winner());

@@ -12,9 +12,9 @@ use utoipa::{IntoParams, ToSchema};
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "describes what `ack` reads")]
 pub(crate) struct WriteParameters {
-    /// How many copies must be durable: `1`, `all`, or `default`, which is two, or one where only
-    /// one is kept.
-    #[param(pattern = "^(default|1|all)$")]
+    /// How many copies must be durable: `1`, `all`, or `default`, which the cluster's settings
+    /// define. `zones` asks for the default number in two zones, `local` in the node's own.
+    #[param(pattern = "^(default|1|all|zones|local)$")]
     ack: Option<String>,
     /// Whether the receipt reports the effect of the record: whether it counts, why not if it does
     /// not, and what it replaces. This costs a read of what the record is about.
@@ -29,9 +29,9 @@ pub(crate) struct WriteParameters {
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "describes what `ack` reads")]
 pub(crate) struct StreamParameters {
-    /// How many copies must be durable: `1`, `all`, or `default`, which is two, or one where only
-    /// one is kept.
-    #[param(pattern = "^(default|1|all)$")]
+    /// How many copies must be durable: `1`, `all`, or `default`, which the cluster's settings
+    /// define. `zones` asks for the default number in two zones, `local` in the node's own.
+    #[param(pattern = "^(default|1|all|zones|local)$")]
     ack: Option<String>,
 }
 

@@ -6,7 +6,9 @@
 use super::scrape::ScrapedMetrics;
 use crate::client::access_key::is_here;
 use crate::output::text::{grouped, span};
-use api::database::{ClusterGlance, NodeReport, ReportedFinding, ReportedSeverity};
+use api::database::{
+    ClusterGlance, NodeReport, ReportedFinding, ReportedSeverity, SurvivedFailures,
+};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
@@ -112,6 +114,18 @@ pub(super) fn score(checks: &[DoctorCheck]) -> u32 {
         (points + check.points(), most + check.points_max)
     });
     (points * 100).checked_div(points_max).unwrap_or(100)
+}
+
+/// What the loss of a zone would cost, if anything. It is worth no points, so that an upgrade
+/// lowers no score that a script requires.
+pub(super) fn of_zones(survives: &SurvivedFailures) -> Option<DoctorCheck> {
+    Some(DoctorCheck {
+        name: "zones".into(),
+        points_max: 0,
+        verdict: CheckVerdict::Fair,
+        finding: survives.zone_risk.clone()?,
+        remedy: survives.remedy.clone()?.into(),
+    })
 }
 
 /// Good up to one value, fair up to another.

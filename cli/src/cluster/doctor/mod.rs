@@ -12,7 +12,9 @@ use crate::client::typed::get;
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::harmless;
-use api::database::{ClusterGlance, NodeReport, NodeReports, ReportedFinding, StatusReport};
+use api::database::{
+    ClusterGlance, NodeReport, NodeReports, ReportedFinding, StatusReport, SurvivedFailures,
+};
 use checks::{CheckVerdict, DoctorCheck, FiringAlert, score};
 use scrape::ScrapedMetrics;
 use serde_json::{Value, json};
@@ -59,7 +61,7 @@ impl DoctorCommand {
         admin: &NodeClient,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let subjects = self.examine(admin)?;
+        let (subjects, survives) = self.examine(admin)?;
         let lowest = subjects
             .iter()
             .map(|subject| score(&subject.checks))
@@ -67,8 +69,11 @@ impl DoctorCommand {
             .unwrap_or(0);
         if console.is_json {
             let subjects: Vec<_> = subjects.iter().map(CheckedSubject::to_json).collect();
-            console.json(&json!({"score": lowest, "subjects": subjects}))?;
+            console.json(&json!({"score": lowest, "subjects": subjects, "survives": survives}))?;
         } else {
+            if let Some(SurvivedFailures { summary, .. }) = &survives {
+                console.line(format_args!("the cluster survives {}", harmless(summary)))?;
+            }
             print(&subjects, lowest, self.all, console)?;
         }
         match self.min.filter(|min| lowest < *min) {
@@ -79,7 +84,10 @@ impl DoctorCommand {
         }
     }
 
-    fn examine(&self, admin: &NodeClient) -> Result<Vec<CheckedSubject>, CommandFailure> {
+    fn examine(
+        &self,
+        admin: &NodeClient,
+    ) -> Result<(Vec<CheckedSubject>, Option<SurvivedFailures>), CommandFailure> {
         let figures: StatusReport = get(admin, "/v1/admin/status")?;
         let NodeReports { nodes } = get(admin, "/v1/admin/nodes")?;
         let findings = figures.findings.ok_or_else(|| {
@@ -99,12 +107,13 @@ impl DoctorCommand {
                 (Some(firing(&prometheus)?), expiry(&prometheus)?)
             }
         };
-        Ok(judged(
+        let subjects = judged(
             (&cluster, &findings),
             &nodes,
             &scrapes,
             (alerts.as_deref(), expires_in),
-        ))
+        );
+        Ok((subjects, cluster.survives))
     }
 }
 
@@ -171,6 +180,7 @@ fn judged(
 ) -> Vec<CheckedSubject> {
     let answering: Vec<_> = scrapes.iter().flatten().collect();
     let mut whole = checks::of_cluster(cluster, nodes, &answering);
+    whole.extend(cluster.survives.as_ref().and_then(checks::of_zones));
     whole.extend(checks::of_watchers(alerts, expires_in));
     let about = |node: Option<&String>| {
         let about = findings

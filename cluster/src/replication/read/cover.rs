@@ -1,5 +1,6 @@
 //! Finds a few owners that together hold all homes, for queries without a subject.
 
+use super::OTHER_ZONE_US;
 use crate::id::NodeId;
 use crate::placement::PlacementTable;
 use model::Home;
@@ -24,7 +25,8 @@ pub struct ReadCover {
 /// Repeatedly takes the node that answers for the most homes left. The result is small, if not
 /// always the smallest (Chvátal, "A Greedy Heuristic for the Set-Covering Problem", 1979). Ties go
 /// to the lower latency, then to the lower id. A home with an eligible owner never goes to another
-/// one. Cost: homes times copies times nodes chosen.
+/// one, nor to another zone if that owner is in this one. Cost: homes times copies times nodes
+/// chosen.
 pub fn cover(
     table: &PlacementTable,
     homes: impl IntoIterator<Item = Home>,
@@ -35,11 +37,15 @@ pub fn cover(
         left: homes.into_iter().collect(),
         ..ReadCover::default()
     };
-    for is_eligible in [true, false] {
+    for (is_eligible, latency_us_max) in
+        [(true, OTHER_ZONE_US), (true, u64::MAX), (false, u64::MAX)]
+    {
+        let mut near = table.nodes();
+        near.retain(|node| latency_us(*node) <= latency_us_max);
         while let Some((node, homes)) = most_useful(
             table,
             &cover.left,
-            |n, h| eligibility(n, h) == Some(is_eligible),
+            |n, h| near.contains(&n) && eligibility(n, h) == Some(is_eligible),
             &latency_us,
         ) {
             cover.left.retain(|home| !homes.contains(home));

@@ -12,6 +12,9 @@ pub use cover::{ReadCover, cover};
 
 use crate::id::{NodeId, TableEpoch};
 
+/// What is added to the latency of a node in another zone, so that the own zone is asked first.
+pub const OTHER_ZONE_US: u64 = 1 << 32;
+
 /// A node that can be asked about a home.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReadReplica {

@@ -9,6 +9,9 @@
 //! leaving a home in transit are sent the record as well, and count only once no other stand-in is
 //! left.
 //!
+//! If zones count, it also asks nodes until two zones have the record. For a local acknowledgement
+//! it asks stand-ins in the coordinator's zone too, and replies without waiting for the second.
+//!
 //! Invariants: every write replies exactly once and is done exactly once, in this order; a reply
 //! counts different nodes that have synced, under any table; no node is asked twice under one
 //! table; as long as a node is left to ask, there is a hint, synced or in flight, for every owner
@@ -19,14 +22,19 @@ mod tests;
 
 use crate::id::{Millis, NodeId, TableEpoch};
 use crate::placement::HomeRoute;
+use crate::timing::hedge_allowance;
+use crate::zones::{Durability, Topology};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 /// The timeouts of a write, and the copies that it needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Settings {
     /// How many different nodes must have synced before the client gets its answer; at least 1.
     pub ack: usize,
-    /// How long to wait for a node before the next one is asked.
+    /// Where these nodes must be.
+    pub durability: Durability,
+    /// How long to wait for a near node before the next one is asked.
     pub owner_deadline: Millis,
     /// The longest time that the client waits.
     pub write_deadline: Millis,
@@ -41,6 +49,8 @@ pub struct WriteTargets<'a> {
     pub route: &'a HomeRoute,
     /// Nodes that are believed to be down, which are asked last.
     pub down: &'a BTreeSet<NodeId>,
+    /// The zones and distances of the nodes.
+    pub topology: &'a Arc<Topology>,
 }
 
 /// What has happened to a write.
@@ -95,8 +105,9 @@ pub struct Write {
     settings: Settings,
     reply_by: Millis,
     owners: BTreeSet<NodeId>,
-    /// Nodes that can still be asked, the next first.
-    candidates: VecDeque<NodeId>,
+    topology: Arc<Topology>,
+    /// Nodes that can still be asked, the most promising first.
+    candidates: VecDeque<(CandidateRank, NodeId)>,
     /// Nodes that were asked and have not answered, each with its deadline; `None` once it is late.
     waiting: BTreeMap<NodeId, Option<Millis>>,
     durable: BTreeSet<NodeId>,
@@ -111,6 +122,14 @@ pub struct Write {
     ahead: TableEpoch,
     replied: bool,
     done: bool,
+}
+
+/// How promising a node is; the least is asked first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct CandidateRank {
+    is_down: bool,
+    /// 0 for an owner, 1 for a stand-in, 2 for a node that is leaving the home.
+    role: u8,
 }
 
 impl Write {
@@ -128,6 +147,7 @@ impl Write {
             },
             reply_by: now + settings.write_deadline,
             owners: BTreeSet::new(),
+            topology: Arc::clone(targets.topology),
             candidates: VecDeque::new(),
             waiting: BTreeMap::new(),
             durable: BTreeSet::new(),
@@ -152,8 +172,9 @@ impl Write {
         }
         self.ahead = targets.epoch;
         self.owners = targets.route.owners.iter().copied().collect();
+        self.topology = Arc::clone(targets.topology);
         self.candidates = by_hope(targets)
-            .filter(|node| !self.durable.contains(node))
+            .filter(|(_, node)| !self.durable.contains(node))
             .collect();
         self.waiting.clear();
         let leaving = targets
@@ -178,11 +199,11 @@ impl Write {
             Input::Synced(node) if self.leaves(node) => drop(self.leaving.insert(node, true)),
             Input::Failed(node) if self.leaves(node) => {
                 self.leaving.remove(&node);
-                self.candidates.retain(|candidate| *candidate != node);
+                self.candidates.retain(|(_, candidate)| *candidate != node);
             }
             Input::Synced(node) => {
                 self.waiting.remove(&node);
-                self.candidates.retain(|candidate| *candidate != node);
+                self.candidates.retain(|(_, candidate)| *candidate != node);
                 self.durable.insert(node);
             }
             Input::Failed(node) => drop(self.waiting.remove(&node)),
@@ -216,6 +237,20 @@ impl Write {
         next.filter(|_| !self.done)
     }
 
+    /// Whether nodes in two zones have synced the record.
+    pub fn is_in_two_zones(&self) -> bool {
+        self.are_in_two_zones(self.durable.iter().copied())
+    }
+
+    fn are_in_two_zones(&self, nodes: impl Iterator<Item = NodeId>) -> bool {
+        #[cfg(feature = "planted")]
+        if planted::is(planted::PlantedBug::NodesCountedAsZones) {
+            return nodes.count() >= 2;
+        }
+        let mut zones = nodes.filter_map(|node| self.topology.zone(node));
+        (zones.next()).is_some_and(|first| zones.any(|zone| zone != first))
+    }
+
     /// Requests the newer table, once for each epoch.
     ///
     /// The node that refused keeps its deadline. If the table arrives before that, the node is
@@ -233,8 +268,7 @@ impl Write {
         }
         self.ask(now, out);
         self.reply(now, out);
-        if self.replied && (self.copies_for_owners() >= self.owners.len() || self.is_exhausted(now))
-        {
+        if self.replied && (self.is_complete() || self.is_exhausted(now)) {
             self.done = true;
             out.push(Output::Done);
         }
@@ -242,16 +276,16 @@ impl Write {
 
     /// Asks further nodes until enough answers are expected.
     fn ask(&mut self, now: Millis, out: &mut Vec<Output>) {
-        while self.wants_more() {
-            let Some(node) = self.candidates.pop_front() else {
-                return;
-            };
+        while let Some((_, node)) =
+            (self.next_candidate()).and_then(|at| self.candidates.remove(at))
+        {
             let sent = self.leaving.remove(&node);
             if sent == Some(true) {
                 self.durable.insert(node);
             } else {
-                self.waiting
-                    .insert(node, Some(now + self.settings.owner_deadline));
+                let allowance = hedge_allowance(self.topology.distance(node));
+                let deadline = now + self.settings.owner_deadline + allowance;
+                self.waiting.insert(node, Some(deadline));
             }
             if self.owners.contains(&node) {
                 out.push(Output::Store(node));
@@ -268,6 +302,54 @@ impl Write {
         }
     }
 
+    /// The place among the candidates of the next node to ask, if one is needed.
+    fn next_candidate(&self) -> Option<usize> {
+        let topology = &self.topology;
+        let is_own = |node: &NodeId| !topology.is_in_other_zone(*node);
+        let is_new = |node| (self.expected()).all(|it| topology.zone(it) != topology.zone(node));
+        let candidates = || self.candidates.iter().copied();
+        if self.wants_more() {
+            // A hint in the zone of the missing owner, or else here, crosses the distance once.
+            let best = (candidates().enumerate())
+                .min_by_key(|(_, (rank, node))| (*rank, !is_new(*node), !is_own(node)));
+            return best.map(|(at, _)| at);
+        }
+        let Settings {
+            ack, durability, ..
+        } = self.settings;
+        let lacks_own = durability == Durability::Local
+            && !self.replied
+            && self.expected().filter(is_own).count() < ack;
+        let lacks_zone = durability != Durability::Nodes && !self.are_in_two_zones(self.expected());
+        candidates().position(|(rank, node)| {
+            (lacks_own && is_own(&node) && !rank.is_down) || (lacks_zone && is_new(node))
+        })
+    }
+
+    /// The nodes that were asked and are not late.
+    fn in_time(&self) -> impl Iterator<Item = NodeId> {
+        (self.waiting.iter()).filter_map(|(node, deadline)| deadline.map(|_| *node))
+    }
+
+    /// Those, and the nodes that have synced.
+    fn expected(&self) -> impl Iterator<Item = NodeId> {
+        self.durable.iter().copied().chain(self.in_time())
+    }
+
+    /// Whether the record has all its copies. Hints for a local acknowledgement replace no owner
+    /// that is still in time.
+    fn is_complete(&self) -> bool {
+        self.copies_for_owners() >= self.owners.len()
+            && (self.settings.durability == Durability::Nodes
+                || (self.is_in_two_zones() && !self.in_time().any(|it| self.owners.contains(&it))))
+    }
+
+    /// Whether the client's answer can rest on these nodes.
+    fn suffice(&self, nodes: impl Iterator<Item = NodeId> + Clone) -> bool {
+        nodes.clone().count() >= self.settings.ack
+            && (self.settings.durability != Durability::Zones || self.are_in_two_zones(nodes))
+    }
+
     /// Whether a node was sent the record only because it is leaving the home, and does not count
     /// yet.
     fn leaves(&self, node: NodeId) -> bool {
@@ -276,7 +358,7 @@ impl Write {
 
     /// Whether the copies made and expected are too few, for the owners or for the client.
     fn wants_more(&self) -> bool {
-        let in_time = self.waiting.values().flatten().count();
+        let in_time = self.in_time().count();
         let owners = self.copies_for_owners() + in_time < self.owners.len();
         let client = !self.replied && self.durable.len() + in_time < self.settings.ack;
         owners || client
@@ -284,10 +366,11 @@ impl Write {
 
     fn reply(&mut self, now: Millis, out: &mut Vec<Output>) {
         let durable = self.durable.len();
-        let possible = durable + self.waiting.len() + self.candidates.len();
-        let outcome = if durable >= self.settings.ack {
+        let possible = self.durable.iter().chain(self.waiting.keys());
+        let possible = possible.chain(self.candidates.iter().map(|(_, node)| node));
+        let outcome = if self.suffice(self.durable.iter().copied()) {
             WriteOutcome::Durable(durable)
-        } else if possible < self.settings.ack || now >= self.reply_by {
+        } else if !self.suffice(possible.copied()) || now >= self.reply_by {
             #[cfg(feature = "planted")]
             planted::reached(planted::Decision::WriteUnavailable);
             WriteOutcome::Unavailable { durable }
@@ -311,21 +394,25 @@ impl Write {
     /// Whether no node is left to ask, and late ones have had as much time as the client.
     fn is_exhausted(&self, now: Millis) -> bool {
         let all_late = self.waiting.values().all(Option::is_none) && now >= self.reply_by;
-        self.candidates.is_empty() && (self.waiting.is_empty() || all_late)
+        self.next_candidate().is_none() && (self.waiting.is_empty() || all_late)
     }
 }
 
 /// All nodes, the most promising first: owners, stand-ins, leaving nodes, and then those believed
 /// to be down in the same order.
-fn by_hope(targets: WriteTargets<'_>) -> impl Iterator<Item = NodeId> {
+fn by_hope(targets: WriteTargets<'_>) -> impl Iterator<Item = (CandidateRank, NodeId)> {
     let HomeRoute {
         owners,
         leaving,
         stand_ins,
     } = targets.route;
-    let all = move || owners.iter().chain(stand_ins).chain(leaving).copied();
-    let is_down = move |node: &NodeId| targets.down.contains(node);
-    all()
-        .filter(move |node| !is_down(node))
-        .chain(all().filter(is_down))
+    [false, true].into_iter().flat_map(move |is_down| {
+        (0..)
+            .zip([owners, stand_ins, leaving])
+            .flat_map(move |(role, nodes)| {
+                let nodes =
+                    (nodes.iter()).filter(move |node| targets.down.contains(node) == is_down);
+                nodes.map(move |node| (CandidateRank { is_down, role }, *node))
+            })
+    })
 }

@@ -3,7 +3,9 @@
 //! It knows addresses, connections and deadlines. Its callers decide which node to call, and what a
 //! failure leads to.
 
+mod paths;
 mod relay;
+mod stores;
 
 use super::certificate::ShownKey;
 use super::conversation::SyncStream;
@@ -11,13 +13,11 @@ use super::credentials::{CallDemand, Credentials};
 use super::error::CallError;
 use super::latency::PeerLatency;
 use super::pages::PageStream;
-use crate::rpc::channels::{FOLLOWED_MAX, PeerChannels, STREAMS_MAX, channel};
+use crate::rpc::channels::{FOLLOWED_MAX, KeepAlive, PeerChannels, STREAMS_MAX, channel};
 use crate::rpc::client::RpcClient;
 use crate::rpc::scan_stream::ScanStream;
-use crate::rpc::store_batcher::StoreBatcher;
 use crate::world::World;
 use cluster::{NodeId, NodeKey, TableEpoch};
-use model::StoreRole;
 use proto::limits::MESSAGE_BYTES_MAX;
 use proto::wire::control_client::ControlClient;
 use proto::wire::data_client::DataClient;
@@ -28,8 +28,8 @@ use proto::{
     BequeathReply, BequeathRequest, BodiesPage, BodiesRequest, CompareRequest, ConfirmReply,
     ConfirmRequest, FetchReply, FetchRequest, FindReply, FindRequest, FollowPage, FollowRequest,
     GreetReply, GreetRequest, Message, NodeReport, ProposeReply, ProposeRequest, RaftReply,
-    RaftRequest, ReportRequest, SalvagedRecords, ScanPage, ScanRequest, StoreReply, TableReply,
-    TableRequest, WireRecord, wire,
+    RaftRequest, ReportRequest, SalvagedRecords, ScanPage, ScanRequest, TableReply, TableRequest,
+    wire,
 };
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -62,8 +62,8 @@ struct RpcPeer {
     channels: PeerChannels,
     streams: Arc<Semaphore>,
     followed: Arc<Semaphore>,
-    owned: StoreBatcher,
-    hints: StoreBatcher,
+    stores: stores::PeerStores,
+    is_in_other_zone: bool,
     questions: relay::QuestionBatcher,
     latency: PeerLatency,
 }
@@ -95,10 +95,8 @@ impl RpcPeers {
             .get(&node)
             .is_none_or(|peer| peer.client.address != address)
         {
-            known.insert(
-                node,
-                Arc::new(RpcPeer::at(self.client(address, Some(node)), &self.0.world)),
-            );
+            let peer = RpcPeer::at(self.client(address, Some(node)), &self.0.world, false);
+            known.insert(node, Arc::new(peer));
         }
     }
 
@@ -154,19 +152,12 @@ impl RpcPeers {
         request: GreetRequest,
         deadline: Duration,
     ) -> Result<GreetReply, CallError> {
-        let shown = ShownKey::default();
-        let channel = channel(
-            address,
-            &self.0.world.network,
-            self.0.credentials.seal(None, shown.clone()).as_ref(),
-        );
+        let client = self.client(address, None);
+        let shown = client.shown.clone();
+        let channel = connect(&client, &self.0.world, KeepAlive::Never);
         let send = |wire| {
             let mut stub = control(&channel);
             async move { stub.greet(wire).await }
-        };
-        let client = RpcClient {
-            shown: shown.clone(),
-            ..self.client(address, None)
         };
         let reply: GreetReply = client
             .ask("greet", CallDemand::Greeting, deadline, request, send)
@@ -200,9 +191,8 @@ impl RpcPeers {
                 .max_decoding_message_size(MESSAGE_BYTES_MAX);
             async move { stub.call(wire).await }
         };
-        peer.client
-            .ask("raft", CallDemand::Member, deadline, request, send)
-            .await
+        let ask = (peer.client).ask("raft", CallDemand::Member, deadline, request, send);
+        self.sampled(&peer, ask).await
     }
 
     /// Asks for the control state.
@@ -258,9 +248,8 @@ impl RpcPeers {
             let mut stub = control(&peer.channels.control);
             async move { stub.report(wire).await }
         };
-        peer.client
-            .ask("report", CallDemand::Member, deadline, ReportRequest, send)
-            .await
+        let ask = (peer.client).ask("report", CallDemand::Member, deadline, ReportRequest, send);
+        self.sampled(&peer, ask).await
     }
 
     /// Asks which version a node's log was raised to. A node that does not speak
@@ -323,29 +312,6 @@ impl RpcPeers {
                 "{found} answers on {asked} records"
             ))),
         }
-    }
-
-    /// Has a node sync records, at least one, which were routed by the table of `epoch`. A node
-    /// that uses another table refuses them. They are sent together with other records for that
-    /// node. After an error, [`CallError::nothing_was_done`] applies to each record by itself.
-    ///
-    /// # Errors
-    ///
-    /// [`CallError`].
-    pub async fn store(
-        &self,
-        to: NodeId,
-        role: StoreRole,
-        epoch: TableEpoch,
-        records: Vec<WireRecord>,
-        deadline: Duration,
-    ) -> Result<StoreReply, CallError> {
-        let peer = self.peer(to)?;
-        let gather = match role {
-            StoreRole::Owned => &peer.owned,
-            StoreRole::Hint => &peer.hints,
-        };
-        gather.store(epoch, records, deadline).await
     }
 
     /// Asks which of these records a node has synced as an owner. The answer has an entry for each
@@ -448,8 +414,13 @@ impl RpcPeers {
             routed_by: Some(epoch),
             ..peer.client.clone()
         };
+        // The stream stays open, and would have a shared connection pinged all the time.
+        let channel = match peer.is_in_other_zone {
+            true => connect(&client, &self.0.world, KeepAlive::Never),
+            false => peer.channels.bulk.clone(),
+        };
         let send = |first: wire::Ask| {
-            let mut stub = data(&peer.channels.bulk);
+            let mut stub = data(&channel);
             async move {
                 let (asks, questions) = mpsc::channel(1);
                 asks.try_send(first)
@@ -556,6 +527,7 @@ impl RpcPeers {
             newer_table: self.0.newer_table.clone(),
             refused: Arc::clone(&self.0.refused),
             answers: Arc::default(),
+            link: Arc::default(),
         }
     }
 
@@ -575,37 +547,13 @@ impl RpcPeers {
 }
 
 impl RpcPeer {
-    fn at(client: RpcClient, world: &World) -> Self {
-        let seal = client.credentials.seal(client.to, client.shown.clone());
-        let channels = PeerChannels::to(client.address, &world.network, seal.as_ref());
-        let gather = |role| {
-            let client = client.clone();
-            let bulk = channels.bulk.clone();
-            StoreBatcher::start(&world.tasks, role, move |epoch, request, deadline| {
-                let client = RpcClient {
-                    routed_by: Some(epoch),
-                    ..client.clone()
-                };
-                let bulk = bulk.clone();
-                async move {
-                    let send = |wire| {
-                        let mut stub = data(&bulk);
-                        async move { stub.store(wire).await }
-                    };
-                    client
-                        .ask::<_, StoreReply, _>(
-                            "store",
-                            CallDemand::Member,
-                            deadline,
-                            request,
-                            send,
-                        )
-                        .await
-                }
-            })
+    fn at(client: RpcClient, world: &World, is_in_other_zone: bool) -> Self {
+        let keep_alive = match is_in_other_zone {
+            true => KeepAlive::DuringCalls,
+            false => KeepAlive::Always,
         };
-        let owned = gather(StoreRole::Owned);
-        let hints = gather(StoreRole::Hint);
+        let channels = PeerChannels::of(|| connect(&client, world, keep_alive));
+        let stores = stores::PeerStores::start(&client, &channels.bulk, world);
         let places = |max: u32| Arc::new(Semaphore::new(max as usize));
         let streams = places(STREAMS_MAX);
         let followed = places(FOLLOWED_MAX);
@@ -614,8 +562,8 @@ impl RpcPeer {
             channels,
             streams,
             followed,
-            owned,
-            hints,
+            stores,
+            is_in_other_zone,
             questions: relay::QuestionBatcher::default(),
             latency: PeerLatency::default(),
         }
@@ -649,6 +597,16 @@ impl RpcPeer {
             place,
         ))
     }
+}
+
+fn connect(client: &RpcClient, world: &World, keep_alive: KeepAlive) -> Channel {
+    let seal = client.credentials.seal(client.to, client.shown.clone());
+    channel(
+        (client.address, &client.link),
+        &world.network,
+        seal.as_ref(),
+        keep_alive,
+    )
 }
 
 fn control(channel: &Channel) -> ControlClient<Channel> {

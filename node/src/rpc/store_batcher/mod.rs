@@ -1,13 +1,15 @@
 //! Batches store requests to one peer: while one message is in flight, further requests queue and
-//! leave together.
+//! leave together. To a peer at a distance, several messages are in flight.
 //!
 //! Only records that were routed by the same placement table share a message. The batcher knows no
 //! connection: it is given a function that sends messages. Every request gets its own verdicts.
 
 use crate::batching::let_batch_grow;
 use crate::rpc::error::CallError;
+use crate::rpc::link::PeerLink;
 use crate::world::NodeTasks;
 use cluster::TableEpoch;
+use cluster::timing::call_allowance;
 use model::StoreRole;
 use proto::limits::{MESSAGE_BYTES_FULL, STORE_RECORDS_MAX};
 use proto::{StoreReply, StoreRequest, WireRecord};
@@ -15,12 +17,16 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 /// The most requests in the queue; further callers wait for room.
 const WAITING_MAX: usize = 1024;
 /// The most bytes of records that are queued or in flight, in units of [`UNIT`].
 const UNITS_MAX: u32 = 32 << 10;
+/// The most messages in flight to a peer at a distance. They are spread over a round trip, so a
+/// request waits for at most such a part of one.
+const PIPELINED_MAX: u8 = 16;
 /// The unit in which room for bytes is counted.
 const UNIT: usize = 1 << 10;
 const _: () = assert!(
@@ -34,6 +40,7 @@ const _: () = assert!(
 pub(crate) struct StoreBatcher {
     waiting: mpsc::Sender<PendingStore>,
     room: Arc<Semaphore>,
+    link: Arc<PeerLink>,
 }
 
 /// Records that are sent in one message, and the caller that waits for them.
@@ -50,15 +57,21 @@ struct PendingStore {
 impl StoreBatcher {
     /// Starts the batcher. `send` sends one message, which was routed by the table of an epoch,
     /// within a given time.
-    pub(crate) fn start<S, F>(tasks: &NodeTasks, role: StoreRole, send: S) -> Self
+    pub(crate) fn start<S, F>(
+        tasks: &NodeTasks,
+        link: Arc<PeerLink>,
+        role: StoreRole,
+        send: S,
+    ) -> Self
     where
         S: Fn(TableEpoch, StoreRequest, Duration) -> F + Clone + Send + 'static,
         F: Future<Output = Result<StoreReply, CallError>> + Send + 'static,
     {
         let (waiting, queue) = mpsc::channel(WAITING_MAX);
-        tokio::spawn(tasks.watch_part("stores", run(role, queue, send)));
+        tokio::spawn(tasks.watch_part("stores", run(role, queue, Arc::clone(&link), send)));
         Self {
             waiting,
+            link,
             room: Arc::new(Semaphore::new(UNITS_MAX as usize)),
         }
     }
@@ -91,7 +104,7 @@ impl StoreBatcher {
             }
             Ok(stored)
         };
-        timeout_at(until, bring)
+        timeout_at(until + call_allowance(self.link.distance()).into(), bring)
             .await
             .unwrap_or(Err(CallError::Deadline))
     }
@@ -151,12 +164,17 @@ fn fits(records: usize, bytes: usize) -> bool {
 }
 
 /// Sends requests until the queue is closed and all of them are answered.
-async fn run<S, F>(role: StoreRole, mut queue: mpsc::Receiver<PendingStore>, send: S)
-where
+async fn run<S, F>(
+    role: StoreRole,
+    mut queue: mpsc::Receiver<PendingStore>,
+    link: Arc<PeerLink>,
+    send: S,
+) where
     S: Fn(TableEpoch, StoreRequest, Duration) -> F + Clone + Send + 'static,
     F: Future<Output = Result<StoreReply, CallError>> + Send + 'static,
 {
     let mut left_over = None;
+    let mut pipelined = JoinSet::new();
     loop {
         let first = match left_over.take() {
             Some(pending) => pending,
@@ -168,10 +186,21 @@ where
         let_batch_grow(|| queue.len()).await;
         let (load, rest) = fill(first, &mut queue);
         left_over = rest;
-        // One message at a time: the requests that come meanwhile are sent, verified and synced
-        // together. With four, hardly any message of a busy node held more than one write.
-        deliver(role, load, send.clone()).await;
+        let delivery = deliver(role, load, send.clone());
+        let distance = Duration::from(link.distance());
+        if distance.is_zero() {
+            // One message at a time: the requests that come meanwhile are sent, verified and synced
+            // together. With four, hardly any message of a busy node held more than one write.
+            delivery.await;
+            continue;
+        }
+        pipelined.spawn(delivery);
+        tokio::time::sleep(distance / u32::from(PIPELINED_MAX)).await;
+        if pipelined.len() >= PIPELINED_MAX.into() {
+            pipelined.join_next().await;
+        }
     }
+    pipelined.detach_all();
 }
 
 /// The requests for one message: the first one, and as many of those in the queue as fit. The

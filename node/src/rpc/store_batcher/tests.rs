@@ -36,6 +36,7 @@ impl FakePeer {
         let peer = self.clone();
         Arc::new(StoreBatcher::start(
             &NodeTasks::default(),
+            Arc::default(),
             StoreRole::Owned,
             move |_, request, _| peer.clone().answer(request),
         ))
@@ -144,6 +145,7 @@ async fn records_routed_by_different_tables_are_sent_in_different_messages() {
     let log = Arc::clone(&sent);
     let gather = Arc::new(StoreBatcher::start(
         &NodeTasks::default(),
+        Arc::default(),
         StoreRole::Owned,
         move |epoch: TableEpoch, request: StoreRequest, _| {
             log.lock().unwrap().push((epoch.0, request.records.len()));
@@ -202,6 +204,7 @@ async fn failed_message_fails_every_store_in_it() {
     let answer = refused.clone();
     let gather = Arc::new(StoreBatcher::start(
         &NodeTasks::default(),
+        Arc::default(),
         StoreRole::Hint,
         move |_, _, _| std::future::ready(Err(answer.clone())),
     ));
@@ -214,9 +217,14 @@ async fn failed_message_fails_every_store_in_it() {
             takes_next: 1,
         }))
     };
-    let stored = StoreBatcher::start(&NodeTasks::default(), StoreRole::Hint, short)
-        .store(EPOCH, vec![record(1, 1)], SOON)
-        .await;
+    let stored = StoreBatcher::start(
+        &NodeTasks::default(),
+        Arc::default(),
+        StoreRole::Hint,
+        short,
+    )
+    .store(EPOCH, vec![record(1, 1)], SOON)
+    .await;
     assert_eq!(
         stored,
         Err(CallError::Malformed("0 verdicts on 1 records".to_owned()))

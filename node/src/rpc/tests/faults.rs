@@ -135,7 +135,7 @@ async fn cancelled_calls_do_not_end_other_calls() {
     // Answers are at every stage of their way by then, and many arrive after their call was
     // cancelled.
     for call in 0..GIVEN_UP {
-        give_up_after(call % 40, nodes[0].report_of(&nodes[1])).await;
+        give_up_after(call % 40, Box::pin(nodes[0].report_of(&nodes[1]))).await;
     }
     assert!(nodes[0].report_of(&nodes[1]).await.is_ok());
     assert!(!waits.is_finished(), "{:?}", waits.await);

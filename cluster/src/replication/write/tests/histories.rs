@@ -21,6 +21,7 @@ impl WriteHistory {
         let write = Write::start(
             settings,
             WriteTargets {
+                topology: &Arc::default(),
                 epoch: TableEpoch(1),
                 route,
                 down,
@@ -188,6 +189,7 @@ fn walk(owners: u64, all: u64, ack: usize, down: &BTreeSet<NodeId>) -> usize {
 fn walk_on(route: &HomeRoute, ack: usize, down: &BTreeSet<NodeId>) -> usize {
     let settings = Settings {
         ack,
+        durability: Durability::Nodes,
         owner_deadline: Millis(100),
         write_deadline: Millis(250),
     };
@@ -244,6 +246,7 @@ fn time_to_reply(
     let mut write = Write::start(
         SETTINGS,
         WriteTargets {
+            topology: &Arc::default(),
             epoch: TableEpoch(1),
             route: &route,
             down,

@@ -1,4 +1,5 @@
 mod histories;
+mod zones;
 
 use super::Output::{Done, Hint, Refetch, Reply, Store};
 use super::*;
@@ -11,6 +12,7 @@ const D: NodeId = NodeId(4);
 
 const SETTINGS: Settings = Settings {
     ack: 2,
+    durability: Durability::Nodes,
     owner_deadline: Millis(100),
     write_deadline: Millis(1_000),
 };
@@ -34,6 +36,7 @@ impl WriteStory {
         let mut out = Vec::new();
         let down = down.iter().copied().collect();
         let targets = WriteTargets {
+            topology: &Arc::default(),
             epoch: TableEpoch(1),
             route,
             down: &down,
@@ -51,6 +54,7 @@ impl WriteStory {
 
     fn reroute(mut self, at: u64, epoch: u64, route: &HomeRoute) -> Self {
         let targets = WriteTargets {
+            topology: &Arc::default(),
             epoch: TableEpoch(epoch),
             route,
             down: &BTreeSet::new(),

@@ -1,0 +1,105 @@
+//! The deadlines and periods between nodes on a LAN. Every call adds [`super::call_allowance`] to
+//! its deadline. Those of gossip are in [`crate::membership::Settings`].
+
+use crate::id::Millis;
+use std::time::Duration;
+
+// Connections.
+
+/// How long opening a connection may take. It covers TCP and TLS at the longest round trip.
+pub const CONNECT_DEADLINE: Duration = Duration::from_secs(1);
+/// How often a connection is checked with a ping, and how long the reply may take. Without it, a
+/// connection that was cut would stay silent for ever.
+pub const KEEP_ALIVE: Duration = Duration::from_secs(1);
+/// How long a caller may take to answer a ping. After that, what it holds is released.
+pub const CALLER_PING_DEADLINE: Duration = Duration::from_secs(5);
+/// How long a caller may take for TLS: a round trip, and a packet that is sent again.
+pub const TLS_HANDSHAKE_DEADLINE: Duration = Duration::from_secs(2);
+/// How long a caller's connection may be silent before it is pinged. Only those from other zones
+/// are ever silent for long, and each ping costs three packets.
+pub const CALLER_PING_EVERY: Duration = Duration::from_secs(30);
+
+// Greetings and reports.
+
+/// How long a greeting may take, and the call back that it asks for. Neither waits for a disk.
+pub const GREETING_DEADLINE: Duration = Duration::from_millis(500);
+/// How often other nodes are greeted. Each greeting costs two TLS handshakes.
+pub const GREET_EVERY: Duration = Duration::from_secs(5);
+/// How soon other nodes are greeted again after one refused a call: this node may have been
+/// removed.
+pub const GREET_AFTER_REFUSAL: Duration = Duration::from_millis(500);
+/// How long this node may take to hear of a node that waits to join: a round of greetings and the
+/// answers. Another member may have heard of that node earlier, and told the operator.
+pub const KNOWN_BY_GREETING_DEADLINE: Duration = Duration::from_secs(6);
+/// How long a member may take to send its report: half a period, so that rounds stay regular.
+pub const REPORT_DEADLINE: Duration = Duration::from_millis(500);
+/// How often members are asked for their reports. Quotas are shared by them, and count in seconds.
+pub const REPORT_EVERY: Duration = Duration::from_secs(1);
+/// How long the report of a member counts. Members are asked every second, and may be slow under
+/// load.
+pub const REPORT_LASTS: Millis = Millis(5_000);
+/// How long a member that gossips may leave calls unanswered before its path counts as blocked.
+pub const UNANSWERED_MAX: Millis = Millis(3_000);
+/// How long a member that answers calls may make none itself before that path counts as blocked.
+pub const UNCALLED_MAX: Millis = Millis(5_000);
+/// A member of which nothing was heard since this node started is down after this long without an
+/// answer.
+pub const GONE_AFTER: Millis = Millis(15_000);
+
+// The control plane.
+
+/// How often a leader sends heartbeats, and how long a follower may take to append.
+pub const HEARTBEAT_EVERY: Duration = Duration::from_millis(50);
+/// The shortest and the longest election timeout, as Raft's authors recommend for a LAN.
+pub const ELECTION_TIMEOUT: (Duration, Duration) =
+    (Duration::from_millis(150), Duration::from_millis(300));
+/// How long one message with a part of a snapshot may take.
+pub const SNAPSHOT_CHUNK_DEADLINE_MS: u64 = 2_000;
+/// How long to wait for a change of voters. openraft never answers for an entry that the snapshot
+/// of a later leader has replaced.
+pub const VOTERS_DEADLINE: Duration = Duration::from_secs(10);
+/// How long a proposal may take: the append before it and its own, each with a slow sync.
+pub const PROPOSE_DEADLINE: Duration = Duration::from_secs(2);
+/// How long an operator's command waits for a leader: a few elections.
+pub const LEADER_DEADLINE: Duration = Duration::from_secs(5);
+/// How long a node may take to learn of a decision: the next append brings it.
+pub const DECISION_KNOWN_DEADLINE: Duration = Duration::from_secs(2);
+/// The least time between two time marks. The stable time advances no faster.
+pub const MARK_EVERY: Duration = Duration::from_secs(1);
+/// How long after a stall of its own a follower waits for its leader, which may have to connect
+/// again.
+pub const GRACE_AFTER_STALL: Millis = Millis(2_000);
+/// How long a leader and its quorum may not hear each other before that counts as waiting.
+pub const QUORUM_UNHEARD_MAX: Duration = Duration::from_secs(3);
+/// A leader that was not heard for so long is gone: five of its rarest heartbeats.
+pub const LEADER_GONE_AFTER: Millis = Millis(5_000);
+/// How often the high-water mark of the control log is sent to its keepers. If a disk is rolled
+/// back, the loss of decisions that are more recent than this goes unnoticed.
+pub const HIGH_WATER_EVERY: Duration = Duration::from_secs(1);
+/// How long a keeper may take to answer, which it does from memory.
+pub const HIGH_WATER_DEADLINE: Duration = Duration::from_millis(500);
+/// How long a start waits until half of the keepers have answered. They usually answer at once;
+/// where all nodes start together, none has a mark yet.
+pub const HIGH_WATER_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How often to retry the fetch of a newer placement table.
+pub const FETCH_TABLE_EVERY: Duration = Duration::from_millis(200);
+/// How long a member may take to send its whole control state, of up to a megabyte.
+pub const CONTROL_STATE_DEADLINE: Duration = Duration::from_secs(2);
+
+// Anti-entropy.
+
+/// How often two owners compare their copies. It is a part of every answer's `freshness_ms`.
+pub const COMPARE_EVERY: Millis = Millis(1_000);
+/// How long either side may take for the first message of a comparison. It may fetch a table first.
+pub const COMPARISON_OPENING_DEADLINE: Duration = Duration::from_secs(2);
+/// How long a page may take, with the rests that the receiver needs.
+pub const COMPARISON_DEADLINE: Duration = Duration::from_secs(5);
+/// How long a call for records by id may take.
+pub const BODIES_DEADLINE: Duration = Duration::from_secs(2);
+/// How long a call that delivers hints may take. It waits behind the owner's clients.
+pub const HINT_CALL_DEADLINE: Duration = Duration::from_secs(2);
+/// How long a member may take for the records of a removed node: it passes them on to their owners.
+pub const SALVAGE_CALL_DEADLINE: Duration = Duration::from_secs(5);
+/// How long a peer's turn to repair lasts after its last sign of activity: longer than one batch of
+/// records takes.
+pub const REPAIR_TURN_LASTS: Millis = Millis(2_000);

@@ -1,0 +1,95 @@
+//! The times between nodes: deadlines of calls, periods of regular messages, and how both follow
+//! the network.
+//!
+//! The constants are those of a LAN. A peer's **distance** is its measured round trip if that
+//! exceeds a LAN's, and zero otherwise; the functions here say what it adds to each. A peer in
+//! another zone is **remote** from [`REMOTE_FROM`] on. Bytes to it cost money, so a node that is
+//! **quiet** sends regular messages less often: it has no clients, and the cluster is at rest.
+
+mod lan;
+mod round_trip;
+
+pub use lan::*;
+pub use round_trip::RoundTripFilter;
+
+use crate::id::{Millis, NodeId};
+
+/// The timeouts of a LAN allow for round trips up to this.
+pub const LAN_ROUND_TRIP_MAX: Millis = Millis(8);
+/// The longest round trip that timeouts follow: half way round the earth.
+pub const ROUND_TRIP_MAX: Millis = Millis(300);
+/// From this distance on, a peer in another zone is remote. It exceeds twice a LAN's round trip, so
+/// if two nodes are remote from each other, every node has a peer at some distance. Each then knows
+/// without being told that messages may come at the longer periods.
+pub const REMOTE_FROM: Millis = Millis(20);
+const _: () = assert!(REMOTE_FROM.0 > 2 * LAN_ROUND_TRIP_MAX.0);
+
+/// The round trips of a call on a new connection: TCP, TLS and the call itself.
+pub const ROUND_TRIPS_OF_A_CALL: u64 = 3;
+/// How often a leader with remote followers sends heartbeats. Clients never wait for an election.
+pub const REMOTE_HEARTBEAT_EVERY: Millis = Millis(1_000);
+/// After this long without an answer from any other zone, a zone is cut off: two reports are
+/// missed. It leaves a balancer half of five seconds to notice.
+pub const ZONE_SILENCE_MAX: Millis = Millis(2_500);
+/// How long a connection to another zone may be silent during a call before it is pinged, and how
+/// long the reply may take. It exceeds the period of heartbeats, which so need no ping.
+pub const ZONE_KEEP_ALIVE: Millis = Millis(2_000);
+
+/// A node is quiet this long after its last request. Its last write has been compared by then.
+pub const QUIET_AFTER: Millis = Millis(4_000);
+/// How often a quiet node asks a remote member for its report.
+pub const QUIET_REPORT_EVERY: Millis = Millis(10_000);
+/// How often a quiet node compares its copies, and a quiet leader sets a time mark.
+pub const QUIET_COMPARE_EVERY: Millis = Millis(5_000);
+/// How often a quiet node sends its high-water mark to remote keepers, unless it has voted.
+pub const QUIET_HIGH_WATER_EVERY: Millis = Millis(60_000);
+/// How much longer a quiet node waits between two probes of gossip.
+const QUIET_PROBE_DELAY: Millis = Millis(1_000);
+
+/// What a peer's distance adds to the deadline of a call.
+pub fn call_allowance(distance: Millis) -> Millis {
+    distance * ROUND_TRIPS_OF_A_CALL
+}
+
+/// What it adds to the wait before another node is asked as well, for a read or as a stand-in. The
+/// second round trip is for jitter.
+pub fn hedge_allowance(distance: Millis) -> Millis {
+    distance * 2
+}
+
+/// How long a follower goes without a heartbeat before it may stand for election: five heartbeats,
+/// and one call that is lost. If the leader may have remote followers, three of its heartbeats.
+pub fn leader_silence_max(heartbeat: Millis, farthest: Millis, may_be_remote: bool) -> Millis {
+    let remote = REMOTE_HEARTBEAT_EVERY * 3 * u64::from(may_be_remote);
+    (heartbeat * 5).max(remote) + farthest + call_allowance(farthest)
+}
+
+/// How long an election is left to run before `node` may begin the next: two to six round trips. It
+/// differs by node and term, so that rivals fall out of step.
+pub fn election_time(farthest: Millis, node: NodeId, term: u64) -> Millis {
+    let seed = [node.0.to_be_bytes(), term.to_be_bytes()];
+    let [draw, ..] = *blake3::hash(seed.as_flattened()).as_bytes();
+    farthest * 2 + Millis(farthest.0 * u64::from(draw) / 64)
+}
+
+/// What the timers of gossip follow.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct GossipPace {
+    /// The distance of the farthest member.
+    pub farthest: Millis,
+    /// Whether this node is quiet.
+    pub is_quiet: bool,
+}
+
+impl GossipPace {
+    /// What is added to the period of probes: one round trip for the direct probe, and two for that
+    /// through helpers.
+    pub(crate) fn probe_delay(self) -> Millis {
+        self.farthest * 3 + QUIET_PROBE_DELAY * u64::from(self.is_quiet)
+    }
+
+    /// What is added to a suspicion, so that it still outlasts the probes of two other members.
+    pub(crate) fn suspicion_delay(self) -> Millis {
+        self.probe_delay() * 2
+    }
+}

@@ -1,0 +1,87 @@
+//! The zones and distances of the members, as one of them sees them.
+
+use crate::id::{Millis, NodeId};
+use crate::timing::REMOTE_FROM;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Where a member is.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct NodeSite {
+    /// Its zone; empty if it has none.
+    pub zone: String,
+    /// Its [distance](crate::timing).
+    pub distance: Millis,
+}
+
+/// Where all members are. A node that is not among them is near, and in no zone.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Topology {
+    me: NodeId,
+    sites: BTreeMap<NodeId, NodeSite>,
+}
+
+impl Topology {
+    /// The members as `me` sees them.
+    pub fn new(me: NodeId, sites: BTreeMap<NodeId, NodeSite>) -> Self {
+        Self { me, sites }
+    }
+
+    /// The zone of a member.
+    pub fn zone(&self, node: NodeId) -> Option<&str> {
+        self.sites.get(&node).map(|site| site.zone.as_str())
+    }
+
+    /// The zones of these nodes.
+    pub fn zones(&self, nodes: impl IntoIterator<Item = NodeId>) -> BTreeSet<&str> {
+        (nodes.into_iter().filter_map(|node| self.zone(node))).collect()
+    }
+
+    /// Whether these nodes are in two zones that have names. So a cluster whose nodes are given
+    /// their one zone by a rolling restart never counts zones.
+    pub fn spans_zones(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
+        let zones = self.zones(nodes).into_iter();
+        zones.filter(|zone| !zone.is_empty()).count() >= 2
+    }
+
+    /// Whether a member is in another zone than this node.
+    pub fn is_in_other_zone(&self, node: NodeId) -> bool {
+        (self.zone(node).zip(self.zone(self.me))).is_some_and(|(theirs, own)| theirs != own)
+    }
+
+    /// The members in other zones.
+    pub fn in_other_zones(&self) -> impl Iterator<Item = NodeId> {
+        (self.sites.keys().copied()).filter(|node| self.is_in_other_zone(*node))
+    }
+
+    /// The distance of a member.
+    pub fn distance(&self, node: NodeId) -> Millis {
+        (self.sites.get(&node)).map_or(Millis(0), |site| site.distance)
+    }
+
+    /// The distance of the farthest member.
+    pub fn farthest(&self) -> Millis {
+        let distances = self.sites.values().map(|site| site.distance);
+        distances.max().unwrap_or_default()
+    }
+
+    /// Whether a member is [remote](crate::timing).
+    pub fn is_remote(&self, node: NodeId) -> bool {
+        self.distance(node) >= REMOTE_FROM && self.is_in_other_zone(node)
+    }
+
+    /// Whether some members may be remote from each other, and so send messages less often.
+    pub fn may_be_remote(&self) -> bool {
+        self.farthest() > Millis(0) && self.in_other_zones().next().is_some()
+    }
+
+    /// The nodes 1, 2, … in the zones that these letters name, 70 ms apart, as node 1 sees them.
+    #[cfg(test)]
+    pub(crate) fn of_letters(zones: &str) -> Self {
+        let site = |zone: char| NodeSite {
+            zone: zone.to_string(),
+            distance: Millis(if zones.starts_with(zone) { 0 } else { 70 }),
+        };
+        let sites = (1..).map(NodeId).zip(zones.chars().map(site));
+        Self::new(NodeId(1), sites.collect())
+    }
+}

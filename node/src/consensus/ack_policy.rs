@@ -1,0 +1,39 @@
+//! Changes how the cluster acknowledges writes.
+
+use crate::consensus::ConsensusMember;
+use ::cluster::control::AuthorityRuling;
+use ::cluster::zones::{AckPolicy, Durability};
+use api::database::{AckChange, AckScope, ChangeError};
+
+impl ConsensusMember {
+    /// Changes parts of the policy, and returns once this node goes by it.
+    ///
+    /// # Errors
+    ///
+    /// [`ChangeError`], for one while a member runs an earlier release. Without a leader, the
+    /// change may still be made later; asking again is harmless.
+    pub(crate) async fn set_ack(&self, change: AckChange) -> Result<(), ChangeError> {
+        let asked = self.stamp_request().await?;
+        let is_current = self.learn_from_leader().await.is_some();
+        let zones = self.node.zones();
+        if !zones.all_count_zones {
+            let why = "a member runs an earlier release, which would ignore this setting: upgrade \
+                or remove it first";
+            return Err(ChangeError::Refused(why.to_owned()));
+        }
+        let policy = AckPolicy {
+            durability: match change.scope {
+                Some(AckScope::Nodes) => Durability::Nodes,
+                Some(AckScope::Zones) => Durability::Zones,
+                Some(AckScope::Local) => Durability::Local,
+                None => zones.policy.durability,
+            },
+            copies: change.copies.unwrap_or(zones.policy.copies),
+            zone_lag_max_s: change.zone_lag_max_s.unwrap_or(zones.policy.zone_lag_max_s),
+        };
+        if is_current && policy == zones.policy {
+            return Ok(()); // the list of rulings is limited, so a repetition is not added to it
+        }
+        (self.decide_ruling(AuthorityRuling::ack_policy(policy, asked), asked)).await
+    }
+}

@@ -1,0 +1,102 @@
+//! What a write must reach, by the client's request and the cluster's policy, and the way to a
+//! second zone after a local acknowledgement.
+
+use crate::lock;
+use crate::rpc::encoding::EncodedRecords;
+use crate::write::WriteCoordinator;
+use ::cluster::zones::Durability;
+use api::database::{AckLevel, AckScope, SubmitError};
+use model::{InputRefusal, RefusalCode};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// The most writes that are sent again at once.
+pub(super) const RESENDS_MAX: usize = 1_024;
+/// The pause before a write is sent again.
+const RESEND_EVERY: Duration = Duration::from_millis(500);
+
+/// What a write must reach before its reply.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct WriteGoal {
+    /// How many nodes must sync, if the cluster keeps as many copies.
+    pub(super) copies: usize,
+    pub(super) durability: Durability,
+    /// Whether its client has been answered by an earlier write.
+    pub(super) is_resent: bool,
+}
+
+impl WriteCoordinator {
+    /// Refuses a request for two zones where there is only one.
+    pub(super) fn must_offer(&self, ack: AckLevel) -> Result<(), SubmitError> {
+        if ack == AckLevel::Zones && !self.node.zones().spans_zones {
+            let expected = "`default`, `1`, `all` or `local`: this cluster has only one zone";
+            return Err(InputRefusal::new(RefusalCode::OutOfRange, "ack", expected).into());
+        }
+        Ok(())
+    }
+
+    /// The goal of a client's write, if this zone can reach it now.
+    pub(super) fn goal(&self, ack: AckLevel) -> Result<WriteGoal, SubmitError> {
+        let zones = self.node.zones();
+        let copies = usize::from(zones.policy.copies);
+        let (copies, asked) = match (ack, zones.policy.durability) {
+            (AckLevel::Default, durability) => (copies, durability),
+            (AckLevel::One, _) => (1, Durability::Nodes),
+            (AckLevel::All, Durability::Nodes) => (usize::MAX, Durability::Nodes),
+            (AckLevel::All, _) => (usize::MAX, Durability::Zones),
+            (AckLevel::Zones, _) => (copies, Durability::Zones),
+            (AckLevel::Local, _) => (copies, Durability::Local),
+        };
+        let durability = match asked {
+            _ if !zones.spans_zones => Durability::Nodes,
+            Durability::Local if !self.may_run_ahead() => Durability::Zones,
+            Durability::Nodes | Durability::Zones | Durability::Local => asked,
+        };
+        match self.node.zone_trouble(durability) {
+            Some(why) => Err(SubmitError::NotReady {
+                what: format!("cluster: {why}"),
+            }),
+            None => Ok(WriteGoal {
+                copies,
+                durability,
+                is_resent: false,
+            }),
+        }
+    }
+
+    /// Whether this node can keep track of one more write that is in its zone alone.
+    fn may_run_ahead(&self) -> bool {
+        self.node.has_reached_other_zone() && !lock(&self.node.zone_state.backlog).is_full()
+    }
+
+    /// What a receipt says about zones: nothing if there is only one.
+    pub(super) fn scope(&self, goal: WriteGoal, is_in_two_zones: bool) -> Option<AckScope> {
+        self.node
+            .zones()
+            .spans_zones
+            .then_some(match goal.durability {
+                _ if is_in_two_zones => AckScope::Zones,
+                Durability::Local => AckScope::Local,
+                Durability::Nodes | Durability::Zones => AckScope::Nodes,
+            })
+    }
+
+    /// Sends records again until a second zone has them, or the cluster has none any more. Hints
+    /// and anti-entropy bring them too, but do not tell the coordinator when.
+    pub(super) async fn resend_to_second_zone(self: &Arc<Self>, batch: &Arc<EncodedRecords>) {
+        let goal = WriteGoal {
+            copies: 2,
+            durability: Durability::Zones,
+            is_resent: true,
+        };
+        while self.node.zones().spans_zones && self.node.removed().is_none() {
+            tokio::time::sleep(RESEND_EVERY).await;
+            let _place = self.resends.acquire().await;
+            let (reply, _no_client) = oneshot::channel();
+            if self.node.zone_silence().is_none() && self.drive(batch, goal, reply).await {
+                return;
+            }
+        }
+    }
+}
