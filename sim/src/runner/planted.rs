@@ -29,6 +29,7 @@ fn scenario_for(bug: PlantedBug) -> &'static str {
         | PlantedBug::ServedBeforeItMet
         | PlantedBug::TreeLagsItsLog => "returning_owner",
         PlantedBug::StampOfTheFutureAdopted => "clock_a_year_ahead",
+        PlantedBug::NodesCountedAsZones => "a_region_is_destroyed",
         PlantedBug::PromiseNotSynced => "founding",
         PlantedBug::HintDroppedAtRestart | PlantedBug::StandInCountsWhenAsked => "kill_any_node",
         PlantedBug::HintDischargedByOneOwner => "disk_lost_while_another_is_away",

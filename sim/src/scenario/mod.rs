@@ -1,5 +1,6 @@
 //! The list of all scenarios. Each file has one, and says which faults happen to the cluster.
 
+mod a_cluster_grows_into_regions;
 mod a_core_is_left;
 mod a_follower_pauses;
 mod a_key_is_revoked;
@@ -8,11 +9,14 @@ mod a_node_is_replaced;
 mod a_node_is_rolled_back;
 mod a_node_joins;
 mod a_peer_lies;
+mod a_region_is_destroyed;
+mod a_region_runs_ahead;
 mod a_removed_node_returns;
 mod a_table_is_late;
 mod a_zone_is_lost;
 mod all_crash_at_once;
 mod an_agent_is_blocked;
+mod any_two_nodes_are_destroyed;
 mod away_for_a_week;
 mod bad_network;
 mod calls_are_blocked;
@@ -52,6 +56,8 @@ mod one_node_power_loss;
 mod partition;
 mod power_loss_any_node;
 mod raft_quorum_lost;
+mod regions;
+mod regions_at_a_distance;
 mod repair_is_interrupted;
 mod replaced_while_an_owner_restarts;
 mod replication_factor_changes;
@@ -71,6 +77,7 @@ mod the_seed_is_lost;
 mod three_nodes_at_peace;
 mod two_changes_at_once;
 mod two_of_five_return;
+mod two_regions;
 mod upgrade;
 mod voters_change_as_the_leader_dies;
 
@@ -83,7 +90,7 @@ use std::time::Duration;
 /// A scenario.
 #[derive(Clone, Copy, Debug)]
 pub struct Scenario {
-    /// Its name, that of its file.
+    /// Its name, as a rule that of its file.
     pub name: &'static str,
     /// What goes wrong, in one line.
     pub about: &'static str,
@@ -101,6 +108,7 @@ pub struct Scenario {
 
 /// The scenarios that run unless others are named.
 pub const ALL: &[Scenario] = &[
+    a_cluster_grows_into_regions::SCENARIO,
     a_core_is_left::SCENARIO,
     a_follower_pauses::SCENARIO,
     a_key_is_revoked::SCENARIO,
@@ -109,11 +117,14 @@ pub const ALL: &[Scenario] = &[
     a_node_is_rolled_back::SCENARIO,
     a_node_joins::SCENARIO,
     a_peer_lies::SCENARIO,
+    a_region_is_destroyed::SCENARIO,
+    a_region_runs_ahead::SCENARIO,
     a_removed_node_returns::SCENARIO,
     a_table_is_late::SCENARIO,
     a_zone_is_lost::SCENARIO,
     all_crash_at_once::SCENARIO,
     an_agent_is_blocked::SCENARIO,
+    any_two_nodes_are_destroyed::SCENARIO,
     away_for_a_week::SCENARIO,
     bad_network::SCENARIO,
     clients_hang_up::SCENARIO,
@@ -148,6 +159,8 @@ pub const ALL: &[Scenario] = &[
     partition::SCENARIO,
     power_loss_any_node::SCENARIO,
     raft_quorum_lost::SCENARIO,
+    regions_at_a_distance::AT_70_MS,
+    regions_at_a_distance::AT_250_MS,
     repair_is_interrupted::SCENARIO,
     replaced_while_an_owner_restarts::SCENARIO,
     replication_factor_changes::SCENARIO,
@@ -167,6 +180,7 @@ pub const ALL: &[Scenario] = &[
     three_nodes_at_peace::SCENARIO,
     two_changes_at_once::SCENARIO,
     two_of_five_return::SCENARIO,
+    two_regions::SCENARIO,
     voters_change_as_the_leader_dies::SCENARIO,
 ];
 
