@@ -85,8 +85,8 @@ pub struct IndexSettings {
     /// Size of the segments of sled's file: bytes, a power of two from 256. Default 512 KiB, sled's
     /// own.
     pub sled_segment_bytes: usize,
-    /// How many changes wait in memory for their pages in sled, at some 200 bytes each. Default
-    /// 100,000.
+    /// How many changes wait in memory for their pages in sled, at some 200 bytes each; up to four
+    /// times as many in a large index. Default 100,000.
     pub sled_memtable_entries: usize,
     /// How often sled writes unflushed changes by itself: milliseconds. Default 500, sled's own.
     /// `None`: never, so that the state after a kill depends on no clock.

@@ -4,7 +4,8 @@
 //! gets few, large values. A batch goes to the [`journal`] and into a memtable, which reads consult
 //! first. Once the memtable is full, each batch also moves some of its changes into their
 //! [`page`]s. This sweep goes round in key order, so a page is written once for all changes that
-//! came since the last round.
+//! came since the last round. The memtable grows with the number of pages, so that as many changes
+//! still share a write.
 //!
 //! sled writes to disk on [`Index::flush`] and each `sled_flush_ms`, never on each batch: entries
 //! lost in a crash are replayed from the log.
@@ -38,6 +39,10 @@ const PAGES_PER_SEGMENT: usize = 256;
 const STEP_PAGES_MAX: usize = 48;
 /// The most changes that it moves.
 const STEP_CHANGES_MAX: usize = 2_048;
+/// The memtable grows until it has so many entries for each page that a round of the sweep writes.
+const ENTRIES_PER_PAGE: usize = 16;
+/// It grows to at most so many times its first size.
+const MEMTABLE_GROWTH_MAX: usize = 4;
 /// For how many entries of a full memtable the journal may have a record. Changes to the same keys
 /// make it grow without filling the memtable.
 const ENTRIES_PER_RECORD: u64 = 4;
@@ -64,6 +69,10 @@ struct SledWriter {
     journal: IndexJournal,
     /// The key at which the sweep goes on.
     sweep_from: Vec<u8>,
+    /// How many pages it has written in this round.
+    swept_pages: usize,
+    /// With more entries the memtable is full. It never shrinks: a write would wait for that.
+    memtable_capacity: usize,
 }
 
 /// Dropping this waits for the jobs that sled has under way when it is dropped: each keeps the file
@@ -94,12 +103,14 @@ impl SledIndex {
                 tree,
                 _database: database,
                 page_bytes_max: (settings.sled_segment_bytes / PAGES_PER_SEGMENT).max(1),
-                memtable_entries_max: settings.sled_memtable_entries,
-                memtable: RwLock::new(memtable),
+                memtable_entries_max: settings.sled_memtable_entries * MEMTABLE_GROWTH_MAX,
                 writer: Mutex::new(SledWriter {
                     journal,
                     sweep_from: Vec::new(),
+                    swept_pages: 0,
+                    memtable_capacity: settings.sled_memtable_entries.max(memtable.len()),
                 }),
+                memtable: RwLock::new(memtable),
                 _quiet: QuietWhenDropped(folder.join(FILE)),
             })
         })
@@ -109,10 +120,10 @@ impl SledIndex {
         let mut writer = self.writer.lock().unwrap_or_else(PoisonError::into_inner);
         (writer.journal).append(&self.tree, &batch, 2 * self.page_bytes_max)?;
         self.memtable_mut().absorb(batch);
-        if writer.journal.needed_records() * ENTRIES_PER_RECORD > self.memtable_entries_max as u64 {
+        if writer.journal.needed_records() * ENTRIES_PER_RECORD > writer.memtable_capacity as u64 {
             self.sweep(&mut writer)?;
         }
-        while self.memtable().len() > self.memtable_entries_max {
+        while self.memtable().len() > writer.memtable_capacity {
             self.sweep(&mut writer)?;
         }
         Ok(())
@@ -121,7 +132,10 @@ impl SledIndex {
     /// Moves the next changes from the memtable into their pages, or ends the round.
     fn sweep(&self, writer: &mut SledWriter) -> io::Result<()> {
         let mut writes = ::sled::Batch::default();
-        let Some(last) = self.rewrite_pages(&writer.sweep_from, &mut writes)? else {
+        let Some(last) = self.rewrite_pages(writer, &mut writes)? else {
+            let wanted = std::mem::take(&mut writer.swept_pages) * ENTRIES_PER_PAGE;
+            let capacity = writer.memtable_capacity.max(wanted);
+            writer.memtable_capacity = capacity.min(self.memtable_entries_max);
             writer.journal.end_sweep();
             writer.sweep_from.clear();
             return Ok(());
@@ -133,15 +147,15 @@ impl SledIndex {
         Ok(())
     }
 
-    /// Adds to `writes` the pages of the first changes from a key on. Returns the last one's key.
+    /// Adds to `writes` the pages of the next changes of the sweep. Returns the last one's key.
     fn rewrite_pages(
         &self,
-        from: &[u8],
+        writer: &mut SledWriter,
         writes: &mut ::sled::Batch,
     ) -> io::Result<Option<Vec<u8>>> {
         let memtable = self.memtable();
         let mut changes = memtable
-            .changes_from(from)
+            .changes_from(&writer.sweep_from)
             .take(STEP_CHANGES_MAX)
             .peekable();
         let mut last = None;
@@ -153,6 +167,7 @@ impl SledIndex {
             let in_page = std::iter::from_fn(|| changes.next_if(|(key, _)| page.reaches(key)));
             let in_page = in_page.inspect(|(key, _)| last = Some(*key));
             page.rewrite(in_page, self.page_bytes_max, writes)?;
+            writer.swept_pages += 1;
         }
         Ok(last.map(<[u8]>::to_vec))
     }

@@ -79,6 +79,28 @@ fn the_journal_stays_short_while_the_same_keys_change() {
 }
 
 #[test]
+fn the_memtable_grows_with_the_pages_up_to_its_limit() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut index = SledIndex::open(dir.path(), &SMALL).unwrap();
+    let capacity = |index: &SledIndex| index.writer.lock().unwrap().memtable_capacity;
+    assert_eq!(capacity(&index), 24);
+    for n in 0..2_000_u16 {
+        let mut batch = IndexBatch::default();
+        batch.put(n.wrapping_mul(40_503).to_be_bytes().to_vec(), Vec::new());
+        index.apply(batch).unwrap();
+    }
+    assert_eq!(capacity(&index), 96);
+
+    // A restart must not make the first write wait until the memtable is small again.
+    let entries = index.memtable().len();
+    index.flush().unwrap();
+    drop(index);
+    index = SledIndex::open(dir.path(), &SMALL).unwrap();
+    assert!(entries > 24);
+    assert_eq!(capacity(&index), entries);
+}
+
+#[test]
 fn a_reader_misses_no_entry_while_pages_split() {
     let dir = tempfile::tempdir().unwrap();
     let index = SledIndex::open(dir.path(), &SMALL).unwrap();
@@ -143,7 +165,7 @@ proptest! {
                 drop(index);
                 index = SledIndex::open(dir.path(), &settings)?;
             }
-            prop_assert!(index.memtable().len() <= sled_memtable_entries);
+            prop_assert!(index.memtable().len() <= sled_memtable_entries * MEMTABLE_GROWTH_MAX);
             prop_assert_eq!(&everything(&index), &map);
             prefix.truncate(prefix_length);
             let mut wanted = Vec::from_iter(map.clone());
