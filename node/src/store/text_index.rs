@@ -29,6 +29,8 @@ pub(crate) struct TextIndex {
     pub(super) swept: watch::Sender<u64>,
     /// Tells the indexer that a search is waiting.
     pub(super) wanted: Notify,
+    /// Whether a search or an erasure has found the index behind since the indexer's last step.
+    pub(super) is_missed: AtomicBool,
     /// Whether a search has waited in vain, and the indexer has not been quick since.
     pub(super) is_lagging: AtomicBool,
 }
@@ -57,6 +59,7 @@ impl TextIndex {
             state: watch::channel(TextIndexState::Filling(0)).0,
             swept: watch::channel(0).0,
             wanted: Notify::new(),
+            is_missed: AtomicBool::new(false),
             is_lagging: AtomicBool::new(false),
         }
     }
@@ -100,6 +103,7 @@ impl TextIndex {
         };
         let mut state = self.state.subscribe();
         let has_all = is_current(&state.borrow());
+        self.is_missed.fetch_or(!has_all, Ordering::Relaxed);
         if has_all || since_ms == 0 {
             return has_all;
         }
@@ -123,6 +127,7 @@ impl TextIndex {
     pub(crate) async fn has_swept(&self, store: &StoreReader) -> bool {
         let erased = store.counts().erased;
         let mut swept = self.swept.subscribe();
+        self.is_missed.store(true, Ordering::Relaxed);
         self.wanted.notify_one();
         let waited = swept.wait_for(|swept| *swept >= erased);
         matches!(timeout(SWEPT_AFTER_MAX, waited).await, Ok(Ok(_)))

@@ -1,5 +1,6 @@
 //! Keeps the text index up to date: takes over that of the last start, makes a new one where none
-//! can go on, and commits what is new once a second, or when a search is waiting.
+//! can go on, and adds what is new once a second. It commits when a search misses claims, or when
+//! the writes pause: each commit makes a segment, which is merged again and again.
 
 use crate::clock::NodeClock;
 use crate::store::text_index::{IndexedClaims, TextIndex, TextIndexState};
@@ -17,8 +18,10 @@ use storage::store::{ReadError, StoreReader, TailError};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-/// New claims are committed so long after they were stored, unless a search waits for them.
-const COMMIT_EVERY: Duration = Duration::from_secs(1);
+/// New claims are added so long after they were stored, unless a search waits for them.
+const FOLLOW_EVERY: Duration = Duration::from_secs(1);
+/// How many steps in a row may defer their commit. The next search waits for all their claims.
+const DEFERRED_STEPS_MAX: u8 = 5;
 /// After a step that took longer, searches that have waited in vain do not wait again yet.
 const QUICK_STEP_MAX: Duration = Duration::from_millis(250);
 /// How often it is looked whether homes were handed over.
@@ -51,6 +54,8 @@ struct FollowedIndexes {
     made: Option<u64>,
     /// Whether the files of all before them are removed.
     is_tidy: bool,
+    /// How many more steps may defer their commit.
+    deferrals_left: u8,
 }
 
 impl TextIndexWorker {
@@ -78,7 +83,7 @@ impl TextIndexWorker {
                     // A handover does not signal a change of the log.
                     timeout(LOOK_EVERY, stored.changed()).await.ok();
                 }
-                sleep(pause.unwrap_or(COMMIT_EVERY)).await;
+                sleep(pause.unwrap_or(FOLLOW_EVERY)).await;
             };
             // Searches among steady writes have it work at most half of the time.
             let asked = async {
@@ -102,7 +107,13 @@ impl TextIndexWorker {
         }
         let mut is_swept = true;
         if let Some(whole) = &mut indexes.whole {
-            is_swept = self.follow(whole)?;
+            let is_missed = self.index.is_missed.swap(false, Ordering::Relaxed);
+            let is_committed = self.follow(whole, !is_missed && indexes.deferrals_left > 0)?;
+            is_swept = is_committed && whole.index.sweep()?;
+            indexes.deferrals_left = match is_committed {
+                true => DEFERRED_STEPS_MAX,
+                false => indexes.deferrals_left - 1,
+            };
         }
         // The next index learns of erasures only once it is filled.
         if indexes.next.is_none() {
@@ -129,7 +140,7 @@ impl TextIndexWorker {
             )?);
         }
         let Some(mut next) = indexes.next.take() else {
-            return Ok(Some(COMMIT_EVERY).filter(|_| !is_swept));
+            return Ok(Some(FOLLOW_EVERY).filter(|_| !is_swept));
         };
         let began = self.clock.monotonic();
         if !next.fill(&self.reader)? {
@@ -142,7 +153,7 @@ impl TextIndexWorker {
             let took = self.clock.monotonic().saturating_sub(began);
             return Ok(Some(BackgroundWork::TextIndex.rest_after(took)));
         }
-        self.follow(&mut next)?;
+        self.follow(&mut next, false)?;
         tracing::info!(records = next.records, "the text index is complete");
         (indexes.whole, indexes.is_tidy) = (Some(next), false);
         Ok(Some(Duration::ZERO))
@@ -161,8 +172,8 @@ impl TextIndexWorker {
             let folder = self.folder.join(number.to_string());
             indexes.whole = FollowingIndex::resume(&self.reader, folder, self.index.has_words)?;
             if let Some(whole) = &indexes.whole {
-                self.publish(whole, 0);
                 tracing::info!("the text index of the last start is in use");
+                self.publish(whole, 0);
                 break;
             }
         }
@@ -176,13 +187,14 @@ impl TextIndexWorker {
         Ok(self.index.has_words || self.reader.may_be_referred_to(anchor, relation, &[])?)
     }
 
-    /// Has searches find what is new in the log. Returns whether nothing is left of what was
-    /// erased.
-    fn follow(&self, whole: &mut FollowingIndex) -> Result<bool, IndexFailure> {
+    /// Takes what is new in the log. Returns whether searches find it.
+    fn follow(&self, whole: &mut FollowingIndex, may_defer: bool) -> Result<bool, IndexFailure> {
         let at_ms = self.clock.wall_ms();
-        whole.follow(&self.reader)?;
-        self.publish(whole, at_ms);
-        Ok(whole.index.sweep()?)
+        let is_committed = whole.follow(&self.reader, may_defer)?;
+        if is_committed {
+            self.publish(whole, at_ms);
+        }
+        Ok(is_committed)
     }
 
     fn publish(&self, whole: &FollowingIndex, at_ms: u64) {
@@ -209,7 +221,7 @@ impl TextIndexWorker {
         match failure {
             IndexFailure::Tail(TailError::Lost | TailError::Read(ReadError::Rebuilding(_))) => {
                 tracing::info!(why = %failure, "the text index is being rebuilt");
-                COMMIT_EVERY
+                FOLLOW_EVERY
             }
             IndexFailure::Tail(TailError::Read(_)) | IndexFailure::Search(_) => {
                 let error = failure as &dyn std::error::Error;
@@ -234,4 +246,49 @@ fn remove_indexes(folder: &Path, kept: Option<&Path>) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::SystemClock;
+    use crate::read::answer_cache::tests::{WALL_MS, WrittenChange, open, record};
+
+    #[tokio::test]
+    async fn steady_writes_are_committed_for_a_search_after_a_pause_or_at_the_limit() {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut writer, reader) = open();
+        let worker = TextIndexWorker {
+            index: Arc::new(TextIndex::new(true)),
+            reader,
+            clock: Arc::new(SystemClock::start()),
+            folder: folder.path().to_owned(),
+            stored: watch::channel(LogPosition::START).1,
+            stop: watch::channel(false).1,
+        };
+        let mut indexes = FollowedIndexes::default();
+        let mut written = 0;
+        // Returns how many claims searches find afterwards.
+        let mut step = |writes: bool| {
+            let claim = WrittenChange::Claim {
+                author: 1,
+                subject: 0,
+                value: 0,
+                rests: false,
+                of_epoch: false,
+                follows: false,
+            };
+            written += 1;
+            let claim = record(claim, written, &[]).filter(|_| writes);
+            writer.append(Vec::from_iter(claim), WALL_MS).unwrap();
+            worker.step(&mut indexes).unwrap();
+            worker.index.claims().unwrap().finder.documents()
+        };
+        assert_eq!([false; 2].map(&mut step), [0, 0]);
+        assert_eq!([true; 6].map(&mut step), [0, 0, 0, 0, 0, 6]);
+        assert_eq!([true, true, false].map(&mut step), [6, 6, 8]);
+        assert_eq!(step(true), 8);
+        assert!(!worker.index.catch_up(&worker.reader, 0).await);
+        assert_eq!([true; 2].map(&mut step), [10, 10]);
+    }
 }

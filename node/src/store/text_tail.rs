@@ -144,18 +144,27 @@ impl FollowingIndex {
         Ok(is_whole)
     }
 
-    /// Takes what is new in the log, and commits it.
-    pub(super) fn follow(&mut self, reader: &StoreReader) -> Result<(), IndexFailure> {
+    /// Takes what is new in the log, and commits all that it has taken. With `may_defer` it commits
+    /// only if nothing was new. Returns whether nothing is left to commit.
+    pub(super) fn follow(
+        &mut self,
+        reader: &StoreReader,
+        may_defer: bool,
+    ) -> Result<bool, IndexFailure> {
         let erased = reader.counts().erased;
         let end = self.tail.end()?;
+        let mut has_news = false;
         while let Some(changes) = self.tail.next(end, &|_| true)? {
             for change in changes {
-                self.is_changed = true;
+                (self.is_changed, has_news) = (true, true);
                 match change {
                     StoreChange::Record(record) => self.take(&record)?,
                     StoreChange::Erased(erased) => self.index.erase(&erased.id),
                 }
             }
+        }
+        if has_news && may_defer {
+            return Ok(false);
         }
         if std::mem::take(&mut self.is_changed) {
             let note = CommitNote {
@@ -167,7 +176,7 @@ impl FollowingIndex {
             self.index
                 .commit(&serde_json::to_string(&note).unwrap_or_default())?;
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Adds a record that came, or came again under another stamp.
