@@ -108,7 +108,7 @@ async fn a_task_that_panics_or_returns_has_ended_and_one_that_is_aborted_has_not
 /// The files that may spawn tasks without a watch: for work that ends by itself, or that a caller
 /// waits for.
 #[cfg(test)]
-const UNWATCHED: [(&str, &str); 16] = [
+const UNWATCHED: [(&str, &str); 17] = [
     ("accept.rs", "a connection"),
     ("access/openness.rs", "a call"),
     ("stop.rs", "the signals of a command"),
@@ -124,7 +124,8 @@ const UNWATCHED: [(&str, &str); 16] = [
     ),
     ("feed", "a subscription: its reader is told of its end"),
     ("rpc/admission.rs", "a call"),
-    ("batching.rs", "a batch that its callers wait for"),
+    ("rpc/store_batcher", "a message that its callers wait for"),
+    ("batching", "a batch that its callers wait for"),
     ("unread_answers.rs", "an answer, which ends with it"),
     (
         "serve/daemon.rs",

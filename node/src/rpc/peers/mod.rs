@@ -64,7 +64,7 @@ struct RpcPeer {
     followed: Arc<Semaphore>,
     stores: stores::PeerStores,
     is_in_other_zone: bool,
-    questions: relay::QuestionBatcher,
+    questions: relay::RelayedQuestions,
     latency: PeerLatency,
 }
 
@@ -564,7 +564,7 @@ impl RpcPeer {
             followed,
             stores,
             is_in_other_zone,
-            questions: relay::QuestionBatcher::default(),
+            questions: relay::RelayedQuestions::default(),
             latency: PeerLatency::default(),
         }
     }

@@ -1,18 +1,35 @@
-//! Relays questions to a peer: those that come together share a call.
+//! Relays questions to a peer: those that come together share a call, and on a busy node calls
+//! take turns.
 
 use super::{RpcPeer, RpcPeers, data};
-use crate::batching::{OpenBatch, RequestBatcher};
+use crate::batching::{BatchPace, OpenBatch, RequestBatcher};
 use crate::rpc::credentials::CallDemand;
 use crate::rpc::error::CallError;
-use cluster::NodeId;
+use cluster::{Millis, NodeId};
 use futures_util::future::join_all;
 use proto::limits::ANSWER_QUESTIONS_MAX;
 use proto::{AnswerReply, AnswerRequest, RelayOutcome, RelayedQuestion, WireAnswer};
 use std::sync::Arc;
 use std::time::Duration;
 
+/// How long questions wait for the last call at most: well below the time until a read hedges.
+const TURN_WAIT_MAX: Duration = Duration::from_millis(5);
+
 /// The questions that wait for the next call to a peer.
-pub(super) type QuestionBatcher = RequestBatcher<RelayedQuestion, WireAnswer, ANSWER_QUESTIONS_MAX>;
+#[derive(Debug)]
+pub(super) struct RelayedQuestions {
+    batcher: RequestBatcher<RelayedQuestion, WireAnswer, ANSWER_QUESTIONS_MAX>,
+    pace: BatchPace,
+}
+
+impl Default for RelayedQuestions {
+    fn default() -> Self {
+        Self {
+            batcher: RequestBatcher::default(),
+            pace: BatchPace::new(TURN_WAIT_MAX),
+        }
+    }
+}
 
 impl RpcPeers {
     /// A node's answer to one question, as its clients get it. `None` if it declines, or if the
@@ -25,7 +42,9 @@ impl RpcPeers {
     ) -> Option<WireAnswer> {
         let peer = self.peer(to).ok()?;
         let serve = |batch| self.clone().relay(Arc::clone(&peer), batch, deadline);
-        peer.questions.call(question, serve).await.ok()
+        let answered = peer.questions.batcher.call(question, serve);
+        let _in_progress = peer.questions.pace.note_arrival();
+        answered.await.ok()
     }
 
     async fn relay(
@@ -34,12 +53,15 @@ impl RpcPeers {
         batch: OpenBatch<RelayedQuestion, WireAnswer>,
         deadline: Duration,
     ) {
-        let batch = batch.close().await;
+        let (batch, turn) = peer.questions.pace.close(batch).await;
+        // A call that waits for the network leaves the node free for the next one.
+        let turn = turn.filter(|_| peer.client.link.distance() == Millis(0));
         let ask = |questions| Box::pin(self.ask_for_answers(&peer, questions, deadline));
         let questions = batch.iter().map(|(question, _)| question.clone());
         let Ok(outcomes) = ask(questions.collect()).await else {
             return;
         };
+        drop(turn);
         let mut outcomes = outcomes.into_iter();
         let mut asked_alone = Vec::new();
         for (question, reply) in batch {

@@ -2,6 +2,10 @@
 //!
 //! Before a batch starts, it yields to the tasks that may add to it.
 
+mod pace;
+
+pub(crate) use pace::BatchPace;
+
 use crate::lock;
 use std::sync::Mutex;
 use tokio::sync::mpsc::error::TrySendError;
