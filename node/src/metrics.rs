@@ -7,6 +7,7 @@ use ::cluster::anti_entropy::write_delay::ClientWrites;
 use api::database::{
     AckLevel, HttpObservation, NodeGauges, RepairPeer, RepairStatus, ReportedFinding,
 };
+use axum::http::StatusCode;
 use model::lens::Lens;
 use prometheus::core::Collector;
 use prometheus::process_collector::ProcessCollector;
@@ -548,8 +549,9 @@ impl NodeMetrics {
                 status,
                 seconds,
             } => {
+                let status = StatusCode::from_u16(status).unwrap_or_default();
                 self.http_requests
-                    .with_label_values(&[route, &status.to_string()])
+                    .with_label_values(&[route, status.as_str()])
                     .inc();
                 self.http_latency
                     .with_label_values(&[route])

@@ -48,7 +48,7 @@ const SHOWN_OF_LARGE: usize = 1_000;
 /// answer. An answer of more than `bytes_max` shows a shorter part of its lists.
 pub(crate) fn render(
     plan: &QueryPlan,
-    digest: &QueryDigest,
+    digest: impl FnOnce() -> QueryDigest,
     page: AnswerPage,
     bytes_max: usize,
 ) -> QueryAnswer<PrintedAnswer> {
@@ -57,7 +57,7 @@ pub(crate) fn render(
             as_of: page.as_of,
             after,
         }
-        .print(digest)
+        .print(&digest())
     });
     let relayed = page.relayed.iter().map(|relayed| Arc::clone(&relayed.text));
     let mut more_claims = Vec::new();

@@ -13,10 +13,6 @@ use std::fmt;
 use std::sync::Arc;
 use utoipa::ToSchema;
 
-/// How long an answer is at most that is copied to where the others are: to send a piece by itself
-/// costs as much.
-const COPIED_BYTES_MAX: usize = 8 << 10;
-
 /// One of a set of words, like a tier. A node borrows it; a reader also takes the words of later
 /// releases.
 pub type Word = Cow<'static, str>;
@@ -106,33 +102,15 @@ impl AsRef<[u8]> for Kept {
 }
 
 impl QueryResult<PrintedAnswer> {
-    /// The result as JSON, in pieces: a long answer stays where it is.
+    /// The result as JSON, in pieces: each answer stays where it is.
     pub(crate) fn into_pieces(self) -> Vec<Bytes> {
-        let is_copied = |answer: &RawValue| answer.get().len() <= COPIED_BYTES_MAX;
-        let copied: usize = self
-            .answers
-            .iter()
-            .filter(|answer| is_copied(answer))
-            .map(|answer| answer.get().len() + 1)
-            .sum();
-        let begin = b"{\"answers\":[";
-        let end = b"]}";
-        let mut pieces = Vec::new();
-        let mut open = Vec::with_capacity(begin.len() + copied + end.len());
-        open.extend_from_slice(begin);
+        let mut pieces = Vec::with_capacity(2 * self.answers.len() + 2);
+        pieces.push(Bytes::from_static(b"{\"answers\":["));
         for (place, answer) in self.answers.into_iter().enumerate() {
-            if place > 0 {
-                open.push(b',');
-            }
-            if is_copied(&answer) {
-                open.extend_from_slice(answer.get().as_bytes());
-            } else {
-                pieces.push(Bytes::from(std::mem::take(&mut open)));
-                pieces.push(Bytes::from_owner(Kept(answer)));
-            }
+            pieces.extend((place > 0).then(|| Bytes::from_static(b",")));
+            pieces.push(Bytes::from_owner(Kept(answer)));
         }
-        open.extend_from_slice(end);
-        pieces.push(open.into());
+        pieces.push(Bytes::from_static(b"]}"));
         pieces
     }
 }
@@ -850,19 +828,13 @@ fn a_value_of_a_later_release_is_read() {
 }
 
 #[test]
-fn long_answers_are_sent_uncopied_and_the_pieces_join_to_the_result() {
-    let answer = |length| Arc::from(serde_json::value::to_raw_value(&"x".repeat(length)).unwrap());
-    for (lengths, pieces) in [
-        (vec![], 1),
-        (vec![1, 2], 1),
-        (vec![9_000], 3),
-        (vec![1, 9_000, 2, 3, 9_000, 9_000], 7),
-    ] {
+fn the_pieces_join_to_the_result() {
+    let answer = |number| Arc::from(serde_json::value::to_raw_value(&number).unwrap());
+    for answers in 0..4 {
         let result = QueryResult::<PrintedAnswer> {
-            answers: lengths.into_iter().map(answer).collect(),
+            answers: (0..answers).map(answer).collect(),
         };
         let whole = serde_json::to_vec(&result).unwrap();
-        let sent = result.into_pieces();
-        assert_eq!((sent.len(), sent.concat()), (pieces, whole));
+        assert_eq!(result.into_pieces().concat(), whole);
     }
 }

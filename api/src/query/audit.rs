@@ -5,6 +5,7 @@ use crate::database::{AuditPlan, AuditPosition};
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
 use model::{RecordId, RefusalCode, Stamp};
+use std::borrow::Cow;
 use utoipa::IntoParams;
 
 /// The parameters of `GET /v1/audit`.
@@ -130,7 +131,10 @@ pub(crate) fn asked_again(
         text.extend([if place == 0 { "?" } else { "&" }, name, "="]);
         push_encoded(value, &mut text);
     }
-    super::without_words(&text).into_owned()
+    match super::without_words(&text) {
+        Cow::Borrowed(_) => text,
+        Cow::Owned(redacted) => redacted,
+    }
 }
 
 /// Percent-encodes everything that has a meaning in a query string.

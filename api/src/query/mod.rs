@@ -64,9 +64,15 @@ pub(crate) struct QueryRequest {
     pub(crate) kind: Option<ConflictKind>,
     /// Also those on which a claim has a validity period.
     pub(crate) or_dated: bool,
-    pub(crate) digest: QueryDigest,
     /// As they came.
     pub(crate) parameters: QueryParameters,
+}
+
+impl QueryRequest {
+    /// What tells its cursors from others. Cost: a hash, so it waits until there is a cursor.
+    pub(crate) fn digest(&self) -> QueryDigest {
+        digest(&self.parameters, self.plan.lens)
+    }
 }
 
 /// Reads the query string of a read. `lens` is that of the route; without one the request may name
@@ -98,21 +104,10 @@ pub(crate) fn request(
         describe::VERDICTS,
         ConflictVerdict::from_word,
     )?;
-    let same_query = parameters.sorted_without(&[
-        "lens",
-        "limit",
-        "consistency",
-        "max_staleness",
-        "claims",
-        "claims_from",
-        "names",
-        "cursor",
-    ]);
-    let digest = QueryDigest::of(cursor_lens(lens), &same_query);
-    let cursor = match parameters.text("cursor") {
-        Some(text) => Some(QueryCursor::parse(text, &digest).ok_or(RequestFault::Cursor)?),
-        None => None,
-    };
+    let cursor = |text| QueryCursor::parse(text, &digest(&parameters, lens));
+    let cursor = (parameters.text("cursor").map(cursor))
+        .map(|cursor| cursor.ok_or(RequestFault::Cursor))
+        .transpose()?;
     let terms = plan(&parameters, lens, limit(&parameters, settings)?)?;
     let plan = QueryPlan {
         selection: selection(&parameters)?,
@@ -126,9 +121,22 @@ pub(crate) fn request(
         verdict,
         kind,
         or_dated: parameters.is_wanted("dated")?,
-        digest,
         parameters,
     })
+}
+
+fn digest(parameters: &QueryParameters, lens: Option<Lens>) -> QueryDigest {
+    let same_query = parameters.sorted_without(&[
+        "lens",
+        "limit",
+        "consistency",
+        "max_staleness",
+        "claims",
+        "claims_from",
+        "names",
+        "cursor",
+    ]);
+    QueryDigest::of(cursor_lens(lens), &same_query)
 }
 
 fn named_lens(parameters: &QueryParameters) -> Result<Option<Lens>, RequestFault> {
@@ -413,12 +421,11 @@ fn limit_within(
     default: usize,
     max: usize,
 ) -> Result<NonZeroUsize, RequestFault> {
-    let expected = format!("a whole number from 1 to {max}");
     let refused = || {
         RequestFault::Parameter(model::InputRefusal::new(
             RefusalCode::OutOfRange,
             "limit",
-            expected,
+            format!("a whole number from 1 to {max}"),
         ))
     };
     let asked = match parameters.text("limit") {
@@ -562,7 +569,7 @@ mod tests {
             as_of: Stamp::from_bits(5),
             after: after.clone(),
         }
-        .print(&first.digest);
+        .print(&first.digest());
         let next = request(
             Some(&format!("limit=2&cursor={cursor}&predicate=p")),
             None,

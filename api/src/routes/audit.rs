@@ -2,6 +2,7 @@
 //! of other requests.
 
 use super::describe::ExportProblems;
+use super::reply;
 use super::served::Requester;
 use super::{App, DescribedRoutes};
 use crate::access::KeyScope;
@@ -15,20 +16,14 @@ use crate::query::{
     audited_requests as plan_of_requests,
 };
 use axum::Json;
-use axum::body::{Body, Bytes};
+use axum::body::Bytes;
 use axum::extract::RawQuery;
-use axum::http::{HeaderValue, header};
-use axum::response::{IntoResponse, Response};
-use futures_util::stream;
+use axum::response::Response;
 use model::RecordId;
 use model::lens::Lens;
 use model::record::Subject;
 use serde::Serialize;
-use std::convert::Infallible;
 use utoipa_axum::routes;
-
-/// Room for an ordinary `meta`.
-const META_BYTES: usize = 256;
 
 /// What is noted of an answer before it is rendered.
 #[derive(Debug, Default)]
@@ -105,16 +100,7 @@ pub(crate) fn noted(
     facts: AnswerFacts,
     (result, meta): (Vec<Bytes>, &impl Serialize),
 ) -> Result<Response, RequestFault> {
-    let mut rest = Vec::with_capacity(META_BYTES);
-    rest.extend_from_slice(b",\"meta\":");
-    serde_json::to_writer(&mut rest, meta).or(Err(RequestFault::Internal))?;
-    rest.push(b'}');
-    let begin = Bytes::from_static(b"{\"result\":");
-    let pieces: Vec<_> = [begin]
-        .into_iter()
-        .chain(result.iter().cloned())
-        .chain([rest.into()])
-        .collect();
+    let response = reply::json(&result, meta)?;
     let AnswerFacts {
         as_of,
         lens_version,
@@ -141,16 +127,7 @@ pub(crate) fn noted(
         result,
         digest,
     });
-    let length = HeaderValue::from(pieces.iter().map(Bytes::len).sum::<usize>());
-    let headers = [
-        (
-            header::CONTENT_TYPE,
-            HeaderValue::from_static("application/json"),
-        ),
-        (header::CONTENT_LENGTH, length),
-    ];
-    let body = Body::from_stream(stream::iter(pieces.into_iter().map(Ok::<_, Infallible>)));
-    Ok((headers, body).into_response())
+    Ok(response)
 }
 
 /// The routes of this file.

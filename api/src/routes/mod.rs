@@ -31,6 +31,7 @@ mod past;
 mod predicates;
 mod probe;
 mod read;
+mod reply;
 mod results;
 mod search;
 mod served;

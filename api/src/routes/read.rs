@@ -242,7 +242,7 @@ pub(crate) async fn resolve(
         [alone] => Some(alone.printed.with(request.plan.detail).digest.clone()),
         _ => None,
     };
-    let mut answer = answer::render(&request.plan, &request.digest, page, bytes_max);
+    let mut answer = answer::render(&request.plan, || request.digest(), page, bytes_max);
     // Only those who get the whole answer share its digest.
     let is_whole = request.plan.claims == ClaimWindow::ALL && answer.meta.more_claims.is_empty();
     if let Some(digest) = digest.filter(|_| is_whole) {

@@ -160,7 +160,7 @@ impl Erasures {
             !erased.include(claim) && text.label.iter().all(is_its)
         };
         loop {
-            let page = self.queries.query(plan.clone()).await;
+            let page = self.queries.query(&plan).await;
             let page = page.map_err(|error| not_ready(format!("erasure: {error}")))?;
             let mut claims = page.answers.iter().flat_map(|answer| &answer.claims);
             let is_said = claims.any(says_it);

@@ -69,19 +69,23 @@ pub(super) fn lacks_votes(plan: &QueryPlan, page: &AnswerPage) -> bool {
 
 impl QueryCoordinator {
     /// Answers one page of a query.
-    pub(crate) async fn query(self: &Arc<Self>, plan: QueryPlan) -> Result<AnswerPage, ReadError> {
+    pub(crate) async fn query(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         if !plan.selection.follow_aliases {
             return self.with_votes(plan).await;
         }
+        Box::pin(self.with_aliases(plan)).await
+    }
+
+    async fn with_aliases(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         self.replica.must_answer()?;
         // Before aliases are looked up: the stable time must not cover one that comes in between.
         let stable_at = self.replica.global_stable_at();
-        let Some(plain) = Box::pin(self.without_aliases(&plan)).await? else {
-            return Box::pin(self.with_votes(plan)).await;
+        let Some(plain) = self.without_aliases(plan).await? else {
+            return self.with_votes(plan).await;
         };
-        let page = Box::pin(self.with_votes(plain)).await?;
+        let page = self.with_votes(&plain).await?;
         Ok(AnswerPage {
-            names: Vec::from_iter(plan.selection.subject),
+            names: Vec::from_iter(plan.selection.subject.clone()),
             stable_at: page.stable_at.min(stable_at),
             ..page
         })
@@ -113,15 +117,15 @@ impl QueryCoordinator {
     }
 
     /// One page, read again with votes if the default lens of a question counts them.
-    async fn with_votes(self: &Arc<Self>, plan: QueryPlan) -> Result<AnswerPage, ReadError> {
-        let page = self.one_page(&plan).await?;
-        if !lacks_votes(&plan, &page) {
-            return Ok(page);
+    async fn with_votes(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+        match self.one_page(plan).await? {
+            page if lacks_votes(plan, &page) => {}
+            page => return Ok(page),
         }
-        let plan = QueryPlan {
+        let plan = Box::new(QueryPlan {
             reads_votes: true,
-            ..plan
-        };
+            ..plan.clone()
+        });
         Box::pin(self.one_page(&plan)).await
     }
 
@@ -136,7 +140,7 @@ impl QueryCoordinator {
         }
         let page = match self.from_own_store(plan, now, QuestionSize::Any).await? {
             OwnAnswer::Page(page) => *page,
-            OwnAnswer::None | OwnAnswer::TooLarge => self.from_others(plan, now).await?,
+            OwnAnswer::None | OwnAnswer::TooLarge => Box::pin(self.from_others(plan, now)).await?,
         };
         let is_one_question =
             plan.selection.subject.is_some() && plan.selection.predicate.is_some();

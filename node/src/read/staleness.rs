@@ -12,8 +12,8 @@ impl QueryCoordinator {
         self: &Arc<Self>,
         mut plan: QueryPlan,
     ) -> Result<AnswerPage, ReadError> {
-        let bound = (plan.max_staleness_ms.take()).map(|ms| (ms, Box::new(plan.clone())));
-        let mut page = self.query(plan).await?;
+        let bound_ms = plan.max_staleness_ms.take();
+        let mut page = self.query(&plan).await?;
         if let Some(silence) = self.node.zone_silence() {
             // Two owners in this zone stay in sync with each other, and both miss the same.
             page.freshness_ms = (page.freshness_ms)
@@ -21,17 +21,16 @@ impl QueryCoordinator {
                 .map(|ms| ms.max(silence.0 + CUTOFF_BACK_MS));
             page.is_stale = true;
         }
-        match bound.filter(|(bound_ms, _)| page.freshness_ms.is_none_or(|ms| ms > *bound_ms)) {
-            None => Ok(page),
-            Some(_) if page.is_stale => Err(ReadError::NotReady {
-                what: "cluster: this zone is cut off, and its answer may be older than \
-                    `max_staleness`; ask another zone"
-                    .to_owned(),
-            }),
-            Some((_, mut plan)) => {
-                plan.consistency = Consistency::All;
-                Box::pin(self.query(*plan)).await
-            }
+        if bound_ms.is_none_or(|bound_ms| page.freshness_ms.is_some_and(|ms| ms <= bound_ms)) {
+            return Ok(page);
         }
+        if page.is_stale {
+            let what = "cluster: this zone is cut off, and its answer may be older than \
+                `max_staleness`; ask another zone";
+            return Err(ReadError::NotReady { what: what.into() });
+        }
+        drop(page);
+        plan.consistency = Consistency::All;
+        Box::pin(self.query(&plan)).await
     }
 }

@@ -153,7 +153,7 @@ impl PageRequest<'_> {
         let similarity = near.and_then(|(near, claim)| near.likeness(&claim.assertion));
         let (as_of, facts) = (page.as_of, AnswerFacts::of(&page));
         let bytes_max = self.app.settings.answer_bytes_max;
-        let printed = answer::render(&question, self.digest, page, bytes_max);
+        let printed = answer::render(&question, || *self.digest, page, bytes_max);
         let claims_from = printed
             .meta
             .more_claims

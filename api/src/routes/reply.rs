@@ -1,0 +1,64 @@
+//! The response to a read: its `result`, which is printed already, and its `meta`.
+
+use crate::problem::RequestFault;
+use axum::body::{Body, Bytes};
+use axum::http::{HeaderValue, header};
+use axum::response::Response;
+use futures_util::stream;
+use serde::Serialize;
+use std::convert::Infallible;
+
+/// A longer piece is sent from where it is: to copy it would cost more than a frame of its own.
+const COPIED_BYTES_MAX: usize = 8 << 10;
+/// Room for an ordinary `meta`, and for the JSON around it and the result.
+const META_BYTES: usize = 256;
+
+/// The response with both. An ordinary one is a single buffer.
+pub(super) fn json(result: &[Bytes], meta: &impl Serialize) -> Result<Response, RequestFault> {
+    let (mut frames, last) = frames(result, meta).or(Err(RequestFault::Internal))?;
+    let mut response = if frames.is_empty() {
+        Response::new(last.into())
+    } else {
+        frames.push(last.into());
+        let length: usize = frames.iter().map(Bytes::len).sum();
+        let frames = stream::iter(frames.into_iter().map(Ok::<_, Infallible>));
+        let mut response = Response::new(Body::from_stream(frames));
+        (response.headers_mut()).insert(header::CONTENT_LENGTH, length.into());
+        response
+    };
+    let json = HeaderValue::from_static("application/json");
+    response.headers_mut().insert(header::CONTENT_TYPE, json);
+    Ok(response)
+}
+
+/// The frames of the body up to its last long piece, and the bytes after that.
+fn frames(result: &[Bytes], meta: &impl Serialize) -> serde_json::Result<(Vec<Bytes>, Vec<u8>)> {
+    let is_copied = |piece: &Bytes| piece.len() <= COPIED_BYTES_MAX;
+    let copied = result.iter().filter(|piece| is_copied(piece));
+    let mut open = Vec::with_capacity(copied.map(Bytes::len).sum::<usize>() + META_BYTES);
+    let mut frames = Vec::new();
+    open.extend_from_slice(b"{\"result\":");
+    for piece in result {
+        match is_copied(piece) {
+            true => open.extend_from_slice(piece),
+            false => frames.extend([std::mem::take(&mut open).into(), piece.clone()]),
+        }
+    }
+    open.extend_from_slice(b",\"meta\":");
+    serde_json::to_writer(&mut open, meta)?;
+    open.push(b'}');
+    Ok((frames, open))
+}
+
+#[test]
+fn short_pieces_share_a_buffer_and_long_ones_are_not_copied() {
+    let long = Bytes::from("7".repeat(9_000));
+    let (before, last) = frames(&["[".into(), "1".into(), "]".into()], &()).unwrap();
+    assert!(before.is_empty());
+    assert_eq!(last, br#"{"result":[1],"meta":null}"#);
+
+    let (before, last) = frames(&["[".into(), long.clone(), "]".into()], &()).unwrap();
+    assert_eq!(before[0], r#"{"result":["#);
+    assert_eq!((before.len(), before[1].as_ptr()), (2, long.as_ptr()));
+    assert_eq!(last, br#"],"meta":null}"#);
+}
