@@ -75,14 +75,22 @@ impl QueryCoordinator {
 
     /// What is known of an id. Asks this node, then the owners of `home`, then everybody else.
     pub(crate) async fn look_up(self: &Arc<Self>, id: RecordId, home: Option<Home>) -> KnownRecord {
-        let members = self.node.member_ids();
+        self.look_up_among(self.node.member_ids(), id, home).await
+    }
+
+    async fn look_up_among(
+        self: &Arc<Self>,
+        members: BTreeSet<NodeId>,
+        id: RecordId,
+        home: Option<Home>,
+    ) -> KnownRecord {
         let table = self.node.table();
         let owners: BTreeSet<NodeId> = match (home, table.as_ref()) {
             (Some(home), Some(table)) => table.holders(home).collect(),
             (None, _) | (_, None) => BTreeSet::new(),
         };
         let me: BTreeSet<_> = [self.node.id].into();
-        let first = &owners - &me;
+        let first = &(&owners & &members) - &me;
         let last = &(&members - &owners) - &me;
         let mut unsure = Vec::new();
         for nodes in [me, first, last] {
@@ -127,10 +135,13 @@ impl QueryCoordinator {
         KnownRecord::Absent
     }
 
-    /// What is known of the target of a vote.
+    /// What is known of the target of a vote. A receipt waits for this, so members that left their
+    /// last call unanswered are not asked.
     pub(crate) async fn target(self: &Arc<Self>, vote: &Vote) -> VoteTarget {
         let home = Home::of(&vote.subject);
-        match self.look_up(vote.target, Some(home)).await {
+        let mut members = self.node.member_ids();
+        members.retain(|node| !self.node.reachability().is_silent(*node));
+        match self.look_up_among(members, vote.target, Some(home)).await {
             KnownRecord::Record(record) if record.home != home => VoteTarget::Misrouted,
             KnownRecord::Record(record) => {
                 let target = encoding::from_wire(&record).ok();

@@ -5,11 +5,11 @@ use curve25519_dalek::scalar::Scalar;
 use ed25519_dalek::SigningKey;
 use model::record::{
     Authors, Confidence, Lifecycle, Meta, Note, Object, OpaqueKind as _, Predicate, SourceClass,
-    Subject, Text, Validity, Vector,
+    Subject, Text, Validity, Vector, Weight,
 };
 use model::{
-    AgentId, Assertion, Envelope, InputRefusal, Record, RecordBody, RefusalCode, Signature,
-    Timestamp, acceptance, canonical,
+    AgentId, Assertion, Envelope, InputRefusal, Record, RecordBody, RecordId, RefusalCode,
+    Signature, Timestamp, Vote, acceptance, canonical,
 };
 use sha2::{Digest as _, Sha512};
 
@@ -122,6 +122,26 @@ impl SigningAuthor {
             text: Text::new(text).expect("a text"),
         };
         self.sign(RecordBody::Opaque(Box::new(note.into_opaque())))
+    }
+
+    /// A signed vote for a claim on `subject`.
+    ///
+    /// # Panics
+    ///
+    /// As [`SigningAuthor::claim`].
+    #[expect(
+        clippy::expect_used,
+        reason = "texts and times are made up by the scenario"
+    )]
+    pub fn vote(&self, subject: &str, target: RecordId, timestamp_ms: u64) -> Record {
+        let vote = Vote {
+            authors: Authors::new(vec![self.agent()]).expect("one author"),
+            timestamp: Timestamp::from_ms(timestamp_ms).expect("a time of this century"),
+            subject: Subject::new(subject).expect("a subject"),
+            target,
+            weight: Weight::new(1.0).expect("a weight"),
+        };
+        self.sign(vote.into())
     }
 
     /// A claim of this author once more: the same body and id, and another signature, as valid as

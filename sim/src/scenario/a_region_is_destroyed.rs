@@ -9,10 +9,12 @@ use super::regions::{
     cut_any_zone, destroy, make_lossy, must_answer, three_regions, until_it_survives,
 };
 use super::{LIVENESS_MAX, Scenario};
-use crate::client::HttpRequest;
+use crate::client::{HttpRequest, SigningAuthor};
 use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use crate::world::FaultRates;
+use api::json::envelope_json;
+use model::RecordId;
 use serde_json::json;
 use std::time::Duration;
 
@@ -36,6 +38,10 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     let cut_at = run.cluster.elapsed();
     run.fault();
     run.pass(FAIL_OVER_MAX)?;
+    // From now on an error is due to the cut, and not to two lost calls in a row.
+    for node in 0..run.cluster.nodes() {
+        run.cluster.set_network_faults(node, FaultRates::default());
+    }
     let mut names = Vec::new();
     for node in inside.iter().copied() {
         names.push(name_of(run, node)?);
@@ -46,12 +52,12 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     held(&SCENARIO, errors_for <= FAIL_OVER_MAX, || {
         format!("clients saw errors for {errors_for:?}")
     })?;
-    for node in 0..run.cluster.nodes() {
-        run.cluster.set_network_faults(node, FaultRates::default());
-    }
     for node in run.staying() {
         must_tell_its_age(run, node, inside.contains(&node))?;
     }
+    outside
+        .iter()
+        .try_for_each(|node| must_take_a_vote(run, *node))?;
     destroy(run, &inside);
     for name in names {
         ask_for(run, &outside, &json!({"change": "remove", "node": name}))?;
@@ -74,4 +80,16 @@ fn must_tell_its_age(run: &mut SimRun, node: usize, is_cut_off: bool) -> Result<
         must_answer(run, node, query("10s"), 503)?;
     }
     Ok(())
+}
+
+/// The receipt of a vote says whether its target is known, and must not wait for the lost zone.
+fn must_take_a_vote(run: &mut SimRun, node: usize) -> Result<(), RunFailure> {
+    let vote = SigningAuthor::numbered(1).vote("far/0", RecordId([7; 32]), node as u64);
+    let began = run.cluster.elapsed();
+    let request = HttpRequest::post("/v1/vote", envelope_json(vote.envelope()));
+    must_answer(run, node, request, 201)?;
+    let took = run.cluster.elapsed() - began;
+    held(&SCENARIO, took < Duration::from_secs(1), || {
+        format!("a vote took {took:?}")
+    })
 }
