@@ -14,6 +14,7 @@ pub use service::HomeAvailability;
 
 use crate::id::{Millis, NodeId};
 use crate::placement::{PlacementTable, homes};
+use crate::zones::Topology;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -136,6 +137,8 @@ pub struct ClusterFacts<'a> {
     pub table: &'a PlacementTable,
     /// Every member, the node that checks included.
     pub members: &'a BTreeMap<NodeId, MemberFacts>,
+    /// Their zones.
+    pub topology: &'a Topology,
     /// Whether the control plane has a leader, as far as this node knows.
     pub has_leader: bool,
     /// The replication factor.
@@ -187,7 +190,8 @@ pub struct MemberReport {
 /// homes reads and writes work.
 pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
     let service = HomeAvailability::of(facts);
-    let mut findings = service.findings(facts);
+    let outage = service.outage(facts);
+    let mut findings = Vec::from_iter(outage.clone());
     if !facts.has_leader {
         let what = "the control plane has no known leader";
         findings.push(Finding::new(Code::NoLeader, None, what));
@@ -230,7 +234,33 @@ pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
             .iter()
             .flat_map(|(node, member)| of_member(*node, member)),
     );
+    for finding in &mut findings {
+        if let Some(zone) = lost_zone(finding, facts) {
+            finding.what = format!("{}, as is all of zone {zone}", finding.what);
+            finding.remedy = Code::ZoneCutOff.remedy().into();
+        }
+        // These promise that the other nodes do the work.
+        let relies_on_others = [Code::NodeDown, Code::CopiesLate, Code::CopiesMissing];
+        if let Some(outage) = &outage
+            && relies_on_others.into_iter().any(|code| finding.is(code))
+        {
+            finding.meanwhile.clone_from(&outage.meanwhile);
+        }
+    }
     (worst_first(findings), service)
+}
+
+/// The zone of a node that is down, if it has several nodes and all are down. They should not be
+/// replaced one by one while the zone may return.
+fn lost_zone<'a>(finding: &Finding, facts: ClusterFacts<'a>) -> Option<&'a str> {
+    let node = finding.node.filter(|_| finding.is(Code::NodeDown))?;
+    let is_down = |node| {
+        let member = facts.members.get(&node);
+        member.is_some_and(|it| it.said.is_none() && it.contact == GossipContact::Down)
+    };
+    let zone = || facts.topology.in_zone_of(node);
+    let name = facts.topology.zone(node).filter(|name| !name.is_empty());
+    name.filter(|_| zone().count() > 1 && zone().all(is_down))
 }
 
 /// The findings on a member: those that it reports, and those that others see.

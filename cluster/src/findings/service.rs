@@ -58,30 +58,31 @@ impl HomeAvailability {
     }
 
     /// The finding that clients notice, if reads or writes fail.
-    pub(super) fn findings(self, facts: ClusterFacts<'_>) -> Vec<Finding> {
+    pub(super) fn outage(self, facts: ClusterFacts<'_>) -> Option<Finding> {
         let Self {
             homes,
             reads,
             writes,
         } = self;
-        let mut findings = Vec::new();
-        if writes < homes {
-            let able = writable(facts).len();
-            let all = facts.members.len();
-            let needed = synced(facts);
-            let what = format!(
-                "writes fail: {able} of {all} nodes can take them, and {needed} must; reads work \
-                 for {reads} of {homes} partitions"
-            );
-            findings.push(Finding::new(Code::WritesFail, None, what));
-        } else if reads < homes {
-            let what = format!(
-                "reads work for {reads} of {homes} partitions, writes for all: no owner of the \
-                 others answers"
-            );
-            findings.push(Finding::new(Code::ReadsFail, None, what));
+        let reads_work = format!("reads work for {reads} of {homes} partitions");
+        if writes == homes {
+            let what = format!("{reads_work}, writes for all: no owner of the others answers");
+            return (reads < homes).then(|| Finding::new(Code::ReadsFail, None, what));
         }
-        findings
+        if able(facts, &[Code::ZoneCutOff]) != able(facts, &[]) {
+            let what = format!("writes fail: they cannot reach a second zone; {reads_work}");
+            return Some(Finding {
+                remedy: Code::ZoneCutOff.remedy().into(),
+                ..Finding::new(Code::WritesFail, None, what)
+            });
+        }
+        let what = format!(
+            "writes fail: {} of {} nodes can take them, and {} must; {reads_work}",
+            writable(facts).len(),
+            facts.members.len(),
+            synced(facts)
+        );
+        Some(Finding::new(Code::WritesFail, None, what))
     }
 }
 

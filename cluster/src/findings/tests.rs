@@ -18,6 +18,14 @@ fn codes(findings: &[Finding]) -> Vec<&str> {
 fn judged(
     change: impl FnOnce(&mut BTreeMap<NodeId, MemberFacts>),
 ) -> (Vec<Finding>, HomeAvailability) {
+    judged_in("aaa", change)
+}
+
+/// The same with the nodes in the zones that these letters name.
+fn judged_in(
+    zones: &str,
+    change: impl FnOnce(&mut BTreeMap<NodeId, MemberFacts>),
+) -> (Vec<Finding>, HomeAvailability) {
     let pairs = [[A, B], [B, C], [C, A]];
     let table = PlacementTable::new(
         TableEpoch(1),
@@ -44,6 +52,7 @@ fn judged(
         ack_copies: 2,
         table: &table,
         members: &members,
+        topology: &Topology::of_letters(zones),
         has_leader: true,
         copies: 2,
     })
@@ -132,6 +141,7 @@ fn homes_on_too_few_nodes_are_a_finding_even_without_missing_records() {
     };
     let members = [A, B].map(|node| (node, well.clone())).into();
     let (findings, _) = of_cluster(ClusterFacts {
+        topology: &Topology::default(),
         ack_copies: 2,
         table: &table,
         members: &members,
@@ -307,5 +317,37 @@ fn the_document_has_a_row_for_every_code_and_every_runbook_exists() {
         .flat_map(|code| code.remedy().split([' ', ')', ',']));
     for page in remedies.filter(|word| word.starts_with("docs/")) {
         assert!(docs.join(page).exists(), "{page}");
+    }
+}
+
+#[test]
+fn a_lost_zone_is_named_and_nothing_is_promised_that_fails() {
+    let (findings, _) = judged_in("abb", |members| {
+        says(members.get_mut(&A).unwrap(), Code::ZoneCutOff);
+        for node in [B, C] {
+            is_away(members.get_mut(&node).unwrap(), GossipContact::Down);
+        }
+    });
+    let [writes, _, down, _] = findings.as_slice() else {
+        panic!("{findings:?}")
+    };
+    assert_eq!(
+        writes.what,
+        "writes fail: they cannot reach a second zone; reads work for 171 of 257 partitions"
+    );
+    assert_eq!(down.what, format!("node {B} is down, as is all of zone b"));
+    assert_eq!(down.meanwhile, writes.meanwhile);
+    assert!(
+        findings
+            .iter()
+            .all(|it| it.remedy.ends_with("lost-zone.md"))
+    );
+
+    for zones in ["abb", "abc"] {
+        let down = |members: &mut BTreeMap<_, _>| {
+            is_away(members.get_mut(&C).unwrap(), GossipContact::Down);
+        };
+        let (findings, _) = judged_in(zones, down);
+        assert!(findings[0].remedy.ends_with("replace-node.md"), "{zones}");
     }
 }

@@ -93,7 +93,7 @@ impl Survival<'_> {
         match (self.zone(), self.policy.durability) {
             (false, _) => nodes,
             (true, Durability::Local) => format!(
-                "{nodes}, or any 1 zone but for up to {} s of its writes",
+                "{nodes}, or any 1 zone except its last {} s of writes",
                 self.policy.zone_lag_max_s
             ),
             (true, Durability::Zones | Durability::Nodes) => format!("{nodes}, or any 1 zone"),
@@ -164,7 +164,7 @@ mod tests {
         assert_eq!(survival("aabbcc", Zones, 2).0, "any 1 node, or any 1 zone");
         assert_eq!(
             survival("aabbcc", Local, 2).0,
-            "any 1 node, or any 1 zone but for up to 10 s of its writes"
+            "any 1 node, or any 1 zone except its last 10 s of writes"
         );
         let alone = Some(ZoneRisk::AcknowledgesAlone);
         assert_eq!(survival("aabbcc", Nodes, 2), ("any 1 node".into(), alone));

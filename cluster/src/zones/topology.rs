@@ -53,6 +53,11 @@ impl Topology {
         (self.sites.keys().copied()).filter(|node| self.is_in_other_zone(*node))
     }
 
+    /// The members in the zone of a member, which is one of them.
+    pub fn in_zone_of(&self, node: NodeId) -> impl Iterator<Item = NodeId> {
+        (self.sites.keys().copied()).filter(move |other| self.zone(*other) == self.zone(node))
+    }
+
     /// The distance of a member.
     pub fn distance(&self, node: NodeId) -> Millis {
         (self.sites.get(&node)).map_or(Millis(0), |site| site.distance)

@@ -124,12 +124,14 @@ impl StatusReporter {
         let copies = state
             .settings()
             .map_or(1, |settings| settings.replication_factor.get());
+        let zones = self.node.zones();
         let facts = ClusterFacts {
             table,
             members: &members,
+            topology: &zones.topology,
             has_leader: self.consensus.leader().is_some(),
             copies,
-            ack_copies: self.node.zones().policy.copies,
+            ack_copies: zones.policy.copies,
         };
         let (mut findings, works) = findings::of_cluster(facts);
         let keys = self.access.client_keys();

@@ -32,7 +32,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     set(run, &run.staying(), &json!({"ack": "local"}))?;
     until_it_survives(
         run,
-        "any 1 node, or any 1 zone but for up to 10 s of its writes",
+        "any 1 node, or any 1 zone except its last 10 s of writes",
     )?;
     make_lossy(run);
     run.trouble();
