@@ -185,6 +185,11 @@ pub(crate) async fn settings(
         let refusal = InputRefusal::new(RefusalCode::OutOfRange, "ack_copies", expected);
         return Err(RequestFault::Body(refusal));
     }
+    if new.replication_factor.is_some() && new.ack_copies.unwrap_or(settings.ack_copies) > copies {
+        let expected = "at least the cluster's `ack_copies`: lower that too";
+        let refusal = InputRefusal::new(RefusalCode::OutOfRange, "replication_factor", expected);
+        return Err(RequestFault::Body(refusal));
+    }
     // These two come first, so that nothing else has changed if they are refused.
     let ack = AckChange {
         scope: new.ack,

@@ -443,6 +443,7 @@ impl Database for FakeDatabase {
     fn set_ack(&self, change: AckChange) -> DatabaseFuture<'_, Result<(), ChangeError>> {
         let settings = &mut self.cluster.lock().unwrap().settings;
         settings.ack = change.scope.unwrap_or(settings.ack);
+        settings.ack_copies = change.copies.unwrap_or(settings.ack_copies);
         Box::pin(async { Ok(()) })
     }
 

@@ -104,7 +104,7 @@ fn settings_name_the_values_to_change_and_copies_are_from_two_to_seven() {
         unknown_value default_lens {"default_lens":"best"}
         unknown_value ack {"ack":"region"}
         out_of_range ack_copies {"ack_copies":1}
-        out_of_range ack_copies {"ack_copies":7}
+        out_of_range ack_copies {"ack_copies":8}
         out_of_range zone_lag_max_s {"zone_lag_max_s":4}
         unknown_field zone {"zone":"a"}
         wrong_type body []"#,

@@ -221,6 +221,24 @@ async fn an_operator_appoints_authorities_and_sees_since_when() {
 }
 
 #[tokio::test]
+async fn a_cluster_never_keeps_fewer_copies_than_acknowledge_a_write() {
+    let http = TestHttp::new();
+    *http.fake.cluster.lock().unwrap() = nodes().0;
+    let set = async |body: &'static str| {
+        let request = Request::post("/v1/admin/settings").body(Body::from(body));
+        http.send(&http.admin, request.unwrap()).await
+    };
+    let refused = set(r#"{"ack_copies":3}"#).await;
+    assert_eq!(refused.problem(), "422 out_of_range ack_copies");
+    let raised = set(r#"{"replication_factor":3,"ack_copies":3}"#).await;
+    assert_eq!(raised.json()["ack_copies"], 3);
+    let refused = set(r#"{"replication_factor":2}"#).await;
+    assert_eq!(refused.problem(), "422 out_of_range replication_factor");
+    let lowered = set(r#"{"replication_factor":2,"ack_copies":2}"#).await;
+    assert_eq!(lowered.json()["replication_factor"], 2);
+}
+
+#[tokio::test]
 async fn a_node_that_cannot_tell_of_its_cluster_tells_of_itself() {
     let http = TestHttp::new();
     *http.fake.nodes.lock().unwrap() = Err(ReadError::Unavailable {
