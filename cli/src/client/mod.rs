@@ -241,7 +241,7 @@ impl NodeClient {
     ) -> Result<impl Read + use<>, CommandFailure> {
         let response = request.call().map_err(|error| self.unreached(&error))?;
         if response.status().is_success() {
-            warn_of_loss(&response);
+            warn_if_marked(&response);
             return Ok(response
                 .into_body()
                 .into_with_config()
@@ -334,7 +334,7 @@ impl NodeClient {
     }
 
     fn read(&self, response: Response<ureq::Body>) -> Result<NodeReply, CommandFailure> {
-        warn_of_loss(&response);
+        warn_if_marked(&response);
         let status = response.status().as_u16();
         let header = response
             .headers()
@@ -394,11 +394,16 @@ pub(crate) fn in_turn(
     })
 }
 
-/// Warns, once in a process, if the node marks an answer because records are lost.
-fn warn_of_loss(response: &Response<ureq::Body>) {
-    static WARNING: Once = Once::new();
+/// Warns, once in a process, if the node marks an answer: records are lost, or its zone is cut off.
+fn warn_if_marked(response: &Response<ureq::Body>) {
+    static LOSS: Once = Once::new();
+    static CUT_OFF: Once = Once::new();
     if response.headers().contains_key(api::MAY_BE_INCOMPLETE) {
-        WARNING.call_once(|| tell(INCOMPLETE));
+        LOSS.call_once(|| tell(INCOMPLETE));
+    }
+    if response.headers().contains_key(api::STALE) && response.status().is_success() {
+        let warning = "Answers may be stale: this node's zone is cut off from the others.";
+        CUT_OFF.call_once(|| tell(warning));
     }
 }
 

@@ -47,7 +47,7 @@ pub struct SetSettings {
     #[arg(long, value_name = "COPIES", value_parser = clap::value_parser!(u8).range(2..=7))]
     pub ack_copies: Option<u8>,
     /// How long a locally acknowledged write may be in one zone alone before that zone refuses
-    /// writes, like 10s
+    /// writes: 5s to 1h
     #[arg(long, value_name = "DURATION", value_parser = zone_lag_s)]
     pub zone_lag_max: Option<u16>,
 }

@@ -169,7 +169,8 @@ impl SizingCommand {
         }
         match self.zones {
             Some(zones) if !self.nodes.is_multiple_of(zones) => Err(format!(
-                "{zones} zones cannot share {} nodes equally: try --nodes {}",
+                "{zones} zones cannot share {} nodes equally; for a witness see docs/sizing.md, or \
+                 try --nodes {}",
                 self.nodes,
                 self.nodes.next_multiple_of(zones)
             )),

@@ -28,8 +28,6 @@ const TEXT_CHARS_MAX: usize = 160;
 /// The warning for an answer that is marked `may_be_incomplete`.
 pub(crate) const INCOMPLETE: &str =
     "This may be incomplete: a node has lost records that may belong here; see `stemedb status`.";
-/// The warning for an answer that is marked `stale`.
-const ZONE_CUT_OFF: &str = "This may be stale: the zone that answered is cut off from the others.";
 /// How wide the bar of the whole is.
 const BAR_CELLS: u64 = 16;
 
@@ -132,10 +130,8 @@ impl ShowOptions<'_, '_> {
     /// Warnings if the answer may be incomplete, or its age is unknown.
     pub(crate) fn age(&mut self, meta: &Meta) -> io::Result<()> {
         warn_of_loss(self.console, meta.may_be_incomplete)?;
-        if meta.stale {
-            return (self.console).line(self.console.paint(TextTone::Warning, ZONE_CUT_OFF));
-        }
-        if meta.freshness_ms.is_some() {
+        // The client has warned of a zone that is cut off.
+        if meta.freshness_ms.is_some() || meta.stale {
             return Ok(());
         }
         let warning = "This may be stale: the nodes that answered have been away, and no other \

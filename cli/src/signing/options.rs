@@ -10,6 +10,7 @@ use crate::import::sources::words;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{harmless, parse_moment};
 use api::answer::Receipt;
+use api::database::AckScope;
 use api::json::submit_path;
 use model::record::{Object, SourceClass, Subject, Text};
 use model::{InputRefusal, RecordBody, RecordId, RecordKind, Timestamp, canonical};
@@ -124,14 +125,15 @@ pub(crate) fn tell(
     let Receipt {
         status,
         copies,
+        ack,
         effect,
         target_known,
         ..
     } = understood(answer.clone())?;
-    let copies = if copies == 1 {
-        "1 copy".to_owned()
-    } else {
-        format!("{copies} copies")
+    let copies = match (copies, ack) {
+        (1, _) => "1 copy".to_owned(),
+        (_, Some(AckScope::Local | AckScope::Nodes)) => format!("{copies} copies in one zone"),
+        (_, Some(AckScope::Zones) | None) => format!("{copies} copies"),
     };
     let summary = console.paint(TextTone::Dim, &format!("{status}, durable in {copies}"));
     console.line(format_args!("{id}  {summary}"))?;

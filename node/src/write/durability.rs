@@ -30,7 +30,8 @@ impl WriteCoordinator {
     /// Refuses a request for two zones where there is only one.
     pub(super) fn must_offer(&self, ack: AckLevel) -> Result<(), SubmitError> {
         if ack == AckLevel::Zones && !self.node.zones().spans_zones {
-            let expected = "`default`, `1`, `all` or `local`: this cluster has only one zone";
+            let expected =
+                "`default`, `1`, `all` or `local`: the copies of this cluster are not in two zones";
             return Err(InputRefusal::new(RefusalCode::OutOfRange, "ack", expected).into());
         }
         Ok(())
@@ -50,7 +51,7 @@ impl WriteCoordinator {
         };
         let durability = match asked {
             _ if !zones.spans_zones => Durability::Nodes,
-            Durability::Local if !self.may_run_ahead() => Durability::Zones,
+            Durability::Local if !self.may_run_ahead(copies) => Durability::Zones,
             Durability::Nodes | Durability::Zones | Durability::Local => asked,
         };
         match self.node.zone_trouble(durability) {
@@ -65,9 +66,14 @@ impl WriteCoordinator {
         }
     }
 
-    /// Whether this node can keep track of one more write that is in its zone alone.
-    fn may_run_ahead(&self) -> bool {
-        self.node.has_reached_other_zone() && !lock(&self.node.zone_state.backlog).is_full()
+    /// Whether this node can keep track of one more write that is in its zone alone. A zone that is
+    /// cut off also needs a node for each of the `copies`.
+    fn may_run_ahead(&self, copies: usize) -> bool {
+        let topology = &self.node.zones().topology;
+        let own_nodes = || topology.in_zone_of(self.node.id).count();
+        self.node.has_reached_other_zone()
+            && !lock(&self.node.zone_state.backlog).is_full()
+            && (self.node.zone_silence().is_none() || own_nodes() >= copies)
     }
 
     /// What a receipt says about zones: nothing if there is only one.
