@@ -57,6 +57,8 @@ class Trial:
 
 def latency(trial: Trial) -> Iterator[Figure]:
     """Clients write and read at every node; then the cluster is left alone."""
+    for node in NODES:  # the first call to each peer opens a connection
+        timed(trial.cluster, node, map(write, trial.fresh(SAMPLES)))
     claims = [trial.fresh(SAMPLES) for _ in NODES]
     local = [
         [("POST", "/v1/assert?ack=local", claim, b'"ack"') for claim in trial.fresh(SAMPLES)]
@@ -75,7 +77,7 @@ def latency(trial: Trial) -> Iterator[Figure]:
         times = [took for node in NODES for took in timed(trial.cluster, node, requests[node])]
         deciles = statistics.quantiles([took / trial.round_trip_s for took in times], n=10)
         yield Figure(f"{what}, median", deciles[4], "round trips", limit)
-        yield Figure(f"{what}, p90", deciles[8], "round trips")
+        yield Figure(f"{what}, p90", deciles[8], "round trips", limit)
     time.sleep(QUIET_AFTER_S)
     before = trial.cluster.network.bytes_carried()
     time.sleep(IDLE_S)

@@ -4,7 +4,7 @@
 //! keeps its leader. A key is revoked in time, a node joins, and a dead leader gets a successor.
 
 use super::change::{join, set, until_settled};
-use super::keys::{close, decide, held, make, until_all};
+use super::keys::{close_at, decide, held, make, until_all};
 use super::regions::{
     ROUND_TRIP, bytes_across_zones, make_lossy, must_answer, three_regions, until_it_survives,
     write,
@@ -12,7 +12,10 @@ use super::regions::{
 use super::{LIVENESS_MAX, Scenario};
 use crate::client::HttpRequest;
 use crate::cluster::ClusterShape;
-use crate::invariants::of_a_cluster;
+use crate::invariants::{
+    AWriteAnsweredWithTwoCopiesIsOnTwoDisks, Invariant, NoAcknowledgedWriteIsLost, OneClusterOnly,
+    OneLeaderPerTerm, OneTablePerEpoch, OwnersAgreeAtRest, UnderReplicatedIsExactAtRest,
+};
 use crate::run::{RunFailure, SimRun};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -29,7 +32,7 @@ pub(super) const AT_70_MS: Scenario = Scenario {
     shape: || shape(ROUND_TRIP),
     faults: |run| faults(run, &AT_70_MS),
     liveness_max: LIVENESS_MAX,
-    invariants: of_a_cluster,
+    invariants: without_queries,
 };
 
 pub(super) const AT_250_MS: Scenario = Scenario {
@@ -47,6 +50,19 @@ fn shape(zone_round_trip: Duration) -> ClusterShape {
         zone_round_trip,
         ..three_regions()
     }
+}
+
+/// The invariants that send no queries meanwhile, and so let the cluster be idle.
+fn without_queries() -> Vec<Box<dyn Invariant>> {
+    vec![
+        Box::new(AWriteAnsweredWithTwoCopiesIsOnTwoDisks),
+        Box::new(NoAcknowledgedWriteIsLost),
+        Box::new(OwnersAgreeAtRest),
+        Box::new(UnderReplicatedIsExactAtRest),
+        Box::new(OneClusterOnly),
+        Box::new(OneLeaderPerTerm::default()),
+        Box::new(OneTablePerEpoch::default()),
+    ]
 }
 
 fn faults(run: &mut SimRun, scenario: &Scenario) -> Result<(), RunFailure> {
@@ -101,7 +117,7 @@ fn check_latencies(run: &mut SimRun, scenario: &Scenario) -> Result<(), RunFailu
 
 fn check_idle_traffic(run: &mut SimRun, scenario: &Scenario) -> Result<(), RunFailure> {
     run.cluster.set_writing(false);
-    run.pass(Duration::from_secs(8))?;
+    run.pass(Duration::from_secs(13))?; // until the hints of local writes are delivered
     let (leader, before) = (run.leader()?, bytes_across_zones(run)?);
     run.pass(Duration::from_secs(11))?;
     let rate = (bytes_across_zones(run)? - before) / 11;
@@ -114,8 +130,10 @@ fn check_idle_traffic(run: &mut SimRun, scenario: &Scenario) -> Result<(), RunFa
 }
 
 fn check_revocation(run: &mut SimRun, scenario: &Scenario) -> Result<(), RunFailure> {
-    close(run)?;
     let nodes = run.staying();
+    let root = close_at(run, 0)?;
+    until_all(run, &nodes, &root, 200)?;
+    run.cluster.set_writing(true);
     let (id, key) = make(run, &["read *"], &json!({}))?;
     until_all(run, &nodes, &key, 200)?;
     let began = run.cluster.elapsed();
