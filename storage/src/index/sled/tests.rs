@@ -84,20 +84,21 @@ fn the_memtable_grows_with_the_pages_up_to_its_limit() {
     let mut index = SledIndex::open(dir.path(), &SMALL).unwrap();
     let capacity = |index: &SledIndex| index.writer.lock().unwrap().memtable_capacity;
     assert_eq!(capacity(&index), 24);
-    for n in 0..2_000_u16 {
+    for n in 0..u16::MAX {
         let mut batch = IndexBatch::default();
         batch.put(n.wrapping_mul(40_503).to_be_bytes().to_vec(), Vec::new());
         index.apply(batch).unwrap();
+        if n >= 2_000 && index.memtable().len() == 80 {
+            break;
+        }
     }
     assert_eq!(capacity(&index), 96);
 
     // A restart must not make the first write wait until the memtable is small again.
-    let entries = index.memtable().len();
     index.flush().unwrap();
     drop(index);
     index = SledIndex::open(dir.path(), &SMALL).unwrap();
-    assert!(entries > 24);
-    assert_eq!(capacity(&index), entries);
+    assert_eq!(capacity(&index), 80);
 }
 
 #[test]
