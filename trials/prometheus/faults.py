@@ -125,6 +125,7 @@ BLIND = "StemeDBRepairStalled", "StemeDBFinding"  # what tells that nodes do not
 @fault(
     "StemeDBReplicationLagHigh",
     "each fsync of a node takes 4 s",
+    "StemeDBControlStalled",  # its control log is on that disk too
     "StemeDBFsyncSlow",
     "StemeDBErrors",
 )
@@ -191,6 +192,8 @@ def a_zone_cut_off(world):
     "StemeDBZoneLag",
     "local acknowledgement, and each fsync in the other zone takes 4 s",
     "StemeDBReplicationLagHigh",
+    "StemeDBControlStalled",
+    "StemeDBFinding",
     "StemeDBFsyncSlow",
     "StemeDBErrors",
 )
