@@ -84,21 +84,22 @@ fn the_memtable_grows_with_the_pages_up_to_its_limit() {
     let mut index = SledIndex::open(dir.path(), &SMALL).unwrap();
     let capacity = |index: &SledIndex| index.writer.lock().unwrap().memtable_capacity;
     assert_eq!(capacity(&index), 24);
-    for n in 0..u16::MAX {
+    let mut keys = (0_u16..).map(|n| n.wrapping_mul(40_503).to_be_bytes());
+    let mut add_ten = || {
         let mut batch = IndexBatch::default();
-        batch.put(n.wrapping_mul(40_503).to_be_bytes().to_vec(), Vec::new());
+        (keys.by_ref().take(10)).for_each(|key| batch.set(&key, Some(&[])));
         index.apply(batch).unwrap();
-        if n >= 2_000 && index.memtable().len() == 80 {
-            break;
-        }
-    }
+        index.memtable().len()
+    };
+    let mut sizes = (0..400).map(|_| add_ten()).enumerate();
+    let (_, entries) = sizes.find(|(n, size)| *n >= 200 && *size > 48).unwrap();
     assert_eq!(capacity(&index), 96);
 
     // A restart must not make the first write wait until the memtable is small again.
     index.flush().unwrap();
     drop(index);
     index = SledIndex::open(dir.path(), &SMALL).unwrap();
-    assert_eq!(capacity(&index), 80);
+    assert_eq!(capacity(&index), entries);
 }
 
 #[test]
