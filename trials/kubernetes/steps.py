@@ -1,0 +1,297 @@
+"""The steps of the trial. Each does what docs/kubernetes.md tells operators to do, and no more."""
+
+import contextlib
+import json
+import socket
+import ssl
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import lab
+from lab import Json
+from nodes import Unheld, run
+from release import ADMIN_PORT, CLIENT_PORT, NAME, Release, status_of, wait_for
+from writer import Writer
+
+ZONE = "zone-a"
+QUERY = "/v1/query?subject=trial://nothing"
+LOSS_S_MAX = 10  # the interval of backups, and as much for the copying
+SMALL = {"resources.requests": {"cpu": "100m", "memory": "128Mi"}}  # five pods on two cores
+
+
+@dataclass
+class Trial:
+    """What the steps share."""
+
+    program: Path
+    work: Path
+    writer: Writer
+    next_tag: str  # a second name of the image, to upgrade to
+    release: Release = Release("trial")
+
+    def start_writing(self) -> None:
+        self.writer.start(self.release.address(), self.release.keys()["root.key"])
+
+
+def install(trial: Trial) -> str:
+    release = trial.release
+    lab.kubectl("label", "--overwrite", "node", lab.NODE, f"topology.kubernetes.io/zone={ZONE}")
+    run(trial.program, "cluster", "keygen", "--backup", "--out", trial.work / "backup.key")
+    address = f"{lab.BUCKET}/{int(time.time())}"
+    statuses = install_closed(release, (trial.work / "backup.key").read_text(), address, {})
+    trial.start_writing()
+    release.settle()
+    zones = {member["zone"] for member in release.members().values()}
+    require(zones == {ZONE}, f"the zones are {zones}, not the label of the Kubernetes node")
+    unrestricted = ("run", "unrestricted", "--image=stemedb", "--dry-run=server")
+    require_refusal(release, "violates PodSecurity", *unrestricted)
+    return statuses
+
+
+def test(trial: Trial) -> str:
+    release = trial.release
+    release.helm("test", NAME, "--logs")
+    key = release.keys()["metrics.key"]
+    statuses = [
+        status_of(release.address(), CLIENT_PORT, path, key) for path in ("/metrics", QUERY)
+    ]
+    require(statuses == [200, 403], f"the metrics key gets {statuses} for metrics and a query")
+    lines = release.kubectl("logs", f"{NAME}-0").splitlines()
+    plain = [line for line in lines if not line.startswith("{")]
+    require(not plain, f"the log has lines that are not JSON: {plain[:3]}")
+    return f"doctor's score is {release.command('cluster', 'doctor')['score']}"
+
+
+def grow(trial: Trial) -> str:
+    return scale(trial.release, 5)
+
+
+def shrink(trial: Trial) -> str:
+    return scale(trial.release, 3)
+
+
+def regrow(trial: Trial) -> str:
+    """A pod returns on the volume of a node that was removed, and leaves again."""
+    release = trial.release
+    claim = release.get("persistentvolumeclaim", f"data-{NAME}-3")["metadata"]["uid"]
+    told = scale(release, 4)
+    kept = release.get("persistentvolumeclaim", f"data-{NAME}-3")["metadata"]["uid"]
+    require(kept == claim, "the pod has another volume")
+    return f"{told}; {scale(release, 3)}"
+
+
+def upgrade(trial: Trial) -> str:
+    release = trial.release
+    keys = release.keys()
+    members = release.members().keys()
+    release.upgrade({"image.tag": trial.next_tag})
+    images = {pod["spec"]["containers"][0]["image"] for pod in release.pods().values()}
+    require(images == {f"stemedb:{trial.next_tag}"}, f"helm has returned, but pods run {images}")
+    release.settle()
+    require(release.keys() == keys, "the upgrade changed the keys")
+    require(release.members().keys() == members, "the upgrade changed the members")
+    return "same keys, same members"
+
+
+def evict(trial: Trial) -> str:
+    """As `kubectl drain` does it."""
+    release = trial.release
+
+    def eviction(pod: str) -> tuple[object, ...]:
+        body = trial.work / "eviction.json"
+        metadata = {"name": pod}
+        body.write_text(
+            json.dumps({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": metadata})
+        )
+        path = f"/api/v1/namespaces/{release.namespace}/pods/{pod}/eviction"
+        return ("create", "--raw", path, "--filename", body)
+
+    release.kubectl(*eviction(f"{NAME}-0"))
+    require_refusal(release, "disruption budget", *eviction(f"{NAME}-1"))
+    release.settle()
+    return "a second eviction is refused meanwhile"
+
+
+def lose_volume(trial: Trial) -> str:
+    """The first pod, since a careless chart would have it found a new cluster."""
+    release = trial.release
+    before = release.members().keys()
+    release.kubectl("delete", "persistentvolumeclaim", f"data-{NAME}-0", "--wait=false")
+    release.kubectl("delete", "pod", f"{NAME}-0", "--now")
+    release.settle()
+    after = release.members().keys()
+    require(len(before - after) == 1, f"the members were {[*before]}, and are {[*after]}")
+    return "one member was replaced"
+
+
+def pause(trial: Trial) -> str:
+    release = trial.release
+    members = release.members().keys()
+    release.upgrade({"replicas": 0})
+    release.settle()
+    trial.writer.stop()
+    release.upgrade({"replicas": len(members)})
+    trial.start_writing()
+    release.settle()
+    require(release.members().keys() == members, "the pause changed the members")
+    return "same members"
+
+
+def restore(trial: Trial) -> str:
+    """Only the bucket and the key of the backups are left."""
+    release = trial.release
+    writer = trial.writer
+    former_key = release.keys()["root.key"]
+    backup_key = release.keys(f"{NAME}-backup")["backup.key"]
+    address = json.loads(release.helm("get", "values", NAME, "--output=json"))["backup"]["address"]
+    release.delete()
+    writer.stop()
+    last = max(writer.acknowledged.values())
+    statuses = install_closed(release, backup_key, address, {"restore.from": address})
+    trial.start_writing()
+    release.settle()
+    require(release.keys()["root.key"] != former_key, "the Secret was not deleted")
+    lost = {subject: at for subject, at in writer.missing().items() if at <= last}
+    loss_s = last - min(lost.values(), default=last)
+    require(loss_s <= LOSS_S_MAX, f"{len(lost)} claims are lost, of the last {loss_s:.0f} s")
+    for subject in lost:
+        del writer.acknowledged[subject]
+    return f"{len(lost)} claims of the last {loss_s:.1f} s are lost; {statuses}"
+
+
+def tls(trial: Trial) -> str:
+    """A second release: one node, the operator's own keys, and a certificate that is renewed."""
+    release = Release("trial-tls")
+    folder = trial.work
+    host = f"{NAME}.{release.namespace}.svc"
+    release.make_namespace()
+    keys = {"cluster.key": (), "root.key": ("--access",), "metrics.key": ("--access",)}
+    for name, kind in keys.items():
+        run(trial.program, "cluster", "keygen", *kind, "--out", folder / name)
+    release.put_secret("own-keys", {name: (folder / name).read_text() for name in keys})
+    make_certificate(folder, "ca", "-addext", "basicConstraints=critical,CA:TRUE")
+
+    def issue() -> bytes:
+        signed = ("-CA", folder / "ca.crt", "-CAkey", folder / "ca.key")
+        make_certificate(folder, "tls", *signed, "-addext", f"subjectAltName=DNS:{host}")
+        files = {name: (folder / name).read_text() for name in ("tls.crt", "tls.key", "ca.crt")}
+        release.put_secret("certificate", files, "kubernetes.io/tls")
+        return ssl.PEM_cert_to_DER_cert(files["tls.crt"])
+
+    def served() -> bytes | None:
+        context = ssl.create_default_context(cafile=folder / "ca.crt")
+        plain = socket.create_connection((release.address(), CLIENT_PORT), timeout=10)
+        with plain, context.wrap_socket(plain, server_hostname=host) as secure:
+            return secure.getpeercert(binary_form=True)
+
+    first = issue()
+    own = {"keys.existingSecret": "own-keys", "tls.existingSecret": "certificate"}
+    release.install(SMALL | own | {"replicas": 1, "zones.fromNodeLabel": False})
+    release.settle()
+    release.helm("test", NAME, "--logs")
+    require(served() == first, "the node serves another certificate")
+    pods = incarnations(release)
+    renewed = issue()
+    wait_for("the renewed certificate is served", lambda: served() != renewed)
+    require(incarnations(release) == pods, "the renewal restarted the pod")
+    told = scale(release, 2)
+    score = release.command("cluster", "doctor")["score"]
+    release.delete()
+    return f"renewed without a restart; {told}; doctor's score is {score}"
+
+
+@dataclass(frozen=True)
+class Step:
+    act: Callable[[Trial], str]
+    what: str
+    may_fail_requests: bool = False
+
+
+STEPS = {
+    "install": Step(install, "helm install --wait"),
+    "test": Step(test, "helm test"),
+    "grow": Step(grow, "3 to 5 replicas"),
+    "shrink": Step(shrink, "5 to 3 replicas"),
+    "regrow": Step(regrow, "to 4 on a retained volume, and back"),
+    "upgrade": Step(upgrade, "a rolling upgrade"),
+    "evict": Step(evict, "an eviction"),
+    "lose-volume": Step(lose_volume, "a pod killed, its volume deleted", may_fail_requests=True),
+    "pause": Step(pause, "0 replicas, and back", may_fail_requests=True),
+    "restore": Step(restore, "everything deleted, and restored", may_fail_requests=True),
+    "tls": Step(tls, "a second release with TLS"),
+}
+
+
+def install_closed(release: Release, backup_key: str, address: str, more: Json) -> str:
+    """Installs into a new namespace, while requests without a key go to every pod."""
+    release.make_namespace()
+    release.put_secret("bucket", lab.BUCKET_CREDENTIALS)
+    release.put_secret(f"{NAME}-backup", {"backup.key": backup_key})
+    bucket = {"endpoint": lab.BUCKET_ENDPOINT, "region": "us-east-1", "credentialsSecret": "bucket"}
+    values = {
+        "bucket": bucket,
+        "backup": {"address": address, "keySecret": f"{NAME}-backup"},
+        "logging.audit": True,
+        "monitoring.dashboards.enabled": True,
+    }
+    with asking_without_key() as statuses:
+        release.install(SMALL | values | more)
+    told = ", ".join(f"{count} times {status}" for status, count in sorted(statuses.items()))
+    require(401 in statuses and statuses.keys() <= {401, 503}, f"without a key: {told}")
+    return f"without a key: {told}"
+
+
+@contextlib.contextmanager
+def asking_without_key() -> Iterator[Counter[int]]:
+    """Counts the statuses with which both ports of all pods answer, from their first moment."""
+    statuses: Counter[int] = Counter()
+
+    def ask() -> None:
+        for address in lab.pod_addresses():
+            for port, path in ((CLIENT_PORT, QUERY), (ADMIN_PORT, "/v1/admin/status")):
+                if status := status_of(address, port, path, patience_s=1):
+                    statuses[status] += 1
+
+    with lab.repeating(ask, 0.1):
+        yield statuses
+
+
+def scale(release: Release, replicas: int) -> str:
+    before = incarnations(release)
+    release.upgrade({"replicas": replicas})
+    release.settle()
+    after = incarnations(release)
+    restarted = [name for name in before.keys() & after.keys() if before[name] != after[name]]
+    require(not restarted, f"scaling restarted {restarted}")
+    return f"{replicas} members"
+
+
+def incarnations(release: Release) -> dict[str, str]:
+    """The container of each pod, which is another after any restart."""
+    pods = release.pods().items()
+    return {name: pod["status"]["containerStatuses"][0]["containerID"] for name, pod in pods}
+
+
+def make_certificate(folder: Path, name: str, *more: object) -> None:
+    run(
+        *"openssl req -config /dev/null -x509 -nodes -days 90".split(),
+        *("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-subj", f"/CN={name}"),
+        *("-keyout", folder / f"{name}.key", "-out", folder / f"{name}.crt", *more),
+    )
+
+
+def require_refusal(release: Release, reason: str, *words: object) -> None:
+    try:
+        release.kubectl(*words)
+    except Unheld as refusal:
+        require(reason in str(refusal), str(refusal))
+    else:
+        raise Unheld(f"`kubectl {words[0]}` was not refused with `{reason}`")
+
+
+def require(holds: bool, otherwise: str) -> None:
+    if not holds:
+        raise Unheld(otherwise)
