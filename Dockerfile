@@ -1,10 +1,11 @@
 # The image of a StemeDB node: one static binary and an empty data folder. Neither a shell nor root
 # is in it.
 #
-#   docker build -t stemedb .
-#       builds the binary as well, and needs docker alone
+#   docker build -t stemedb --build-arg STEMEDB_COMMIT=$(git rev-parse HEAD) .
+#       builds the binary as well, and needs docker alone; the commit is for `stemedb --version`
 #   docker build -t stemedb --target from-binary .
-#       takes target/image/stemedb, which has to be static
+#       takes target/image/stemedb, which has to be static, and ca-certificates.crt if it is beside
+#       that; `just release` builds its image so
 #
 # A builder without BuildKit, as Debian 12 has, makes every stage up to the target. So `build` comes
 # last, and nothing is pulled for `from-binary`; and the binary that `from-binary` takes may be
@@ -33,10 +34,13 @@ CMD ["serve"]
 
 FROM node AS from-binary
 COPY deploy/compose/empty target/image/stemedb* /
+COPY deploy/compose/empty target/image/ca-certificates.crt* /etc/ssl/certs/
 
 FROM rust:1.95.0-bookworm AS build
 WORKDIR /src
 COPY . .
+# The build sees no .git.
+ARG STEMEDB_COMMIT
 # The same commit gives the same bytes, as trials/reproducible.sh shows: versions are locked,
 # folders are always these, and where C code wants the time of its building, it is told the epoch.
 RUN binary="$(SOURCE_DATE_EPOCH=0 deploy/profile/build.sh)" \
@@ -44,5 +48,5 @@ RUN binary="$(SOURCE_DATE_EPOCH=0 deploy/profile/build.sh)" \
 
 FROM node
 COPY --from=build /stemedb /stemedb
-# Backups may go to a bucket. `from-binary` has none: mount them, or keep backups in a folder.
+# Backups may go to a bucket.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/

@@ -127,10 +127,18 @@ logins:
 units:
     trials/systemd/check.py
 
-# Needs docker and debootstrap.
-# the unit under a real systemd in a container: readiness, sandbox, watchdog, the jobs
-systemd:
-    trials/systemd/boot.sh
+# Needs docker, debootstrap and lintian.
+# the deb and the units under a real systemd in containers: upgrade, sandbox, watchdog, the jobs
+systemd *args:
+    trials/systemd/boot.sh {{args}}
+
+# the Helm chart in a real Kubernetes: install, scale, upgrade, a lost volume, a restore
+kubernetes *args:
+    trials/kubernetes/run.py {{args}}
+
+# the Helm chart, linted and rendered
+chart:
+    trials/kubernetes/chart.py
 
 # the real fault behind every alert, until a real Prometheus fires it; as root, half an hour
 alerts *args:
@@ -147,6 +155,12 @@ reproducible:
 # the program as it ships; prints where it is
 ship:
     deploy/profile/build.sh
+
+# `just release --help` names the parts; docs/install.md names the tools.
+# tarball, deb, rpm, image, chart and wheel, with checksums and an SBOM; prints where they are
+[positional-arguments]
+release *args:
+    @deploy/release/make.py "$@"
 
 # what nodes do most, for the compiler: before a release
 profile:

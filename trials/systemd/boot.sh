@@ -2,28 +2,34 @@
 # Boots Debian with systemd in containers and installs nodes there as docs/operations.md and
 # docs/access.md say, word for word. One has to hold what the unit promises: started means ready,
 # the sandbox, the watchdog, wrong settings, and the jobs, which send a key. Three more have to
-# become one cluster that takes nothing without a key.
+# become one cluster that takes nothing without a key. Before that, the deb has to pass lintian, and
+# is installed, upgraded, removed and purged as docs/install.md says.
 #
-#   trials/systemd/boot.sh
+#   trials/systemd/boot.sh [deb]
 #
-# Wants docker, debootstrap and root, and cargo, or a node that is built already: STEMEDB. An image
-# with systemd that `trials/debian.sh` made can be named with STEMEDB_DEBIAN. The containers have
-# the page's addresses, 10.0.0.1 to 10.0.0.3, on a network without a way out. All of it is removed
-# at the end.
+# deb: only the package
+#
+# Wants docker, debootstrap, lintian, cargo and root. A node that is built already can be named with
+# STEMEDB, and an image with systemd that `trials/debian.sh` made with STEMEDB_DEBIAN. RELEASED
+# names programs of earlier releases, separated by colons: a package of each is upgraded. Without
+# it, an earlier revision of the same package is. The containers have the page's addresses, 10.0.0.1
+# to 10.0.0.3, on a network without a way out. All of it is removed at the end.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 readonly PATIENCE_S=60
 
 source trials/trial.sh
-[[ $# == 0 ]] || { sed -n '2,/^set/{/^#/s/^# \{0,1\}//p}' "$0"; exit 0; }
+source trials/systemd/deb.sh
+[[ $# == 0 || "$*" == deb ]] || { sed -n '2,/^set/{/^#/s/^# \{0,1\}//p}' "$0"; exit 0; }
+command -v lintian >/dev/null || fail "first: apt-get install lintian"
 
 if [[ -z "${STEMEDB:-}" ]]; then
     say "a node"
     cargo build --release --locked --package stemedb --bin stemedb
     STEMEDB="${CARGO_TARGET_DIR:-target}/release/stemedb"
 fi
-made="" machine="" machines=()
+made="" machine="" machines=() work=$(mktemp -d)
 readonly NETWORK="stemedb-boot-$$"
 finish() {
     local status=$?
@@ -33,6 +39,7 @@ finish() {
     docker rm --force --volumes "${machines[@]}" >/dev/null 2>&1 || true
     docker network rm "$NETWORK" >/dev/null 2>&1 || true
     docker image rm --force ${made:+"$made"} >/dev/null 2>&1 || true
+    rm -rf "$work"
 }
 trap finish EXIT
 if [[ -z "${STEMEDB_DEBIAN:-}" ]]; then
@@ -78,7 +85,7 @@ follow() {
     on bash -euc "$commands" 2>&1 | sed 's/^/    /'
 }
 # The steps that docs/access.md has for the first key, and for every machine that has it.
-make_key() { follow "key create operators" docs/access.md "The first key"; }
+make_key() { follow "key add operators" docs/access.md "The first key"; }
 use_key() {
     follow "/etc/environment" docs/access.md "The first key"
     [[ "$(docker exec "$machine" stemedb node list 2>&1)" == *"requires an access key"* ]] ||
@@ -88,6 +95,9 @@ use_key() {
 # What systemd knows of the unit, and what the kernel knows of its process.
 shown() { on systemctl show --value --property "$1" stemedb; }
 status_of() { on sed -n "s/^$1:\s*//p" "/proc/$(shown MainPID)/status"; }
+
+try_deb
+[[ "$*" != deb ]] || { say "done"; exit 0; }
 
 say "a machine; installed as the page says, started means ready"
 boot 10.0.0.1
@@ -142,6 +152,8 @@ watches=$(on systemctl show --property ActiveState --property NRestarts stemedb-
 [[ "$watches" == *ActiveState=active* && "$watches" == *NRestarts=0* ]] ||
     fail "it does not watch: $(on journalctl --no-pager --lines 5 --unit stemedb-quarantine)"
 
+replace_by_deb
+
 say "wrong settings are not tried again"
 on bash -euc "echo STEMEDB_BIND_ADDR=nowhere >>/etc/stemedb/stemedb.env"
 ! on systemctl restart stemedb 2>/dev/null || fail "the node starts with wrong settings"
@@ -151,7 +163,7 @@ docker rm --force --volumes "$machine" >/dev/null
 
 say "three machines, with the settings that the page gives them, are one cluster"
 settings=$(block STEMEDB_BOOTSTRAP_EXPECT=3)
-key=$(mktemp -d)
+machines=()
 for number in 1 2 3; do
     boot "10.0.0.$number"
     follow "install -m 755 stemedb"
@@ -160,22 +172,21 @@ for number in 1 2 3; do
         docker exec --interactive "$machine" tee --append /etc/stemedb/stemedb.env >/dev/null
     [[ "$number" != 1 ]] || {
         on stemedb keygen --cluster --out cluster.key
-        docker cp "$machine:/srv/cluster.key" "$key/" >/dev/null
+        docker cp "$machine:/srv/cluster.key" "$work/" >/dev/null
     }
-    docker cp "$key/cluster.key" "$machine:/srv/" >/dev/null
+    docker cp "$work/cluster.key" "$machine:/srv/" >/dev/null
     on install -m 600 -o stemedb cluster.key /etc/stemedb/
     follow "systemctl enable --now --no-block stemedb"
 done
-for machine in "${machines[@]:1}"; do
+for machine in "${machines[@]}"; do
     on systemctl start stemedb
     [[ "$(on stemedb status)" == *"3 of 3"* ]] ||
         fail "not all three are there: $(on stemedb status)"
 done
 make_key
-docker cp "$machine:/etc/stemedb/operators.key" "$key/" >/dev/null
-for machine in "${machines[@]:1}"; do
-    docker cp "$key/operators.key" "$machine:/etc/stemedb/" >/dev/null
+docker cp "$machine:/etc/stemedb/operators.key" "$work/" >/dev/null
+for machine in "${machines[@]}"; do
+    docker cp "$work/operators.key" "$machine:/etc/stemedb/" >/dev/null
     use_key
 done
-rm -r "$key"
 say "done"
