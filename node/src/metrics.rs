@@ -245,7 +245,7 @@ pub struct ReaderMetrics {
     pub feed: IntGauge,
     /// Times that a subscriber read too slowly and resumed from its cursor.
     pub feed_behind: IntCounter,
-    /// Answered queries for the audit, by outcome: `written`, `dropped`.
+    /// Answered queries for the audit, by outcome: `written`, `dropped`; and `unprinted` lines.
     pub audit: IntCounterVec,
 }
 

@@ -1,17 +1,20 @@
 //! The audit log: which client sent which query to this node, and which answer it got. Other
 //! requests go to separate files, where alike requests of one second share an entry. The keys of
-//! clients [share](shares) the space. An erasure [scrubs](scrub) the entries.
+//! clients [share](shares) the space. An erasure [scrubs](scrub) the entries. They
+//! can also be [printed](printer), and no erasure reaches that copy.
 //!
 //! No answer waits for it: entries that do not fit in its queue are counted and dropped, questions
 //! and refusals first, and changes by operators last. It is not part of the claim log and is never
 //! synced explicitly. A power failure loses the entries that the system had not written yet; the
 //! others stay readable.
 
+mod printer;
 mod scrub;
 mod search;
 mod shares;
 
 use crate::audit::files::AuditFiles;
+use crate::audit::printer::AuditPrinter;
 use crate::audit::scrub::{ScrubbedEntry, scrubbed};
 use crate::audit::shares::EntryKind;
 use crate::clock::NodeClock;
@@ -88,10 +91,12 @@ struct CountedRequests {
 /// The limits of the audit log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AuditLimits {
-    /// The most bytes on disk; 0 switches the audit log off.
+    /// The most bytes on disk; 0 switches the files off.
     pub(crate) bytes_max: u64,
     /// How long entries are kept.
     pub(crate) keep: Duration,
+    /// Whether entries also go to standard output.
+    pub(crate) is_printed: bool,
 }
 
 impl AuditLimits {
@@ -101,6 +106,7 @@ impl AuditLimits {
         Self {
             bytes_max: settings.audit_bytes_max,
             keep,
+            is_printed: settings.audit_stdout,
         }
     }
 }
@@ -126,7 +132,8 @@ pub(crate) struct AuditWriter {
     workers: BlockingWorkers,
     audit_files: AuditFiles,
     request_files: AuditFiles,
-    is_on: bool,
+    has_files: bool,
+    printer: Option<AuditPrinter>,
     /// Requests that are not written yet, without their counts and records.
     requests: BTreeMap<ServedRequest, CountedRequests>,
     /// How many ids of records they have.
@@ -140,8 +147,8 @@ pub(crate) struct AuditWriter {
 }
 
 impl AuditSender {
-    /// An audit log below `data_dir`, and its writer. If the log is switched off, that only scrubs
-    /// the files from before.
+    /// An audit log below `data_dir`, and its writer. If the files are switched off, that still
+    /// scrubs those from before.
     pub(crate) fn new(
         World {
             disk,
@@ -160,7 +167,13 @@ impl AuditSender {
             |folder, limits| AuditFiles::new(Arc::clone(disk), folder, limits).requiring(&key_file);
         let waiting_bytes = Arc::default();
         let counted = metrics.readers.audit.clone();
-        let is_on = limits.bytes_max > 0;
+        let has_files = limits.bytes_max > 0;
+        let printer = limits.is_printed.then(|| {
+            AuditPrinter::to_stdout(counted.with_label_values(&["unprinted"]))
+                .inspect_err(|error| tracing::error!(%error, "cannot print the audit log"))
+        });
+        let printer = printer.and_then(Result::ok);
+        let is_on = has_files || printer.is_some();
         let audit_writer = AuditWriter {
             queue: waiting,
             waiting_bytes: Arc::clone(&waiting_bytes),
@@ -175,7 +188,8 @@ impl AuditSender {
                     ..limits
                 },
             ),
-            is_on,
+            has_files,
+            printer,
             requests: BTreeMap::new(),
             counted_records: 0,
             requests_since: Duration::ZERO,
@@ -253,14 +267,14 @@ impl AuditWriter {
             };
             let arrived = self.queue.recv_many(&mut noted, WRITTEN_AT_ONCE);
             match tokio::time::timeout(wait_max, arrived).await {
-                Ok(0) => return self.write_requests(),
+                Ok(0) => break,
                 Ok(_) => {}
                 Err(_elapsed) if !self.requests.is_empty() => {
                     self.write_requests();
                     self.workers.settle().await;
                     continue;
                 }
-                Err(_elapsed) if !self.is_on => continue,
+                Err(_elapsed) if !self.has_files => continue,
                 Err(_elapsed) => {
                     let now = self.clock.wall_ms();
                     for files in [&mut self.audit_files, &mut self.request_files] {
@@ -282,6 +296,10 @@ impl AuditWriter {
             self.workers.settle().await;
             tokio::time::sleep(GATHERED).await;
         }
+        self.write_requests();
+        if let Some(printer) = self.printer {
+            printer.finish();
+        }
     }
 
     /// Writes questions, and counts other requests.
@@ -300,7 +318,10 @@ impl AuditWriter {
                 AuditEvent::Scrub(order) => self.scrubs.push(order),
             }
         }
-        let written = write(&mut self.audit_files, &lines, self.clock.wall_ms());
+        if let Some(printer) = &self.printer {
+            printer.print("question", &lines);
+        }
+        let written = !self.has_files || write(&mut self.audit_files, &lines, self.clock.wall_ms());
         if self.clock.monotonic() >= self.requests_since + COUNTED_FOR {
             self.write_requests();
         }
@@ -363,7 +384,8 @@ impl AuditWriter {
         self.counted_records = 0;
         requests.sort_by_key(|(_, counted)| counted.at);
         let fitting = self.request_files.file_bytes_max() / 2 / PRINTED_ID_BYTES;
-        let fitting = usize::try_from(fitting).unwrap_or(usize::MAX);
+        let fitting = usize::try_from(fitting).ok().filter(|_| self.has_files);
+        let fitting = fitting.unwrap_or(usize::MAX);
         let mut lines = Vec::new();
         for (served, CountedRequests { at, count, records }) in requests {
             let mut entry = audited_request(at, count, served);
@@ -376,7 +398,12 @@ impl AuditWriter {
                 entry.count = 0;
             }
         }
-        write(&mut self.request_files, &lines, self.clock.wall_ms());
+        if let Some(printer) = &self.printer {
+            printer.print("request", &lines);
+        }
+        if self.has_files {
+            write(&mut self.request_files, &lines, self.clock.wall_ms());
+        }
     }
 }
 

@@ -21,6 +21,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 const LIMITS: AuditLimits = AuditLimits {
     bytes_max: 40_000,
     keep: DAY,
+    is_printed: false,
 };
 
 fn asked(number: u64) -> AskedQuestion {

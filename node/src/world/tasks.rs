@@ -108,9 +108,10 @@ async fn a_task_that_panics_or_returns_has_ended_and_one_that_is_aborted_has_not
 /// The files that may spawn tasks without a watch: for work that ends by itself, or that a caller
 /// waits for.
 #[cfg(test)]
-const UNWATCHED: [(&str, &str); 17] = [
+const UNWATCHED: [(&str, &str); 18] = [
     ("accept.rs", "a connection"),
     ("access/openness.rs", "a call"),
+    ("audit/printer.rs", "a thread whose lost lines are counted"),
     ("stop.rs", "the signals of a command"),
     ("consensus/founder.rs", "a greeting"),
     ("membership/greeting_rounds.rs", "a greeting"),

@@ -1,0 +1,86 @@
+//! Prints the entries of the audit log, each as a line of JSON that begins with its `kind`.
+//!
+//! A thread of its own does the writing, so a reader that stalls holds up neither the files nor the
+//! end of the node. Lines that do not fit in the queue, or cannot be written, are counted.
+
+use prometheus::IntCounter;
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::fd::AsFd as _;
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::time::Duration;
+
+/// The most lines that wait to be printed.
+const LINES_WAITING_MAX: usize = 4_096;
+/// How long a node that stops waits for them.
+const FLUSH_DEADLINE: Duration = Duration::from_secs(1);
+
+/// The queue of the thread that prints.
+#[derive(Debug)]
+pub(super) struct AuditPrinter {
+    lines: SyncSender<Vec<u8>>,
+    /// Closed when the thread ends.
+    ended: Receiver<()>,
+    unprinted: IntCounter,
+}
+
+impl AuditPrinter {
+    /// Prints to standard output, past its buffer: that would be flushed when the process ends, and
+    /// could block it.
+    pub(super) fn to_stdout(unprinted: IntCounter) -> io::Result<Self> {
+        let stdout = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+        Self::start(stdout, unprinted)
+    }
+
+    fn start(mut out: impl Write + Send + 'static, unprinted: IntCounter) -> io::Result<Self> {
+        let (lines, waiting) = sync_channel::<Vec<u8>>(LINES_WAITING_MAX);
+        let (running, ended) = sync_channel(0);
+        let failed = unprinted.clone();
+        let thread = std::thread::Builder::new().name("audit-stdout".to_owned());
+        thread.spawn(move || {
+            let _running = running;
+            for line in waiting {
+                if out.write_all(&line).is_err() {
+                    failed.inc();
+                }
+            }
+        })?;
+        Ok(Self {
+            lines,
+            ended,
+            unprinted,
+        })
+    }
+
+    /// Queues lines as the files have them; never waits.
+    pub(super) fn print(&self, kind: &str, lines: &[u8]) {
+        let lines = lines.split_inclusive(|byte| *byte == b'\n');
+        for fields in lines.filter_map(|line| line.strip_prefix(b"{")) {
+            let line = [b"{\"kind\":\"", kind.as_bytes(), b"\",", fields].concat();
+            if self.lines.try_send(line).is_err() {
+                self.unprinted.inc();
+            }
+        }
+    }
+
+    /// Waits briefly for the queued lines to be printed.
+    pub(super) fn finish(self) {
+        drop(self.lines);
+        self.ended.recv_timeout(FLUSH_DEADLINE).ok(); // else they are lost
+    }
+}
+
+#[test]
+fn a_reader_that_stalls_loses_whole_lines_and_they_are_counted() {
+    let (reader, writer) = io::pipe().unwrap();
+    let unprinted = IntCounter::new("unprinted", "Lines.").unwrap();
+    let printer = AuditPrinter::start(writer, unprinted.clone()).unwrap();
+    let fields = format!("\"agent\":\"{}\"}}", "a".repeat(500));
+    let count = 2 * LINES_WAITING_MAX;
+    printer.print("question", format!("{{{fields}\n").repeat(count).as_bytes());
+    let lost = usize::try_from(unprinted.get()).unwrap();
+    assert!(lost > 0);
+    drop(printer);
+    let line = format!("{{\"kind\":\"question\",{fields}\n");
+    assert!(io::read_to_string(reader).unwrap() == line.repeat(count - lost));
+}
