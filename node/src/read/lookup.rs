@@ -7,6 +7,7 @@ use crate::read::QueryCoordinator;
 use crate::read::ask::AskError;
 use crate::read::judgements::subject_of;
 use crate::rpc::encoding;
+use crate::traces::TraceParents;
 use ::cluster::NodeId;
 use api::database::{ReadError, RecordError, StoredEnvelope, VoteTarget};
 use futures_util::StreamExt;
@@ -116,7 +117,8 @@ impl QueryCoordinator {
     ) -> KnownRecord {
         let ask = |node| {
             let this = Arc::clone(self);
-            let asked = tokio::spawn(async move { this.fetch_at(node, id).await });
+            let fetch = async move { this.fetch_at(node, id).await };
+            let asked = tokio::spawn(TraceParents::current().scope(fetch));
             async move { (node, asked.await) }
         };
         let mut calls: FuturesUnordered<_> = nodes.into_iter().map(ask).collect();

@@ -6,6 +6,7 @@ use crate::rpc::credentials::{CallDemand, Credentials};
 use crate::rpc::error::CallError;
 use crate::rpc::link::PeerLink;
 use crate::rpc::refusal;
+use crate::traces::OpenSpans;
 use crate::world::{RpcFaults, carry};
 use cluster::timing::call_allowance;
 use cluster::{NodeId, TableEpoch};
@@ -17,7 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
-use tonic::{Response, Status};
+use tonic::{Request, Response, Status};
 
 /// A client for one address. Clones share it.
 #[derive(Clone, Debug)]
@@ -53,7 +54,7 @@ impl RpcClient {
         demand: CallDemand,
         deadline: Duration,
         request: Q,
-        send: impl Fn(Q::Wire) -> F + Sync,
+        send: impl Fn(Request<Q::Wire>) -> F + Sync,
     ) -> Result<R, CallError>
     where
         Q: Message + Clone + Sync,
@@ -70,7 +71,7 @@ impl RpcClient {
         name: &'static str,
         deadline: Duration,
         request: Q,
-        send: impl Fn(Q::Wire) -> F + Sync,
+        send: impl Fn(Request<Q::Wire>) -> F + Sync,
     ) -> Result<T, CallError>
     where
         Q: Message + Clone + Sync,
@@ -78,13 +79,15 @@ impl RpcClient {
     {
         let mut header = self.credentials.header(self.to);
         header.epoch = self.routed_by.map_or(header.epoch, |epoch| epoch.0);
-        let attempt = || send(request.clone().seal(&header));
+        let mut spans = OpenSpans::of_call(name, self.address, self.to);
+        let attempt = || send(spans.request(request.clone().seal(&header)));
         let carried = carry(self.rpc_faults.as_ref(), self.address, name, attempt);
         let deadline = deadline.saturating_add(call_allowance(self.link.distance()).into());
-        match timeout(deadline, carried).await {
+        let answer = match timeout(deadline, carried).await {
             Err(_) => Err(CallError::Deadline),
             Ok(answer) => answer.map_err(|status| self.failed(&status)),
-        }
+        };
+        answer.inspect_err(|error| spans.fail(error.kind()))
     }
 
     /// Converts the status of a failed call to an error.

@@ -90,6 +90,23 @@ impl CallError {
         }
     }
 
+    /// Its name in traces.
+    pub(super) fn kind(&self) -> &'static str {
+        match self {
+            Self::Unreachable(_) => "unreachable",
+            Self::Deadline => "deadline",
+            Self::StaleEpoch { .. } => "stale_epoch",
+            Self::BehindEpoch { .. } => "behind_epoch",
+            Self::WrongCluster { .. } => "wrong_cluster",
+            Self::WrongKey => "wrong_key",
+            Self::WrongNode { .. } => "wrong_node",
+            Self::WrongProtocol { .. } => "wrong_protocol",
+            Self::Overloaded { .. } => "overloaded",
+            Self::Refused(_) => "refused",
+            Self::Malformed(_) => "malformed",
+        }
+    }
+
     /// The error for a receiver in this other cluster. All zeros: it is in none.
     pub(super) fn of_cluster(theirs: [u8; 16]) -> Self {
         Self::WrongCluster {

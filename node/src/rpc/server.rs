@@ -6,6 +6,7 @@ use crate::accept;
 use crate::rpc::admission::CallAdmission;
 use crate::rpc::channels::{CONNECTION_WINDOW, STREAM_WINDOW};
 use crate::rpc::handshake::TlsHandshake;
+use crate::traces::trace_calls;
 use crate::world::{Network, StreamListener};
 use ::cluster::timing::{CALLER_PING_DEADLINE, CALLER_PING_EVERY};
 use axum::Router;
@@ -77,17 +78,17 @@ impl RpcServer {
             .certificate()
             .map(|certificate| TlsAcceptor::from(certificate.server()));
         let door = CallAdmission::new(service, Arc::clone(&credentials), stop.clone());
-        let members = router(&door, MESSAGE_BYTES_MAX);
+        let members = trace_calls(router(&door, MESSAGE_BYTES_MAX));
         // HTTP/2 asks a silent peer whether it is there.
         let limits = (CONNECTIONS_MAX, Duration::MAX);
         async move {
             match sealed {
-                None => accept::run(self.listener, http(), members, limits, stop).await,
+                None => accept::run(self.listener, http(), members, limits, || false, stop).await,
                 Some(acceptor) => {
                     let strangers = router(&door, STRANGERS_MESSAGE_BYTES_MAX);
                     let sealed =
                         TlsHandshake::new(acceptor, members, strangers, credentials, refused);
-                    accept::run(self.listener, http(), sealed, limits, stop).await;
+                    accept::run(self.listener, http(), sealed, limits, || false, stop).await;
                 }
             }
         }

@@ -4,6 +4,8 @@ use super::StartError;
 use super::https::HttpsCertificate;
 use crate::accept;
 use crate::settings::Settings;
+use crate::store::state::NodeState;
+use crate::traces::trace_requests;
 use crate::world::{Network, StreamListener};
 use api::access::KeyLimits;
 use api::{Database, ProxyNetworks};
@@ -56,6 +58,7 @@ impl HttpListeners {
         database: Arc<dyn Database>,
         settings: &Settings,
         certificate: Option<&HttpsCertificate>,
+        state: Arc<NodeState>,
         stop: watch::Receiver<bool>,
     ) -> impl Future<Output = ()> + Send + 'static {
         let limits = limits(settings);
@@ -64,15 +67,19 @@ impl HttpListeners {
         let http = http(Duration::from_millis(settings.http_idle_ms_max));
         let pause_max = Duration::from_millis(settings.http_answer_pause_ms_max);
         let limits = (connections_max, pause_max);
+        let scheme = certificate.map_or("http", |_| "https");
         let run = move |listener, router, stop| {
+            let router = trace_requests(router, scheme);
             let http = http.clone();
+            let state = Arc::clone(&state);
+            let is_leaving = move || state.is_leaving();
             let certificate = certificate.cloned();
             async move {
                 match certificate {
-                    None => accept::run(listener, http, router, limits, stop).await,
+                    None => accept::run(listener, http, router, limits, is_leaving, stop).await,
                     Some(certificate) => {
                         let sealed = certificate.serve(router);
-                        accept::run(listener, http, sealed, limits, stop).await;
+                        accept::run(listener, http, sealed, limits, is_leaving, stop).await;
                     }
                 }
             }

@@ -10,6 +10,7 @@ use crate::rpc::CallError;
 use crate::rpc::encoding::{EncodedRecords, StampedRecord};
 use crate::store::local::WritePermit;
 use crate::store::verifier::SubmitResults;
+use crate::traces::TraceParents;
 use crate::write::WriteCoordinator;
 use crate::write::durability::WriteGoal;
 use crate::write::fan_out::ZoneCall;
@@ -147,7 +148,8 @@ impl WriteCoordinator {
                 Err(refusal) => *slot = Err(refusal.into()),
             }
         }
-        let mut groups = self.write_all(records, terms.ack, [permit].into()).await?;
+        let traces_of = |_: &[usize]| TraceParents::current();
+        let mut groups = (self.write_all(records, terms.ack, [permit].into(), &traces_of)).await?;
         while let Some(results) = groups.next().await {
             for (place, verdict) in results {
                 if let Some(slot) = verdicts.get_mut(place) {
@@ -212,11 +214,13 @@ impl WriteCoordinator {
     }
 
     /// Stamps records and writes them, grouped by route. Yields the results of each group.
+    /// `traces_of` names the traces of the records at some places.
     pub(super) async fn write_all(
         self: &Arc<Self>,
         records: Vec<(usize, Record)>,
         ack: AckLevel,
         permits: Arc<[WritePermit]>,
+        traces_of: &(dyn Fn(&[usize]) -> TraceParents + Sync),
     ) -> Result<impl Stream<Item = PlacedResults> + Unpin + use<>, SubmitError> {
         let goal = self.goal(ack)?;
         let stamps = self.node.store.stamps(records.len()).await?;
@@ -229,7 +233,7 @@ impl WriteCoordinator {
         }
         let answers = FuturesUnordered::new();
         for (_, RouteGroup { places, records }) in groups {
-            let answer = self.begin(records, goal, Arc::clone(&permits))?;
+            let answer = self.begin(records, goal, Arc::clone(&permits), traces_of(&places))?;
             answers.push(async move {
                 let lost = |_| vec![Err(SubmitError::Fault); places.len()];
                 let results = answer.await.unwrap_or_else(lost);
@@ -246,11 +250,12 @@ impl WriteCoordinator {
         records: Vec<StampedRecord>,
         goal: WriteGoal,
         permits: Arc<[WritePermit]>,
+        traces: TraceParents,
     ) -> Result<oneshot::Receiver<SubmitResults>, SubmitError> {
         let batch = Arc::new(EncodedRecords::pack(records).ok_or(SubmitError::Fault)?);
         let (reply, answer) = oneshot::channel();
         let this = Arc::clone(self);
-        tokio::spawn(async move {
+        tokio::spawn(traces.scope(async move {
             let backlog = &this.node.zone_state.backlog;
             let entry = (goal.durability == Durability::Local)
                 .then(|| lock(backlog).add(batch.bytes(), this.node.now()));
@@ -262,7 +267,7 @@ impl WriteCoordinator {
                 }
                 lock(backlog).remove(entry);
             }
-        });
+        }));
         Ok(answer)
     }
 

@@ -3,6 +3,7 @@
 
 use crate::batching::{BatchPace, OpenBatch, RequestBatcher};
 use crate::store::local::WritePermit;
+use crate::traces::TraceParents;
 use crate::write::WriteCoordinator;
 use api::database::{AckLevel, SubmitError, WriteReceipt};
 use futures_util::StreamExt as _;
@@ -16,7 +17,7 @@ pub(super) const BATCH_WRITES_MAX: usize = 32;
 /// How long a batch waits for the last one at most, whose owners may be slow.
 const TURN_WAIT_MAX: Duration = Duration::from_millis(20);
 
-type SingleWrite = (Envelope, WritePermit);
+type SingleWrite = (Envelope, WritePermit, TraceParents);
 type WriteResult = Result<WriteReceipt, SubmitError>;
 
 /// The single writes of one acknowledgement level.
@@ -39,11 +40,12 @@ impl WriteCoordinator {
     /// Writes one record, with those that other clients send meanwhile.
     pub(super) async fn write_in_group(
         self: &Arc<Self>,
-        write: SingleWrite,
+        (envelope, permit): (Envelope, WritePermit),
         ack: AckLevel,
     ) -> WriteResult {
         let group = self.group_commit(ack);
         let serve = |batch| Arc::clone(self).commit_in_turn(batch, ack);
+        let write = (envelope, permit, TraceParents::current());
         let written = group.batcher.call(write, serve);
         let _in_progress = group.pace.note_arrival();
         written.await.unwrap_or(Err(SubmitError::Fault))
@@ -89,7 +91,14 @@ impl WriteCoordinator {
                 reply.send(result).ok(); // the write stands, even if no client waits
             }
         };
-        let (envelopes, permits): (Vec<_>, Vec<_>) = writes.into_iter().unzip();
+        let traces = writes.iter().map(|(_, _, traces)| traces.clone());
+        let traced: Vec<_> = (traces.enumerate().filter(|(_, it)| !it.is_empty())).collect();
+        let traces_of = |places: &[usize]| {
+            let among = traced.iter().filter(|(place, _)| places.contains(place));
+            TraceParents::merged(among.map(|(_, traces)| traces))
+        };
+        let writes = (writes.into_iter()).map(|(envelope, permit, _)| (envelope, permit));
+        let (envelopes, permits): (Vec<_>, Vec<_>) = writes.unzip();
         let verified = self.node.store.verify(envelopes).await?;
         let mut records = Vec::with_capacity(verified.len());
         for (place, verdict) in verified.into_iter().enumerate() {
@@ -98,7 +107,7 @@ impl WriteCoordinator {
                 Err(refusal) => answer(place, Err(refusal.into())),
             }
         }
-        let mut groups = self.write_all(records, ack, permits.into()).await?;
+        let mut groups = (self.write_all(records, ack, permits.into(), &traces_of)).await?;
         while let Some(results) = groups.next().await {
             results.for_each(|(place, result)| answer(place, result));
         }

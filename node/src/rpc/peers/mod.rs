@@ -41,7 +41,7 @@ use tokio::sync::{Notify, Semaphore, mpsc, watch};
 use tokio::time::{Instant, timeout_at};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
-use tonic::{Response, Status, Streaming};
+use tonic::{Request, Response, Status, Streaming};
 
 /// The clients for the other nodes. Clones share them.
 #[derive(Clone, Debug)]
@@ -419,11 +419,11 @@ impl RpcPeers {
             true => connect(&client, &self.0.world, KeepAlive::Never),
             false => peer.channels.bulk.clone(),
         };
-        let send = |first: wire::Ask| {
+        let send = |first: Request<wire::Ask>| {
             let mut stub = data(&channel);
             async move {
                 let (asks, questions) = mpsc::channel(1);
-                asks.try_send(first)
+                asks.try_send(first.into_inner())
                     .or(Err(Status::internal("a new queue is full")))?;
                 let answer = stub.compare(ReceiverStream::new(questions)).await?;
                 Ok((asks, answer.into_inner()))
@@ -576,7 +576,7 @@ impl RpcPeer {
         places: &Arc<Semaphore>,
         deadline: Duration,
         request: Q,
-        send: impl Fn(Q::Wire) -> F + Sync,
+        send: impl Fn(Request<Q::Wire>) -> F + Sync,
     ) -> Result<PageStream<P>, CallError>
     where
         Q: Message + Clone + Sync,

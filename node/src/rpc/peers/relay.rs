@@ -5,6 +5,7 @@ use super::{RpcPeer, RpcPeers, data};
 use crate::batching::{BatchPace, OpenBatch, RequestBatcher};
 use crate::rpc::credentials::CallDemand;
 use crate::rpc::error::CallError;
+use crate::traces::TraceParents;
 use cluster::{Millis, NodeId};
 use futures_util::future::join_all;
 use proto::limits::ANSWER_QUESTIONS_MAX;
@@ -15,10 +16,12 @@ use std::time::Duration;
 /// How long questions wait for the last call at most: well below the time until a read hedges.
 const TURN_WAIT_MAX: Duration = Duration::from_millis(5);
 
+type TracedQuestion = (RelayedQuestion, TraceParents);
+
 /// The questions that wait for the next call to a peer.
 #[derive(Debug)]
 pub(super) struct RelayedQuestions {
-    batcher: RequestBatcher<RelayedQuestion, WireAnswer, ANSWER_QUESTIONS_MAX>,
+    batcher: RequestBatcher<TracedQuestion, WireAnswer, ANSWER_QUESTIONS_MAX>,
     pace: BatchPace,
 }
 
@@ -42,6 +45,7 @@ impl RpcPeers {
     ) -> Option<WireAnswer> {
         let peer = self.peer(to).ok()?;
         let serve = |batch| self.clone().relay(Arc::clone(&peer), batch, deadline);
+        let question = (question, TraceParents::current());
         let answered = peer.questions.batcher.call(question, serve);
         let _in_progress = peer.questions.pace.note_arrival();
         answered.await.ok()
@@ -50,27 +54,29 @@ impl RpcPeers {
     async fn relay(
         self,
         peer: Arc<RpcPeer>,
-        batch: OpenBatch<RelayedQuestion, WireAnswer>,
+        batch: OpenBatch<TracedQuestion, WireAnswer>,
         deadline: Duration,
     ) {
         let (batch, turn) = peer.questions.pace.close(batch).await;
         // A call that waits for the network leaves the node free for the next one.
         let turn = turn.filter(|_| peer.client.link.distance() == Millis(0));
         let ask = |questions| Box::pin(self.ask_for_answers(&peer, questions, deadline));
-        let questions = batch.iter().map(|(question, _)| question.clone());
-        let Ok(outcomes) = ask(questions.collect()).await else {
+        let questions = batch.iter().map(|((question, _), _)| question.clone());
+        let traces = TraceParents::merged(batch.iter().map(|((_, traces), _)| traces));
+        let Ok(outcomes) = traces.scope(ask(questions.collect())).await else {
             return;
         };
         drop(turn);
         let mut outcomes = outcomes.into_iter();
         let mut asked_alone = Vec::new();
-        for (question, reply) in batch {
+        for ((question, traces), reply) in batch {
             match outcomes.next() {
                 Some(RelayOutcome::Answered(answer)) => drop(reply.send(answer)),
                 Some(RelayOutcome::Declined) => {}
                 // An earlier release answers only the first question of a call.
                 Some(RelayOutcome::Deferred) | None => asked_alone.push(async move {
-                    let outcome = ask(vec![question]).await.unwrap_or_default().pop();
+                    let outcomes = traces.scope(ask(vec![question])).await;
+                    let outcome = outcomes.unwrap_or_default().pop();
                     if let Some(RelayOutcome::Answered(answer)) = outcome {
                         reply.send(answer).ok(); // the caller may have left
                     }

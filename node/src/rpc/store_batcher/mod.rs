@@ -7,6 +7,7 @@
 use crate::batching::let_batch_grow;
 use crate::rpc::error::CallError;
 use crate::rpc::link::PeerLink;
+use crate::traces::TraceParents;
 use crate::world::NodeTasks;
 use cluster::TableEpoch;
 use cluster::timing::call_allowance;
@@ -50,6 +51,7 @@ struct PendingStore {
     records: Vec<WireRecord>,
     bytes: usize,
     until: Instant,
+    traces: TraceParents,
     answer: oneshot::Sender<Result<StoreReply, CallError>>,
     _room: OwnedSemaphorePermit,
 }
@@ -129,6 +131,7 @@ impl StoreBatcher {
             records,
             bytes,
             until,
+            traces: TraceParents::current(),
             answer,
             _room: room,
         };
@@ -247,12 +250,10 @@ where
         .flat_map(|pending| pending.records.drain(..))
         .collect();
     let count = records.len();
-    let reply = send(
-        epoch,
-        StoreRequest { role, records },
-        until.saturating_duration_since(Instant::now()),
-    )
-    .await;
+    let traces = TraceParents::merged(load.iter().map(|pending| &pending.traces));
+    let left = until.saturating_duration_since(Instant::now());
+    let request = StoreRequest { role, records };
+    let reply = traces.scope(send(epoch, request, left)).await;
     let reply = reply.and_then(|reply| match reply.verdicts.len() {
         found if found == count => Ok(reply),
         found => Err(CallError::Malformed(format!(
