@@ -112,7 +112,7 @@ fn act(
     use KeyOrLoginCommand::{Login, Logout};
     use NodeTaskCommand::{Init, Membership, Repair};
     use RecordCommand::{Add, Erase, Export, Verify};
-    use ShowCommand::{Completions, Constraints, Feed, Names, Report, Table, Trace};
+    use ShowCommand::{Completions, Constraints, Feed, Manual, Names, Report, Table, Trace};
 
     let CliArguments {
         at,
@@ -145,6 +145,7 @@ fn act(
         Show(Completions { shell }) | Former(Old::Completions { shell }) => {
             show::completions::completions(shell, console)
         }
+        Show(Manual { folder }) => show::manual::manual(&folder, console),
         Mcp(it) => it.run(at.clone(), &keys),
 
         Assert(it) => it.run(&client()?, &keys, console),

@@ -54,7 +54,7 @@ use std::path::PathBuf;
 
 /// A database of signed claims that may contradict each other
 #[derive(Clone, Debug, Parser)]
-#[command(name = "stemedb", version)]
+#[command(name = "stemedb", version = node::release::describe())]
 #[command(
     max_term_width = 100,
     subcommand_required = true,
@@ -226,6 +226,12 @@ pub enum ShowCommand {
     Completions {
         /// The shell
         shell: Shell,
+    },
+    /// Writes a manual page for every command into a folder
+    Manual {
+        /// The folder, which is created if it is missing
+        #[arg(value_name = "DIR")]
+        folder: PathBuf,
     },
 }
 

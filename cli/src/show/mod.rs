@@ -3,6 +3,7 @@
 pub(crate) mod completions;
 pub(crate) mod constraints;
 pub(crate) mod feed;
+pub(crate) mod manual;
 pub(crate) mod names;
 pub(crate) mod report;
 pub(crate) mod table;
