@@ -20,7 +20,7 @@ const AMONG_OTHERS: [&str; 3] = [
 ];
 
 /// A cluster of which nothing runs yet.
-fn prepare(nodes: usize) -> ProcessCluster {
+pub(crate) fn prepare(nodes: usize) -> ProcessCluster {
     let mut cluster = ProcessCluster::prepare(nodes);
     for node in 0..nodes {
         LONG_DEADLINES
@@ -30,12 +30,12 @@ fn prepare(nodes: usize) -> ProcessCluster {
     cluster
 }
 
-fn named(name: &str) -> Record {
+pub(crate) fn named(name: &str) -> Record {
     claim(&key(1), &format!("test://{name}"), "is", name, 1)
 }
 
 /// Has a node store a record, with one attempt.
-fn store(client: &NodeClient, record: &Record) -> Result<Value, String> {
+pub(crate) fn store(client: &NodeClient, record: &Record) -> Result<Value, String> {
     let reply = client.post(
         "/v1/assert",
         &[],
@@ -47,7 +47,7 @@ fn store(client: &NodeClient, record: &Record) -> Result<Value, String> {
         .map_err(|failure| failure.to_string())
 }
 
-fn name_of(client: &NodeClient) -> String {
+pub(crate) fn name_of(client: &NodeClient) -> String {
     let mut name = String::new();
     until("the node says who it is", || {
         let health = client
@@ -62,7 +62,7 @@ fn name_of(client: &NodeClient) -> String {
 }
 
 /// Asks a node for a record that it was given long ago, with one attempt.
-fn find(client: &NodeClient, record: &Record) -> Result<(), String> {
+pub(crate) fn find(client: &NodeClient, record: &Record) -> Result<(), String> {
     let RecordBody::Assertion(claim) = record.body() else {
         unreachable!("all are claims")
     };
@@ -86,7 +86,11 @@ fn find(client: &NodeClient, record: &Record) -> Result<(), String> {
 
 /// Until `work` is done, a client writes to one node after the other, asks it for something of
 /// `known`, and tries nothing twice. Returns what was acknowledged.
-fn use_during(clients: &[NodeClient], known: &[Record], work: impl FnOnce()) -> Vec<Record> {
+pub(crate) fn use_during(
+    clients: &[NodeClient],
+    known: &[Record],
+    work: impl FnOnce(),
+) -> Vec<Record> {
     let is_done = AtomicBool::new(false);
     let written = Mutex::new(Vec::new());
     thread::scope(|scope| {
@@ -115,7 +119,7 @@ fn use_during(clients: &[NodeClient], known: &[Record], work: impl FnOnce()) -> 
 }
 
 /// Every record is on exactly two of the nodes.
-fn each_is_on_two(
+pub(crate) fn each_is_on_two(
     cluster: &ProcessCluster,
     nodes: &[usize],
     records: &[Record],

@@ -83,6 +83,7 @@ impl ForeignCaller {
             zone: String::new(),
             release: String::new(),
             lens_version: model::lens::LensVersion::NEWEST.number(),
+            name: String::new(),
             key: own.0,
         };
         let entered = runtime.enter();

@@ -15,6 +15,7 @@ mod aliases;
 mod answers;
 mod audit;
 mod authorities;
+mod automatic_membership;
 mod backup;
 mod bench;
 mod changes;
@@ -62,6 +63,7 @@ mod supervisor;
 mod support;
 mod tables;
 mod teams;
+mod telemetry;
 mod units;
 #[cfg(feature = "next")]
 mod upgrade;

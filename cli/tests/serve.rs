@@ -1,6 +1,7 @@
 //! A real node as an operator and an agent see it: an orderly stop, erasure, a change of engine,
 //! export and import.
 
+use crate::support::cluster::until;
 use crate::support::{NodeServer, alias, claim, client, get, key, post, vote};
 use api::json::envelope_json;
 use std::collections::BTreeSet;
@@ -581,6 +582,31 @@ fn is_answered(stream: &mut TcpStream) -> bool {
     let asked = stream.write_all(b"GET /v1/health HTTP/1.1\r\nhost: x\r\n\r\n");
     let mut answer = [0; 4096];
     asked.and_then(|()| stream.read(&mut answer)).unwrap_or(0) > 0
+}
+
+#[test]
+fn during_the_notice_of_a_stop_each_answer_says_that_its_connection_closes() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = NodeServer::start(folder.path(), &["--shutdown-notice-ms", "60s"]);
+    let connect = || TcpStream::connect(server.url.strip_prefix("http://").unwrap()).unwrap();
+    let ask = |stream: &mut TcpStream| {
+        stream
+            .write_all(b"HEAD /v1/health HTTP/1.1\r\nhost: x\r\n\r\n")
+            .unwrap();
+        let mut answer = [0; 4096];
+        let read = stream.read(&mut answer).unwrap();
+        let answer = String::from_utf8_lossy(&answer[..read]).into_owned();
+        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+        answer.contains("connection: close")
+    };
+    let mut kept = connect();
+    assert!(!ask(&mut kept));
+    server.signal("TERM");
+    until("the client is told", || {
+        ask(&mut kept).then_some(()).ok_or("not yet")
+    });
+    assert!(!is_answered(&mut kept));
+    assert!(ask(&mut connect()), "new connections are still served");
 }
 
 #[test]

@@ -10,7 +10,9 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request};
 use axum::response::Response;
+use futures_util::TryFutureExt as _;
 use hyper::Version;
+use hyper::header::{CONNECTION, HeaderValue};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
@@ -64,11 +66,15 @@ impl ConnectionFilter for Router {
 /// Dropping this future closes all of them. At the limit, the connection that was idle for longest
 /// is closed to make room, and one whose client takes nothing of an answer for `untaken_max` in any
 /// case.
+///
+/// While the node `is_leaving`, each request is the last of its connection, and the client is told
+/// so. A connection that is closed without a word may have a request on its way.
 pub(crate) async fn run(
     mut listener: Box<dyn StreamListener>,
     http: auto::Builder<TokioExecutor>,
     reception: impl ConnectionFilter,
     (connections_max, untaken_max): (usize, Duration),
+    is_leaving: impl Fn() -> bool + Clone + Send + 'static,
     mut stop: watch::Receiver<bool>,
 ) {
     let connections = Arc::new(Connections::default());
@@ -95,6 +101,7 @@ pub(crate) async fn run(
         };
         let http = http.clone();
         let reception = reception.clone();
+        let is_leaving = is_leaving.clone();
         let here = Arc::new(connections.enter(from.ip()));
         let mut stop = stop.clone();
         while tasks.try_join_next().is_some() {} // those that have ended
@@ -114,7 +121,18 @@ pub(crate) async fn run(
                 let service = service_fn(move |mut request: Request<_>| {
                     request.extensions_mut().insert(ConnectInfo(from));
                     let request = requests.request(request).map(Body::new);
-                    respond(router.clone(), request, untaken_max)
+                    let is_last = is_leaving();
+                    let says_close = is_last && request.version() < Version::HTTP_2;
+                    if is_last && !says_close {
+                        requests.dismiss(); // by GOAWAY
+                    }
+                    respond(router.clone(), request, untaken_max).map_ok(move |mut response| {
+                        if says_close {
+                            let close = HeaderValue::from_static("close");
+                            response.headers_mut().insert(CONNECTION, close);
+                        }
+                        response
+                    })
                 });
                 let stream = FirstBytes::on(stream, tokio::time::sleep(FIRST_WORDS_MAX));
                 let stream = here.watch(stream, untaken_max);

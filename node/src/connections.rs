@@ -45,6 +45,13 @@ struct ConnectionState {
     leave: Notify,
 }
 
+impl ConnectionState {
+    fn dismiss(&self) {
+        self.dismissed.store(true, Relaxed);
+        self.leave.notify_one();
+    }
+}
+
 impl Connections {
     /// Registers a new connection.
     pub(crate) fn enter(self: &Arc<Self>, from: IpAddr) -> OpenConnection {
@@ -84,8 +91,7 @@ impl Connections {
         let asked =
             staying().filter(|conduct| greedy.is_none_or(|(client, _)| conduct.client == *client));
         if let Some(quietest) = asked.min_by_key(|conduct| conduct.last_use.load(Relaxed)) {
-            quietest.dismissed.store(true, Relaxed);
-            quietest.leave.notify_one();
+            quietest.dismiss();
         }
     }
 
@@ -109,6 +115,11 @@ impl Drop for OpenConnection {
 }
 
 impl OpenConnection {
+    /// Asks the connection to close once it has answered the requests that it has.
+    pub(crate) fn dismiss(&self) {
+        self.conduct.dismiss();
+    }
+
     /// Returns when the connection is to close.
     pub(crate) async fn dismissed(&self) {
         self.conduct.leave.notified().await;

@@ -1,7 +1,7 @@
 //! The failure of a command: a message that names the next step, and an exit code.
 //!
 //! 0 is success, 1 a failure (no node reached, or an error on the way), 2 wrong usage, 3 refused
-//! input.
+//! input, 75 a node that is to be started again.
 
 use std::error::Error;
 use std::io;
@@ -19,6 +19,9 @@ pub enum CommandFailure {
     /// The input was refused. Unchanged, it will always be refused.
     #[error("{0}")]
     Refused(String),
+    /// A node has work that it can only do at its start.
+    #[error("{0}")]
+    Restart(String),
     /// The output could not be written.
     #[error("cannot write the output")]
     Output(#[from] io::Error),
@@ -40,6 +43,7 @@ impl CommandFailure {
             Self::Failed(_) | Self::Output(_) => ExitCode::from(1),
             Self::Usage(_) => ExitCode::from(2),
             Self::Refused(_) => ExitCode::from(3),
+            Self::Restart(_) => ExitCode::from(75), // EX_TEMPFAIL of sysexits.h
         }
     }
 

@@ -1,9 +1,9 @@
 //! The one rule on proxies, for every HTTP client of a node or a command.
 //!
-//! Nodes and loopback addresses are always reached directly. Any other server, such as an object
-//! store, a login issuer or the origin of an imported file, is reached through the proxy in
-//! `https_proxy` or `http_proxy`, or else in `all_proxy`, unless `no_proxy` names it. Each variable
-//! may be in upper case instead.
+//! Nodes, loopback addresses and the Kubernetes API are always reached directly. Any other server,
+//! such as an object store, a login issuer or the origin of an imported file, is reached through
+//! the proxy in `https_proxy` or `http_proxy`, or else in `all_proxy`, unless `no_proxy` names it.
+//! Each variable may be in upper case instead.
 
 use reqwest::{Client, ClientBuilder, NoProxy, Proxy};
 
@@ -51,22 +51,27 @@ impl ProxyRule {
         self.http.is_some() || self.https.is_some()
     }
 
+    /// A client that uses no proxy.
+    pub(crate) fn direct() -> ClientBuilder {
+        // The client needs a cryptography provider for the whole process; a second call changes
+        // nothing.
+        rustls::crypto::ring::default_provider()
+            .install_default()
+            .ok();
+        Client::builder().no_proxy()
+    }
+
     /// A client that follows the rule, for each redirect anew.
     ///
     /// # Errors
     ///
     /// If a variable is not a URL. The message leaves its value out, which may hold a password.
     pub fn client(&self) -> Result<ClientBuilder, String> {
-        // The client needs a cryptography provider for the whole process; a second call changes
-        // nothing.
-        rustls::crypto::ring::default_provider()
-            .install_default()
-            .ok();
         let proxies = [
             ("http_proxy", self.http.as_ref().map(Proxy::http)),
             ("https_proxy", self.https.as_ref().map(Proxy::https)),
         ];
-        let mut client = Client::builder().no_proxy();
+        let mut client = Self::direct();
         for (name, proxy) in proxies {
             let Some(proxy) = proxy else { continue };
             let proxy = proxy.or(Err(format!(

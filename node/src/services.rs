@@ -15,7 +15,7 @@ use crate::replica::health::ReplicaHealth;
 use crate::settings::Settings;
 use crate::status::StatusReporter;
 use crate::write::WriteCoordinator;
-use api::access::MachineToken;
+use api::access::{ClientKey, MachineToken};
 use std::sync::Arc;
 
 /// Answers the requests of clients and the calls of other nodes.
@@ -40,11 +40,13 @@ impl NodeServices {
         audit: AuditSender,
         secret: &NodeSecret,
         settings: &Settings,
+        keys_of_files: Vec<ClientKey>,
     ) -> Self {
         let id = components.key.node();
         let access = Arc::new(AccessState::new(
             id,
             MachineToken::new(&secret.machine_secret()),
+            keys_of_files,
         ));
         let held = components.store.reader().held_until();
         let health = Arc::new(ReplicaHealth::new(id, components.clock.as_ref(), held));

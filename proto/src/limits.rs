@@ -59,6 +59,8 @@ pub const TEXT_BYTES_MAX: usize = 1024;
 pub const TEXTS_MAX: usize = 64;
 /// The longest name of a zone or a release, in bytes.
 pub const NAME_BYTES_MAX: usize = 64;
+/// The longest name of a host or a node, in bytes.
+pub const HOST_BYTES_MAX: usize = 253;
 
 const _: () = {
     assert!(

@@ -98,7 +98,7 @@ impl GuardedDatabase<'_> {
         let sizes: Vec<_> = batch.iter().map(size).collect();
         let count = batch.len();
         // The client may hang up, and its records stay all the same.
-        let stored = tokio::spawn(async move {
+        let store = Box::pin(async move {
             let answers = database.submit(batch, terms).await;
             let new = answers.iter().zip(sizes);
             let new = new.filter(|(answer, _)| is_new(answer));
@@ -110,7 +110,7 @@ impl GuardedDatabase<'_> {
             meter.storage.add(family, bytes);
             answers
         });
-        let stored = stored.await;
+        let stored = tokio::spawn(self.database.in_this_trace(store)).await;
         stored.unwrap_or_else(|_panic| vec![Err(SubmitError::Fault); count])
     }
 }

@@ -77,14 +77,17 @@ pub struct NodeShare {
 }
 
 /// Why a change is not made.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
     /// The node that is to join has not been heard of. Start it with `seeds` in this cluster and
     /// the cluster's key.
+    #[error("node {:016x} is not known", .0.0)]
     UnknownNode(NodeName),
     /// The cluster as it is does not allow it; the text says why and what to do.
+    #[error("{0}")]
     Refused(String),
     /// It cannot be made now. It may still be made; asking again is harmless.
+    #[error(transparent)]
     Read(ReadError),
 }
 

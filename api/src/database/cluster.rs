@@ -69,6 +69,10 @@ pub struct Member {
     /// The node's permanent id, 16 hex digits.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
+    /// The name that it keeps across disks, if its membership is automatic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub name: Option<String>,
     /// The addresses that it advertises.
     pub addresses: Addresses,
     /// The node's zone; null if it has none.
@@ -290,6 +294,7 @@ mod tests {
             zone: None,
             homes: 1,
             is_draining: false,
+            name: None,
             is_voter: true,
             speaks: Speaks { min: 1, max: 1 },
         };

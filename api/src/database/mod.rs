@@ -263,6 +263,14 @@ pub trait Database: Send + Sync + 'static {
     /// Whether this node knows if there are keys at all.
     fn knows_keys(&self) -> bool;
 
+    /// Keeps a write that is to run on a task of its own in the trace of the present request.
+    fn in_this_trace(
+        &self,
+        write: DatabaseFuture<'static, Vec<Result<WriteReceipt, SubmitError>>>,
+    ) -> DatabaseFuture<'static, Vec<Result<WriteReceipt, SubmitError>>> {
+        write
+    }
+
     /// Whether this node knows no key, but was away and may have missed the first one. Cheap.
     fn may_miss_keys(&self) -> bool {
         false

@@ -87,6 +87,10 @@ pub struct NodeReport {
     /// The node's permanent id, 16 hex digits.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
+    /// The name that it keeps across disks, if its membership is automatic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub name: Option<String>,
     /// Whether the node is alive, according to gossip.
     pub state: NodeState,
     /// Whether it is the node that was asked.
@@ -134,6 +138,7 @@ impl NodeReport {
         } = view;
         let Member {
             node_id,
+            name,
             addresses,
             zone,
             homes,
@@ -146,6 +151,7 @@ impl NodeReport {
         };
         Self {
             node_id,
+            name,
             state,
             is_self,
             is_leader,

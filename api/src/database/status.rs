@@ -35,6 +35,18 @@ pub struct NodeStatus {
     /// The version of the program.
     #[schema(examples("0.1.0"))]
     pub version: String,
+    /// The commit that the program was built from, if it knows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, examples("69532800"))]
+    pub commit: Option<String>,
+    /// The oldest format version that the program supports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub format_min: Option<u16>,
+    /// The newest format version that the program supports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub format_max: Option<u16>,
     /// The node's permanent id.
     pub node_id: String,
     /// What must hold before the node should get traffic.

@@ -24,6 +24,7 @@ fn nodes() -> (Cluster, Vec<NodeView>) {
             zone: (name == "fake").then(|| "a".into()),
             homes,
             is_draining: false,
+            name: None,
             speaks: Speaks { min: 1, max: 1 },
         }
     };
@@ -275,6 +276,7 @@ fn status() -> NodeStatus {
         log_bytes: 2,
         index_bytes: 3,
         uptime_s: 4,
+        ..NodeStatus::default()
     }
 }
 

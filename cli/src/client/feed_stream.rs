@@ -124,6 +124,7 @@ impl<'a> FeedStream<'a> {
             Err(
                 failure @ (CommandFailure::Usage(_)
                 | CommandFailure::Refused(_)
+                | CommandFailure::Restart(_)
                 | CommandFailure::Output(_)),
             ) => {
                 return Err(failure);

@@ -2,11 +2,16 @@
 
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
-use crate::signing::key_folder::{NamedKey, OWN_KEY, rotate_cluster_key, write_cluster_key};
+use crate::signing::key_folder::{
+    NamedKey, OWN_KEY, new_access_key, new_cluster_key, rotate_cluster_key, write_cluster_key,
+    write_new,
+};
 use clap::Arg;
 use clap::builder::Resettable;
 use node::cluster_key::{ClusterKeyFile, KeyChangeStep};
+use node::kubernetes::KubernetesApi;
 use serde_json::json;
+use std::error::Error;
 use std::path::{Path, PathBuf};
 use storage::disk::StdDisk;
 
@@ -26,6 +31,16 @@ pub struct KeygenCommand {
     /// Generates a key that encrypts backups instead
     #[arg(long, conflicts_with_all = ["name", "cluster"])]
     pub backup: bool,
+    /// Generates an access key instead, for access.root_key_file or access.metrics_key_file
+    #[arg(long, conflicts_with_all = ["name", "cluster", "backup", "rotate", "keep"])]
+    pub access: bool,
+    /// In a pod: creates this Secret with cluster.key, root.key and metrics.key, unless it exists
+    #[arg(
+        long,
+        value_name = "NAME",
+        conflicts_with_all = ["name", "out", "backup", "access", "rotate"]
+    )]
+    pub kubernetes_secret: Option<String>,
     /// Takes the next of three steps to rotate the cluster key in this file: add the new key, use
     /// it, drop the old one
     #[arg(
@@ -55,15 +70,17 @@ impl KeygenCommand {
     pub(crate) fn for_cluster(flag: Arg) -> Arg {
         match flag.get_id().as_str() {
             "cluster" | "name" => flag.hide(true),
-            "out" => flag.help("The file to write, mode 600 [default: cluster.key or backup.key]"),
+            "out" => flag.help(
+                "The file to write, mode 600 [default: cluster.key, backup.key or access.key]",
+            ),
             "rotate" | "keep" => flag.requires(Resettable::Reset).conflicts_with("backup"),
             _ => flag,
         }
     }
 
-    /// The command for the key of the cluster, unless it is for that of backups.
+    /// The command for the key of the cluster, unless it asks for another kind.
     pub(crate) fn of_cluster(self) -> Self {
-        let cluster = !self.backup;
+        let cluster = !(self.backup || self.access);
         Self { cluster, ..self }
     }
 
@@ -74,6 +91,21 @@ impl KeygenCommand {
     ///
     /// Those of [`NamedKey::write`].
     pub fn run(&self, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+        if let Some(name) = &self.kubernetes_secret {
+            return create_secret(name, console);
+        }
+        if self.access {
+            let path = self.out.clone().unwrap_or_else(|| "access.key".into());
+            write_new(&path, &format!("{}\n", new_access_key()?))?;
+            if console.is_json {
+                return Ok(console.json(&json!({"file": path}))?);
+            }
+            return Ok(console.line(format_args!(
+                "{}: give every node a copy, and its path as access.root_key_file or \
+                 access.metrics_key_file",
+                path.display()
+            ))?);
+        }
         if self.cluster {
             return self.run_for_cluster(console);
         }
@@ -123,6 +155,33 @@ impl KeygenCommand {
             "{path}: give every node a copy, and its path as cluster_key_file"
         ))?)
     }
+}
+
+/// Creates the Kubernetes Secret with the keys of a new cluster, unless it exists.
+fn create_secret(name: &str, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+    let failed = |error: &dyn Error| CommandFailure::of(format!("cannot create {name}"), error);
+    let files = [
+        ("cluster.key", new_cluster_key()?),
+        ("root.key", new_access_key()?),
+        ("metrics.key", new_access_key()?),
+    ];
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    let runtime = (runtime.enable_all().build()).map_err(|error| failed(&error))?;
+    let create = async {
+        KubernetesApi::of_pod()?
+            .create_secret(name, &files.into())
+            .await
+    };
+    let is_new = runtime.block_on(create).map_err(|error| failed(&error))?;
+    if console.is_json {
+        return Ok(console.json(&json!({"secret": name, "is_new": is_new}))?);
+    }
+    let outcome = if is_new {
+        "was created"
+    } else {
+        "exists, and stays as it is"
+    };
+    Ok(console.line(format_args!("the Secret {name} {outcome}"))?)
 }
 
 /// Takes a step, and says what to do before the next.

@@ -23,9 +23,12 @@ pub(crate) fn print(nodes: &[NodeReport], console: &mut CommandConsole<'_>) -> i
         "Under-replicated",
         "Role",
     ];
+    let has_names = nodes.iter().any(|node| node.name.is_some());
+    let header: Vec<_> = (header.into_iter().chain(has_names.then_some("Name"))).collect();
     let mut table = console.table(&header);
     for node in nodes {
-        table.add_row(row(node));
+        let name = (node.name.as_deref()).map(|name| Cell::new(harmless(name)));
+        table.add_row(row(node).into_iter().chain(name).collect::<Vec<_>>());
     }
     // A name is there to be copied.
     if let Some(names) = table.column_mut(0) {

@@ -65,7 +65,11 @@ fn show(
     let mut frame = Vec::new();
     match draw(&mut console.onto(&mut frame)) {
         Ok(()) => {}
-        Err(failure @ (CommandFailure::Output(_) | CommandFailure::Usage(_))) => {
+        Err(
+            failure @ (CommandFailure::Output(_)
+            | CommandFailure::Usage(_)
+            | CommandFailure::Restart(_)),
+        ) => {
             return Err(failure);
         }
         Err(failure @ (CommandFailure::Failed(_) | CommandFailure::Refused(_))) => {

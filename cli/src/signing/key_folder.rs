@@ -7,6 +7,7 @@
 use super::sole_author;
 use crate::failure::CommandFailure;
 use crate::output::file::OutputFile;
+use api::access::{AccessToken, KeyId};
 use cluster::membership::ClusterKey;
 use ed25519_dalek::SigningKey;
 use model::record::{Brief, Content, Source, SourceClass};
@@ -152,7 +153,18 @@ pub(crate) struct StoredKey {
 ///
 /// As [`NamedKey::write`], and [`CommandFailure::Failed`] if the system gives no randomness.
 pub fn write_cluster_key(path: &Path) -> Result<(), CommandFailure> {
-    write_new(path, &ClusterKeyFile::new(random()?, random()?).print())
+    write_new(path, &new_cluster_key()?)
+}
+
+/// The text of a file with a new cluster key.
+pub(crate) fn new_cluster_key() -> Result<String, CommandFailure> {
+    Ok(ClusterKeyFile::new(random()?, random()?).print())
+}
+
+/// A new access key, which no cluster knows yet.
+pub(crate) fn new_access_key() -> Result<String, CommandFailure> {
+    let id = random()?.0.first_chunk().copied().unwrap_or_default();
+    Ok(AccessToken::Key(KeyId(id), random()?.0).print())
 }
 
 /// Makes a key for backups and writes it into a file that did not exist.
@@ -195,7 +207,7 @@ fn random() -> Result<ClusterKey, CommandFailure> {
 /// # Errors
 ///
 /// As [`NamedKey::write`].
-fn write_new(path: &Path, text: &str) -> Result<(), CommandFailure> {
+pub(crate) fn write_new(path: &Path, text: &str) -> Result<(), CommandFailure> {
     if path.exists() {
         let path = path.display();
         return Err(CommandFailure::Refused(format!(

@@ -184,6 +184,11 @@ impl ProcessCluster {
         self.nodes.slots[node].process.take().unwrap()
     }
 
+    /// SIGTERM, without waiting for the end.
+    pub fn ask_to_stop(&self, node: usize) {
+        self.signal(node, Signal::TERM);
+    }
+
     /// SIGHUP.
     pub fn hang_up(&self, node: usize) {
         self.signal(node, Signal::HUP);
@@ -207,15 +212,21 @@ impl ProcessCluster {
     /// Waits until a process ends by itself, which it must not do in order; returns what it has
     /// said.
     pub fn refusal(&mut self, node: usize) -> String {
-        let mut process = self.take_process(node);
-        let mut success = false;
-        until("the node ends by itself", || {
-            let ended = process.ended();
-            success = ended.is_some_and(|status| status.success());
-            ended.map(drop).ok_or("it runs")
-        });
-        assert!(!success, "it ended as if all were well");
+        assert_ne!(
+            self.exit_code(node),
+            Some(0),
+            "it ended as if all were well"
+        );
         self.said(node)
+    }
+
+    /// Waits until a process ends by itself.
+    pub fn exit_code(&mut self, node: usize) -> Option<i32> {
+        let mut process = self.take_process(node);
+        until("the node ends by itself", || {
+            process.ended().map(drop).ok_or("it runs")
+        });
+        process.ended().unwrap().code()
     }
 
     /// Where a node keeps its data.

@@ -35,6 +35,15 @@ impl TimedRuling {
             ruling: AuthorityRuling::lens_version(LensSettings::FOUNDED.version),
         }
     }
+
+    /// The next ruling of a cluster that begins with access keys: its operator knows the agents
+    /// before there are claims, so tiers are closed.
+    pub fn founded_with_keys() -> Self {
+        Self {
+            at: Stamp::end_of_ms(0),
+            ruling: AuthorityRuling::OpenTiers(false),
+        }
+    }
 }
 
 impl AuthorityRuling {

@@ -30,6 +30,7 @@
 
 mod ack_policy;
 mod authorities;
+pub mod automatic;
 mod command;
 mod entries;
 mod forms;

@@ -170,6 +170,15 @@ codes! {
         "reads and writes; keys cannot be created or revoked, and nodes cannot join or leave",
         "look at the round trips between nodes (300 ms at most) and at their disks: \
          docs/runbooks/lost-quorum.md";
+    /// Automatic membership does not make a change that is asked for. The leader reports it.
+    MembershipWaits: "membership_waits", Cluster, NeedsAttention,
+        "reads and writes; the change is made once it is safe",
+        "start the nodes that are down, correct the name or the roster, or decide with `stemedb \
+         node`: docs/membership.md";
+    /// The roster cannot be read.
+    RosterUnreadable: "roster_unreadable", Cluster, NeedsAttention,
+        "reads and writes; no member is drained or removed automatically",
+        "correct the file, or the rights of the pod's service account: docs/membership.md";
     /// The node was removed from its cluster.
     Removed: "removed", Cluster, RefusesTraffic,
         "the other nodes serve its partitions",

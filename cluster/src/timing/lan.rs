@@ -103,3 +103,12 @@ pub const SALVAGE_CALL_DEADLINE: Duration = Duration::from_secs(5);
 /// How long a peer's turn to repair lasts after its last sign of activity: longer than one batch of
 /// records takes.
 pub const REPAIR_TURN_LASTS: Millis = Millis(2_000);
+
+// Automatic membership.
+
+/// How long a member must be absent before a new node with its name replaces it. A leader that has
+/// just started has heard of every live member by then.
+pub const REPLACE_AFTER: Millis = Millis(5_000);
+/// How long a member that the roster leaves out must be absent before it is removed without a
+/// drain: longer than a restart takes.
+pub const REMOVE_AFTER: Millis = Millis(60_000);

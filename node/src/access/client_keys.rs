@@ -1,6 +1,7 @@
 //! The keys of clients: kept as entries of the control plane, and known to every node.
 
 use crate::access::ClientAccess;
+use crate::access::key_files::not_added;
 use crate::consensus::entries::EntryChange;
 use crate::lock;
 use ::cluster::Millis;
@@ -28,23 +29,26 @@ const JOB_LOGINS_MAX: usize = 32;
 #[derive(Debug)]
 pub(super) struct ClientKeys {
     machine: MachineToken,
+    /// The keys whose files the settings name.
+    pub(super) of_files: Vec<ClientKey>,
     known: Mutex<KnownKeys>,
 }
 
 #[derive(Debug, Default)]
 struct KnownKeys {
-    /// The entries as last seen, to notice when they change.
-    entries: Vec<(String, Vec<u8>)>,
+    /// The entries as last seen, to notice when they change; none before there is a cluster.
+    entries: Option<Vec<(String, Vec<u8>)>>,
     ring: Arc<KeyRing>,
 }
 
 impl ClientKeys {
-    pub(super) fn new(machine: MachineToken) -> Self {
+    pub(super) fn new(machine: MachineToken, of_files: Vec<ClientKey>) -> Self {
         let ring = KeyRing::new([], Some(machine.clone()));
         Self {
             machine,
+            of_files,
             known: Mutex::new(KnownKeys {
-                entries: Vec::new(),
+                entries: None,
                 ring: Arc::new(ring),
             }),
         }
@@ -55,15 +59,18 @@ impl ClientKeys {
         let mut known = lock(&self.known);
         let entries = || state.entries(ENTRIES).chain(state.entries(AGENTS));
         let owned = |(name, value): (&str, &[u8])| (name.to_owned(), value.to_vec());
-        let seen = known.entries.iter();
-        if seen
-            .map(|(name, value)| (name.as_str(), value.as_slice()))
-            .eq(entries())
-        {
+        let is_seen = known.entries.as_ref().is_some_and(|seen| {
+            let seen = seen.iter();
+            (seen.map(|(name, value)| (name.as_str(), value.as_slice()))).eq(entries())
+        });
+        if is_seen || state.table().is_none() {
             return;
         }
-        known.entries = entries().map(owned).collect();
-        let ring = KeyRing::new(&keys(state), Some(self.machine.clone()));
+        known.entries = Some(entries().map(owned).collect());
+        let mut keys = keys(state);
+        let coming = not_added(&self.of_files, state);
+        keys.extend((coming.filter(|key| state.entry(&entry(&key.id)).is_none())).cloned());
+        let ring = KeyRing::new(&keys, Some(self.machine.clone()));
         known.ring = Arc::new(ring.with_enrolled(enrolled(state)));
     }
 }
@@ -137,9 +144,7 @@ impl ClientAccess {
         // An operator who begins with keys knows the agents before there are claims.
         let is_founded_with_keys = self.key_ring().is_open() && is_empty;
         let (key, issued) = ClientKey::issue(new, secret, self.node.clock.wall_ms());
-        let value = encode(&key)?;
-        let changed = self.consensus.set_entry(entry(&key.id), None, Some(value));
-        match changed.await? {
+        match self.add_key(&key).await? {
             EntryChange::Made if is_founded_with_keys => {
                 self.consensus
                     .rule(OperatorRuling::OpenTiers(false))
@@ -151,6 +156,12 @@ impl ClientAccess {
                 "a key with that id already exists".to_owned(),
             )),
         }
+    }
+
+    /// Adds a key, unless there is one with its id.
+    pub(super) async fn add_key(&self, key: &ClientKey) -> Result<EntryChange, ChangeError> {
+        let value = Some(encode(key)?);
+        self.consensus.set_entry(entry(&key.id), None, value).await
     }
 
     /// Has a key end at a time, or now, since it is revoked. Returns it; none if there is none.

@@ -4,6 +4,7 @@
 //! equal across the cluster.
 
 pub(crate) mod client_keys;
+pub(crate) mod key_files;
 pub(crate) mod key_findings;
 pub(crate) mod openness;
 mod quotas;
@@ -16,7 +17,7 @@ use crate::membership::LocalNode;
 use crate::membership::newest_state::ControlStateObserver;
 use ::cluster::control::{ControlState, OpennessLease};
 use ::cluster::{Millis, NodeId};
-use api::access::{MachineToken, QuotaMeter};
+use api::access::{ClientKey, MachineToken, QuotaMeter};
 use proto::KeyUse;
 use std::sync::{Arc, Mutex};
 
@@ -80,10 +81,10 @@ pub(crate) struct AccessState {
 
 impl AccessState {
     /// The state of node `id` at its start. `machine_token` admits operators on its own machine.
-    pub(crate) fn new(id: NodeId, machine_token: MachineToken) -> Self {
+    pub(crate) fn new(id: NodeId, machine_token: MachineToken, of_files: Vec<ClientKey>) -> Self {
         Self {
             id,
-            keys: ClientKeys::new(machine_token),
+            keys: ClientKeys::new(machine_token, of_files),
             meter: Arc::default(),
             pending_update: Mutex::default(),
         }

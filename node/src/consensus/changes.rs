@@ -155,7 +155,8 @@ impl ConsensusMember {
                 .members()
                 .and_then(|members| members.get(&node).cloned());
             let waits = || {
-                self.waiting()
+                self.node
+                    .candidates()
                     .iter()
                     .find(|greeting| greeting.node == name.0)
                     .map(member)
@@ -204,25 +205,7 @@ impl ConsensusMember {
                 in_place_of: before.next().map(|(node, _)| node.to_string()),
             }
         };
-        self.waiting().into_iter().map(candidate).collect()
-    }
-
-    /// Live nodes that belong to no cluster yet, ascending.
-    fn waiting(&self) -> Vec<NodeGreeting> {
-        let state = self.node.control_state();
-        let view = self.node.view.borrow();
-        let waits = |greeting: &NodeGreeting| {
-            let node = NodeId(greeting.node);
-            let is_member = state
-                .members()
-                .is_some_and(|members| members.contains_key(&node));
-            view.alive.contains_key(&node) && !is_member
-        };
-        self.node
-            .fresh_neighbours()
-            .into_iter()
-            .filter(waits)
-            .collect()
+        self.node.candidates().into_iter().map(candidate).collect()
     }
 }
 

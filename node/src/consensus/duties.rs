@@ -289,6 +289,9 @@ impl ConsensusMember {
                 }
                 None => {}
             }
+            if self.node.settings.founds_with_keys && inherited.is_none() {
+                rulings.push(TimedRuling::founded_with_keys());
+            }
         }
         Some(found)
     }

@@ -134,23 +134,34 @@ impl NodeFounder {
 }
 
 fn report_trouble(this: &LocalNode, trouble: &FoundingTrouble) {
-    tracing::warn!(%trouble, "this node belongs to no cluster yet");
     let waits = matches!(trouble, FoundingTrouble::Exists { .. });
+    let trouble = if let FoundingTrouble::Exists { cluster, .. } = trouble
+        && !this.info.name.is_empty()
+    {
+        format!(
+            "cluster {cluster} exists already, and its leader admits this node; if that takes \
+             long, `stemedb status` on a member says why"
+        )
+    } else {
+        trouble.to_string()
+    };
+    tracing::warn!(%trouble, "this node belongs to no cluster yet");
     let code = if waits {
         Code::NotAdmitted
     } else {
         Code::NotFounded
     };
-    this.set_founding_trouble(Some((code, trouble.to_string())));
+    this.set_founding_trouble(Some((code, trouble)));
 }
 
 /// The timing of a founding. `expect` is the number of founders.
 pub(crate) fn settings(expect: usize) -> Settings {
+    // No other founder vouches for a lone one that there is no cluster yet.
     let alone = expect == 1;
     Settings {
         bootstrap_expect: expect,
         ask_every: Millis(250),
-        settle: if alone { Millis(0) } else { Millis(1_000) },
+        settle: if alone { Millis(3_000) } else { Millis(1_000) },
         forget_after: Millis(5_000),
         silence_max: Millis(10_000),
     }

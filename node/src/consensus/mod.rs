@@ -5,6 +5,7 @@
 //! node knows. A single node is a Raft group of one, with or without a cluster key.
 
 mod ack_policy;
+pub(crate) mod automatic;
 mod changes;
 mod curators;
 mod duties;

@@ -12,6 +12,7 @@ use ::cluster::{ClusterId, Millis, NodeId};
 use model::lens::LensVersion;
 use proto::{CallBack, GreetedMembership, NodeGreeting};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -25,14 +26,17 @@ pub(crate) struct NodeInfo {
     pub(crate) addresses: watch::Sender<AdvertisedAddresses>,
     /// The zone of this node: nodes in one zone may fail together.
     pub(crate) zone: String,
+    /// The name that this node keeps across disks; empty unless its membership is automatic.
+    pub(crate) name: String,
 }
 
 impl NodeInfo {
     /// The data of a node that has these addresses at first.
-    pub(crate) fn new(addresses: AdvertisedAddresses, zone: String) -> Self {
+    pub(crate) fn new(addresses: AdvertisedAddresses, zone: String, name: String) -> Self {
         Self {
             addresses: watch::channel(addresses).0,
             zone,
+            name,
         }
     }
 
@@ -73,9 +77,10 @@ impl LocalNode {
             gossip,
             clients,
             zone: self.info.zone.clone(),
-            release: env!("CARGO_PKG_VERSION").to_owned(),
+            release: crate::release::VERSION.to_owned(),
             key: self.key.0,
             lens_version: LensVersion::NEWEST.number(),
+            name: self.info.name.clone(),
         }
     }
 
@@ -171,13 +176,25 @@ impl LocalNode {
         }
     }
 
-    /// The greetings of nodes that belong to no cluster yet, ascending.
-    pub(crate) fn fresh_neighbours(&self) -> Vec<NodeGreeting> {
-        let neighbours = lock(&self.greetings);
-        let is_fresh = |greeting: &&NodeGreeting| {
+    /// The greetings of live nodes that belong to no cluster yet, ascending.
+    pub(crate) fn candidates(&self) -> Vec<NodeGreeting> {
+        let members = self.member_ids();
+        let view = Arc::clone(&self.view.borrow());
+        let waits = |(node, greeting): &(&NodeId, &NodeGreeting)| {
             matches!(greeting.standing, proto::NodeStanding::Fresh { .. })
+                && view.alive.contains_key(node)
+                && !members.contains(node)
         };
-        neighbours.values().filter(is_fresh).cloned().collect()
+        let neighbours = lock(&self.greetings);
+        let waiting = neighbours.iter().filter(waits);
+        waiting.map(|(_, greeting)| greeting.clone()).collect()
+    }
+
+    /// Whether this node belongs to no cluster, has promised none, and has heard of none.
+    pub(crate) fn knows_no_cluster(&self) -> bool {
+        let is_fresh = |state: &FoundingState| matches!(state, FoundingState::Fresh { .. });
+        let neighbours = lock(&self.greetings);
+        is_fresh(&self.founding.borrow()) && neighbours.values().all(|it| is_fresh(&standing(it)))
     }
 
     /// The last greeting of a node.

@@ -29,7 +29,7 @@ use crate::membership::misconfiguration::SetupTrouble;
 use crate::membership::newest_state::{ControlStateObserver, NewestControlState};
 use crate::membership::reachability::MembershipView;
 use crate::membership::readiness::SupersededNode;
-use crate::membership::removal::SalvageState;
+use crate::membership::removal::{RemovalDelay, SalvageState};
 use crate::membership::reports::MemberReports;
 use crate::rpc::{Credentials, RpcPeers};
 use crate::store::local::LocalStore;
@@ -68,6 +68,8 @@ pub(crate) struct CoordinatorSettings {
     /// The replication factor of a cluster that this node founds. If it founded the cluster alone,
     /// the factor counts once others join.
     pub(crate) copies: NonZeroU8,
+    /// Whether a cluster that this node founds has access keys from the start.
+    pub(crate) founds_with_keys: bool,
 }
 
 /// What a [`LocalNode`] is made of.
@@ -125,6 +127,7 @@ pub(crate) struct LocalNode {
     superseded: OnceLock<SupersededNode>,
     /// Set once this node was removed from its cluster.
     removed: watch::Sender<Option<SalvageState>>,
+    removal_delay: RemovalDelay,
     clock_readings: Mutex<ClockReadings>,
     setup_trouble: Mutex<SetupTrouble>,
     standings: CachedStandings,
@@ -176,6 +179,7 @@ impl LocalNode {
             founding: watch::Sender::new(FoundingState::Fresh { expect: 1 }),
             superseded: OnceLock::new(),
             removed: watch::Sender::default(),
+            removal_delay: RemovalDelay::default(),
             clock_readings: Mutex::default(),
             setup_trouble: Mutex::default(),
             standings: CachedStandings::default(),

@@ -1,6 +1,8 @@
 //! A node that was removed from its cluster, and how far it is with handing over its records.
 
 use crate::membership::LocalNode;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// How far a removed node is with handing over its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,7 +15,36 @@ pub(crate) enum SalvageState {
     All,
 }
 
+/// Keeps a node that leaves by its roster in the cluster while it has clients: a removed node would
+/// refuse their requests.
+#[derive(Debug, Default)]
+pub(crate) struct RemovalDelay {
+    is_asked: AtomicBool,
+    are_clients_gone: AtomicBool,
+}
+
 impl LocalNode {
+    /// Sets whether the end of this node's drain waits for [`LocalNode::note_clients_gone`].
+    pub(crate) fn defer_removal(&self, defers: bool) {
+        self.removal_delay.is_asked.store(defers, Relaxed);
+    }
+
+    /// Notes that this node has closed its listeners for clients.
+    pub(crate) fn note_clients_gone(&self) {
+        self.removal_delay.are_clients_gone.store(true, Relaxed);
+    }
+
+    /// Whether the end of this node's drain still waits for its clients.
+    pub(crate) fn is_removal_deferred(&self) -> bool {
+        let delay = &self.removal_delay;
+        delay.is_asked.load(Relaxed) && !delay.are_clients_gone.load(Relaxed)
+    }
+
+    /// Whether this node was removed, and every owner has all its records.
+    pub(crate) fn is_salvaged(&self) -> bool {
+        *self.removed.borrow() == Some(SalvageState::All)
+    }
+
     /// Notes that this node was removed from its cluster. From now on it serves nothing.
     pub(crate) fn note_removed(&self) {
         let is_new = self.removed.send_if_modified(|removed| {

@@ -38,7 +38,7 @@ impl LocalReplica {
     /// [`crate::status`] calls it before each report.
     pub(crate) fn advance_drain(&self, hints: &[HomeHints]) -> DrainState {
         let state = self.node.control_state();
-        let is_spare = state.is_spare(self.node.id);
+        let is_spare = state.is_spare(self.node.id) && !self.node.is_removal_deferred();
         // No owner waits for what a dropped home left in the index.
         let holds_none = || {
             state

@@ -5,8 +5,11 @@
 
 use super::{KeepKeys, RunningNode, StartError};
 use crate::failure::CommandFailure;
+use crate::serve::logging::start_logging;
+use crate::serve::preparation::prepare;
+use crate::serve::roster_watch::RosterVerdict;
 use crate::serve::supervisor::{self, NodePulse, NotifyState};
-use crate::settings::{LogFormat, Settings};
+use crate::settings::Settings;
 use crate::stop::HeededSignals;
 use crate::world::World;
 use std::error::Error;
@@ -14,10 +17,10 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
 use std::os::fd::AsFd as _;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tracing_subscriber::EnvFilter;
 
 /// A node and the runtime that it runs on.
 #[derive(Debug)]
@@ -77,20 +80,41 @@ impl Daemon {
         self.node.admin_addr()
     }
 
-    /// Waits until the node is to stop, by a signal or by a failure. Each SIGHUP reloads the
-    /// cluster key and the certificate for clients.
-    fn wait_for_the_end(&self, mut signals: DaemonSignals) {
+    /// Waits until the node is to stop: by a signal, by a failure, or by its roster, whose verdict
+    /// it returns. Each SIGHUP reloads the cluster key and the certificate for clients.
+    fn wait_for_the_end(&self, signals: &mut DaemonSignals) -> Option<RosterVerdict> {
+        let verdict = async {
+            match &self.node.roster {
+                Some(roster) => roster.verdict().await,
+                None => std::future::pending().await,
+            }
+        };
         self.runtime.block_on(async {
             let failed = self.node.failed();
-            tokio::pin!(failed);
+            tokio::pin!(failed, verdict);
             loop {
                 tokio::select! {
                     biased;
-                    () = &mut failed => return,
-                    _ = signals.terminated.recv() => return,
-                    _ = signals.interrupted.recv() => return,
+                    () = &mut failed => return None,
+                    _ = signals.terminated.recv() => return None,
+                    _ = signals.interrupted.recv() => return None,
+                    verdict = &mut verdict => return Some(verdict),
                     Some(()) = signals.hung_up.recv() => self.reload().await,
                 }
+            }
+        })
+    }
+
+    /// Lets a node that the roster leaves out hand over its records. That has no deadline, but a
+    /// failure or SIGINT cuts it short. SIGTERM does not: it may only now arrive.
+    fn leave_cluster(&mut self, signals: &mut DaemonSignals) {
+        let failed = self.node.failed();
+        self.runtime.block_on(async {
+            tokio::select! {
+                biased;
+                () = failed => {}
+                _ = signals.interrupted.recv() => {}
+                () = self.node.leave_cluster(supervisor::ask_for_time) => {}
             }
         });
     }
@@ -121,7 +145,7 @@ impl Daemon {
             "http"
         };
         let lines = [
-            format!("StemeDB {} node {}", env!("CARGO_PKG_VERSION"), self.name()),
+            format!("StemeDB {} node {}", crate::release::VERSION, self.name()),
             format!(
                 "  clients  {scheme}://{}  (dashboard at /, API at /docs)",
                 self.client_addr()
@@ -135,8 +159,11 @@ impl Daemon {
         ];
         // Not through the buffer of standard output: bytes that it could not write would fail again
         // when the process ends.
-        let mut out = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-        out.write_all(lines.join("\n").as_bytes())
+        let out = match settings.audit_stdout {
+            true => io::stderr().as_fd().try_clone_to_owned(),
+            false => io::stdout().as_fd().try_clone_to_owned(),
+        };
+        File::from(out?).write_all(lines.join("\n").as_bytes())
     }
 
     /// Stops the node, as [`RunningNode::shutdown`] does, and then the runtime. Returns the error
@@ -192,7 +219,8 @@ fn new_runtime() -> Result<Runtime, StartError> {
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Failed`] if it could not start, or had to stop because its disk failed.
+/// [`CommandFailure::Failed`] if it could not start, or had to stop because its disk failed;
+/// [`CommandFailure::Restart`] if its roster asks for work that only a start can do.
 pub fn serve(settings: Settings) -> Result<(), CommandFailure> {
     serve_in(settings, World::machine())
 }
@@ -203,10 +231,12 @@ pub fn serve(settings: Settings) -> Result<(), CommandFailure> {
 ///
 /// As [`serve`].
 pub fn serve_in(settings: Settings, world: World) -> Result<(), CommandFailure> {
-    start_logging(&settings)?;
+    let _telemetry = start_logging(&settings)?;
     crate::private_files::restrict_node(&settings);
     let settings = crate::serve::open_files::fit(settings);
-    let (node, signals) = Daemon::start_with_signals(&settings, world)
+    let settings = prepare(settings, &world)?;
+    let disk = Arc::clone(&world.disk);
+    let (mut node, mut signals) = Daemon::start_with_signals(&settings, world)
         .map_err(|error| CommandFailure::of("the node did not start", &error))?;
     if let Err(error) = node.introduce(&settings) {
         tracing::warn!(
@@ -217,13 +247,26 @@ pub fn serve_in(settings: Settings, world: World) -> Result<(), CommandFailure> 
     let informer = node
         .runtime
         .spawn(supervisor::inform(NodePulse(node.node.database.clone())));
-    node.wait_for_the_end(signals);
+    let verdict = node.wait_for_the_end(&mut signals);
     tracing::info!("stopping");
     informer.abort();
     supervisor::notify(&[NotifyState::Stopping]);
+    node.leave_cluster(&mut signals);
+    let restart = verdict.and_then(RosterVerdict::restart);
+    if restart.is_some() {
+        node.node.notice = Duration::ZERO; // it was not ready
+    }
+    if let Some((_, Some(order))) = restart {
+        (order.keep(disk.as_ref(), &settings.data_dir))
+            .map_err(|error| CommandFailure::of("the node had to stop", &error))?;
+    }
     end_at_the_deadline(&settings)?;
     match node.stop() {
-        None => Ok(()),
+        None => restart.map_or(Ok(()), |(why, _)| {
+            Err(CommandFailure::Restart(format!(
+                "start this node again, {why}"
+            )))
+        }),
         // After this exit code a service manager does not start it again, as a new and empty node.
         Some(why) if !settings.data_dir.join(crate::identity::FILE).exists() => {
             Err(CommandFailure::Usage(format!(
@@ -251,20 +294,4 @@ fn end_at_the_deadline(settings: &Settings) -> Result<(), CommandFailure> {
     watchdog
         .map(drop)
         .map_err(|error| CommandFailure::of("cannot start a thread", &error))
-}
-
-fn start_logging(settings: &Settings) -> Result<(), CommandFailure> {
-    let filter = EnvFilter::try_new(&settings.logging_filter)
-        .map_err(|error| CommandFailure::Usage(format!("logging.filter: {error}")))?;
-    let lines = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(io::stderr)
-        .log_internal_errors(false);
-    let started = match settings.logging_format {
-        LogFormat::Text => lines
-            .with_ansi(io::IsTerminal::is_terminal(&io::stderr()))
-            .try_init(),
-        LogFormat::Json => lines.json().try_init(),
-    };
-    started.map_err(|error| CommandFailure::Failed(format!("logging does not start: {error}")))
 }

@@ -13,6 +13,7 @@ use crate::status::findings::finding;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::state::NodeState;
 use crate::store::writer::{WriterJob, WriterQueue};
+use crate::traces::TraceParents;
 use crate::world::Entropy;
 use ::cluster::findings::{self, Code};
 use api::access::{
@@ -384,6 +385,16 @@ impl Database for SharedDatabase {
         self.0.services.access.meter()
     }
 
+    fn in_this_trace(
+        &self,
+        write: DatabaseFuture<'static, Vec<Result<WriteReceipt, SubmitError>>>,
+    ) -> DatabaseFuture<'static, Vec<Result<WriteReceipt, SubmitError>>> {
+        match TraceParents::current() {
+            parents if parents.is_empty() => write,
+            parents => Box::pin(parents.scope(write)),
+        }
+    }
+
     fn knows_keys(&self) -> bool {
         self.0.services.node.table().is_some()
     }
@@ -736,6 +747,9 @@ impl NodeDatabase {
         });
         NodeStatus {
             version: self.identity.version.clone(),
+            commit: crate::release::COMMIT.map(str::to_owned),
+            format_min: Some(self.services.node.speaks.min.0),
+            format_max: Some(self.services.node.speaks.max.0),
             node_id: self.identity.node_id.clone(),
             parts,
             index_engine: self.engine.to_owned(),

@@ -4,6 +4,7 @@
 //! A node with a cluster key founds no cluster by itself, since it may have lost its disk. So the
 //! operator has to say once that there is no cluster yet.
 
+use crate::data_folder::NEXT_START;
 use crate::failure::{CommandFailure, chain};
 use crate::founding_file::{self, KeptError};
 use crate::identity::{IdentityError, NodeSecret};
@@ -11,6 +12,7 @@ use crate::settings::Settings;
 use crate::world::World;
 use ::cluster::founding::{FoundingList, FoundingPromise};
 use std::error::Error;
+use std::ffi::OsString;
 use std::path::Path;
 use storage::disk::Disk;
 
@@ -68,9 +70,10 @@ pub(super) fn keep_founder(
     Ok(identity.keep(disk, data_dir)?)
 }
 
-/// Whether a folder holds anything but `lost+found`, which a file system makes by itself.
+/// Whether a folder holds anything but `lost+found`, which a file system makes by itself, and the
+/// order to restore into it.
 pub(super) fn holds_files(folder: &Path) -> bool {
-    std::fs::read_dir(folder).is_ok_and(|mut entries| {
-        entries.any(|entry| entry.is_ok_and(|it| it.file_name() != "lost+found"))
-    })
+    let counts = |name: OsString| name != "lost+found" && name != NEXT_START;
+    std::fs::read_dir(folder)
+        .is_ok_and(|entries| entries.flatten().any(|entry| counts(entry.file_name())))
 }

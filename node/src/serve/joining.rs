@@ -26,12 +26,13 @@ use crate::serve::key_reload::KeyReload;
 use crate::serve::lifecycle::ClusterLife;
 use crate::serve::peer_service::PeerService;
 use crate::services::NodeServices;
-use crate::settings::Settings;
+use crate::settings::{Settings, ZoneName};
 use crate::store::local::LocalStore;
 use crate::world::{DatagramSocket, World};
 use ::cluster::ClusterId;
 use ::cluster::founding::{FoundingList, FoundingPromise, FoundingState};
 use ::cluster::membership::{self, ClusterKey, Membership};
+use api::access::ClientKey;
 use std::io;
 use std::net::SocketAddr;
 use std::num::NonZeroU8;
@@ -83,6 +84,7 @@ pub(super) struct NodeParts<'a> {
     pub(super) identity: &'a NodeSecret,
     pub(super) local: LocalStore,
     pub(super) audit: AuditSender,
+    pub(super) keys_of_files: Vec<ClientKey>,
 }
 
 impl ClusterIdentity {
@@ -179,8 +181,7 @@ impl ClusterListeners {
             settings,
             world,
             identity,
-            local,
-            audit,
+            ..
         } = parts;
         let me = identity.node_key().node();
         let founded = kept.cluster();
@@ -193,24 +194,12 @@ impl ClusterListeners {
         }
         credentials.set_other_sets(key.set_keys().also.as_ref());
         let credentials = Arc::new(credentials);
-        let info = NodeInfo::new(addresses, zone(settings));
+        let info = info(addresses, settings);
         let (publisher, view) = watch::channel(Arc::new(MembershipView::default()));
         let (received, greetings) = mpsc::channel(GREETINGS_MAX);
         let peers = RpcPeers::new(world, Arc::clone(&credentials));
         let server_credentials = Arc::clone(&credentials);
-        let services = assemble(
-            NodeParts {
-                settings,
-                world,
-                identity,
-                local,
-                audit,
-            },
-            info,
-            (peers, credentials),
-            view,
-            received,
-        );
+        let services = assemble(parts, info, (peers, credentials), view, received);
 
         let mut seed = [0; 32];
         world.entropy.fill(&mut seed).map_err(randomness)?;
@@ -333,7 +322,7 @@ pub(super) async fn alone(
         rpc: settings.rpc_addr,
         gossip: settings.gossip_addr,
     };
-    let info = NodeInfo::new(addresses, zone(settings));
+    let info = info(addresses, settings);
     // There are no other nodes to call, so any key will do.
     let credentials = Arc::new(Credentials::new(
         me,
@@ -391,6 +380,7 @@ fn assemble(
         identity,
         local,
         audit,
+        keys_of_files,
     }: NodeParts<'_>,
     info: NodeInfo,
     (peers, credentials): (RpcPeers, Arc<Credentials>),
@@ -412,12 +402,13 @@ fn assemble(
             clock_offset_max: Duration::from_millis(settings.clock_offset_max_ms),
             cluster_id: settings.cluster_id,
             copies: copies(settings),
+            founds_with_keys: settings.access_root_key_file.is_some(),
         },
         view,
         info,
         received,
     };
-    NodeServices::new(components, audit, identity, settings)
+    NodeServices::new(components, audit, identity, settings, keys_of_files)
 }
 
 /// Random numbers up to a limit, good enough to keep nodes out of step. Only the seed comes from
@@ -440,12 +431,10 @@ fn randomness(source: io::Error) -> StartError {
     }
 }
 
-fn zone(settings: &Settings) -> String {
-    settings
-        .zone
-        .as_ref()
-        .map(|zone| zone.as_str().to_owned())
-        .unwrap_or_default()
+fn info(addresses: AdvertisedAddresses, settings: &Settings) -> NodeInfo {
+    let zone = settings.zone.as_ref().map_or("", ZoneName::as_str);
+    let name = settings.automatic_name().unwrap_or_default();
+    NodeInfo::new(addresses, zone.to_owned(), name.to_owned())
 }
 
 /// The number of copies in a cluster that this node founds.

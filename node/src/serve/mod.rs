@@ -20,11 +20,14 @@ mod joining;
 mod key_reload;
 mod lifecycle;
 mod listen;
+mod logging;
 mod open_files;
 mod opening;
 mod peer_service;
+mod preparation;
 mod regular_learning;
 mod restore;
+mod roster_watch;
 mod supervisor;
 mod undo;
 mod verify;
@@ -36,11 +39,14 @@ pub use undo::undo_init;
 pub use verify::{VerifyReport, verify, verify_backup};
 
 use crate::access::client_keys::warn_if_open;
+pub use crate::access::key_files::KeyFileError;
+use crate::access::{ClientAccess, key_files};
 use crate::advertise::UnknownHost;
 use crate::audit::{self, AuditSender};
 use crate::backup::{self, BackupTerms, NodeBackups};
 pub use crate::backup::{BackupKeyError, BackupKeys};
 use crate::cluster_key::ClusterKeyError;
+use crate::consensus::{ConsensusMember, automatic};
 use crate::crashes;
 use crate::erasure;
 use crate::feed::FeedRelays;
@@ -48,6 +54,8 @@ pub use crate::founding_file::KeptError;
 use crate::identity::{IdentityError, NodeSecret};
 use crate::login::ClientLogins;
 use crate::metrics::NodeMetrics;
+use crate::roster::RosterSource;
+pub use crate::roster::UnreadableRoster;
 use crate::rpc::NoCertificate;
 pub use crate::serve::https::CertificateError;
 use crate::serve::https::HttpsCertificate;
@@ -66,6 +74,7 @@ use database::{KeptBackups, NodeDatabase, SharedDatabase};
 use futures_util::future::LocalBoxFuture;
 use joining::{ClusterHandle, ClusterIdentity, ClusterListeners, NodeParts};
 use listen::HttpListeners;
+use roster_watch::RosterWatch;
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
@@ -116,6 +125,12 @@ pub enum StartError {
     /// The cluster key cannot be read: see the source.
     #[error("the node has no cluster key")]
     Key(#[from] ClusterKeyError),
+    /// An access key cannot be read: see the source.
+    #[error("the node lacks an access key")]
+    AccessKey(#[from] KeyFileError),
+    /// The roster cannot be read: see the source.
+    #[error("the node has no roster")]
+    Roster(#[from] UnreadableRoster),
     /// The key for backups cannot be read: see the source.
     #[error("the node cannot encrypt its backups")]
     BackupKey(#[from] BackupKeyError),
@@ -172,8 +187,13 @@ pub enum StartError {
 /// Dropped without [`RunningNode::shutdown`], it goes on until the runtime ends.
 #[derive(Debug)]
 pub struct RunningNode {
+    /// Ends the listeners for clients and operators, and the feeds.
+    closing: watch::Sender<bool>,
+    /// Ends the calls of other nodes, and the text index.
     stopping: watch::Sender<bool>,
-    servers: tokio::task::JoinHandle<()>,
+    /// The listeners for clients and operators, until they have ended.
+    servers: Option<tokio::task::JoinHandle<()>>,
+    roster: Option<Arc<RosterWatch>>,
     tasks: JoinSet<()>,
     loops: Vec<BlockingLoop>,
     lock: Option<KeyReload>,
@@ -181,6 +201,8 @@ pub struct RunningNode {
     state: Arc<NodeState>,
     /// Weak: the writer ends once all other senders are dropped.
     database: Weak<NodeDatabase>,
+    consensus: Weak<ConsensusMember>,
+    access: Weak<ClientAccess>,
     notice: Duration,
     drain: Duration,
     name: String,
@@ -220,6 +242,8 @@ impl RunningNode {
         let system = |what| move |source| StartError::System { what, source };
         let cluster_identity = ClusterIdentity::read(settings, &world)?;
         let backup_terms = backup_terms(settings, &world)?;
+        let keys_of_files = key_files::read(settings, world.disk.as_ref(), world.clock.wall_ms())?;
+        let roster = RosterSource::of(settings, &world.disk)?;
         let certificate = HttpsCertificate::of(settings, &world.disk)?;
         let listeners = HttpListeners::bind(settings, world.network.as_ref()).await?;
         let (client_addr, admin_addr) = listeners.addresses().map_err(system("address"))?;
@@ -283,16 +307,9 @@ impl RunningNode {
             report,
         )
         .map_err(system("thread"))?;
-        let (audit, audit_writer) = AuditSender::new(
-            &world,
-            &settings.data_dir,
-            audit::AuditLimits::of(settings),
-            &state.metrics,
-        );
-        let work = world.tasks.watch("audit", audit_writer.work());
-        let panicked = || tracing::error!("the audit log has stopped; queries are still answered");
-        let started = workers.start("audit", work, panicked);
-        loops.push(started.map_err(system("thread"))?);
+        let (audit, audit_loop) =
+            start_audit(settings, &world, &state).map_err(system("thread"))?;
+        loops.push(audit_loop);
         let (stopping, stop) = watch::channel(false);
         let text_index = start_text_index(settings, &world, &local, stop.clone());
         loops.extend(text_index.map_err(system("thread"))?);
@@ -302,6 +319,7 @@ impl RunningNode {
             identity: &identity,
             local: local.clone(),
             audit: audit.clone(),
+            keys_of_files,
         };
         let ClusterHandle {
             services,
@@ -324,14 +342,18 @@ impl RunningNode {
         tasks.spawn(world.tasks.watch("compaction", compaction));
         let decisions = Arc::clone(&services.node).follow_loss_decisions();
         tasks.spawn(world.tasks.watch("losses", decisions));
+        let keys = key_files::add(Arc::clone(&services.access));
+        tasks.spawn(world.tasks.watch_part("key files", keys));
         warn_if_reachable(settings, &world, &services, &mut tasks);
         keep_renewing(certificate.as_ref(), &world, &state, &mut tasks);
         let readers_max = usize::try_from(settings.feed_readers_max).unwrap_or(usize::MAX);
-        let relays = FeedRelays::new(services.clone(), readers_max, stop.clone());
+        let (closing, close) = watch::channel(false);
+        let relays = FeedRelays::new(services.clone(), readers_max, close.clone());
+        let roster = keep_members(settings, roster, &world, &services, &mut tasks);
         keep_learning(settings, &world, (&services, &relays), &mut tasks);
         let database = Arc::new(NodeDatabase {
             identity: api::database::NodeIdentity {
-                version: env!("CARGO_PKG_VERSION").to_owned(),
+                version: crate::release::VERSION.to_owned(),
                 node_id: identity.name(),
             },
             engine: engine.as_str(),
@@ -354,6 +376,8 @@ impl RunningNode {
             db_dir,
         });
         let weak = Arc::downgrade(&database);
+        let consensus = Arc::downgrade(&database.services.consensus);
+        let access = Arc::downgrade(&database.services.access);
         let prepared = before_serving()?;
         let servers = tokio::spawn(world.tasks.watch(
             "http",
@@ -361,20 +385,25 @@ impl RunningNode {
                 Arc::new(SharedDatabase(database)),
                 settings,
                 certificate.as_ref(),
-                stop,
+                Arc::clone(&state),
+                close,
             ),
         ));
         // The last quarter of the deadline is for the last commit and the seal.
         let drain = Duration::from_millis(settings.shutdown_deadline_ms / 4 * 3);
         let node = Self {
+            closing,
             stopping,
-            servers,
+            servers: Some(servers),
+            roster,
             tasks,
             loops,
             lock,
             certificate,
             state,
             database: weak,
+            consensus,
+            access,
             notice: Duration::from_millis(settings.shutdown_notice_ms),
             drain,
             name: identity.name(),
@@ -447,32 +476,20 @@ impl RunningNode {
     ///
     /// Requests that are unanswered after three quarters of `shutdown_deadline_ms` are cut off. How
     /// long the loops then take to finish depends on the disk.
-    pub async fn shutdown(self) -> Option<String> {
-        self.state.leave();
-        if !self.notice.is_zero() && self.state.fatal().is_none() {
-            tokio::time::sleep(self.notice).await;
-        }
+    pub async fn shutdown(mut self) -> Option<String> {
+        self.give_notice().await;
         self.stopping.send_replace(true);
-        let database = self.database.upgrade();
-        let control = database
-            .as_ref()
-            .and_then(|database| database.services.consensus.control());
-        let access = database.map(|database| Arc::clone(&database.services.access));
+        let control = (self.consensus.upgrade()).and_then(|consensus| consensus.control());
+        let access = self.access.upgrade();
+        self.close_listeners().await;
         let Self {
-            mut servers,
             mut tasks,
             loops,
             state,
-            drain,
+            roster,
             ..
         } = self;
-        if tokio::time::timeout(drain, &mut servers).await.is_err() {
-            tracing::warn!(
-                "requests were still in flight at the shutdown deadline and are cut off"
-            );
-            servers.abort();
-            servers.await.ok(); // it was cancelled, as asked
-        }
+        drop(roster); // it has a sender of the writer
         if let Some(access) = access {
             let published =
                 tokio::time::timeout(LAST_PUBLISH_DEADLINE, access.publish_stored_bytes());
@@ -487,6 +504,82 @@ impl RunningNode {
         }
         state.fatal()
     }
+
+    /// Reports that this node is not ready, and serves on until load balancers have noticed.
+    async fn give_notice(&mut self) {
+        self.state.leave();
+        let notice = std::mem::take(&mut self.notice);
+        if !notice.is_zero() && self.state.fatal().is_none() {
+            tokio::time::sleep(notice).await;
+        }
+    }
+
+    /// Takes no more requests of clients and operators, and answers those in flight.
+    async fn close_listeners(&mut self) {
+        self.closing.send_replace(true);
+        let Some(servers) = &mut self.servers else {
+            return;
+        };
+        let ended = tokio::time::timeout(self.drain, &mut *servers).await;
+        if ended.is_err() {
+            tracing::warn!(
+                "requests were still in flight at the shutdown deadline and are cut off"
+            );
+            servers.abort();
+            servers.await.ok(); // it was cancelled, as asked
+        }
+        self.servers = None;
+    }
+
+    /// If the roster leaves this node out, it sends its clients away, and serves the other nodes
+    /// until it is drained and removed.
+    async fn leave_cluster(&mut self, on_progress: impl FnMut()) {
+        let Some(roster) = self.roster.clone() else {
+            return;
+        };
+        if roster.is_leaving().await != Some(true) {
+            return;
+        }
+        tracing::info!("the roster leaves this node out: it stops once it is drained");
+        self.give_notice().await;
+        self.close_listeners().await;
+        roster.until_left(on_progress).await;
+    }
+}
+
+/// Starts automatic membership, if the settings ask for it. Returns the watch over its roster.
+fn keep_members(
+    settings: &Settings,
+    source: Option<RosterSource>,
+    world: &World,
+    services: &NodeServices,
+    tasks: &mut JoinSet<()>,
+) -> Option<Arc<RosterWatch>> {
+    settings.automatic_name()?;
+    let node = || Arc::clone(&services.node);
+    let roster = source.map(|source| Arc::new(RosterWatch::new(node(), source, settings)));
+    let mut rosters = watch::channel(None).1;
+    if let Some(roster) = &roster {
+        rosters = roster.rosters();
+        tasks.spawn(world.tasks.watch("roster", Arc::clone(roster).follow()));
+    }
+    let changes = automatic::run(Arc::clone(&services.consensus), rosters);
+    let changes = joining::member_only(node(), changes);
+    tasks.spawn(world.tasks.watch("automatic membership", changes));
+    roster
+}
+
+/// Starts the loop that writes the audit log.
+fn start_audit(
+    settings: &Settings,
+    world: &World,
+    state: &NodeState,
+) -> io::Result<(AuditSender, BlockingLoop)> {
+    let limits = audit::AuditLimits::of(settings);
+    let (audit, writer) = AuditSender::new(world, &settings.data_dir, limits, &state.metrics);
+    let work = world.tasks.watch("audit", writer.work());
+    let panicked = || tracing::error!("the audit log has stopped; queries are still answered");
+    Ok((audit, world.workers.start("audit", work, panicked)?))
 }
 
 /// Warns of open access, if others than this machine can reach the node.

@@ -74,6 +74,12 @@ pub(super) async fn inform(node: NodePulse) {
     }
 }
 
+/// Asks the supervisor not to end a stop yet that is still making its way.
+pub(super) fn ask_for_time() {
+    const MORE_US: u32 = 60_000_000;
+    notify(&[NotifyState::ExtendTimeoutUsec(MORE_US)]);
+}
+
 /// Sends a message to the supervisor, if there is one.
 pub(super) fn notify(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(states) {

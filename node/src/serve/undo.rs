@@ -7,6 +7,7 @@
 use crate::cluster_key::ClusterKeyFile;
 use crate::consensus::log_folder::FOLDER as CONTROL_FOLDER;
 use crate::control::KeptControlLog as KeptDecisions;
+use crate::data_folder;
 use crate::failure::{CommandFailure, chain};
 use crate::founding_file;
 use crate::identity::{self, NodeSecret};
@@ -20,24 +21,9 @@ use ::cluster::control::ControlState;
 use ::cluster::founding::FoundingPromise;
 use model::Stamp;
 use std::error::Error;
-use std::path::Path;
 use std::sync::Arc;
-use std::{fs, io};
 use storage::control::ControlLog;
 use storage::store::{RecordCounts, Store};
-
-/// The files and folders that a node keeps besides its log and its index. Its identity is deleted
-/// last: until then the command can be repeated.
-const KEPT: [&str; 8] = [
-    "ancestors",
-    crate::store::tally::FILE,
-    crate::store::loss_watch::FILE,
-    "audit",
-    "rulings",
-    CONTROL_FOLDER,
-    "cluster",
-    identity::FILE,
-];
 
 /// Empties the folder of a node that founded a cluster alone and holds nothing. Returns the name
 /// that the node had.
@@ -101,17 +87,7 @@ pub fn undo_init(settings: Settings) -> Result<String, CommandFailure> {
     }
     drop((appender, reader));
 
-    let delete = || {
-        for folder in [&wal_dir, &settings.db_folder()] {
-            empty(folder)?;
-            if folder.starts_with(data_dir) {
-                fs::remove_dir(folder).ok(); // it stays if it is a disk of its own
-            }
-        }
-        KEPT.iter()
-            .try_for_each(|name| remove(&data_dir.join(name)))
-    };
-    delete().map_err(|error| failed(&error))?;
+    data_folder::delete_node(&settings).map_err(|error| failed(&error))?;
     Ok(identity.name())
 }
 
@@ -152,38 +128,12 @@ fn what_would_be_lost(
     })
 }
 
-/// Removes everything in a folder.
-fn empty(folder: &Path) -> io::Result<()> {
-    let entries = match fs::read_dir(folder) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        entries => entries?,
-    };
-    entries
-        .filter(|entry| {
-            entry
-                .as_ref()
-                .map_or(true, |entry| entry.file_name() != "lost+found")
-        })
-        .try_for_each(|entry| remove(&entry?.path()))
-}
-
-fn remove(path: &Path) -> io::Result<()> {
-    let removed = if path.is_dir() {
-        fs::remove_dir_all(path)
-    } else {
-        fs::remove_file(path)
-    };
-    match removed {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::serve::init;
     use ::cluster::founding::FoundingList;
+    use std::path::Path;
 
     fn settings(folder: &Path) -> Settings {
         Settings {

@@ -2,7 +2,7 @@
 //! network.
 
 use super::problem::SettingProblem;
-use super::{LoadedSettings, SettingRow, Settings};
+use super::{LoadedSettings, MembershipMode, SettingRow, Settings};
 use std::net::SocketAddr;
 use std::path::{Component, Path, PathBuf};
 
@@ -85,10 +85,59 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
             "needs seeds: the nodes that found together must find each other".to_owned(),
         );
     }
+    for (key, reason) in unmet_by_membership(settings) {
+        wrong(key, reason.to_owned());
+    }
     for (key, address, other) in shared_addresses(settings) {
         wrong(key, format!("is {address}, where {other} listens already"));
     }
     problems
+}
+
+/// The settings of automatic membership that lack another one, or contradict it.
+fn unmet_by_membership(settings: &Settings) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let is_automatic = settings.cluster_membership == MembershipMode::Automatic;
+    let has_file = settings.cluster_roster_file.is_some();
+    let has_set = settings.kubernetes_stateful_set.is_some();
+    let needs_automatic = "needs cluster.membership = \"automatic\"";
+    let checks = [
+        (
+            is_automatic && settings.cluster_key_file.is_none(),
+            "cluster.membership",
+            "needs cluster_key_file: only nodes with that key are admitted",
+        ),
+        (
+            is_automatic && settings.automatic_name().is_none(),
+            "cluster.membership",
+            "needs node_name, by which a node is known again after it lost its disk",
+        ),
+        (
+            has_file && !is_automatic,
+            "cluster.roster_file",
+            needs_automatic,
+        ),
+        (
+            has_set && !is_automatic,
+            "kubernetes.stateful_set",
+            needs_automatic,
+        ),
+        (
+            has_file && has_set,
+            "cluster.roster_file",
+            "contradicts kubernetes.stateful_set: a cluster has one roster",
+        ),
+        (
+            (has_file || has_set) && settings.bootstrap_expect.is_some(),
+            "bootstrap_expect",
+            "contradicts the roster, whose nodes found the cluster",
+        ),
+        (
+            !(settings.restore_from.is_empty() || has_file || has_set),
+            "restore.from",
+            "needs a roster (cluster.roster_file); without one, run `stemedb restore`",
+        ),
+    ];
+    (checks.into_iter()).filter_map(|(is_unmet, key, reason)| is_unmet.then_some((key, reason)))
 }
 
 /// A path without its `.` components.

@@ -107,6 +107,8 @@ impl Args for GivenFlags {
                 | SettingKind::Issuer
                 | SettingKind::Redirects
                 | SettingKind::Grants
+                | SettingKind::Url
+                | SettingKind::Time
                 | SettingKind::Text => flag,
             })
         })
@@ -124,7 +126,8 @@ fn value_name(kind: SettingKind) -> &'static str {
         SettingKind::Switch => "BOOL",
         SettingKind::Word(_) => "WORD",
         SettingKind::Bytes { .. } => "SIZE",
-        SettingKind::Millis { .. } => "TIME",
+        SettingKind::Millis { .. } | SettingKind::Time => "TIME",
+        SettingKind::Url => "URL",
         SettingKind::Count { .. } => "NUMBER",
         SettingKind::Host => "HOST",
         SettingKind::Seeds => "ADDRESSES",

@@ -69,6 +69,10 @@ pub enum SettingKind {
     Redirects,
     /// What people may do, by what an issuer says of them.
     Grants,
+    /// An address that begins with `http://` or `https://`.
+    Url,
+    /// A time in the form of RFC 3339.
+    Time,
     /// Any text.
     Text,
 }
@@ -122,6 +126,8 @@ impl SettingKind {
             Self::Grants => "what people may do, like groups=dba: root; email=ann@example.com: \
                              read geo://, feed, rate 200"
                 .to_owned(),
+            Self::Url => "an address that begins with http:// or https://".to_owned(),
+            Self::Time => "a time like 2026-03-01T12:00:00Z".to_owned(),
             Self::Text => "a text".to_owned(),
         }
     }
@@ -151,6 +157,8 @@ impl SettingKind {
             | Self::Issuer
             | Self::Redirects
             | Self::Grants
+            | Self::Url
+            | Self::Time
             | Self::Text => true,
             Self::Switch | Self::Count { .. } => false,
             Self::Bytes { .. } | Self::Millis { .. } => {
@@ -187,6 +195,31 @@ impl SettingValue for PathBuf {
 
     fn show(&self, _kind: SettingKind) -> String {
         self.display().to_string()
+    }
+}
+
+impl SettingValue for Option<url::Url> {
+    const BLANK: Self = None;
+
+    fn read(text: &str, _kind: SettingKind) -> Option<Self> {
+        let address = url::Url::parse(text).ok()?;
+        matches!(address.scheme(), "http" | "https").then_some(Some(address))
+    }
+
+    fn show(&self, _kind: SettingKind) -> String {
+        self.as_ref().map(ToString::to_string).unwrap_or_default()
+    }
+}
+
+impl SettingValue for jiff::Timestamp {
+    const BLANK: Self = Self::UNIX_EPOCH;
+
+    fn read(text: &str, _kind: SettingKind) -> Option<Self> {
+        text.parse().ok().filter(|time| *time >= Self::UNIX_EPOCH)
+    }
+
+    fn show(&self, _kind: SettingKind) -> String {
+        self.to_string()
     }
 }
 
@@ -325,6 +358,8 @@ impl SettingValue for u64 {
             | SettingKind::Issuer
             | SettingKind::Redirects
             | SettingKind::Grants
+            | SettingKind::Url
+            | SettingKind::Time
             | SettingKind::Text => return None,
         };
         (min..=max).contains(&number).then_some(number)
@@ -348,6 +383,8 @@ impl SettingValue for u64 {
             | SettingKind::Issuer
             | SettingKind::Redirects
             | SettingKind::Grants
+            | SettingKind::Url
+            | SettingKind::Time
             | SettingKind::Text
             | SettingKind::Count { .. } => self.to_string(),
         }
@@ -450,6 +487,16 @@ macro_rules! words {
             }
         }
     };
+}
+
+words! {
+    /// Who changes the members of a cluster.
+    MembershipMode {
+        /// An operator does, with `stemedb node`.
+        Manual = "manual";
+        /// The leader does, by the names of the nodes.
+        Automatic = "automatic";
+    }
 }
 
 words! {

@@ -54,8 +54,8 @@ impl fmt::Display for SettingOrigin {
 pub struct SettingSources {
     /// The settings file: its path, for messages, and its text.
     pub file: Option<(PathBuf, String)>,
-    /// The environment. Names without the prefix `STEMEDB_` are ignored, except `RUST_LOG`; empty
-    /// values count as not set.
+    /// The environment. Names without the prefix `STEMEDB_` are ignored unless a setting has them;
+    /// empty values count as not set.
     pub variables: Vec<(String, String)>,
     /// Flags by the key of their setting.
     pub flags: Vec<(&'static str, String)>,
@@ -287,6 +287,6 @@ fn is_for_others(name: &str, services: &[&str]) -> bool {
             rest == "_PORT" || rest.starts_with("_PORT_") || rest.starts_with("_SERVICE_")
         })
     };
-    let may_be_ours = name.starts_with("STEMEDB_") || name == "RUST_LOG";
+    let may_be_ours = name.starts_with("STEMEDB_") || ALL.iter().any(|it| it.variable() == name);
     !may_be_ours || COMMAND_VARIABLES.contains(&name) || services.iter().any(is_of)
 }

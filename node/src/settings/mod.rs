@@ -20,7 +20,7 @@ mod problem;
 mod redirect;
 
 pub use flags::GivenFlags;
-pub use kind::{Engine, LogFormat, SettingKind};
+pub use kind::{Engine, LogFormat, MembershipMode, SettingKind};
 pub use load::{COMMAND_VARIABLES, LoadedSettings, SettingOrigin, SettingSources};
 pub use place::{HostAddress, SeedAddress, SeedAddresses, ZoneName};
 pub use print::{to_env, to_json, to_toml};
@@ -119,6 +119,9 @@ settings! {
     /// The host at which others reach this node, on the ports that it listens on. Default: its
     /// listen addresses.
     advertise_host: Option<HostAddress> = "", "advertise_host", SettingKind::Host;
+    /// The name that this node keeps if it loses its disk; no two nodes may share one. Only
+    /// automatic membership uses it. Default: advertise_host.
+    node_name: Option<HostAddress> = "", "node_name", SettingKind::Host;
     /// The gossip addresses of nodes to contact first, comma-separated; this node may be among
     /// them. A node with seeds never founds a cluster alone.
     seeds: SeedAddresses = "", "seeds", SettingKind::Seeds;
@@ -183,6 +186,14 @@ settings! {
         SettingKind::Millis { min: 100, max: 86_400_000 };
     /// For how many days the last backup of each day is kept; the newest backup is always kept.
     backup_keep_days: u64 = "7", "backup.keep_days", SettingKind::Count { min: 0, max: 3_650 };
+    /// The backups from which new nodes restore their cluster, where they would otherwise found an
+    /// empty one. It needs a roster, and is ignored once the cluster exists.
+    restore_from: String = "", "restore.from", SettingKind::Text;
+    /// The id of the cluster to restore, or its beginning, if restore.from has the backups of
+    /// several.
+    restore_cluster: String = "", "restore.cluster", SettingKind::Text;
+    /// Leaves out the records that were received later. Default: all are restored.
+    restore_until: Option<jiff::Timestamp> = "", "restore.until", SettingKind::Time;
     /// The maximum number of records waiting to be written; beyond it, writes get 503 with
     /// `Retry-After`.
     write_queue_max: u64 = "8192", "write.queue_max", SettingKind::Count { min: 1, max: 1_000_000 };
@@ -220,9 +231,28 @@ settings! {
         SettingKind::Bytes { min: 0, max: 1024 * GIB };
     /// The maximum age of audit log entries, in days.
     audit_keep_days: u64 = "30", "audit.keep_days", SettingKind::Count { min: 1, max: 3_650 };
+    /// Whether every entry of the audit log also goes to standard output, as one line of JSON.
+    audit_stdout: bool = "false", "audit.stdout", SettingKind::Switch;
+    /// The file with an access key that may do everything; `stemedb cluster keygen --access`
+    /// creates one. The cluster adds the key once, and is never open to clients without a key.
+    access_root_key_file: Option<PathBuf> = "", "access.root_key_file", SettingKind::Path;
+    /// Like access.root_key_file, for a key that may only read metrics.
+    access_metrics_key_file: Option<PathBuf> = "", "access.metrics_key_file", SettingKind::Path;
     /// The id of the cluster that this node must belong to; a node of another cluster does not
     /// start. If unset, any cluster is accepted.
     cluster_id: Option<ClusterId> = "", "cluster.id", SettingKind::Cluster;
+    /// Who changes the members; set it on every node. With `automatic`, a new node with the cluster
+    /// key is admitted, or replaces the member that had its node_name.
+    cluster_membership: MembershipMode = "manual", "cluster.membership",
+        SettingKind::Word(MembershipMode::WORDS);
+    /// The roster for automatic membership: a file with the node_name of each node that the cluster
+    /// is to have, one on a line. They found the cluster, and any other member is drained.
+    cluster_roster_file: Option<PathBuf> = "", "cluster.roster_file", SettingKind::Path;
+    /// The StatefulSet of this node's pod, whose replicas are the roster.
+    kubernetes_stateful_set: Option<HostAddress> = "", "kubernetes.stateful_set", SettingKind::Host;
+    /// The Kubernetes node of this pod. Its label `topology.kubernetes.io/zone` is the default of
+    /// zone.
+    kubernetes_node: Option<HostAddress> = "", "kubernetes.node", SettingKind::Host;
     /// The maximum body size of a request with one envelope.
     http_body_bytes_max: u64 = "256KiB", "http.body_bytes_max",
         SettingKind::Bytes { min: KIB, max: GIB };
@@ -351,6 +381,13 @@ settings! {
     /// Which log lines are written, as `level` or `target=level`, comma-separated. The Raft library
     /// is off by default, since it logs every heartbeat; the node itself logs changes of leader.
     logging_filter: String = "info,openraft=off", "logging.filter", SettingKind::Text;
+    /// The OpenTelemetry collector that gets traces by OTLP over HTTP, like
+    /// `http://127.0.0.1:4318`. If unset, nothing is traced.
+    tracing_otlp_endpoint: Option<url::Url> = "", "tracing.otlp_endpoint", SettingKind::Url;
+    /// The percentage of requests without a `traceparent` header that are traced. A request with
+    /// one is traced if the header says so.
+    tracing_sample_percent: u64 = "1", "tracing.sample_percent",
+        SettingKind::Count { min: 0, max: 100 };
 }
 
 impl SettingRow {
@@ -359,11 +396,12 @@ impl SettingRow {
         ALL.iter().find(|setting| setting.key == key)
     }
 
-    /// Its environment variable: `RUST_LOG` for the log filter, `STEMEDB_` and the key for all
-    /// others.
+    /// Its environment variable: `STEMEDB_` and the key, unless other programs share a name for
+    /// it.
     pub fn variable(&self) -> String {
         match self.key {
             "logging.filter" => "RUST_LOG".to_owned(),
+            "tracing.otlp_endpoint" => "OTEL_EXPORTER_OTLP_ENDPOINT".to_owned(),
             key => format!("STEMEDB_{}", key.replace('.', "_").to_uppercase()),
         }
     }
@@ -380,6 +418,12 @@ impl SettingRow {
 }
 
 impl Settings {
+    /// The name of this node, if its membership is automatic.
+    pub fn automatic_name(&self) -> Option<&str> {
+        let name = self.node_name.as_ref().or(self.advertise_host.as_ref())?;
+        (self.cluster_membership == MembershipMode::Automatic).then_some(name.as_str())
+    }
+
     /// The folder of the claim log: `wal_dir`, or `wal` below `data_dir`.
     pub fn wal_folder(&self) -> PathBuf {
         self.wal_dir

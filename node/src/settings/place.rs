@@ -3,12 +3,9 @@
 //! This module parses host names and never resolves them.
 
 use super::kind::{SettingKind, SettingValue};
-use proto::limits::NAME_BYTES_MAX;
+use proto::limits::{HOST_BYTES_MAX, NAME_BYTES_MAX};
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
-
-/// The longest host name, in bytes.
-const HOST_BYTES_MAX: usize = 253;
 
 /// An IP address or a host name.
 #[derive(Clone, Debug, PartialEq, Eq)]

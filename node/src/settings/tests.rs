@@ -120,6 +120,25 @@ fn flags_beat_the_environment_beats_the_file_beats_the_default() {
 }
 
 #[test]
+fn automatic_membership_is_refused_without_a_name_or_with_a_second_count_of_founders() {
+    let refusal = |more: &[(&str, &str)]| {
+        let automatic = [
+            ("STEMEDB_CLUSTER_MEMBERSHIP", "automatic"),
+            ("STEMEDB_CLUSTER_KEY_FILE", "/key"),
+            ("STEMEDB_SEEDS", "a:1"),
+        ];
+        let loaded = load("", &[&automatic, more].concat(), &[]);
+        loaded.err().map(|it| it.to_string()).unwrap_or_default()
+    };
+    let name = ("STEMEDB_ADVERTISE_HOST", "db-1");
+    let roster = ("STEMEDB_CLUSTER_ROSTER_FILE", "/roster");
+    assert!(refusal(&[]).contains("needs node_name"));
+    assert_eq!(refusal(&[name, roster]), "");
+    assert!(refusal(&[name, roster, ("STEMEDB_BOOTSTRAP_EXPECT", "3")]).contains("contradicts"));
+    assert!(refusal(&[name, ("STEMEDB_RESTORE_FROM", "/backups")]).contains("needs a roster"));
+}
+
+#[test]
 fn every_setting_can_be_set_by_file_variable_and_flag() {
     for setting in ALL {
         let text = match setting.kind {
@@ -133,6 +152,8 @@ fn every_setting_can_be_set_by_file_variable_and_flag() {
             SettingKind::Issuer => "https://login.example.com/realms/db".to_owned(),
             SettingKind::Redirects => "http://127.0.0.1:18184/callback".to_owned(),
             SettingKind::Grants => "groups=dba: root".to_owned(),
+            SettingKind::Url => "http://collector:4318/".to_owned(),
+            SettingKind::Time => "2026-03-01T12:00:00Z".to_owned(),
             SettingKind::Cluster => "0123456789abcdef0123456789abcdef".to_owned(),
             SettingKind::Address => "[::1]:9".to_owned(),
             SettingKind::Switch => (setting.default == "false").to_string(),
@@ -150,7 +171,20 @@ fn every_setting_can_be_set_by_file_variable_and_flag() {
             ("STEMEDB_LOGIN_ISSUER", "https://login.example.com"),
             ("STEMEDB_LOGIN_GRANTS", "groups=dba: operate"),
             ("STEMEDB_LOGIN_JOB_GRANTS", "repository=maps: feed"),
+            ("STEMEDB_NODE_NAME", "db-1"),
         ];
+        if [
+            "cluster.roster_file",
+            "kubernetes.stateful_set",
+            "restore.from",
+        ]
+        .contains(&setting.key)
+        {
+            needs.push(("STEMEDB_CLUSTER_MEMBERSHIP", "automatic"));
+        }
+        if setting.key == "restore.from" {
+            needs.push(("STEMEDB_CLUSTER_ROSTER_FILE", "/roster"));
+        }
         let variable = setting.variable();
         needs.retain(|(name, _)| *name != variable);
         let by_flag = load("", &needs, &[(setting.key, &text)]).unwrap();

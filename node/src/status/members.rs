@@ -119,6 +119,7 @@ impl StatusReporter {
     fn member(&self, node: NodeId, member: &control::ClusterMember) -> Member {
         Member {
             node_id: node.to_string(),
+            name: self.node.control_state().name_of(node).map(str::to_owned),
             addresses: Addresses {
                 client: Some(member.api.to_string()),
                 rpc: Some(member.rpc.to_string()),

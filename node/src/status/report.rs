@@ -9,9 +9,6 @@ use ::cluster::NodeId;
 use ::cluster::anti_entropy::drain_state::DrainState;
 use proto::{HomeHints, NodeReport};
 
-/// The version of this release.
-const RELEASE: &str = env!("CARGO_PKG_VERSION");
-
 impl StatusReporter {
     /// This node's report, for the others.
     pub(crate) fn report(&self) -> NodeReport {
@@ -32,7 +29,7 @@ impl StatusReporter {
         NodeReport {
             node: self.node.id.0,
             generation: self.node.generation().0,
-            release: RELEASE.to_owned(),
+            release: crate::release::VERSION.to_owned(),
             wall_ms: self.node.clock.wall_ms(),
             uptime_ms: self.node.now().0,
             epoch: self.node.epoch().0,

@@ -2,7 +2,7 @@
 
 use super::headed;
 use crate::field::{ascending, clipped, fixed, node, required, within};
-use crate::limits::{NAME_BYTES_MAX, NODES_MAX, TEXT_BYTES_MAX};
+use crate::limits::{HOST_BYTES_MAX, NAME_BYTES_MAX, NODES_MAX, TEXT_BYTES_MAX};
 use crate::malformed::{FieldFault, MalformedMessage};
 use crate::{Message, MessageHeader, wire};
 use std::net::{IpAddr, SocketAddr};
@@ -53,6 +53,9 @@ pub struct NodeGreeting {
     pub key: [u8; 32],
     /// The newest version of the lenses that it has; 0 from releases before version 5.
     pub lens_version: u32,
+    /// The name that it keeps across disks, at most 253 bytes; empty unless its membership is
+    /// automatic.
+    pub name: String,
 }
 
 /// Asks a node for its identity, and gives that of the caller.
@@ -180,12 +183,14 @@ impl NodeGreeting {
             release: clipped(self.release, NAME_BYTES_MAX),
             key: self.key.to_vec(),
             lens_version: self.lens_version,
+            name: clipped(self.name, HOST_BYTES_MAX),
         }
     }
 
     fn from_wire(wire: wire::Greeting) -> Result<Self, MalformedMessage> {
         within(wire.zone.len(), NAME_BYTES_MAX, "greeting.zone")?;
         within(wire.release.len(), NAME_BYTES_MAX, "greeting.release")?;
+        within(wire.name.len(), HOST_BYTES_MAX, "greeting.name")?;
         if wire.protocol_min > wire.protocol_max {
             return Err(FieldFault::OutOfRange.of("greeting.protocol_min"));
         }
@@ -204,6 +209,7 @@ impl NodeGreeting {
             release: wire.release,
             key: fixed(&wire.key, "greeting.key")?,
             lens_version: wire.lens_version,
+            name: wire.name,
         })
     }
 }
@@ -314,6 +320,7 @@ mod tests {
                     rpc: addresses.0,
                     gossip: addresses.1,
                     clients: addresses.2,
+                    name: zone.repeat(2),
                     zone,
                     release,
                     key,
@@ -365,6 +372,7 @@ mod tests {
             release: String::new(),
             key: [1; 32],
             lens_version: 5,
+            name: String::new(),
         }
     }
 

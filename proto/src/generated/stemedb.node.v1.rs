@@ -589,6 +589,9 @@ pub struct Greeting {
     /// The newest version of the lenses that it has; 0 from releases before version 5.
     #[prost(uint32, tag = "14")]
     pub lens_version: u32,
+    /// The name that it keeps across disks; empty unless its membership is automatic.
+    #[prost(string, tag = "15")]
+    pub name: ::prost::alloc::string::String,
 }
 /// How far a node is with belonging to a cluster.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -219,6 +219,7 @@ pub(super) fn greeting(node: NodeId, address: SocketAddr) -> NodeGreeting {
         zone: "a".to_owned(),
         release: "0".to_owned(),
         lens_version: 5,
+        name: String::new(),
         key: key(node).0,
     }
 }

@@ -16,6 +16,7 @@ pub use crate::backup::fetch::LogCopy;
 use crate::backup::fetch::{fetch, find, find_all};
 use crate::backup::{BackupKeys, BackupRepository, RepositoryError};
 use crate::cluster_key::ClusterKeyFile;
+use crate::data_folder::FETCHED_BACKUPS;
 use crate::failure::{CommandFailure, chain};
 use crate::founding_file;
 use crate::identity::NodeSecret;
@@ -82,8 +83,6 @@ pub struct RestoreReport {
 
 /// How many records are copied at once.
 const PAGE: usize = 1_024;
-/// The folder below `data_dir` for the fetched backups; it is removed at the end.
-const FETCHED: &str = "restoring";
 
 /// Makes a node in the empty folder that the settings name.
 ///
@@ -100,7 +99,7 @@ pub fn restore(
 ) -> Result<RestoreReport, CommandFailure> {
     let folder = settings.data_dir.clone();
     let wal_dir = settings.wal_folder();
-    if folder.join(FETCHED).exists() {
+    if folder.join(FETCHED_BACKUPS).exists() {
         let why = format!(
             "an earlier restore into {} was interrupted: empty this folder, and start again",
             folder.display()
@@ -126,7 +125,7 @@ pub fn restore(
     let repository = BackupRepository::existing(&order.from, keys).map_err(unreadable)?;
     let chosen = runtime.block_on(choose(&repository, order))?;
 
-    let fetched = folder.join(FETCHED);
+    let fetched = folder.join(FETCHED_BACKUPS);
     // Until the new log is begun, a failure leaves the folder empty for the next attempt.
     let clear = |_: &CommandFailure| drop(std::fs::remove_dir_all(&fetched));
     let logs = runtime.block_on(fetch(&repository, &chosen, &fetched, progress));

@@ -1,0 +1,184 @@
+//! Real processes whose cluster follows its roster. No test gives a command that changes it.
+
+use crate::changes::{each_is_on_two, find, name_of, named, prepare, store, use_during};
+use crate::support::cluster::{ProcessCluster, until};
+use cli::client::NodeClient;
+use cli::client::access_key::AccessKey;
+use serde_json::Value;
+use std::fs;
+
+/// The exit code of a node that is to be started again.
+const RESTART: Option<i32> = Some(75);
+
+/// A cluster with automatic membership of which nothing runs yet. Node `n` is called `db-n`.
+fn automatic(nodes: usize) -> ProcessCluster {
+    let mut cluster = prepare(nodes);
+    let roster = cluster.folder().join("roster");
+    for node in 0..nodes {
+        cluster.unset(node, "STEMEDB_BOOTSTRAP_EXPECT");
+        cluster.set(node, "STEMEDB_CLUSTER_MEMBERSHIP", "automatic");
+        cluster.set(node, "STEMEDB_NODE_NAME", format!("db-{node}"));
+        cluster.set(
+            node,
+            "STEMEDB_CLUSTER_ROSTER_FILE",
+            roster.to_str().unwrap(),
+        );
+    }
+    cluster
+}
+
+/// Writes a roster with the first so many nodes.
+fn list(cluster: &ProcessCluster, nodes: usize) {
+    let names: Vec<_> = (0..nodes).map(|node| format!("db-{node}")).collect();
+    fs::write(cluster.folder().join("roster"), names.join("\n")).unwrap();
+}
+
+fn ask(admin: &NodeClient, path: &str) -> Result<Value, String> {
+    let reply = admin.get(path, &[]).and_then(|reply| reply.taken());
+    reply.map_err(|failure| failure.to_string())
+}
+
+/// Waits until the first so many nodes are the members, under their names, and ready.
+fn until_members(cluster: &ProcessCluster, nodes: usize) {
+    until("the members are those of the roster", || {
+        cluster.whole_of(nodes)?;
+        let listed = ask(&cluster.admins[0], "/v1/admin/nodes")?;
+        let members = listed["nodes"].as_array().unwrap();
+        let is_listed = |node| members.iter().any(|it| it["name"] == format!("db-{node}"));
+        let are_all = members.len() == nodes && (0..nodes).all(is_listed);
+        are_all.then_some(()).ok_or(listed.to_string())
+    });
+}
+
+#[test]
+fn a_cluster_follows_its_roster_and_replaces_a_lost_disk_and_no_request_fails() {
+    let mut cluster = automatic(4);
+    list(&cluster, 3);
+    (0..3).for_each(|node| cluster.run(node));
+    until_members(&cluster, 3);
+    let mut records: Vec<_> = (0..50).map(|it| named(&format!("before {it}"))).collect();
+    (records.iter()).for_each(|record| drop(store(&cluster.clients[0], record).unwrap()));
+
+    let clients = cluster.clients[..2].to_vec();
+    let written = use_during(&clients, &records, || {
+        list(&cluster, 4);
+        cluster.run(3);
+        until_members(&cluster, 4);
+        let drained = name_of(&cluster.clients[3]);
+        until("the new node has records", || {
+            let has_some = !cluster.own_records(3).is_empty();
+            has_some.then_some(()).ok_or("it has none")
+        });
+
+        // As Kubernetes does it: the roster changes, and the node is told to stop at once.
+        list(&cluster, 3);
+        cluster.ask_to_stop(3);
+        assert_eq!(cluster.exit_code(3), Some(0));
+        until_members(&cluster, 3);
+
+        list(&cluster, 4);
+        cluster.run(3);
+        assert_eq!(cluster.exit_code(3), RESTART, "its id was removed");
+        cluster.run(3);
+        until_members(&cluster, 4);
+        assert_ne!(name_of(&cluster.clients[3]), drained);
+
+        cluster.kill(2);
+        fs::remove_dir_all(cluster.data_dir(2)).unwrap();
+        cluster.run(2);
+        until_members(&cluster, 4);
+    });
+    records.extend(written);
+    until("each record is on two nodes", || {
+        each_is_on_two(&cluster, &[0, 1, 2, 3], &records)
+    });
+    cluster.stop();
+}
+
+/// Gives every node the file of a new access key, and returns the key.
+fn give_key(cluster: &mut ProcessCluster, variable: &'static str, file: &str) -> Option<AccessKey> {
+    let file = cluster.folder().join(file);
+    let path = file.to_str().unwrap();
+    cluster.done(0, &["cluster", "keygen", "--access", "--out", path]);
+    (0..cluster.clients.len()).for_each(|node| cluster.set(node, variable, path));
+    AccessKey::find(Some(&file), "http://nowhere", cluster.folder()).unwrap()
+}
+
+fn use_key(cluster: &mut ProcessCluster, key: &Option<AccessKey>) {
+    for client in cluster.clients.iter_mut().chain(&mut cluster.admins) {
+        *client = client.clone().with_key(key.clone());
+    }
+}
+
+#[test]
+fn a_cluster_with_key_files_is_never_open_and_new_nodes_restore_it_with_its_revocations() {
+    let mut cluster = automatic(2);
+    let backups = cluster.folder().join("backups");
+    let backups = backups.to_str().unwrap();
+    let root = give_key(&mut cluster, "STEMEDB_ACCESS_ROOT_KEY_FILE", "root.key");
+    let metrics = give_key(
+        &mut cluster,
+        "STEMEDB_ACCESS_METRICS_KEY_FILE",
+        "metrics.key",
+    );
+    let stranger = cluster.clients[0].clone();
+    let prometheus = cluster.admins[0].clone().with_key(metrics);
+    let status = |client: &NodeClient, path| client.get(path, &[]).map_or(0, |it| it.status);
+    use_key(&mut cluster, &root);
+    list(&cluster, 2);
+    for node in 0..2 {
+        cluster.set(node, "STEMEDB_BACKUP_ADDRESS", backups);
+        cluster.run(node);
+    }
+    until("a stranger is asked for a key", || {
+        let status = status(&stranger, "/v1/predicates");
+        assert_ne!(status, 200, "the cluster was open");
+        (status == 401).then_some(()).ok_or(status)
+    });
+    until_members(&cluster, 2);
+    assert_eq!(status(&prometheus, "/metrics"), 200);
+    assert_eq!(status(&prometheus, "/v1/admin/nodes"), 403);
+    let described = ask(&cluster.admins[0], "/v1/admin/cluster").unwrap();
+    assert_eq!(described["settings"]["tiers_open"], false);
+
+    let record = named("kept");
+    store(&cluster.clients[0], &record).unwrap();
+    let token = fs::read_to_string(cluster.folder().join("metrics.key")).unwrap();
+    let id = token.split('_').nth(1).unwrap();
+    let file = cluster.folder().join("root.key");
+    let as_root = |cluster: &ProcessCluster, node, arguments: &[&str]| {
+        let arguments = [arguments, &["--access-key", file.to_str().unwrap()]].concat();
+        cluster
+            .command(node, &arguments)
+            .status
+            .success()
+            .then_some(())
+            .ok_or("it failed")
+    };
+    until("the key is revoked", || {
+        as_root(&cluster, 0, &["key", "remove", id])
+    });
+    (0..2).for_each(|node| as_root(&cluster, node, &["backup"]).unwrap());
+
+    let new_root = give_key(&mut cluster, "STEMEDB_ACCESS_ROOT_KEY_FILE", "new.key");
+    use_key(&mut cluster, &new_root);
+    (0..2).for_each(|node| cluster.kill(node));
+    for node in 0..2 {
+        fs::remove_dir_all(cluster.data_dir(node)).unwrap();
+        cluster.set(node, "STEMEDB_RESTORE_FROM", backups);
+        cluster.run(node);
+    }
+    assert_eq!(cluster.exit_code(0), RESTART);
+    cluster.run(0);
+    until_members(&cluster, 2);
+    until("both nodes have the record", || {
+        each_is_on_two(&cluster, &[0, 1], std::slice::from_ref(&record))
+    });
+    find(&cluster.clients[1], &record).unwrap();
+    assert_eq!(
+        status(&prometheus, "/metrics"),
+        401,
+        "its file is still there"
+    );
+    cluster.stop();
+}

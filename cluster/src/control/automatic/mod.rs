@@ -1,0 +1,259 @@
+//! Automatic membership: the changes that the leader makes by itself, by the names of the nodes.
+//!
+//! A node has a **name** that outlives its disk, and the **roster** lists the names that the
+//! cluster is to have. [`MembershipFacts::decide`] only decides. Its changes are those that an
+//! operator could ask for.
+//!
+//! Invariants:
+//!
+//! - A node without a name is never admitted, drained, replaced or removed.
+//! - A member that answers is never replaced, and leaves only by a drain.
+//! - An absent member is given up only if the members that answer have a copy of every
+//!   acknowledged record.
+//! - No drain leaves fewer nodes than copies.
+//! - Without a roster, or with an empty one, the cluster does not shrink.
+
+mod roster;
+#[cfg(test)]
+mod tests;
+
+pub use roster::{Roster, RosterError};
+
+use super::ControlState;
+use crate::id::{Millis, NodeId};
+use crate::placement::homes;
+use crate::timing::{REMOVE_AFTER, REPLACE_AFTER};
+use crate::zones::Durability;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What the entries with the names of nodes begin with.
+const NAME_ENTRIES: &str = "name/";
+
+/// The entry of the control plane that holds the name of a node.
+pub fn name_entry(node: NodeId) -> String {
+    format!("{NAME_ENTRIES}{node}")
+}
+
+impl ControlState {
+    /// The name that was recorded for a node.
+    pub fn name_of(&self, node: NodeId) -> Option<&str> {
+        str::from_utf8(self.entry(&name_entry(node))?).ok()
+    }
+}
+
+/// What the leader knows.
+#[derive(Clone, Copy, Debug)]
+pub struct MembershipFacts<'a> {
+    /// The decisions so far.
+    pub state: &'a ControlState,
+    /// The names that live members and candidates give for themselves.
+    pub greeted: &'a BTreeMap<NodeId, String>,
+    /// The live nodes that belong to no cluster yet.
+    pub candidates: &'a BTreeSet<NodeId>,
+    /// The members that do not answer, and for how long.
+    pub absent: &'a BTreeMap<NodeId, Millis>,
+    /// The members that answer, and report no loss or damage.
+    pub intact: &'a BTreeSet<NodeId>,
+    /// The roster, if there is one and it can be read.
+    pub roster: Option<&'a Roster>,
+}
+
+/// A change that is due.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MembershipStep {
+    /// Record the name of a node.
+    Name(NodeId, String),
+    /// Delete the entry with the name of a node that is gone.
+    Forget(String),
+    /// Admit a candidate.
+    Admit(NodeId),
+    /// Give the place of an absent member to the candidate with its name.
+    Replace {
+        /// The member.
+        old: NodeId,
+        /// The candidate.
+        new: NodeId,
+    },
+    /// Drain a member. It is removed once it holds nothing.
+    Drain(NodeId),
+    /// Remove an absent member.
+    Remove(NodeId),
+}
+
+/// Why a change is not made, for operators.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum MembershipWait {
+    /// The roster leaves out the name of a candidate.
+    #[error("the new node {0} is not admitted: the roster does not name it")]
+    Unlisted(String),
+    /// Two live nodes have one name.
+    #[error("the new node {0} is not admitted: node {1} is running and has the same name")]
+    NameTaken(String, NodeId),
+    /// An absent member may have the last copy of a record.
+    #[error(
+        "{name} (node {node}) is not given up, since it may have the last copy of some records: \
+         {because}"
+    )]
+    LastCopy {
+        /// The name of the member.
+        name: String,
+        /// Its id.
+        node: NodeId,
+        /// Why no other copy is certain.
+        because: String,
+    },
+    /// A drain would leave fewer nodes than copies.
+    #[error(
+        "{name} is not drained: {staying} of the roster's nodes are members, and the cluster keeps \
+         {copies} copies"
+    )]
+    TooFewNodes {
+        /// The name of the member.
+        name: String,
+        /// How many members would stay.
+        staying: usize,
+        /// The replication factor.
+        copies: u8,
+    },
+}
+
+/// What is to happen to one node: a step, nothing yet, or a wait.
+type NodeDecision = Result<Option<MembershipStep>, MembershipWait>;
+
+impl MembershipFacts<'_> {
+    /// The next change, and the reasons why others wait. Names are recorded first, and the cluster
+    /// grows before it shrinks.
+    pub fn decide(&self) -> (Option<MembershipStep>, Vec<MembershipWait>) {
+        let arrivals = self.candidates.iter().map(|node| self.arrival(*node));
+        let departures = self.members().map(|node| self.departure(node));
+        let mut step = self.naming();
+        let mut waits = Vec::new();
+        for decision in arrivals.chain(departures) {
+            match decision {
+                Ok(due) => step = step.or(due),
+                Err(wait) => waits.push(wait),
+            }
+        }
+        (step, waits)
+    }
+
+    fn members(&self) -> impl Iterator<Item = NodeId> {
+        self.state
+            .members()
+            .into_iter()
+            .flat_map(BTreeMap::keys)
+            .copied()
+    }
+
+    fn is_unlisted(&self, name: &str) -> bool {
+        self.roster.is_some_and(|roster| roster.leaves_out(name))
+    }
+
+    /// Keeps the recorded names equal to the given ones. A candidate's is recorded before it is
+    /// admitted, so that it can be replaced however soon it dies.
+    fn naming(&self) -> Option<MembershipStep> {
+        let known: BTreeSet<_> = self.members().chain(self.candidates.clone()).collect();
+        let mut named = self.greeted.iter().filter(|(node, _)| known.contains(node));
+        let unrecorded = named.find(|(node, name)| self.state.name_of(**node) != Some(name));
+        if let Some((node, name)) = unrecorded {
+            return Some(MembershipStep::Name(*node, name.clone()));
+        }
+        let needed: BTreeSet<_> = known.into_iter().map(name_entry).collect();
+        let mut entries = self.state.entries(NAME_ENTRIES);
+        let (entry, _) = entries.find(|(entry, _)| !needed.contains(*entry))?;
+        Some(MembershipStep::Forget(entry.to_owned()))
+    }
+
+    fn arrival(&self, new: NodeId) -> NodeDecision {
+        let Some(name) = self.greeted.get(&new) else {
+            return Ok(None);
+        };
+        if self.is_unlisted(name) {
+            return Err(MembershipWait::Unlisted(name.clone()));
+        }
+        let is_namesake = |node: &NodeId| *node != new && self.state.name_of(*node) == Some(name);
+        let others = self.members().chain(self.candidates.iter().copied());
+        let namesakes: Vec<_> = others.filter(is_namesake).collect();
+        if let Some(live) = namesakes.iter().find(|it| !self.absent.contains_key(it)) {
+            return Err(MembershipWait::NameTaken(name.clone(), *live));
+        }
+        let Some(&old) = namesakes.first() else {
+            return Ok(Some(MembershipStep::Admit(new)));
+        };
+        self.must_have_other_copies(old, name)?;
+        let is_due = self.absent.get(&old) >= Some(&REPLACE_AFTER);
+        Ok(is_due.then_some(MembershipStep::Replace { old, new }))
+    }
+
+    fn departure(&self, node: NodeId) -> NodeDecision {
+        let unlisted = |node| self.state.name_of(node).filter(|it| self.is_unlisted(it));
+        let Some(name) = unlisted(node) else {
+            return Ok(None);
+        };
+        let is_draining = |node| self.state.draining().any(|other| other == node);
+        let stays = |node: &NodeId| unlisted(*node).is_none() && !is_draining(*node);
+        let staying = self.members().filter(stays).count();
+        let copies = self.copies();
+        if staying < usize::from(copies) {
+            return Err(MembershipWait::TooFewNodes {
+                name: name.to_owned(),
+                staying,
+                copies,
+            });
+        }
+        let Some(absence) = self.absent.get(&node) else {
+            return Ok((!is_draining(node)).then_some(MembershipStep::Drain(node)));
+        };
+        self.must_have_other_copies(node, name)?;
+        Ok((*absence >= REMOVE_AFTER).then_some(MembershipStep::Remove(node)))
+    }
+
+    fn copies(&self) -> u8 {
+        (self.state.settings()).map_or(1, |settings| settings.replication_factor.get())
+    }
+
+    /// Checks that the intact members have every acknowledged record of an absent one.
+    fn must_have_other_copies(&self, node: NodeId, name: &str) -> Result<(), MembershipWait> {
+        let wait = |because| MembershipWait::LastCopy {
+            name: name.to_owned(),
+            node,
+            because,
+        };
+        let is_uncovered = |home: &_| {
+            self.state.table().is_some_and(|table| {
+                table.holds(node, *home)
+                    && !table.readers(*home).any(|it| self.intact.contains(&it))
+            })
+        };
+        let uncovered = homes().filter(is_uncovered).count();
+        if uncovered > 0 {
+            return Err(wait(format!(
+                "no intact node that is up has {uncovered} of its partitions"
+            )));
+        }
+        // Any node may have stood in for an owner, so the table alone does not tell.
+        let missing: Vec<_> = (self.members().filter(|it| !self.intact.contains(it))).collect();
+        if self.could_acknowledge(&missing) {
+            let missing: Vec<_> = missing.iter().map(NodeId::to_string).collect();
+            return Err(wait(format!(
+                "a write may have reached only {}, which are down or damaged",
+                missing.join(" and ")
+            )));
+        }
+        Ok(())
+    }
+
+    /// Whether these members suffice to acknowledge a write.
+    fn could_acknowledge(&self, nodes: &[NodeId]) -> bool {
+        let policy = self.state.ack_policy();
+        let zones = |is_counted: &dyn Fn(&NodeId) -> bool| {
+            let members = self.state.members().into_iter().flatten();
+            let counted = members.filter(|(node, _)| is_counted(node));
+            let zones: BTreeSet<_> = counted.map(|(_, member)| &member.zone).collect();
+            zones.len()
+        };
+        let needs_two_zones = policy.durability == Durability::Zones && zones(&|_| true) > 1;
+        nodes.len() >= usize::from(policy.copies.min(self.copies()))
+            && (!needs_two_zones || zones(&|node| nodes.contains(node)) > 1)
+    }
+}

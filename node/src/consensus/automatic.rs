@@ -1,0 +1,145 @@
+//! Automatic membership: while this node leads, it makes the changes that
+//! [`cluster::control::automatic`] finds due, and reports why others wait.
+
+use crate::consensus::ConsensusMember;
+use ::cluster::control::ControlState;
+use ::cluster::control::automatic::{MembershipFacts, MembershipStep, Roster, name_entry};
+use ::cluster::findings::Code;
+use ::cluster::{Millis, NodeId};
+use api::database::{ChangeError, MembershipChange, NodeName};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// How often the leader decides.
+const DECIDE_EVERY: Duration = Duration::from_millis(200);
+/// How long a change may wait before operators are told. Shorter waits are usual: a node may be
+/// back before gossip has given up its former self.
+const WAIT_MAX: Millis = Millis(15_000);
+/// A member with one of these findings may lack records of its partitions.
+const DOUBTS: [Code; 5] = [
+    Code::LogFailed,
+    Code::RecordsLost,
+    Code::RecordsDamaged,
+    Code::IndexRebuilding,
+    Code::ReplacementDue,
+];
+
+/// Runs until the node stops.
+pub(crate) async fn run(this: Arc<ConsensusMember>, roster: watch::Receiver<Option<Roster>>) {
+    let mut absent_since = BTreeMap::new();
+    let mut waits_since = None;
+    loop {
+        let now = this.node.now();
+        let mut waits = Vec::new();
+        if this.leader() == Some(this.node.id) {
+            let since = |node| (node, *absent_since.get(&node).unwrap_or(&now));
+            absent_since = this.absent_members().map(since).collect();
+            let absent = absent_since
+                .iter()
+                .map(|(node, since)| (*node, now - *since));
+            let roster = roster.borrow().clone();
+            waits = this.follow_roster(&absent.collect(), roster.as_ref()).await;
+        } else {
+            absent_since.clear();
+        }
+        waits_since = waits.first().and(waits_since.or(Some(now)));
+        let is_overdue = waits_since.is_some_and(|since| now - since >= WAIT_MAX);
+        let what = is_overdue.then(|| waits.join("; "));
+        this.node.store.notice(Code::MembershipWaits, what);
+        tokio::time::sleep(DECIDE_EVERY).await;
+    }
+}
+
+impl ConsensusMember {
+    /// Makes the next change that is due. Returns why others are not made.
+    async fn follow_roster(
+        &self,
+        absent: &BTreeMap<NodeId, Millis>,
+        roster: Option<&Roster>,
+    ) -> Vec<String> {
+        let state = self.node.control_state();
+        let candidates = self.node.candidates();
+        let members = self.node.member_ids().into_iter();
+        let greetings = (members.filter_map(|node| self.node.neighbour(node)))
+            .chain([self.node.greeting()])
+            .chain(candidates.iter().cloned());
+        let named = greetings.filter(|greeting| !greeting.name.is_empty());
+        let facts = MembershipFacts {
+            state: &state,
+            greeted: &named.map(|it| (NodeId(it.node), it.name)).collect(),
+            candidates: &candidates.iter().map(|it| NodeId(it.node)).collect(),
+            absent,
+            intact: &self.intact_members(absent),
+            roster,
+        };
+        let (step, waits) = facts.decide();
+        let mut waits: Vec<_> = waits.iter().map(ToString::to_string).collect();
+        if let Some(step) = step
+            && let Err(error) = Box::pin(self.take_step(&state, step)).await
+        {
+            waits.push(format!("a change of the members failed: {error}"));
+        }
+        waits
+    }
+
+    fn absent_members(&self) -> impl Iterator<Item = NodeId> {
+        let view = Arc::clone(&self.node.view.borrow());
+        let members = self.node.member_ids().into_iter();
+        members.filter(move |node| *node != self.node.id && !view.alive.contains_key(node))
+    }
+
+    /// The members whose recent reports tell of no loss and no damage.
+    fn intact_members(&self, absent: &BTreeMap<NodeId, Millis>) -> BTreeSet<NodeId> {
+        let mut reports = self.node.reports.lately(self.node.now());
+        reports.retain(|node, report| {
+            let mut findings = report.findings.iter().flatten();
+            let is_doubted = findings.any(|it| DOUBTS.iter().any(|code| it.code == code.as_str()));
+            !is_doubted && report.loss.is_none() && !absent.contains_key(node)
+        });
+        reports.into_keys().collect()
+    }
+
+    async fn take_step(
+        &self,
+        state: &ControlState,
+        step: MembershipStep,
+    ) -> Result<(), ChangeError> {
+        let set_entry = async |entry: String, value| {
+            let before = state.entry(&entry).map(<[u8]>::to_vec);
+            self.set_entry(entry, before, value).await.map(drop)
+        };
+        let (node, done, change) = match step {
+            MembershipStep::Name(node, name) => {
+                return set_entry(name_entry(node), Some(name.into_bytes())).await;
+            }
+            MembershipStep::Forget(entry) => return set_entry(entry, None).await,
+            MembershipStep::Admit(node) => (
+                node,
+                "is admitted",
+                MembershipChange::Join(NodeName(node.0)),
+            ),
+            MembershipStep::Replace { old, new } => {
+                let change = MembershipChange::Replace {
+                    old: NodeName(old.0),
+                    new: NodeName(new.0),
+                };
+                (new, "replaces its former self", change)
+            }
+            MembershipStep::Drain(node) => (
+                node,
+                "is drained",
+                MembershipChange::Drain(NodeName(node.0)),
+            ),
+            MembershipStep::Remove(node) => (
+                node,
+                "is removed",
+                MembershipChange::Remove(NodeName(node.0)),
+            ),
+        };
+        self.change(change, false).await?;
+        tracing::info!(%node, name = state.name_of(node), "automatic membership: a node {done}");
+        Ok(())
+    }
+}

@@ -1,0 +1,180 @@
+//! Follows the roster, and finds what it means for this node: that it leaves the cluster, begins
+//! anew, or restores the cluster. The daemon does that; the leader changes the members.
+
+use super::preparation::StartOrder;
+use crate::membership::LocalNode;
+use crate::roster::RosterSource;
+use crate::settings::Settings;
+use ::cluster::Millis;
+use ::cluster::control::automatic::Roster;
+use ::cluster::findings::Code;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// How often the roster is read.
+const READ_EVERY: Duration = Duration::from_secs(1);
+/// For how long the roster may be unreadable before operators are told.
+const UNREADABLE_MAX: Millis = Millis(60_000);
+/// How long a new node listens for an existing cluster before it concludes that there is none.
+const LISTEN_MIN: Millis = Millis(3_000);
+
+/// Why the roster ends the run of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RosterVerdict {
+    /// The roster leaves it out, and its drain has begun.
+    Leave,
+    /// It was removed, all its records are safe, and the roster names it.
+    Rejoin,
+    /// It is the first of a roster whose nodes are all new, and there are backups to restore.
+    Restore,
+    /// It still waits to found a cluster, and the roster has changed its size.
+    FoundWithOthers,
+}
+
+impl RosterVerdict {
+    /// Why the node has to be started again, and what it does then; none if it has not.
+    pub(super) fn restart(self) -> Option<(&'static str, Option<StartOrder>)> {
+        match self {
+            Self::Leave => None,
+            Self::Rejoin => Some((
+                "to join as a new node: this one was removed, and the others have all its records",
+                Some(StartOrder::BeginAnew),
+            )),
+            Self::Restore => Some((
+                "to restore the cluster from restore.from",
+                Some(StartOrder::Restore),
+            )),
+            Self::FoundWithOthers => Some(("to found a cluster with the changed roster", None)),
+        }
+    }
+}
+
+/// How many nodes a new one founds a cluster with; none if it only joins.
+pub(super) fn founders(roster: &Roster, settings: &Settings) -> Option<u64> {
+    let founds = roster.lists(settings.automatic_name()?) && settings.restore_from.is_empty();
+    founds.then_some(roster.names().len() as u64)
+}
+
+/// The roster of a running node.
+#[derive(Debug)]
+pub(super) struct RosterWatch {
+    node: Arc<LocalNode>,
+    source: RosterSource,
+    settings: Settings,
+    /// The roster, while it can be read.
+    roster: watch::Sender<Option<Roster>>,
+    verdict: watch::Sender<Option<RosterVerdict>>,
+}
+
+impl RosterWatch {
+    pub(super) fn new(node: Arc<LocalNode>, source: RosterSource, settings: &Settings) -> Self {
+        Self {
+            node,
+            source,
+            settings: settings.clone(),
+            roster: watch::Sender::default(),
+            verdict: watch::Sender::default(),
+        }
+    }
+
+    /// The roster, now and as it changes.
+    pub(super) fn rosters(&self) -> watch::Receiver<Option<Roster>> {
+        self.roster.subscribe()
+    }
+
+    /// Reads the roster until the node stops. One counts once it was read twice in a row, so that a
+    /// file which is half written drains nobody.
+    pub(super) async fn follow(self: Arc<Self>) {
+        let started = self.node.now();
+        let mut read_at = started;
+        let mut before = None;
+        loop {
+            let read = self.source.read().await;
+            let now = self.node.now();
+            read_at = if read.is_ok() { now } else { read_at };
+            let trouble = read
+                .as_ref()
+                .err()
+                .filter(|_| now - read_at > UNREADABLE_MAX);
+            (self.node.store).notice(Code::RosterUnreadable, trouble.map(ToString::to_string));
+            let read = read.ok();
+            let steady = read.clone().filter(|_| read == before);
+            if let Some(roster) = &steady {
+                self.node
+                    .defer_removal(roster.leaves_out(&self.node.info.name));
+                let verdict = self.judge(roster, now - started >= LISTEN_MIN);
+                self.verdict.send_replace(verdict);
+            }
+            self.roster.send_replace(steady);
+            before = read;
+            tokio::time::sleep(READ_EVERY).await;
+        }
+    }
+
+    fn judge(&self, roster: &Roster, has_listened: bool) -> Option<RosterVerdict> {
+        let node = &self.node;
+        let name = &node.info.name;
+        if node.removed().is_some() {
+            return (roster.lists(name) && node.is_salvaged()).then_some(RosterVerdict::Rejoin);
+        }
+        if roster.leaves_out(name) && node.control_state().draining().any(|it| it == node.id) {
+            return Some(RosterVerdict::Leave);
+        }
+        if !has_listened || !node.knows_no_cluster() {
+            return None;
+        }
+        if founders(roster, &self.settings) != self.settings.bootstrap_expect {
+            return Some(RosterVerdict::FoundWithOthers);
+        }
+        // The condition of a founding: no node of the roster can belong to a cluster.
+        let (first, others) = roster.names().split_first()?;
+        let new = node.candidates();
+        let are_new = (others.iter()).all(|other| new.iter().any(|it| it.name == *other));
+        (first == name && are_new && !self.settings.restore_from.is_empty())
+            .then_some(RosterVerdict::Restore)
+    }
+
+    /// Waits until the roster ends this run of the node.
+    pub(super) async fn verdict(&self) -> RosterVerdict {
+        let mut verdicts = self.verdict.subscribe();
+        let verdict = verdicts
+            .wait_for(Option::is_some)
+            .await
+            .ok()
+            .and_then(|it| *it);
+        match verdict {
+            Some(verdict) => verdict,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Whether this node is a member that the roster leaves out; `None` if that cannot be read. It
+    /// reads the roster afresh: Kubernetes stops a pod in the moment in which the roster changes.
+    pub(super) async fn is_leaving(&self) -> Option<bool> {
+        let node = &self.node;
+        if node.removed().is_some() || !node.member_ids().contains(&node.id) {
+            return Some(false);
+        }
+        let is_left_out = self.source.read().await.ok()?.leaves_out(&node.info.name);
+        node.defer_removal(is_left_out);
+        Some(is_left_out)
+    }
+
+    /// Waits until this node, which has no clients any more, is removed or on the roster again. It
+    /// gives up if the roster and most members are gone, as when everything is uninstalled.
+    pub(super) async fn until_left(&self, mut on_progress: impl FnMut()) {
+        self.node.note_clients_gone();
+        while (self.is_leaving().await).unwrap_or_else(|| self.sees_most_members()) {
+            on_progress();
+            tokio::time::sleep(READ_EVERY).await;
+        }
+    }
+
+    fn sees_most_members(&self) -> bool {
+        let members = self.node.member_ids();
+        let view = self.node.view.borrow();
+        let others = members.iter().filter(|node| view.alive.contains_key(node));
+        others.filter(|node| **node != self.node.id).count() + 1 > members.len() / 2
+    }
+}
