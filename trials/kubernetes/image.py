@@ -3,8 +3,8 @@
 
     trials/kubernetes/image.py PROGRAM NAME ARCHIVE
 
-Like the image of the Dockerfile it has no shell, and runs as user 10001. A program that is not
-static gets the libraries that it has on this machine.
+Like the image of the Dockerfile it has certificate authorities but no shell, and runs as user
+10001. A program that is not static gets the libraries that it has on this machine.
 """
 
 import hashlib
@@ -18,11 +18,12 @@ import tarfile
 from pathlib import Path
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
+AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
 
 
 def write_image(program: Path, entrypoint: str, names: list[str], archive: Path) -> None:
     """Writes an image with these names, in which `entrypoint` is the path of the program."""
-    files = {entrypoint: program} | {library: Path(library) for library in libraries(program)}
+    files = {entrypoint: program} | {path: Path(path) for path in [*libraries(program), AUTHORITIES]}
     layer = tar({path.lstrip("/"): file.read_bytes() for path, file in files.items()})
     config = {
         "architecture": ARCHITECTURES[platform.machine()],

@@ -60,8 +60,8 @@ load() {
 
 run() {
     is_up || return 1
-    nsenter --target "$(<"$LAB/pid")" --net --mount --pid --uts --ipc --wd="$PWD" \
-        env -i "${VARIABLES[@]}" "$@"
+    nsenter --target "$(<"$LAB/pid")" --net --mount --pid --uts --ipc \
+        env -i --chdir "$PWD" "${VARIABLES[@]}" "$@"
 }
 
 down() {

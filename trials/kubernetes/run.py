@@ -98,6 +98,7 @@ def run_steps(trial: Trial, names: list[str]) -> list[str]:
 
 
 def run_step(trial: Trial, step: Step) -> list[str]:
+    trial.faults.clear()
     begun = time.monotonic()
     note = step.act(trial)
     took_s = time.monotonic() - begun
@@ -109,7 +110,7 @@ def run_step(trial: Trial, step: Step) -> list[str]:
         f"{tally.slowest_s:7.1f} s{len(missing):9,}  {note}",
         flush=True,
     )
-    faults = [] if step.may_fail_requests else tally.failures[:10]
+    faults = trial.faults + ([] if step.may_fail_requests else tally.failures[:10])
     if missing:
         faults.append(f"{len(missing)} acknowledged claims are missing, like {min(missing)}")
     if not tally.acknowledged:

@@ -7,7 +7,7 @@ import ssl
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import lab
@@ -31,6 +31,12 @@ class Trial:
     writer: Writer
     next_tag: str  # a second name of the image, to upgrade to
     release: Release = Release("trial")
+    faults: list[str] = field(default_factory=list)  # of the present step
+
+    def expect(self, holds: bool, otherwise: str) -> None:
+        """Notes a fault after which the trial can go on."""
+        if not holds:
+            self.faults.append(otherwise)
 
     def start_writing(self) -> None:
         self.writer.start(self.release.address(), self.release.keys()["root.key"])
@@ -41,11 +47,11 @@ def install(trial: Trial) -> str:
     lab.kubectl("label", "--overwrite", "node", lab.NODE, f"topology.kubernetes.io/zone={ZONE}")
     run(trial.program, "cluster", "keygen", "--backup", "--out", trial.work / "backup.key")
     address = f"{lab.BUCKET}/{int(time.time())}"
-    statuses = install_closed(release, (trial.work / "backup.key").read_text(), address, {})
+    statuses = install_closed(trial, (trial.work / "backup.key").read_text(), address, {})
     trial.start_writing()
     release.settle()
     zones = {member["zone"] for member in release.members().values()}
-    require(zones == {ZONE}, f"the zones are {zones}, not the label of the Kubernetes node")
+    trial.expect(zones == {ZONE}, f"the zones are {zones}, not the label of the Kubernetes node")
     unrestricted = ("run", "unrestricted", "--image=stemedb", "--dry-run=server")
     require_refusal(release, "violates PodSecurity", *unrestricted)
     return statuses
@@ -58,10 +64,10 @@ def test(trial: Trial) -> str:
     statuses = [
         status_of(release.address(), CLIENT_PORT, path, key) for path in ("/metrics", QUERY)
     ]
-    require(statuses == [200, 403], f"the metrics key gets {statuses} for metrics and a query")
+    trial.expect(statuses == [200, 403], f"the metrics key gets {statuses} for metrics and a query")
     lines = release.kubectl("logs", f"{NAME}-0").splitlines()
     plain = [line for line in lines if not line.startswith("{")]
-    require(not plain, f"the log has lines that are not JSON: {plain[:3]}")
+    trial.expect(not plain, f"the log has lines that are not JSON: {plain[:3]}")
     return f"doctor's score is {release.command('cluster', 'doctor')['score']}"
 
 
@@ -74,13 +80,22 @@ def shrink(trial: Trial) -> str:
 
 
 def regrow(trial: Trial) -> str:
-    """A pod returns on the volume of a node that was removed, and leaves again."""
+    """A pod returns on the volume of a node that was removed."""
     release = trial.release
     claim = release.get("persistentvolumeclaim", f"data-{NAME}-3")["metadata"]["uid"]
     told = scale(release, 4)
     kept = release.get("persistentvolumeclaim", f"data-{NAME}-3")["metadata"]["uid"]
     require(kept == claim, "the pod has another volume")
-    return f"{told}; {scale(release, 3)}"
+    return told
+
+
+def waver(trial: Trial) -> str:
+    """Scaling down is taken back while the last pod is still leaving, and then repeated."""
+    release = trial.release
+    scale(release, 4)
+    release.upgrade({"replicas": 3}, waits=False)
+    wait_for("the last pod is leaving", lambda: f"{NAME}-3" in incarnations(release))
+    return f"{scale(release, 4)}, then {scale(release, 3)}"
 
 
 def upgrade(trial: Trial) -> str:
@@ -150,13 +165,13 @@ def restore(trial: Trial) -> str:
     release.delete()
     writer.stop()
     last = max(writer.acknowledged.values())
-    statuses = install_closed(release, backup_key, address, {"restore.from": address})
+    statuses = install_closed(trial, backup_key, address, {"restore.from": address})
     trial.start_writing()
     release.settle()
     require(release.keys()["root.key"] != former_key, "the Secret was not deleted")
     lost = {subject: at for subject, at in writer.missing().items() if at <= last}
     loss_s = last - min(lost.values(), default=last)
-    require(loss_s <= LOSS_S_MAX, f"{len(lost)} claims are lost, of the last {loss_s:.0f} s")
+    trial.expect(loss_s <= LOSS_S_MAX, f"{len(lost)} claims are lost, of the last {loss_s:.0f} s")
     for subject in lost:
         del writer.acknowledged[subject]
     return f"{len(lost)} claims of the last {loss_s:.1f} s are lost; {statuses}"
@@ -215,7 +230,8 @@ STEPS = {
     "test": Step(test, "helm test"),
     "grow": Step(grow, "3 to 5 replicas"),
     "shrink": Step(shrink, "5 to 3 replicas"),
-    "regrow": Step(regrow, "to 4 on a retained volume, and back"),
+    "regrow": Step(regrow, "3 to 4, on a retained volume"),
+    "waver": Step(waver, "4 to 3, at once to 4, and to 3"),
     "upgrade": Step(upgrade, "a rolling upgrade"),
     "evict": Step(evict, "an eviction"),
     "lose-volume": Step(lose_volume, "a pod killed, its volume deleted", may_fail_requests=True),
@@ -225,8 +241,9 @@ STEPS = {
 }
 
 
-def install_closed(release: Release, backup_key: str, address: str, more: Json) -> str:
+def install_closed(trial: Trial, backup_key: str, address: str, more: Json) -> str:
     """Installs into a new namespace, while requests without a key go to every pod."""
+    release = trial.release
     release.make_namespace()
     release.put_secret("bucket", lab.BUCKET_CREDENTIALS)
     release.put_secret(f"{NAME}-backup", {"backup.key": backup_key})
@@ -240,7 +257,7 @@ def install_closed(release: Release, backup_key: str, address: str, more: Json) 
     with asking_without_key() as statuses:
         release.install(SMALL | values | more)
     told = ", ".join(f"{count} times {status}" for status, count in sorted(statuses.items()))
-    require(401 in statuses and statuses.keys() <= {401, 503}, f"without a key: {told}")
+    trial.expect(401 in statuses and statuses.keys() <= {401, 503}, f"without a key: {told}")
     return f"without a key: {told}"
 
 
@@ -270,9 +287,12 @@ def scale(release: Release, replicas: int) -> str:
 
 
 def incarnations(release: Release) -> dict[str, str]:
-    """The container of each pod, which is another after any restart."""
-    pods = release.pods().items()
-    return {name: pod["status"]["containerStatuses"][0]["containerID"] for name, pod in pods}
+    """The container of each pod that is not terminating. It is another after any restart."""
+    return {
+        name: pod["status"]["containerStatuses"][0]["containerID"]
+        for name, pod in release.pods().items()
+        if "deletionTimestamp" not in pod["metadata"]
+    }
 
 
 def make_certificate(folder: Path, name: str, *more: object) -> None:
