@@ -23,7 +23,9 @@ AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
 
 def write_image(program: Path, entrypoint: str, names: list[str], archive: Path) -> None:
     """Writes an image with these names, in which `entrypoint` is the path of the program."""
-    files = {entrypoint: program} | {path: Path(path) for path in [*libraries(program), AUTHORITIES]}
+    files = {entrypoint: program} | {
+        path: Path(path) for path in [*libraries(program), AUTHORITIES]
+    }
     layer = tar({path.lstrip("/"): file.read_bytes() for path, file in files.items()})
     config = {
         "architecture": ARCHITECTURES[platform.machine()],

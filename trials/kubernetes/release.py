@@ -45,9 +45,11 @@ class Release:
     def upgrade(self, values: Json, waits: bool = True) -> None:
         self.helm("upgrade", NAME, CHART, "--reset-then-reuse-values", *flags(values, waits))
 
-    def delete(self) -> None:
+    def delete(self, kills: bool = False) -> None:
         """Deletes the release, then its namespace with all Secrets and volume claims."""
         self.helm("uninstall", NAME, "--wait", "--timeout", f"{SETTLE_S_MAX}s")
+        if kills:
+            self.kubectl("delete", "pods", "--all", "--now")
         kubectl("delete", "namespace", self.namespace, "--timeout", f"{SETTLE_S_MAX}s")
 
     def helm(self, *words: object) -> str:

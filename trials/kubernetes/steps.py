@@ -131,7 +131,7 @@ def evict(trial: Trial) -> str:
 
 
 def lose_volume(trial: Trial) -> str:
-    """The first pod, since a careless chart would have it found a new cluster."""
+    """The first pod, which must neither found a cluster nor use `restore.from` again."""
     release = trial.release
     before = release.members().keys()
     release.kubectl("delete", "persistentvolumeclaim", f"data-{NAME}-0", "--wait=false")
@@ -162,13 +162,15 @@ def restore(trial: Trial) -> str:
     former_key = release.keys()["root.key"]
     backup_key = release.keys(f"{NAME}-backup")["backup.key"]
     address = json.loads(release.helm("get", "values", NAME, "--output=json"))["backup"]["address"]
-    release.delete()
+    release.delete(kills=True)  # before the nodes can take a last backup
     writer.stop()
     last = max(writer.acknowledged.values())
     statuses = install_closed(trial, backup_key, address, {"restore.from": address})
     trial.start_writing()
     release.settle()
     require(release.keys()["root.key"] != former_key, "the Secret was not deleted")
+    status = status_of(release.address(), CLIENT_PORT, QUERY, former_key)
+    trial.expect(status == 200, f"the former root key gets {status}")
     lost = {subject: at for subject, at in writer.missing().items() if at <= last}
     loss_s = last - min(lost.values(), default=last)
     trial.expect(loss_s <= LOSS_S_MAX, f"{len(lost)} claims are lost, of the last {loss_s:.0f} s")
@@ -234,9 +236,9 @@ STEPS = {
     "waver": Step(waver, "4 to 3, at once to 4, and to 3"),
     "upgrade": Step(upgrade, "a rolling upgrade"),
     "evict": Step(evict, "an eviction"),
-    "lose-volume": Step(lose_volume, "a pod killed, its volume deleted", may_fail_requests=True),
     "pause": Step(pause, "0 replicas, and back", may_fail_requests=True),
     "restore": Step(restore, "everything deleted, and restored", may_fail_requests=True),
+    "lose-volume": Step(lose_volume, "a pod deleted with its volume", may_fail_requests=True),
     "tls": Step(tls, "a second release with TLS"),
 }
 
