@@ -2,7 +2,7 @@
 //! a record that names none, and no route of operators answers at all.
 
 use crate::access::{NODES, SECRET, make_key, operator, store};
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::key;
 use api::json::{envelope_json, parse_envelope};
 use cli::client::{NodeClient, NodeReply};
@@ -128,7 +128,7 @@ fn clients_with(cluster: &ProcessCluster, scopes: &[&str]) -> Vec<NodeClient> {
 
 #[test]
 fn a_write_that_names_a_hidden_record_is_answered_like_one_that_names_none() {
-    let cluster = ProcessCluster::start(NODES);
+    let cluster = ProcessCluster::start_with(NODES, &LONG_DEADLINES);
     let (mut records, ids) = store(&cluster);
     // A source has no subject: a claim that rests on it makes it known.
     records.retain(|record| record.envelope().body().kind() != Some(model::RecordKind::Source));

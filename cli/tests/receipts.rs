@@ -1,6 +1,7 @@
 //! The receipts that a cluster signs for writers, and the names under which others see agents.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
+use crate::support::{claim, key};
 use serde_json::Value;
 use std::fs;
 
@@ -130,6 +131,21 @@ fn a_node_that_does_not_own_a_question_tells_effects_and_goes_by_verdicts() {
             page.taken().unwrap()["result"]["answers"],
             serde_json::json!([])
         );
+    }
+    cluster.stop();
+}
+
+#[test]
+fn the_effect_of_a_claim_is_told_even_if_an_owner_was_late_for_it() {
+    let hasty = ("STEMEDB_WRITE_OWNER_DEADLINE_MS", "1ms");
+    let cluster = ProcessCluster::start_with(3, &[&LONG_DEADLINES[..], &[hasty]].concat());
+    for (number, client) in (0..200).zip(cluster.clients.iter().cycle()) {
+        let record = claim(&key(1), &format!("test://{number}"), "is", "new", 1);
+        let body = api::json::envelope_json(record.envelope());
+        let effect = [("effect", "true".to_owned())];
+        let reply = client.post("/v1/assert", &effect, "application/json", &body);
+        let receipt = reply.unwrap().taken().unwrap();
+        assert_eq!(receipt["effect"]["counts"], true, "{receipt}");
     }
     cluster.stop();
 }

@@ -6,7 +6,9 @@
 use super::App;
 use crate::access::{GuardedDatabase, SubjectScope};
 use crate::answer::{ReplacedClaim, WriteEffect};
-use crate::database::{ClaimView, QueryPlan, RecordTrace, ResolvedQuestion, SubmitError};
+use crate::database::{
+    AnswerPage, ClaimView, Consistency, QueryPlan, RecordTrace, ResolvedQuestion, SubmitError,
+};
 use crate::problem::RequestFault;
 use model::lens::{DECISION_META_KEY, ExclusionReason, LensOutcome, Rule};
 use model::record::{Object, Retraction};
@@ -50,8 +52,8 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 predicate: claim.predicate.clone(),
             };
             let plan = QueryPlan::about(question, Rule::None.into()).unrelayed();
-            let page = app.database().ok()?.query(plan).await.ok()?;
             let database = app.database().ok()?;
+            let page = with_claim(database, plan, id).await?;
             let is_decision = claim.meta.pairs().any(|(key, _)| key == DECISION_META_KEY);
             page.answers.first().map(|answer| WriteEffect {
                 by_curator: is_decision.then(|| is_curated(database, envelope.body())),
@@ -73,7 +75,7 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 .await;
             match traced {
                 Err(error) => unknown_target(&error),
-                Ok(traced) => Some(of_retraction(app.database().ok()?, retraction, &traced)),
+                Ok(traced) => of_retraction(app.database().ok()?, retraction, &traced),
             }
         }
         RecordBody::Source(_) => Some(WriteEffect::of(true, "Claims can rest on it.")),
@@ -86,6 +88,28 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
         | RecordBody::Outcome(_)
         | RecordBody::Opaque(_) => of_curated(app.database().ok()?, envelope.body()),
     }
+}
+
+/// The answer to the question of a claim that was just stored. The owner that is asked first may
+/// have been late for it, while another node stood in; then all are asked.
+async fn with_claim(
+    database: GuardedDatabase<'_>,
+    plan: QueryPlan,
+    id: RecordId,
+) -> Option<AnswerPage> {
+    let page = database.query(plan.clone()).await.ok()?;
+    let mut claims = page.answers.iter().flat_map(|answer| &answer.claims);
+    if claims.any(|claim| claim.id == id) {
+        return Some(page);
+    }
+    let consistency = Consistency::All;
+    let of_all = database
+        .query(QueryPlan {
+            consistency,
+            ..plan
+        })
+        .await;
+    Some(of_all.unwrap_or(page))
 }
 
 /// Whether a curator of all subjects that a record names signed it.
@@ -135,12 +159,13 @@ fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteE
     Some(WriteEffect::of(true, explanation))
 }
 
-/// What came of a retraction, by the trace of its target.
+/// What came of a retraction, by the trace of its target; nothing if the owner that was asked was
+/// late for it.
 fn of_retraction(
     database: GuardedDatabase<'_>,
     retraction: &Retraction,
     traced: &RecordTrace,
-) -> WriteEffect {
+) -> Option<WriteEffect> {
     let target = traced.record.envelope.body();
     let signers = retraction.authors.as_slice();
     let is_ours =
@@ -163,28 +188,31 @@ fn of_retraction(
         } else {
             "It retracts its target."
         };
-        return WriteEffect::of(true, explanation);
+        return Some(WriteEffect::of(true, explanation));
     }
     let [subject, _] = target.subjects();
     let subject = subject.filter(|_| target.home() != Home::GLOBAL);
     if retraction.subject.as_ref() != subject {
-        return WriteEffect::none(match subject {
+        return Some(WriteEffect::none(match subject {
             Some(subject) => format!("its subject differs from its target's, which is {subject}"),
             None => "its subject differs from its target's, which has none".to_owned(),
-        });
+        }));
     }
     let is_entitled = is_by_author || database.curators().of(signers).any(|it| it.takes(target));
-    if is_entitled && !ours.is_empty() && target.assertion().is_some() {
-        return WriteEffect::none("this retraction was itself retracted");
+    if is_entitled && target.assertion().is_some() {
+        return (!ours.is_empty())
+            .then(|| WriteEffect::none("this retraction was itself retracted"));
     }
     let is_divisible = target.subjects() == [None, None] && !is_predicate_alias(target);
-    match confined_to(database, signers).filter(|_| is_divisible) {
-        Some(prefixes) => {
-            WriteEffect::of(true, format!("It retracts its target under {prefixes}."))
-        }
-        None if is_by_author => WriteEffect::none("its target still counts"),
-        None => WriteEffect::none("you are neither its author nor a curator"),
-    }
+    Some(
+        match confined_to(database, signers).filter(|_| is_divisible) {
+            Some(prefixes) => {
+                WriteEffect::of(true, format!("It retracts its target under {prefixes}."))
+            }
+            None if is_by_author => WriteEffect::none("its target still counts"),
+            None => WriteEffect::none("you are neither its author nor a curator"),
+        },
+    )
 }
 
 fn sets_aside(retraction: &Retraction) -> bool {
