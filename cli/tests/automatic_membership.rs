@@ -95,6 +95,32 @@ fn a_cluster_follows_its_roster_and_replaces_a_lost_disk_and_no_request_fails() 
     cluster.stop();
 }
 
+#[test]
+fn a_node_that_the_roster_names_again_during_its_drain_asks_to_be_started_again() {
+    let mut cluster = automatic(3);
+    list(&cluster, 3);
+    (0..3).for_each(|node| cluster.run(node));
+    until_members(&cluster, 3);
+    cluster.done(0, &["node", "pause"]);
+    list(&cluster, 2);
+    let mut status = String::new();
+    until("the others say that it leaves", || {
+        status = ask(&cluster.admins[0], "/v1/admin/status")?.to_string();
+        let has_left = cluster.clients[2].get("/v1/health", &[]).is_err();
+        let is_told = has_left && status.contains("stops once drained");
+        is_told.then_some(()).ok_or(status.clone())
+    });
+    assert!(!status.contains("task_ended"), "{status}");
+    list(&cluster, 3);
+    assert_eq!(cluster.exit_code(2), RESTART);
+    cluster.run(2);
+    until("it is not ready, since its drain goes on", || {
+        let why = cluster.ready(2).expect_err("it was ready");
+        why.contains("being drained").then_some(()).ok_or(why)
+    });
+    cluster.stop();
+}
+
 /// Gives every node the file of a new access key, and returns the key.
 fn give_key(cluster: &mut ProcessCluster, variable: &'static str, file: &str) -> Option<AccessKey> {
     let file = cluster.folder().join(file);
@@ -121,21 +147,22 @@ fn a_cluster_with_key_files_is_never_open_and_new_nodes_restore_it_with_its_revo
         "STEMEDB_ACCESS_METRICS_KEY_FILE",
         "metrics.key",
     );
-    let stranger = cluster.clients[0].clone();
+    let stranger = cluster.admins[0].clone();
     let prometheus = cluster.admins[0].clone().with_key(metrics);
     let status = |client: &NodeClient, path| client.get(path, &[]).map_or(0, |it| it.status);
     use_key(&mut cluster, &root);
     list(&cluster, 2);
-    for node in 0..2 {
-        cluster.set(node, "STEMEDB_BACKUP_ADDRESS", backups);
-        cluster.run(node);
-    }
-    until("a stranger is asked for a key", || {
-        let status = status(&stranger, "/v1/predicates");
-        assert_ne!(status, 200, "the cluster was open");
-        (status == 401).then_some(()).ok_or(status)
-    });
+    (0..2).for_each(|node| cluster.set(node, "STEMEDB_BACKUP_ADDRESS", backups));
+    cluster.run(0);
+    name_of(&cluster.clients[0]);
+    assert_eq!(
+        status(&stranger, "/v1/admin/status"),
+        401,
+        "before the founding"
+    );
+    cluster.run(1);
     until_members(&cluster, 2);
+    assert_eq!(status(&stranger, "/v1/admin/status"), 401);
     assert_eq!(status(&prometheus, "/metrics"), 200);
     assert_eq!(status(&prometheus, "/v1/admin/nodes"), 403);
     let described = ask(&cluster.admins[0], "/v1/admin/cluster").unwrap();

@@ -572,10 +572,11 @@ impl<'a> GuardedDatabase<'a> {
     }
 
     /// A node that is cut off may not know that a key was revoked, and one that has just started
-    /// may not know that there are keys. The most harmful operations are refused until the node is
-    /// current.
+    /// may not know that there are keys, or that the one from its file was revoked. The most
+    /// harmful operations are refused until the node is current.
     fn must_be_current(self) -> Result<(), RequestFault> {
-        if self.access.is_anybody() && !self.database.knows_keys() {
+        let is_remote = self.access.is_anybody() || self.access.grant().is_some();
+        if is_remote && !self.database.knows_keys() {
             let what = "keys: this node does not know yet whether there are any; try again a \
                         little later"
                 .to_owned();

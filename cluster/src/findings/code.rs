@@ -172,9 +172,13 @@ codes! {
          docs/runbooks/lost-quorum.md";
     /// Automatic membership does not make a change that is asked for. The leader reports it.
     MembershipWaits: "membership_waits", Cluster, NeedsAttention,
-        "reads and writes; the change is made once it is safe",
+        "as much as before; the change is made once it is safe",
         "start the nodes that are down, correct the name or the roster, or decide with `stemedb \
          node`: docs/membership.md";
+    /// A node with automatic membership is being drained, and is removed at the end without notice.
+    Draining: "draining", Cluster, RefusesTraffic,
+        "the other nodes take its clients",
+        "wait until it is removed: docs/membership.md";
     /// The roster cannot be read.
     RosterUnreadable: "roster_unreadable", Cluster, NeedsAttention,
         "reads and writes; no member is drained or removed automatically",

@@ -36,19 +36,19 @@ pub(super) struct ClientKeys {
 
 #[derive(Debug, Default)]
 struct KnownKeys {
-    /// The entries as last seen, to notice when they change; none before there is a cluster.
-    entries: Option<Vec<(String, Vec<u8>)>>,
+    /// The entries as last seen, to notice when they change.
+    entries: Vec<(String, Vec<u8>)>,
     ring: Arc<KeyRing>,
 }
 
 impl ClientKeys {
     pub(super) fn new(machine: MachineToken, of_files: Vec<ClientKey>) -> Self {
-        let ring = KeyRing::new([], Some(machine.clone()));
+        let ring = KeyRing::new(&of_files, Some(machine.clone()));
         Self {
             machine,
             of_files,
             known: Mutex::new(KnownKeys {
-                entries: None,
+                entries: Vec::new(),
                 ring: Arc::new(ring),
             }),
         }
@@ -59,14 +59,14 @@ impl ClientKeys {
         let mut known = lock(&self.known);
         let entries = || state.entries(ENTRIES).chain(state.entries(AGENTS));
         let owned = |(name, value): (&str, &[u8])| (name.to_owned(), value.to_vec());
-        let is_seen = known.entries.as_ref().is_some_and(|seen| {
-            let seen = seen.iter();
-            (seen.map(|(name, value)| (name.as_str(), value.as_slice()))).eq(entries())
-        });
-        if is_seen || state.table().is_none() {
+        let seen = known.entries.iter();
+        if seen
+            .map(|(name, value)| (name.as_str(), value.as_slice()))
+            .eq(entries())
+        {
             return;
         }
-        known.entries = Some(entries().map(owned).collect());
+        known.entries = entries().map(owned).collect();
         let mut keys = keys(state);
         let coming = not_added(&self.of_files, state);
         keys.extend((coming.filter(|key| state.entry(&entry(&key.id)).is_none())).cloned());

@@ -139,8 +139,8 @@ fn report_trouble(this: &LocalNode, trouble: &FoundingTrouble) {
         && !this.info.name.is_empty()
     {
         format!(
-            "cluster {cluster} exists already, and its leader admits this node; if that takes \
-             long, `stemedb status` on a member says why"
+            "cluster {cluster} exists already, and this node waits for its leader to admit it; if \
+             that takes long, `stemedb status` on a member says why"
         )
     } else {
         trouble.to_string()

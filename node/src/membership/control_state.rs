@@ -88,6 +88,11 @@ impl LocalNode {
             .unwrap_or_default()
     }
 
+    /// Whether this node is being drained.
+    pub(crate) fn is_draining(&self) -> bool {
+        self.newest.borrow().draining().any(|node| node == self.id)
+    }
+
     /// Whether this node is the only member.
     pub(crate) fn is_alone(&self) -> bool {
         self.newest

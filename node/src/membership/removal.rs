@@ -52,7 +52,9 @@ impl LocalNode {
             removed.get_or_insert(SalvageState::Unknown);
             is_new
         });
-        if is_new {
+        if is_new && self.removal_delay.are_clients_gone.load(Relaxed) {
+            tracing::info!("this node has left its cluster");
+        } else if is_new {
             tracing::error!("this node was removed from its cluster; it serves nothing any more");
         }
     }

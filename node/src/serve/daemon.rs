@@ -9,7 +9,7 @@ use crate::serve::logging::start_logging;
 use crate::serve::preparation::prepare;
 use crate::serve::roster_watch::RosterVerdict;
 use crate::serve::supervisor::{self, NodePulse, NotifyState};
-use crate::settings::Settings;
+use crate::settings::{LogFormat, Settings};
 use crate::stop::HeededSignals;
 use crate::world::World;
 use std::error::Error;
@@ -144,6 +144,18 @@ impl Daemon {
         } else {
             "http"
         };
+        // Log shippers take both streams of a pod, or that of the audit, for lines of JSON.
+        let is_shipped = settings.audit_stdout || settings.kubernetes_stateful_set.is_some();
+        if is_shipped && settings.logging_format == LogFormat::Json {
+            tracing::info!(
+                release = crate::release::describe(),
+                node = self.name(),
+                clients = format!("{scheme}://{}", self.client_addr()),
+                admin = format!("{scheme}://{}", self.admin_addr()),
+                "the node listens"
+            );
+            return Ok(());
+        }
         let lines = [
             format!("StemeDB {} node {}", crate::release::VERSION, self.name()),
             format!(
@@ -247,14 +259,17 @@ pub fn serve_in(settings: Settings, world: World) -> Result<(), CommandFailure> 
     let informer = node
         .runtime
         .spawn(supervisor::inform(NodePulse(node.node.database.clone())));
-    let verdict = node.wait_for_the_end(&mut signals);
+    let mut verdict = node.wait_for_the_end(&mut signals);
     tracing::info!("stopping");
     informer.abort();
     supervisor::notify(&[NotifyState::Stopping]);
     node.leave_cluster(&mut signals);
+    if let (Some(RosterVerdict::Leave), Some(roster)) = (verdict, &node.node.roster) {
+        verdict = Some(node.runtime.block_on(roster.after_leaving()));
+    }
     let restart = verdict.and_then(RosterVerdict::restart);
     if restart.is_some() {
-        node.node.notice = Duration::ZERO; // it was not ready
+        node.node.notice = Duration::ZERO; // it has no clients
     }
     if let Some((_, Some(order))) = restart {
         (order.keep(disk.as_ref(), &settings.data_dir))

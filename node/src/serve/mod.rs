@@ -379,16 +379,11 @@ impl RunningNode {
         let consensus = Arc::downgrade(&database.services.consensus);
         let access = Arc::downgrade(&database.services.access);
         let prepared = before_serving()?;
-        let servers = tokio::spawn(world.tasks.watch(
-            "http",
-            listeners.serve(
-                Arc::new(SharedDatabase(database)),
-                settings,
-                certificate.as_ref(),
-                Arc::clone(&state),
-                close,
-            ),
-        ));
+        let database = Arc::new(SharedDatabase(database));
+        let (tls, leaving) = (certificate.as_ref(), Arc::clone(&state));
+        let servers = listeners.serve(database, settings, tls, leaving, close);
+        // They end before the node does if it leaves its cluster.
+        let servers = tokio::spawn(world.tasks.watch_part("http", servers));
         // The last quarter of the deadline is for the last commit and the seal.
         let drain = Duration::from_millis(settings.shutdown_deadline_ms / 4 * 3);
         let node = Self {
@@ -541,6 +536,7 @@ impl RunningNode {
             return;
         }
         tracing::info!("the roster leaves this node out: it stops once it is drained");
+        self.state.leave_cluster();
         self.give_notice().await;
         self.close_listeners().await;
         roster.until_left(on_progress).await;

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 /// How often the roster is read.
 const READ_EVERY: Duration = Duration::from_secs(1);
 /// For how long the roster may be unreadable before operators are told.
-const UNREADABLE_MAX: Millis = Millis(60_000);
+const UNREADABLE_MAX: Millis = Millis(15_000);
 /// How long a new node listens for an existing cluster before it concludes that there is none.
 const LISTEN_MIN: Millis = Millis(3_000);
 
@@ -24,6 +24,8 @@ const LISTEN_MIN: Millis = Millis(3_000);
 pub(super) enum RosterVerdict {
     /// The roster leaves it out, and its drain has begun.
     Leave,
+    /// It began to leave, and the roster has changed again since.
+    Stay,
     /// It was removed, all its records are safe, and the roster names it.
     Rejoin,
     /// It is the first of a roster whose nodes are all new, and there are backups to restore.
@@ -37,6 +39,7 @@ impl RosterVerdict {
     pub(super) fn restart(self) -> Option<(&'static str, Option<StartOrder>)> {
         match self {
             Self::Leave => None,
+            Self::Stay => Some(("since the roster no longer leaves it out", None)),
             Self::Rejoin => Some((
                 "to join as a new node: this one was removed, and the others have all its records",
                 Some(StartOrder::BeginAnew),
@@ -118,7 +121,7 @@ impl RosterWatch {
         if node.removed().is_some() {
             return (roster.lists(name) && node.is_salvaged()).then_some(RosterVerdict::Rejoin);
         }
-        if roster.leaves_out(name) && node.control_state().draining().any(|it| it == node.id) {
+        if roster.leaves_out(name) && node.is_draining() {
             return Some(RosterVerdict::Leave);
         }
         if !has_listened || !node.knows_no_cluster() {
@@ -168,6 +171,17 @@ impl RosterWatch {
         while (self.is_leaving().await).unwrap_or_else(|| self.sees_most_members()) {
             on_progress();
             tokio::time::sleep(READ_EVERY).await;
+        }
+    }
+
+    /// The verdict on a node that began to leave without a signal, and is about to stop. No service
+    /// manager would bring it back after an exit with 0.
+    pub(super) async fn after_leaving(&self) -> RosterVerdict {
+        let roster = self.source.read().await;
+        let is_listed = roster.is_ok_and(|roster| roster.lists(&self.node.info.name));
+        match self.node.removed().is_some() && !is_listed {
+            true => RosterVerdict::Leave,
+            false => RosterVerdict::Stay,
         }
     }
 

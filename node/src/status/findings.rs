@@ -50,6 +50,13 @@ impl StatusReporter {
         let trouble = self.trouble().or_else(keys).or_else(missed);
         facts.noticed.extend(trouble);
         facts.noticed.extend(self.strangers());
+        if self.node.is_draining()
+            && !self.node.info.name.is_empty()
+            && !self.node.store.state.is_leaving()
+        {
+            let what = "it is being drained, and takes no new clients".to_owned();
+            facts.noticed.push((Code::Draining, what));
+        }
         let cut_off = self.node.zone_trouble(self.node.zones().policy.durability);
         (facts.noticed).extend(cut_off.map(|what| (Code::ZoneCutOff, what)));
         let lost = self.node.overdue_loss();

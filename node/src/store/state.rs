@@ -59,6 +59,8 @@ pub(crate) struct NodeState {
     /// The open files at the last check; `None` if the system does not report them.
     files: Mutex<Option<OpenFiles>>,
     leaving: AtomicBool,
+    /// Whether it stops only once it is drained.
+    leaves_cluster: AtomicBool,
     /// From when on the node is idle unless a request comes: milliseconds of monotonic time.
     idle_from_ms: AtomicU64,
     /// The position up to which the index reflects the log; signals when a record was stored.
@@ -84,6 +86,7 @@ impl NodeState {
             clock_word,
             noticed: Mutex::default(),
             leaving: AtomicBool::new(false),
+            leaves_cluster: AtomicBool::new(false),
             idle_from_ms: AtomicU64::new(0),
             stored: watch::channel(LogPosition::START).0,
             fatal,
@@ -152,10 +155,11 @@ impl NodeState {
         });
         let failed = self.fatal().map(|why| (Code::LogFailed, why));
         let leaving = self.is_leaving().then(|| {
-            (
-                Code::Stopping,
-                "stopping; still serving for a moment".to_owned(),
-            )
+            let what = match self.leaves_cluster.load(Ordering::Relaxed) {
+                true => "the roster leaves it out: it takes no clients, and stops once drained",
+                false => "stopping; still serving for a moment",
+            };
+            (Code::Stopping, what.to_owned())
         });
         let runs_for = Millis::from(self.clock.monotonic().saturating_sub(self.started));
         let crashes = lock(&self.crashes);
@@ -203,6 +207,11 @@ impl NodeState {
     /// Notes that the node is about to stop.
     pub(crate) fn leave(&self) {
         self.leaving.store(true, Ordering::Relaxed);
+    }
+
+    /// Notes that the node stops once it is drained.
+    pub(crate) fn leave_cluster(&self) {
+        self.leaves_cluster.store(true, Ordering::Relaxed);
     }
 
     /// Notes a write or a query, from a client or relayed by another node.

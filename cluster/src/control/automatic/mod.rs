@@ -104,8 +104,8 @@ pub enum MembershipWait {
     },
     /// A drain would leave fewer nodes than copies.
     #[error(
-        "{name} is not drained: {staying} of the roster's nodes are members, and the cluster keeps \
-         {copies} copies"
+        "{name} is not drained: the cluster keeps {copies} copies, and would have only {staying} \
+         of its nodes left; `stemedb node drain` overrides this"
     )]
     TooFewNodes {
         /// The name of the member.

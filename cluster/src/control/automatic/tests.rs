@@ -203,10 +203,8 @@ fn members_that_the_roster_leaves_out_are_drained_after_the_new_ones_are_admitte
     scene.roster = Roster::parse("db-1\ndb-4").ok();
     let (changes, waits) = scene.settle();
     assert_eq!(changes, []);
-    assert_eq!(
-        waits[0],
-        "db-2 is not drained: 1 of the roster's nodes are members, and the cluster keeps 2 copies"
-    );
+    let reason = "db-2 is not drained: the cluster keeps 2 copies, and would have only 1 of";
+    assert!(waits[0].starts_with(reason), "{waits:?}");
     scene.start(4, "db-4");
     let changes = [Admit(NodeId(4)), Drain(NodeId(2)), Drain(NodeId(3))];
     assert_eq!(scene.settle(), (changes.to_vec(), vec![]));
