@@ -83,7 +83,7 @@ class Release:
         return {node["node_id"]: node for node in self.command("node", "list")["nodes"]}
 
     def settle(self) -> None:
-        """Waits until each replica is a ready pod and a member, and all records have all copies."""
+        """Waits until each replica is a ready pod and a member. Partitions may still be moving."""
         wait_for("the cluster settles", self.unrest)
 
     def unrest(self) -> object:

@@ -133,6 +133,8 @@ def evict(trial: Trial) -> str:
 def lose_volume(trial: Trial) -> str:
     """The first pod, which must neither found a cluster nor use `restore.from` again."""
     release = trial.release
+    # A restored node has the only copy of a partition until that has moved.
+    release.kubectl("exec", f"{NAME}-0", "--", "/stemedb", "node", "repair", "--now")
     before = release.members().keys()
     release.kubectl("delete", "persistentvolumeclaim", f"data-{NAME}-0", "--wait=false")
     release.kubectl("delete", "pod", f"{NAME}-0", "--now")
@@ -215,9 +217,8 @@ def tls(trial: Trial) -> str:
     wait_for("the renewed certificate is served", lambda: served() != renewed)
     require(incarnations(release) == pods, "the renewal restarted the pod")
     told = scale(release, 2)
-    score = release.command("cluster", "doctor")["score"]
     release.delete()
-    return f"renewed without a restart; {told}; doctor's score is {score}"
+    return f"renewed without a restart; {told}"
 
 
 @dataclass(frozen=True)
