@@ -9,7 +9,7 @@
 
 mod claims;
 
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use node::serve::Daemon;
 use node::settings::{SeedAddresses, Settings};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};

@@ -10,7 +10,7 @@
 
 mod claims;
 
-use api::json::{envelope_json, parse_envelope};
+use api_types::json::{envelope_json, parse_envelope};
 use claims::{NOW_MS, rival};
 use model::acceptance::{SignatureItem, verify_batch};
 use model::canonical::signing_message;

@@ -227,7 +227,7 @@ pub const INSERT: &str = "insert into claims (id, subject, predicate, value, age
 impl Row {
     /// Of an envelope as it is sent to StemeDB.
     pub fn of(claim: &super::load::claims::SignedClaim) -> Self {
-        let envelope = api::json::parse_envelope(&claim.line, None).unwrap();
+        let envelope = api_types::json::parse_envelope(&claim.line, None).unwrap();
         let assertion = envelope.body().assertion().unwrap();
         let Object::Text(text) = &assertion.object else {
             panic!("{:?} is no text", assertion.object)

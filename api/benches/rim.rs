@@ -1,6 +1,6 @@
 //! How fast envelopes are read and printed: one core, no signature checked.
 
-use api::json::{envelope_json, parse_envelope};
+use api_types::json::{envelope_json, parse_envelope};
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use std::hint::black_box;
 

@@ -5,9 +5,9 @@
 
 use crate::access::{AccessDenied, QuotaExceeded, QuotaLimit, QuotaStanding};
 use crate::database::{
-    ChangeError, EraseError, FeedError, LoginError, ReadError, ReadinessPart, RecordError,
-    ReportedFinding, SubmitError,
+    ChangeError, EraseError, FeedError, LoginError, ReadError, RecordError, SubmitError,
 };
+use api_types::admin::{ReadinessPart, ReportedFinding};
 use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -138,7 +138,7 @@ impl From<LoginError> for RequestFault {
         match error {
             LoginError::Refused(why) => Self::Unauthorized(AccessDenied::NotVouched(why)),
             LoginError::NothingGranted(name) => {
-                let setting = match name.starts_with(crate::access::JOB_NAME) {
+                let setting = match name.starts_with(api_types::access::JOB_NAME) {
                     true => "login.job_grants",
                     false => "login.grants",
                 };

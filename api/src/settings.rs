@@ -1,7 +1,7 @@
 //! The limits of the HTTP interface. Plain values; nothing here reads a file or the environment.
 
-use crate::access::KeyLimits;
 use crate::proxies::ProxyNetworks;
+use api_types::access::KeyLimits;
 
 /// Every limit that a request can meet, with its default.
 #[derive(Clone, Debug, PartialEq, Eq)]

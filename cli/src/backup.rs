@@ -5,7 +5,7 @@ use super::failure::CommandFailure;
 use crate::client::typed::understood;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::grouped;
-use api::database::BackupSummary;
+use api_types::admin::BackupSummary;
 
 /// Copies what is new in a node's log to where its backups are kept, now and not at the next turn.
 #[derive(Clone, Copy, Debug, clap::Args)]

@@ -12,7 +12,7 @@ use crate::output::console::{CommandConsole, TextTone, tell};
 use crate::output::text::harmless;
 use crate::signing::key_folder::NamedKey;
 use crate::signing::options::{SigningOptions, object, post_for_effect};
-use api::answer::{Answer, QueryAnswer, Receipt};
+use api_types::answer::{Answer, QueryAnswer, Receipt};
 use model::lens::DECISION_META_KEY;
 use model::record::{
     Brief, Confidence, Lifecycle, Meta, Predicate, SourceClass, Subject, Validity, Vector,

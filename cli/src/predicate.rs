@@ -6,7 +6,7 @@ use super::signing::{refused, sole_author};
 use crate::client::typed::understood;
 use crate::output::console::CommandConsole;
 use crate::signing::options::{SigningOptions, send};
-use api::answer::{PredicateShape, Predicates};
+use api_types::answer::{PredicateShape, Predicates};
 use model::comparison::{Tolerance, ValueComparison};
 use model::lens::{Cardinality, Lens, PredicatePolicy, Rule};
 use model::record::{Brief, ObjectType, OpaqueKind as _, Predicate, PredicateDefinition};

@@ -13,7 +13,7 @@ use crate::query::survey::counting;
 use crate::query::tables::{ShowOptions, alignment, warn_of_loss};
 use crate::query::{AliasTerms, ComparisonTerms, reply};
 use crate::signing::key_folder::KeyFolder;
-use api::answer::{Answer, Claim, SearchAnswer, SearchHit};
+use api_types::answer::{Answer, Claim, SearchAnswer, SearchHit};
 use comfy_table::Cell;
 use model::Timestamp;
 use node::text_input::composed;

@@ -3,7 +3,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, key};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::client::access_key::AccessKey;
 use cli::client::{NodeClient, NodeReply};
 use ed25519_dalek::SigningKey;

@@ -4,7 +4,7 @@
 use crate::access::{NODES, SECRET, make_key, operator, store};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::key;
-use api::json::{envelope_json, parse_envelope};
+use api_types::json::{envelope_json, parse_envelope};
 use cli::client::{NodeClient, NodeReply};
 use model::{AgentId, Record, RecordId, acceptance};
 use proptest::prelude::*;

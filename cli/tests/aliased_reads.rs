@@ -4,7 +4,7 @@
 use crate::access::{NODES, make_key, operator};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{alias, claim, key, vote};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::client::NodeClient;
 use model::lens::{Cardinality, PredicatePolicy};
 use model::record::{

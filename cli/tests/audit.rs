@@ -3,7 +3,7 @@
 
 use crate::support::cluster::until;
 use crate::support::{NodeServer, claim, key};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::client::NodeClient;
 use serde_json::Value;
 use std::process::Command;

@@ -3,7 +3,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key, vote};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use model::{AgentId, Stamp};
 use serde_json::Value;
 

@@ -3,7 +3,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post, released, vote};
-use api::json::{envelope_json, submit_path};
+use api_types::json::{envelope_json, submit_path};
 use model::lens::Lens;
 use model::{AgentId, Stamp};
 use serde_json::Value;

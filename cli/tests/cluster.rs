@@ -3,7 +3,7 @@
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{alias, claim, key};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::client::NodeClient;
 use model::Record;
 use serde_json::Value;

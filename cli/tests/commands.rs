@@ -3,7 +3,7 @@
 
 use crate::support::cluster::until;
 use crate::support::{NodeServer, claim, client, get, key, signal};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::client::NodeClient;
 use cli::demo::DemoGround;
 use std::fs::{self, File};

@@ -8,7 +8,7 @@
 //! scheduler's).
 
 use crate::support::{NodeServer, TestRng, claim, client, get, key, number, post};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use model::RecordId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};

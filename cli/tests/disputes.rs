@@ -5,7 +5,7 @@ use crate::aliased_reads::{
 };
 use crate::support::cluster::until;
 use crate::support::{claim, key};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::client::NodeClient;
 use model::record::{Authors, Brief, Content, Retraction, Source, SourceClass};
 use model::{Record, RecordBody, Timestamp, acceptance};

@@ -3,7 +3,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{alias, claim, key, vote};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use model::Record;
 use serde_json::{Value, json};
 use std::path::Path;

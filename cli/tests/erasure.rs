@@ -3,7 +3,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, copy_folder, get, key};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::client::NodeClient;
 use model::Record;
 use serde_json::{Value, json};

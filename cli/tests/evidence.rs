@@ -4,7 +4,7 @@
 use crate::lens_settings::restart;
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, client, get, key, program, released};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use model::lens::Rule;
 use serde_json::{Value, json};
 use std::process::Command;

@@ -1,7 +1,7 @@
 //! Faults of disk and clock, seen through the HTTP interface of a node in this process.
 
 use crate::support::{claim, client, get, key, post};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use node::clock::NodeClock;
 use node::serve::Daemon;
 use node::settings::Settings;

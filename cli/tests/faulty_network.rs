@@ -168,7 +168,7 @@ fn sees(cluster: &ProcessCluster, node: usize, up: usize) -> Result<(), String> 
 /// A node that reaches no peer acknowledges nothing: it could not keep two copies.
 fn refuses_to_write(cluster: &ProcessCluster, alone: usize) {
     let record = claim(&key(9), "test://alone", "says", "nothing", 1);
-    let line = api::json::envelope_json(record.envelope());
+    let line = api_types::json::envelope_json(record.envelope());
     let reply = cluster.clients[alone]
         .post("/v1/assert", &[], "application/json", &line)
         .unwrap();

@@ -2,7 +2,7 @@
 
 use crate::support::cluster::ProcessCluster;
 use crate::support::{NodeServer, alias, claim, key, vote};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::client::NodeClient;
 use model::Record;
 use serde_json::Value;

@@ -3,7 +3,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use model::Record;
 use node::stop::StopRequest;
 use std::io::{Read as _, Write as _};

@@ -3,7 +3,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cluster::membership::ClusterKey;
 use cluster::{ClusterId, NodeId};
 use model::hex;

@@ -3,7 +3,7 @@
 use crate::access::{NODES, make_key, operator};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{NodeServer, TestRng, client, get, key, post, program};
-use api::json::{envelope_json, parse_envelope};
+use api_types::json::{envelope_json, parse_envelope};
 use cli::client::access_key::AccessKey;
 use model::record::{Authors, Brief, LearnedPart, LearnedRun, OpaqueKind, Retraction};
 use model::{AgentId, Record, RecordBody, RecordId, Stamp, Timestamp, acceptance};

@@ -3,7 +3,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post, program, released};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use model::Stamp;
 use serde_json::Value;
 use std::path::Path;

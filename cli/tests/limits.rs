@@ -2,7 +2,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, key};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::client::NodeClient;
 use cli::client::access_key::AccessKey;
 use model::Record;

@@ -3,7 +3,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use ed25519_dalek::SigningKey;
 use model::record::{Authors, Brief, Retraction, Subject};
 use model::{AgentId, Timestamp, acceptance};

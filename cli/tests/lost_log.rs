@@ -3,7 +3,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, client, key};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use model::Home;
 use std::collections::BTreeSet;
 use std::fs::File;

@@ -141,7 +141,7 @@ fn the_effect_of_a_claim_is_told_even_if_an_owner_was_late_for_it() {
     let cluster = ProcessCluster::start_with(3, &[&LONG_DEADLINES[..], &[hasty]].concat());
     for (number, client) in (0..200).zip(cluster.clients.iter().cycle()) {
         let record = claim(&key(1), &format!("test://{number}"), "is", "new", 1);
-        let body = api::json::envelope_json(record.envelope());
+        let body = api_types::json::envelope_json(record.envelope());
         let effect = [("effect", "true".to_owned())];
         let reply = client.post("/v1/assert", &effect, "application/json", &body);
         let receipt = reply.unwrap().taken().unwrap();

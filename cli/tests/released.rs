@@ -9,7 +9,7 @@
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post, program, released};
 use crate::upgrade::{replace, write_during};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use node::clock::{NodeClock as _, SystemClock};
 use serde_json::Value;
 use std::collections::BTreeSet;

@@ -2,7 +2,7 @@
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, key};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::client::NodeClient;
 use cli::failure::CommandFailure;
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 
 use crate::support::cluster::until;
 use crate::support::{NodeServer, alias, claim, client, get, key, post, vote};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;

@@ -2,7 +2,7 @@
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, key};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use model::record::{Brief, Content, Source, SourceClass};
 use model::{Record, RecordBody, RecordId, acceptance};
 use node::clock::{NodeClock as _, SystemClock};

@@ -3,7 +3,7 @@
 
 use crate::support::cluster::until;
 use crate::support::{NodeServer, program};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::client::access_key::AccessKey;
 use cli::client::{NodeClient, NodeReply};
 use cli::signing::key_folder::NamedKey;

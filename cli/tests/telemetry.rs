@@ -2,7 +2,7 @@
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, client, get, key, post, program};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use axum::body::Bytes;
 use cli::demo::NodeProcess;
 use prost::Message;

@@ -7,7 +7,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::client::NodeClient;
 use model::record::{Authors, Note, OpaqueKind as _, Subject, Text};
 use model::{AgentId, Record, RecordBody, Timestamp, acceptance};

@@ -3,7 +3,8 @@
 //! The parser never panics, and accepts only text that another library also reads as JSON. An
 //! accepted envelope prints so that the same envelope, the same bytes and the same id come back.
 
-use api::json::{ErasureRequest, NewKeyRequest, RequestBody as _, envelope_json, parse_envelope};
+use api_types::json::{envelope_json, parse_envelope};
+use api_types::request::{ErasureRequest, NewKeyRequest, RequestBody as _};
 use model::canonical::{canonical_bytes, id_of};
 use model::{Envelope, RecordKind, RefusalCode};
 

@@ -4,9 +4,8 @@
 use crate::key_metrics::KeyMetrics;
 use crate::zone_metrics::ZoneMetrics;
 use ::cluster::anti_entropy::write_delay::ClientWrites;
-use api::database::{
-    AckLevel, HttpObservation, NodeGauges, RepairPeer, RepairStatus, ReportedFinding,
-};
+use api::database::HttpObservation;
+use api_types::admin::{AckLevel, NodeGauges, RepairPeer, RepairStatus, ReportedFinding};
 use axum::http::StatusCode;
 use model::lens::Lens;
 use prometheus::core::Collector;

@@ -15,7 +15,7 @@ use crate::replica::health::ReplicaHealth;
 use crate::settings::Settings;
 use crate::status::StatusReporter;
 use crate::write::WriteCoordinator;
-use api::access::{ClientKey, MachineToken};
+use api_types::access::{ClientKey, MachineToken};
 use std::sync::Arc;
 
 /// Answers the requests of clients and the calls of other nodes.

@@ -1,7 +1,7 @@
 //! A node starts with its clock a minute off. It reports that, takes no write, and serves once the
 //! clock is right.
 
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use sim::client::{HttpRequest, SigningAuthor};
 use sim::cluster::{ClusterShape, ProcessState};
 use sim::run::SimRun;

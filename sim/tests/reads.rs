@@ -1,7 +1,7 @@
 //! Tests reads among three nodes: the freshness of answers, which nodes may answer, and the effect
 //! of a slow or dead node. A read of all owners must find records that exist only as hints.
 
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use ed25519_dalek::SigningKey;
 use model::record::{
     Alias, Authors, Brief, Content, Retraction, Source, SourceClass, Subject, SubjectPair,

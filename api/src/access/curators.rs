@@ -4,12 +4,12 @@
 //! it may write on all of those subjects, or if the record would do the same without a curator.
 
 use super::guard::GuardedDatabase;
-use super::scope::SubjectScope;
 use crate::database::{
-    AliasPlan, CountingAlias, DatedRuling, DefinedPredicate, GoldPage, LearningMode, LearningOrder,
-    RecordError, SubmitError,
+    AliasPlan, CountingAlias, DefinedPredicate, GoldPage, RecordError, SubmitError,
 };
 use crate::problem::RequestFault;
+use api_types::access::SubjectScope;
+use api_types::admin::{DatedRuling, LearningMode, LearningOrder};
 use model::record::Subject;
 use model::{AgentId, Envelope, RecordBody, RecordId, Stamp, SubjectPrefix};
 use std::collections::BTreeMap;

@@ -5,9 +5,7 @@
 //!
 //! A subject or record outside a key's prefixes is answered as if it did not exist.
 
-use super::key::ClientKey;
 use super::ring::{Access, AccessDenied, KeyGrant, KeySigners};
-use super::scope::{KeyScope, SubjectScope};
 use super::write_limits::{in_order, unrefused};
 use crate::database::{
     AnswerPage, AuditPage, AuditPlan, CountPage, CountPlan, Database, DatabaseFuture, ExportPage,
@@ -15,6 +13,7 @@ use crate::database::{
     SearchPage, SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WholeList, WriteReceipt,
 };
 use crate::problem::RequestFault;
+use api_types::access::{ClientKey, KeyScope, SubjectScope};
 use model::acceptance::accept;
 use model::record::Subject;
 use model::search::{ClaimSearch, SubjectPart};

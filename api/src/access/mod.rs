@@ -11,28 +11,18 @@
 
 mod curators;
 mod guard;
-mod key;
-mod limits;
 mod overview;
 mod person;
 mod quota;
 mod ring;
-mod scope;
 mod sources;
 mod storage;
 mod write_limits;
 
 pub(crate) use guard::GuardedDatabase;
-pub use key::{
-    AccessToken, ClientKey, IssuedKey, KEY_WARNING_MS, KeyId, KeyList, KeyUpdate, ListedKey,
-    MachineToken, NewKey,
-};
-pub use limits::LimitKind;
-pub use model::SubjectPrefix;
 pub(crate) use overview::OwnRights;
-pub use person::{JOB_NAME, LOGIN_NAME, LoginTokens, PersonClaims, PersonGrants, TokenIssuer};
-pub use quota::{KeyLimits, KeyTotals, QuotaExceeded, QuotaMeter, QuotaUse};
+pub use person::{PersonClaims, PersonGrants};
+pub use quota::{KeyTotals, QuotaExceeded, QuotaMeter, QuotaUse};
 pub(crate) use quota::{QuotaHolder, QuotaLimit, QuotaPass, QuotaStanding};
 pub use ring::{Access, AccessDenied, KeyRing};
-pub use scope::{KeyScope, SubjectScope};
 pub use storage::{StorageMeter, StoredBytes, add, retraction_account};

@@ -1,9 +1,9 @@
 //! What a request may know of the database as a whole: its own rights, and when things changed.
 
 use super::guard::{GuardedDatabase, NOBODY};
-use super::scope::{KeyScope, SubjectScope};
 use crate::database::{AnswerPage, Feed, FeedPlan, FeedStart, QueryPlan};
 use crate::problem::RequestFault;
+use api_types::access::{KeyScope, SubjectScope};
 use model::lens::Rule;
 use model::record::{Predicate, Subject};
 use model::{AgentId, Question};

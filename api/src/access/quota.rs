@@ -5,16 +5,14 @@
 //! gets the same limit through one node as through all. A node that is cut off from most others
 //! grants only its share.
 
-use super::key::KeyId;
 use super::storage::StorageMeter;
 use crate::places::ClientNetwork;
+use api_types::access::{KeyId, KeyLimits};
 use model::AgentId;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use utoipa::ToSchema;
 
 /// How long another node's usage report is valid.
 const REPORT_TTL: Duration = Duration::from_secs(5);
@@ -26,40 +24,6 @@ const IDLE_AFTER: Duration = Duration::from_secs(60);
 const REFUSED_MAX: u32 = 100;
 /// It is answered with 429 for so long. If the next request is refused, too, it goes on.
 const CLOSED_FOR: Duration = Duration::from_secs(10);
-
-/// A client's usage limits. An omitted limit does not apply.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct KeyLimits {
-    /// Requests per second.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(minimum = 1, nullable = false)]
-    pub requests: Option<u64>,
-    /// Bytes per second, sent and received.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(minimum = 65536, nullable = false)]
-    pub bytes: Option<u64>,
-    /// Total time spent answering the client's requests, in milliseconds per second.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(minimum = 1, nullable = false)]
-    pub time_ms: Option<u64>,
-    /// Concurrent requests at one node, including feeds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(minimum = 1, nullable = false)]
-    pub parallel: Option<u64>,
-    /// Total bytes of new records that the client may store.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(minimum = 1, nullable = false)]
-    pub storage_bytes: Option<u64>,
-    /// Records per second for each agent that signs under this key. A record counts against its
-    /// first author.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(minimum = 1, nullable = false)]
-    pub agent_records: Option<u64>,
-    /// Bytes of records per second for each such agent.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(minimum = 65536, nullable = false)]
-    pub agent_bytes: Option<u64>,
-}
 
 /// What was used: in a second, or in all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -214,28 +178,6 @@ impl QuotaUse {
     }
 }
 
-impl KeyLimits {
-    /// Whether it limits nothing.
-    pub fn is_empty(&self) -> bool {
-        *self == Self::default()
-    }
-
-    /// As many as fill the time.
-    fn turns(&self) -> Option<Arc<Semaphore>> {
-        let seconds = self.time_ms?.div_ceil(1_000).max(1);
-        let turns = usize::try_from(seconds).unwrap_or(Semaphore::MAX_PERMITS);
-        Some(Arc::new(Semaphore::new(turns.min(Semaphore::MAX_PERMITS))))
-    }
-
-    fn rates(&self) -> [(QuotaLimit, Option<u64>); 3] {
-        [
-            (QuotaLimit::Requests, self.requests),
-            (QuotaLimit::Bytes, self.bytes),
-            (QuotaLimit::TimeMs, self.time_ms),
-        ]
-    }
-}
-
 impl QuotaMeter {
     fn state(&self) -> MutexGuard<'_, MeterState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
@@ -263,7 +205,7 @@ impl QuotaMeter {
             });
         if account.time_ms != limits.time_ms {
             account.time_ms = limits.time_ms;
-            account.turns = limits.turns();
+            account.turns = turns(limits);
         }
         account.refill(&grants, now);
         if let Some(exceeded) = account.exceeded(limits, &grants, now) {
@@ -371,14 +313,14 @@ impl MeterState {
     /// How much of each limit this node grants in a second.
     fn grants(&self, holder: &QuotaHolder, limits: &KeyLimits, now: Duration) -> [Option<f64>; 3] {
         let Some(id) = holder.id() else {
-            return limits.rates().map(|(_, limit)| Some(limit? as f64));
+            return rates(limits).map(|(_, limit)| Some(limit? as f64));
         };
         let elsewhere = self.elsewhere.get(&id).copied().unwrap_or_default();
         let reports = self.reports.values();
         let reachable = reports.filter(|(at, _)| now < *at + REPORT_TTL).count() + 1;
         let is_cut_off = reachable * 2 <= self.nodes;
         let mut elsewhere = elsewhere.amounts().into_iter();
-        limits.rates().map(|(_, limit)| {
+        rates(limits).map(|(_, limit)| {
             let limit = limit? as f64;
             let used = elsewhere.next().unwrap_or_default();
             let share = limit / self.nodes.max(1) as f64;
@@ -453,7 +395,7 @@ impl QuotaAccount {
         if let Some(most) = limits.parallel.filter(|most| self.under_way >= *most) {
             return refuse(QuotaLimit::Parallel, (most, 1));
         }
-        let rates = limits.rates().into_iter().zip(self.left).zip(grants);
+        let rates = rates(limits).into_iter().zip(self.left).zip(grants);
         for (((limit, most), left), grant) in rates {
             if let (Some(most), Some(grant)) = (most, grant)
                 && left < 1.0
@@ -569,6 +511,21 @@ fn room(grant: f64) -> f64 {
 )]
 fn whole(amount: f64) -> u64 {
     amount as u64
+}
+
+/// As many turns as fill the time.
+fn turns(limits: &KeyLimits) -> Option<Arc<Semaphore>> {
+    let seconds = limits.time_ms?.div_ceil(1_000).max(1);
+    let turns = usize::try_from(seconds).unwrap_or(Semaphore::MAX_PERMITS);
+    Some(Arc::new(Semaphore::new(turns.min(Semaphore::MAX_PERMITS))))
+}
+
+fn rates(limits: &KeyLimits) -> [(QuotaLimit, Option<u64>); 3] {
+    [
+        (QuotaLimit::Requests, limits.requests),
+        (QuotaLimit::Bytes, limits.bytes),
+        (QuotaLimit::TimeMs, limits.time_ms),
+    ]
 }
 
 #[cfg(test)]

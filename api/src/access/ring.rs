@@ -1,8 +1,8 @@
 //! A node's copy of the cluster's keys, and the lookup of a request's key.
 
-use super::key::{AccessToken, ClientKey, KeyId, MachineToken};
-use super::quota::KeyLimits;
-use super::scope::{KeyScope, SubjectScope};
+use api_types::access::{
+    AccessToken, ClientKey, KeyId, KeyLimits, KeyScope, MachineToken, SubjectScope,
+};
 use model::AgentId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -320,8 +320,8 @@ impl Access {
 
 #[cfg(test)]
 mod tests {
-    use super::super::NewKey;
     use super::*;
+    use api_types::access::NewKey;
 
     const SECRET: [u8; 32] = [5; 32];
 

@@ -9,11 +9,10 @@
 //! A key may also read the sources of the agents that belong to it.
 
 use super::guard::GuardedDatabase;
-use super::key::KeyId;
 use super::ring::KeyGrant;
-use super::scope::SubjectScope;
 use crate::database::{ClaimFilter, CountPlan, QueryPlan, QuestionSelection, ValidAt};
 use crate::problem::RequestFault;
+use api_types::access::{KeyId, SubjectScope};
 use model::lens::Rule;
 use model::record::Subject;
 use model::search::{ClaimSearch, CountedField};

@@ -3,7 +3,7 @@
 //! Each node counts the writes that it takes, and periodically gets the cluster's totals from the
 //! control plane. So a client may exceed its limit once, by a few seconds of writes.
 
-use super::key::KeyId;
+use api_types::access::KeyId;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

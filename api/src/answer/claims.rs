@@ -1,10 +1,10 @@
 //! Claims as readers see them, with the numbers behind the decision.
 
-use super::shape::{
-    Claim, ClaimObject, Conflict, Constraint, Decimal, Excluded, Position, Tier, Votes, Word,
-};
 use super::{explain, values};
 use crate::database::{AnswerDetail, ClaimView, ClaimWindow, ResolvedQuestion};
+use api_types::answer::{
+    Claim, ClaimObject, Conflict, Constraint, Decimal, Excluded, Position, Tier, Votes, Word,
+};
 use model::comparison::{UNIT_META_KEY, unit_in_force};
 use model::lens::{self, ClaimAppraisal, Rule, ValueSummary, VotePoll, WinnerSupport, clamped};
 use model::{AgentId, RecordId};

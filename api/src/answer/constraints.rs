@@ -1,9 +1,9 @@
 //! The rules for a context, from the answers to several questions.
 
 use super::claims::NumberedClaims;
-use super::shape::{Binding, Constraints, ConstraintsAnswer, Unbinding};
 use crate::database::{AnswerDetail, AnswerPage, ResolvedQuestion};
 use crate::query::{self, CONSTRAINTS_LENS};
+use api_types::answer::{Binding, Constraints, ConstraintsAnswer, Unbinding};
 use model::lens::{ClaimValue, LensOutcome};
 use model::record::{SourceClass, Subject};
 

@@ -3,8 +3,8 @@
 //! Programs should read the code word beside the sentence, which may change with any release.
 
 use super::claims::NumberedClaims;
-use super::shape::Decimal;
 use super::values;
+use api_types::answer::Decimal;
 use model::RecordId;
 use model::comparison::unit_key;
 use model::lens::{

@@ -1,57 +1,33 @@
 //! An answer in short, and whether two answers say the same.
 
 use super::claims::{NumberedClaims, object};
-use super::{ClaimObject, Word, explain};
+use super::explain;
 use crate::database::{AnswerDetail, ClaimView, ResolvedQuestion};
+use api_types::answer::HeldAnswer;
 use model::comparison::UNIT_META_KEY;
 use model::lens::{LensOutcome, WinningClaim};
 use model::record::Assertion;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// The most values of a list that are shown.
 const VALUES_MAX: usize = 100;
 
-/// What holds on a question, and why.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct HeldAnswer {
-    /// The winner's value, then up to 99 beside it; empty if nothing holds.
-    pub values: Vec<ClaimObject>,
-    /// The unit of the winner's number.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, examples("kg"))]
-    pub unit: Option<String>,
-    /// The id of the winner.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub claim: Option<String>,
-    /// A human-readable explanation.
-    pub explanation: String,
-    /// How the claims differ: `spelling`, `near_numbers` or `substance`; omitted if they do not.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, nullable = false, examples("substance"))]
-    pub conflict_kind: Option<Word>,
-}
-
-impl HeldAnswer {
-    /// Of an answer by a lens that picks a winner; none if the question has no claim.
-    pub(crate) fn of(answer: Option<&ResolvedQuestion>) -> Self {
-        let claims = answer.map(|answer| NumberedClaims::of(answer, AnswerDetail::Brief));
-        let held = held(answer);
-        let winner = held.first().copied();
-        let values = held.iter().take(VALUES_MAX);
-        Self {
-            values: values.map(|it| object(&it.assertion.object)).collect(),
-            unit: (claims.zip(winner))
-                .and_then(|(claims, winner)| claims.unit(winner))
-                .map(str::to_owned),
-            claim: winner.map(|winner| winner.id.to_string()),
-            explanation: match claims {
-                Some(claims) => explain::decision(answer.and_then(decision), claims),
-                None => "Nothing is claimed.".to_owned(),
-            },
-            conflict_kind: claims.and_then(|claims| claims.conflict_kind()),
-        }
+/// What holds in an answer by a lens that picks a winner; none if the question has no claim.
+pub(crate) fn held_answer(answer: Option<&ResolvedQuestion>) -> HeldAnswer {
+    let claims = answer.map(|answer| NumberedClaims::of(answer, AnswerDetail::Brief));
+    let held = held(answer);
+    let winner = held.first().copied();
+    let values = held.iter().take(VALUES_MAX);
+    HeldAnswer {
+        values: values.map(|it| object(&it.assertion.object)).collect(),
+        unit: (claims.zip(winner))
+            .and_then(|(claims, winner)| claims.unit(winner))
+            .map(str::to_owned),
+        claim: winner.map(|winner| winner.id.to_string()),
+        explanation: match claims {
+            Some(claims) => explain::decision(answer.and_then(decision), claims),
+            None => "Nothing is claimed.".to_owned(),
+        },
+        conflict_kind: claims.and_then(|claims| claims.conflict_kind()),
     }
 }
 

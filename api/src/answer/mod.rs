@@ -1,36 +1,26 @@
-//! What a node answers to clients. Each type is written by the node, described in the OpenAPI
-//! document and read by the commands. A field that a released node does not send has a default.
-//!
-//! The functions here turn a lens's resolution into the answer to a query. Its `result` is a
-//! function of the page's answers alone; nothing of this node enters it.
+//! Turns a lens's resolution into the answer to a query. Its `result` is a function of the page's
+//! answers alone; nothing of this node enters it.
 
-mod aliases;
 mod claims;
 mod constraints;
 mod disputes;
 mod explain;
 mod held;
 mod past;
-mod predicates;
-mod receipt;
-mod search;
-pub(crate) mod shape;
-mod trace;
+mod printed;
 mod values;
 
-pub use aliases::*;
-pub use disputes::*;
-pub use held::*;
-pub use past::*;
-pub use predicates::*;
-pub use receipt::*;
-pub use search::*;
-pub use shape::*;
-pub use trace::*;
-pub use values::{AnswerSupport, ShownDecision, ShownReliability, ShownSpread, SupportedValue};
+pub(crate) use disputes::*;
+pub(crate) use held::*;
+pub(crate) use past::*;
+pub(crate) use printed::{PrintedAnswer, into_pieces};
 
 use crate::database::{self, AnswerDetail, AnswerPage, ClaimWindow, QueryPlan};
 use crate::query::{QueryCursor, QueryDigest};
+use api_types::answer::{
+    Abridged, Answer, Candidates, Conflict, Contested, Decided, Decimal, Excluded, Layered, Meta,
+    MoreClaims, QueryAnswer, QueryResult, Ruled, Unanswered,
+};
 use claims::NumberedClaims;
 pub(crate) use constraints::render as render_constraints;
 use model::Question;

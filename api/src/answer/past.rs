@@ -1,139 +1,20 @@
-//! The history of one answer, and the answers that changed between two times.
+//! Renders the claims in the history of an answer.
 
 use super::claims::{NumberedClaims, object};
-use super::{ClaimObject, HeldAnswer, PageMeta, Word};
 use crate::database::{AnswerDetail, ClaimView, ResolvedQuestion};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use api_types::answer::StepClaim;
 
-/// One page of the history of an answer.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct AnswerHistory {
-    /// The steps.
-    pub result: HistoryResult,
-    /// What names their claims, and where the history goes on.
-    pub meta: PageMeta,
-}
-
-/// Steps of a history.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct HistoryResult {
-    /// The latest first.
-    pub steps: Vec<HistoryStep>,
-}
-
-/// A moment at which a question got a statement or a retraction, or its answer changed.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct HistoryStep {
-    /// When that was accepted, `<ms>.<counter>`: a query with this `as_of` gives the answer.
-    #[schema(examples("1785000000000.0"))]
-    pub as_of: String,
-    /// Whether other values hold than just before.
-    pub changed: bool,
-    /// The answer from then on.
-    pub holds: HeldAnswer,
-    /// `claim`, `retraction`, or `other`: a vote, learning, a ruling, the end of a period.
-    #[schema(value_type = String, examples("claim"))]
-    pub cause: Word,
-    /// The first twenty claims that were made or retracted.
-    pub claims: Vec<StepClaim>,
-}
-
-/// A claim in a history.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct StepClaim {
-    /// The id of the claim.
-    pub id: String,
-    /// What it says.
-    pub object: ClaimObject,
-    /// The unit of a number.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, examples("kg"))]
-    pub unit: Option<String>,
-    /// Its authors, ascending.
-    pub authors: Vec<String>,
-    /// When they made it, by their own account, in milliseconds since the Unix epoch.
-    pub timestamp: u64,
-    /// The source that it cites.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub source_hash: Option<String>,
-}
-
-impl StepClaim {
-    /// One of the claims of an answer.
-    pub(crate) fn of(answer: &ResolvedQuestion, view: &ClaimView) -> Self {
-        let claim = &view.assertion;
-        let claims = NumberedClaims::of(answer, AnswerDetail::Brief);
-        let authors = claim.authors.as_slice().iter();
-        Self {
-            id: view.id.to_string(),
-            object: object(&claim.object),
-            unit: claims.unit(view).map(str::to_owned),
-            authors: authors.map(ToString::to_string).collect(),
-            timestamp: claim.timestamp.ms(),
-            source_hash: claim.source_hash.map(|id| id.to_string()),
-        }
+/// One of the claims of an answer.
+pub(crate) fn step_claim(answer: &ResolvedQuestion, view: &ClaimView) -> StepClaim {
+    let claim = &view.assertion;
+    let claims = NumberedClaims::of(answer, AnswerDetail::Brief);
+    let authors = claim.authors.as_slice().iter();
+    StepClaim {
+        id: view.id.to_string(),
+        object: object(&claim.object),
+        unit: claims.unit(view).map(str::to_owned),
+        authors: authors.map(ToString::to_string).collect(),
+        timestamp: claim.timestamp.ms(),
+        source_hash: claim.source_hash.map(|id| id.to_string()),
     }
-}
-
-/// One page of the answers that changed.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct AnswerChanges {
-    /// The changes.
-    pub result: ChangesResult,
-    /// Between which times, and where the list goes on.
-    pub meta: ChangesMeta,
-}
-
-/// Changed answers, and their number on this page.
-#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
-pub struct ChangesResult {
-    /// In the order of subject and predicate.
-    pub changes: Vec<ChangedAnswer>,
-    /// How many of each kind.
-    pub counts: ChangeCounts,
-    /// How many questions were compared for this page.
-    pub checked: u64,
-}
-
-/// How many answers changed in each way.
-#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
-pub struct ChangeCounts {
-    /// Nothing held before.
-    pub new: u64,
-    /// Other values hold.
-    pub changed: u64,
-    /// Nothing holds any more.
-    pub gone: u64,
-}
-
-/// An answer at two times.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct ChangedAnswer {
-    /// What the question is about.
-    pub subject: String,
-    /// The predicate.
-    pub predicate: String,
-    /// `new`, `changed` or `gone`.
-    #[schema(value_type = String, examples("changed"))]
-    pub kind: Word,
-    /// The answer as of `from`.
-    pub before: HeldAnswer,
-    /// The answer as of `to`.
-    pub after: HeldAnswer,
-}
-
-/// What stands beside a page of changes.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct ChangesMeta {
-    /// The earlier time, `<ms>.<counter>`.
-    pub from: String,
-    /// The later time.
-    pub to: String,
-    /// Where the next page begins; null on the last page. A page before that may be empty.
-    pub cursor: Option<String>,
-    /// True if a node has lost records, or if a search index lacks the latest claims.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub may_be_incomplete: bool,
 }

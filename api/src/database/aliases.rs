@@ -1,6 +1,6 @@
 //! Types of the list of aliases.
 
-use crate::access::SubjectScope;
+use api_types::access::SubjectScope;
 use model::RecordId;
 use model::record::{Predicate, Subject};
 

@@ -5,17 +5,9 @@
 
 mod aliases;
 mod audit;
-mod authorities;
-mod backup;
 mod change;
-mod cluster;
-mod erasure;
 mod feed;
-mod findings;
-mod learning;
 mod read;
-mod repair;
-mod reports;
 mod search;
 mod status;
 mod trace;
@@ -23,50 +15,32 @@ mod write;
 
 pub use aliases::{AliasPlan, AliasedNames, CountingAlias};
 pub use audit::{
-    AUDITED_IDS_MAX, AskedQuestion, AuditPage, AuditPlan, AuditPosition, AuditedAnswer,
-    AuditedQuestions, AuditedRequest, AuditedRequests, DigestedResult, PrintedIds, ResultDigest,
-    ServedRequest,
+    AskedQuestion, AuditPage, AuditPlan, AuditPosition, DigestedResult, ResultDigest, ServedRequest,
 };
-pub use authorities::{CurrentAuthorities, DatedRuling, OperatorRuling};
-pub use backup::BackupSummary;
-pub use change::{
-    ChangeError, ChangeReceipt, LoginError, MembershipChange, NodeName, NodeShare, PendingMoves,
-};
-pub use cluster::{
-    Addresses, Candidate, Cluster, ClusterSettings, Member, NodeFigures, NodeState, NodeView,
-    REPLICATION_FACTORS, Shortfall, Speaks, SurvivedFailures, Versions, ZONE_LAGS_S,
-};
-pub use erasure::{
-    FileCopies, RecordErasure, SubjectErasure, SubjectErasureOrder, SubjectErasureStatus,
-};
+pub use change::{ChangeError, LoginError};
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
-pub use findings::{NodeJudgement, ReportedFinding, ReportedSeverity, ServedHomes};
-pub use learning::{
-    LearningMode, LearningOrder, LearningReport, LearningStatus, ProposedTolerance, ReportedAuthor,
-};
 pub use read::{
     AbridgedQuestion, AnswerDetail, AnswerPage, ClaimFilter, ClaimView, ClaimWindow, Consistency,
     DamagedQuestion, DefinedPredicate, ExportPage, ExportPosition, PrintedAnswer, QueryPlan,
     QuestionSelection, ReadError, RecordError, RelayedAnswer, ResolvedQuestion, StoredEnvelope,
     ValidAt, VoteTarget, WholeList,
 };
-pub use repair::{
-    AcceptedLoss, AcceptedLosses, REPAIR_RATES, RepairPeer, RepairState, RepairStatus,
-    RepairSteering, RepairTotals,
-};
-pub use reports::{ClusterGlance, ClusterReport, NodeReport, NodeReports, StatusReport};
 pub use search::{CountPage, CountPlan, SearchPage, SearchPlan};
-pub use status::{
-    CompactionReport, HttpObservation, NodeGauges, NodeIdentity, NodeStatus, ReadinessPart,
-};
+pub use status::{HttpObservation, NodeIdentity};
 pub use trace::{GoldPage, HiddenAncestors, JudgingRecord, NamedEvidence, RecordTrace};
 pub use write::{
-    AckChange, AckLevel, AckScope, BackupCopies, DurableRecord, EraseError, ErasureOrder,
-    ErasureReceipt, SubmitError, SubmitOutcome, SubmitTerms, WriteReceipt,
+    BackupCopies, DurableRecord, EraseError, ErasureReceipt, SubmitError, SubmitOutcome,
+    SubmitTerms, WriteReceipt,
 };
 
-use crate::access::{
-    ClientKey, IssuedKey, KeyId, KeyRing, KeyUpdate, LoginTokens, NewKey, QuotaMeter, TokenIssuer,
+use crate::access::{KeyRing, QuotaMeter};
+use api_types::access::{ClientKey, IssuedKey, KeyId, KeyUpdate, LoginTokens, NewKey, TokenIssuer};
+use api_types::admin::{
+    AcceptedLoss, AckChange, AuditedRequest, BackupSummary, ChangeReceipt, Cluster,
+    CompactionReport, CurrentAuthorities, DatedRuling, ErasureOrder, FileCopies, LearningOrder,
+    LearningReport, MembershipChange, NodeGauges, NodeJudgement, NodeStatus, NodeView,
+    OperatorRuling, ReadinessPart, RepairStatus, RepairSteering, ReportedFinding, SubjectErasure,
+    SubjectErasureOrder, Versions,
 };
 use model::lens::Lens;
 use model::record::{Source, Subject};
@@ -142,7 +116,7 @@ pub trait Database: Send + Sync + 'static {
     /// predicates.
     fn predicates(
         &self,
-        on: crate::access::SubjectScope,
+        on: api_types::access::SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>>;
 
     /// Some of the aliases that count, in the order of their ids.

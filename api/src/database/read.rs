@@ -1,9 +1,10 @@
 //! Types of reads: requests, answers and errors.
 
 use super::ResultDigest;
-use crate::access::SubjectScope;
-use model::lens::Millionths;
-use model::lens::{HalfLife, Lens, LensSettings, LensTerms, RequestedComparison, Resolution, Rule};
+use api_types::access::SubjectScope;
+use model::lens::{
+    HalfLife, Lens, LensSettings, LensTerms, Millionths, RequestedComparison, Resolution, Rule,
+};
 use model::near::SimilarityQuery;
 use model::record::{Assertion, Lifecycle, Predicate, PredicateDefinition, SourceClass, Subject};
 use model::{AgentId, Envelope, Question, RecordId, Stamp, Timestamp};

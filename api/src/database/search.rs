@@ -1,6 +1,6 @@
 //! Types of searches: by words, and by properties that claims share.
 
-use crate::access::SubjectScope;
+use api_types::access::SubjectScope;
 use model::Stamp;
 use model::search::{ClaimSearch, CountedField, FoundClaim, SearchWeights};
 use std::num::NonZeroUsize;

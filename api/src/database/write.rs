@@ -1,9 +1,9 @@
 //! Types of writes: requests, answers and errors.
 
 use crate::access::QuotaExceeded;
+use api_types::admin::{AckLevel, AckScope};
+use api_types::answer::Receipt;
 use model::{InputRefusal, RecordId, Stamp};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// How a batch is to be taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -12,69 +12,6 @@ pub struct SubmitTerms {
     pub ack: AckLevel,
     /// Verify and look up, but store nothing.
     pub dry_run: bool,
-}
-
-/// How many different nodes must have synced a record before it is acknowledged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub enum AckLevel {
-    /// As the cluster's settings say.
-    #[default]
-    Default,
-    /// One.
-    One,
-    /// Every copy that the cluster keeps.
-    All,
-    /// As many as by default, in two zones.
-    Zones,
-    /// As many as by default, in the own zone where it has as many nodes.
-    Local,
-}
-
-/// Where the copies of an acknowledged record are. `zones`: in two zones at least. `local`: in one
-/// zone, which refuses writes unless a second has them within `zone_lag_max_s`. `nodes`: anywhere.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum AckScope {
-    /// On the nodes that answered first, as in releases without this setting.
-    #[default]
-    Nodes,
-    /// In two zones at least.
-    Zones,
-    /// In one zone, and soon in a second.
-    Local,
-}
-
-/// The settings of acknowledgements that are to change.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct AckChange {
-    /// Where the copies must be.
-    pub scope: Option<AckScope>,
-    /// How many nodes must have synced.
-    pub copies: Option<u8>,
-    /// How long a record may be in one zone alone, in seconds.
-    pub zone_lag_max_s: Option<u16>,
-}
-
-impl AckLevel {
-    /// All of them.
-    pub const ALL: [Self; 5] = [
-        Self::Default,
-        Self::One,
-        Self::All,
-        Self::Zones,
-        Self::Local,
-    ];
-
-    /// The word that stands for it in a query string and in metrics.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Default => "default",
-            Self::One => "1",
-            Self::All => "all",
-            Self::Zones => "zones",
-            Self::Local => "local",
-        }
-    }
 }
 
 /// The answer to an envelope that was taken.
@@ -194,15 +131,6 @@ pub enum ErasureReceipt {
     },
 }
 
-/// What is to be erased.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ErasureOrder {
-    /// The id of the record.
-    pub id: RecordId,
-    /// Whether backups are rewritten without it.
-    pub backups: bool,
-}
-
 /// Which backups may still hold the body of an erased record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BackupCopies {
@@ -222,4 +150,24 @@ pub enum EraseError {
     /// As for a write that is not taken.
     #[error(transparent)]
     Submit(#[from] SubmitError),
+}
+
+impl From<WriteReceipt> for Receipt {
+    fn from(receipt: WriteReceipt) -> Self {
+        let (status, durable) = match receipt.outcome {
+            SubmitOutcome::Created(durable) => ("created", Some(durable)),
+            SubmitOutcome::Exists(durable) => ("exists", Some(durable)),
+            SubmitOutcome::WouldCreate => ("would_create", None),
+        };
+        Self {
+            id: receipt.id.to_string(),
+            status: status.into(),
+            copies: durable.map_or(0, |durable| durable.copies),
+            ack: durable.and_then(|durable| durable.scope),
+            received_at: durable.map(|durable| durable.received_at.to_string()),
+            target_known: receipt.target_known,
+            effect: None,
+            signed_by: Vec::new(),
+        }
+    }
 }

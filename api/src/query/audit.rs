@@ -1,9 +1,11 @@
 //! The parameters of an audit, and questions in one form.
 
-use super::{QueryParameters, limit, time};
+use super::{QueryParameters, limit};
 use crate::database::{AuditPlan, AuditPosition};
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
+use api_types::request::push_encoded;
+use api_types::time;
 use model::{RecordId, RefusalCode, Stamp};
 use std::borrow::Cow;
 use utoipa::IntoParams;
@@ -134,24 +136,6 @@ pub(crate) fn asked_again(
     match super::without_words(&text) {
         Cow::Borrowed(_) => text,
         Cow::Owned(redacted) => redacted,
-    }
-}
-
-/// Percent-encodes everything that has a meaning in a query string.
-pub(crate) fn encoded(text: &str) -> String {
-    let mut encoded = String::with_capacity(text.len());
-    push_encoded(text, &mut encoded);
-    encoded
-}
-
-fn push_encoded(text: &str, out: &mut String) {
-    for byte in text.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' | b'/' | b':' => {
-                out.push(char::from(byte));
-            }
-            _ => out.push_str(&format!("%{byte:02X}")),
-        }
     }
 }
 

@@ -1,8 +1,9 @@
 //! From the parameters of a feed to a [`FeedPlan`].
 
-use super::{QueryParameters, describe, filter, selection, time};
+use super::{QueryParameters, describe, filter, selection};
 use crate::database::{FeedPlan, FeedStart};
 use crate::problem::RequestFault;
+use api_types::time;
 use model::{RefusalCode, Stamp};
 use utoipa::IntoParams;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};

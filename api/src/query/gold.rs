@@ -1,8 +1,9 @@
 //! The parameters of a page of gold standards.
 
-use super::{QueryParameters, limit, time};
+use super::{QueryParameters, limit};
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
+use api_types::time;
 use model::{AgentId, RefusalCode, Stamp};
 use utoipa::IntoParams;
 

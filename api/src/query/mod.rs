@@ -15,12 +15,9 @@ mod parameters;
 mod past;
 mod redaction;
 mod search;
-pub(crate) mod time;
 
 pub(crate) use aliases::{AliasesQuery, aliases};
-pub(crate) use audit::{
-    AuditQuery, AuditedRequestsQuery, asked_again, audit, audited_requests, encoded,
-};
+pub(crate) use audit::{AuditQuery, AuditedRequestsQuery, asked_again, audit, audited_requests};
 pub(crate) use constraints::{Binding, CONSTRAINTS_LENS, ConstraintsRequest, constraints};
 pub(crate) use cursor::{QueryCursor, QueryDigest, RankedCursor, SearchCursor};
 pub(crate) use describe::{
@@ -32,15 +29,16 @@ pub(crate) use feed::{FeedQuery, feed};
 pub(crate) use gold::{GoldQuery, curator, gold};
 pub(crate) use parameters::{QueryParameters, refuse};
 pub(crate) use past::{ChangesRequest, changes, history};
-pub use redaction::{HIDDEN, named_subjects, without_words};
+pub use redaction::{named_subjects, without_words};
 pub(crate) use search::{SearchRequest, count, search};
 
-use crate::access::SubjectScope;
 use crate::database::{
     AnswerDetail, ClaimFilter, ClaimWindow, Consistency, QueryPlan, QuestionSelection, ValidAt,
 };
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
+use api_types::access::SubjectScope;
+use api_types::time;
 use model::comparison::{ConflictKind, Tolerance};
 use model::id::VisualHash;
 use model::lens::{ConflictVerdict, HalfLife, Lens, RequestedComparison, Rule, is_exact};

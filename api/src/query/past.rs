@@ -3,10 +3,11 @@
 use super::describe::{self, ChangesQuery, HistoryQuery};
 use super::{
     QueryCursor, QueryDigest, QueryParameters, filter, limit_within, named_lens, plan, refuse,
-    selection, time,
+    selection,
 };
 use crate::database::QueryPlan;
 use crate::problem::RequestFault;
+use api_types::time;
 use model::{Question, RecordId, RefusalCode, Stamp};
 use std::num::NonZeroUsize;
 

@@ -5,10 +5,9 @@
 
 use super::cursor::QueryCursor;
 use super::parameters::decoded;
+use api_types::admin::HIDDEN;
 use std::borrow::Cow;
 
-/// Stands for what is not kept.
-pub const HIDDEN: &str = "*";
 /// The routes that take words.
 const SEARCHES: [&str; 2] = ["/v1/search", "/v1/terms"];
 /// Their parameters that hold no value of a claim. One that is not listed is hidden.

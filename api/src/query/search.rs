@@ -2,12 +2,13 @@
 
 use super::{
     CountQuery, QueryDigest, QueryParameters, SearchCursor, SearchQuery, describe, follows_aliases,
-    limit, named_lens, near, plan, refuse, time,
+    limit, named_lens, near, plan, refuse,
 };
-use crate::access::SubjectScope;
 use crate::database::{CountPlan, QueryPlan, SearchPlan};
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
+use api_types::access::SubjectScope;
+use api_types::time;
 use dates::ReadDay;
 use model::record::{Predicate, Subject};
 use model::search::{ClaimSearch, CountedField, SubjectPart};

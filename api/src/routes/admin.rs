@@ -5,14 +5,14 @@ use super::describe::{
     AdminProblems, BackupProblems, ChangeProblems, EraseProblems, SteeringProblems,
 };
 use super::{App, DescribedRoutes};
-use crate::database::{
-    AcceptedLosses, AckChange, BackupCopies, BackupSummary, ChangeReceipt, ClusterGlance,
-    ClusterReport, ClusterSettings, CompactionReport, CurrentAuthorities, DatedRuling,
-    ErasureReceipt, FileCopies, NodeJudgement, NodeReports, OperatorRuling, RecordErasure,
-    RepairStatus, RepairSteering, StatusReport,
-};
-use crate::json::{ChangeRequest, ErasureRequest, RulingRequest, SettingsChange};
+use crate::database::{BackupCopies, ErasureReceipt};
 use crate::problem::RequestFault;
+use api_types::admin::{
+    AcceptedLosses, AckChange, BackupSummary, ChangeReceipt, ClusterGlance, ClusterReport,
+    ClusterSettings, CompactionReport, CurrentAuthorities, DatedRuling, FileCopies, NodeJudgement,
+    NodeReports, OperatorRuling, RecordErasure, RepairStatus, RepairSteering, StatusReport,
+};
+use api_types::request::{ChangeRequest, ErasureRequest, RulingRequest, SettingsChange};
 use axum::Json;
 use axum::body::Body;
 use axum::http::HeaderMap;

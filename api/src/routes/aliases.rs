@@ -2,10 +2,10 @@
 
 use super::App;
 use super::describe::QueryProblems;
-use crate::answer::{AliasShape, Aliases};
 use crate::database::{AliasedNames, CountingAlias};
 use crate::problem::RequestFault;
 use crate::query::{self, AliasesQuery};
+use api_types::answer::{AliasShape, Aliases};
 use axum::Json;
 use axum::extract::RawQuery;
 

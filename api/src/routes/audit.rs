@@ -5,16 +5,14 @@ use super::describe::ExportProblems;
 use super::reply;
 use super::served::Requester;
 use super::{App, DescribedRoutes};
-use crate::access::KeyScope;
-use crate::database::{
-    AUDITED_IDS_MAX, AnswerPage, AskedQuestion, AuditedQuestions, AuditedRequests, RelayedAnswer,
-    ResultDigest,
-};
+use crate::database::{AnswerPage, AskedQuestion, RelayedAnswer, ResultDigest};
 use crate::problem::RequestFault;
 use crate::query::{
     AuditQuery, AuditedRequestsQuery, QueryParameters, asked_again, audit as request,
     audited_requests as plan_of_requests,
 };
+use api_types::access::KeyScope;
+use api_types::admin::{AUDITED_IDS_MAX, AuditedQuestions, AuditedRequests};
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::RawQuery;

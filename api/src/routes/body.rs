@@ -1,8 +1,8 @@
 //! The body of a request, within its limits.
 
 use super::App;
-use crate::json::RequestBody;
 use crate::problem::RequestFault;
+use api_types::request::RequestBody;
 use axum::body::{Body, BodyDataStream, Bytes};
 use axum::http::{HeaderMap, header};
 use flate2::write::MultiGzDecoder;

@@ -10,10 +10,10 @@ use super::describe::{EnvelopeLines, LineResult, StreamParameters, StreamProblem
 use super::layers::RequestPermit;
 use super::results::{self, LineResults, ResultStart};
 use crate::database::{SubmitError, SubmitTerms, WriteReceipt};
-use crate::json::parse_envelope;
 use crate::problem::{Problem, RequestFault};
 use crate::query::QueryParameters;
 use crate::settings::ApiSettings;
+use api_types::json::parse_envelope;
 use axum::Extension;
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;

@@ -4,19 +4,18 @@
 use super::agent_names::KnownAgents;
 use super::served::NotedRequest;
 use super::source_names::KnownSources;
-use crate::access::{
-    Access, AccessDenied, GuardedDatabase, IssuedKey, LoginTokens, QuotaMeter, TokenIssuer,
-};
-use crate::answer::{NamedSource, PageMeta};
+use crate::access::{Access, AccessDenied, GuardedDatabase, QuotaMeter};
 use crate::database::{
-    Database, HttpObservation, NodeIdentity, ServedRequest, SubmitError, SubmitTerms, Versions,
-    WriteReceipt,
+    Database, HttpObservation, NodeIdentity, ServedRequest, SubmitError, SubmitTerms, WriteReceipt,
 };
 use crate::places::SharedPlaces;
 use crate::problem::RequestFault;
 use crate::query::QueryParameters;
 use crate::settings::ApiSettings;
 use crate::survey::DisputeSurveys;
+use api_types::access::{IssuedKey, LoginTokens, TokenIssuer};
+use api_types::admin::Versions;
+use api_types::answer::{NamedSource, PageMeta};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
@@ -168,7 +167,7 @@ impl HandlerState {
 
     /// The header that marks an answer without a `meta` object while records are lost.
     pub(crate) fn loss_header(&self) -> AppendHeaders<Option<(&'static str, &'static str)>> {
-        let header = (crate::MAY_BE_INCOMPLETE, "true");
+        let header = (api_types::MAY_BE_INCOMPLETE, "true");
         AppendHeaders(self.has_lost_records().then_some(header))
     }
 

@@ -4,33 +4,19 @@
 //! Finding the effect costs a read of the record's target, so it is reported only on request.
 
 use super::App;
-use crate::access::{GuardedDatabase, SubjectScope};
-use crate::answer::{ReplacedClaim, WriteEffect};
+use crate::access::GuardedDatabase;
 use crate::database::{
     AnswerPage, ClaimView, Consistency, QueryPlan, RecordTrace, ResolvedQuestion, SubmitError,
 };
 use crate::problem::RequestFault;
+use api_types::access::SubjectScope;
+use api_types::answer::{ReplacedClaim, WriteEffect};
 use model::lens::{DECISION_META_KEY, ExclusionReason, LensOutcome, Rule};
 use model::record::{Object, Retraction};
 use model::{AgentId, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Vote};
 
 /// The most claims that are listed as replaced.
 const REPLACED_MAX: usize = 20;
-
-impl WriteEffect {
-    fn of(counts: bool, explanation: impl Into<String>) -> Self {
-        Self {
-            counts,
-            explanation: explanation.into(),
-            replaces: Vec::new(),
-            by_curator: None,
-        }
-    }
-
-    fn none(because: impl std::fmt::Display) -> Self {
-        Self::of(false, format!("Recorded, without effect: {because}."))
-    }
-}
 
 /// What came of `envelope`, which was taken as `id`; nothing if that cannot be found out now.
 pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Option<WriteEffect> {

@@ -2,11 +2,11 @@
 
 use super::describe::EraseProblems;
 use super::{App, body};
-use crate::access::KeyScope;
-use crate::database::SubjectErasure;
-use crate::json::{RequestBody as _, SubjectErasureRequest};
 use crate::problem::RequestFault;
-use crate::query::HIDDEN;
+use api_types::access::KeyScope;
+use api_types::admin::HIDDEN;
+use api_types::admin::SubjectErasure;
+use api_types::request::{RequestBody as _, SubjectErasureRequest};
 use axum::Json;
 use axum::body::Body;
 use axum::http::HeaderMap;

@@ -3,11 +3,10 @@
 use super::body;
 use super::describe::{AdminProblems, ChangeProblems};
 use super::{App, DescribedRoutes};
-use crate::access::{
-    ClientKey, IssuedKey, KeyId, KeyList, KeyScope, ListedKey, NewKey, StorageMeter,
-};
-use crate::json::{KeyChange, KeyRevocation, KeyRotation, NewKeyRequest};
+use crate::access::StorageMeter;
 use crate::problem::RequestFault;
+use api_types::access::{ClientKey, IssuedKey, KeyId, KeyList, KeyScope, ListedKey, NewKey};
+use api_types::request::{KeyChange, KeyRevocation, KeyRotation, NewKeyRequest};
 use axum::Json;
 use axum::body::Body;
 use axum::http::HeaderMap;
@@ -31,7 +30,7 @@ pub(crate) async fn keys(app: App) -> Result<Json<KeyList>, RequestFault> {
     let keys = app.database()?.keys()?.keys();
     let now = app.wall_ms();
     let meter = app.meter();
-    let shape = |key| ListedKey::of(key, &meter.storage, now);
+    let shape = |key| listed(key, &meter.storage, now);
     let keys = keys.into_iter().map(shape).collect();
     Ok(Json(KeyList { keys }))
 }
@@ -96,7 +95,7 @@ pub(crate) async fn update_key(
         database.update_key(other, update.clone()).await?;
     }
     let updated = database.update_key(id, update).await?.ok_or(NO_SUCH_KEY)?;
-    Ok(Json(ListedKey::of(updated, &app.meter().storage, now)))
+    Ok(Json(listed(updated, &app.meter().storage, now)))
 }
 
 /// Rotate a key: give it a new secret. Previous secrets remain valid for at most `grace_ms`.
@@ -159,7 +158,7 @@ pub(crate) async fn revoke_key(
     let now = app.wall_ms();
     let end = grace_ms.map(|grace| now.saturating_add(grace));
     let ended = database.end_key(id, end).await?.ok_or(NO_SUCH_KEY)?;
-    Ok(Json(ListedKey::of(ended, &app.meter().storage, now)))
+    Ok(Json(listed(ended, &app.meter().storage, now)))
 }
 
 const NO_SUCH_KEY: RequestFault = RequestFault::NotFound("there is no key with that id");
@@ -186,26 +185,24 @@ fn lasting(keys: &[ClientKey], family: Option<KeyId>, now_ms: u64) -> Vec<KeyId>
     related.filter_map(|key| KeyId::parse(&key.id)).collect()
 }
 
-impl ListedKey {
-    fn of(key: ClientKey, storage: &StorageMeter, now_ms: u64) -> Self {
-        let family = key.family().filter(|_| key.limits.storage_bytes.is_some());
-        let state = if key.revoked_at.is_some() {
-            "revoked"
-        } else if key.lasts(now_ms) {
-            "active"
-        } else {
-            "expired"
-        };
-        Self {
-            id: key.id,
-            name: key.name,
-            scopes: key.scopes,
-            limits: key.limits,
-            stored_bytes: family.map(|family| storage.stored(family)),
-            state: state.to_owned(),
-            created_at: key.created_at,
-            expires_at: key.expires_at,
-            revoked_at: key.revoked_at,
-        }
+fn listed(key: ClientKey, storage: &StorageMeter, now_ms: u64) -> ListedKey {
+    let family = key.family().filter(|_| key.limits.storage_bytes.is_some());
+    let state = if key.revoked_at.is_some() {
+        "revoked"
+    } else if key.lasts(now_ms) {
+        "active"
+    } else {
+        "expired"
+    };
+    ListedKey {
+        id: key.id,
+        name: key.name,
+        scopes: key.scopes,
+        limits: key.limits,
+        stored_bytes: family.map(|family| storage.stored(family)),
+        state: state.to_owned(),
+        created_at: key.created_at,
+        expires_at: key.expires_at,
+        revoked_at: key.revoked_at,
     }
 }

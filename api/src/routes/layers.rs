@@ -87,7 +87,7 @@ pub(crate) async fn front(
         cors::allow(origin, response.headers_mut());
     }
     if app.is_zone_cut_off() {
-        (response.headers_mut()).insert(crate::STALE, HeaderValue::from_static("true"));
+        (response.headers_mut()).insert(api_types::STALE, HeaderValue::from_static("true"));
     }
     let seconds = app.monotonic().saturating_sub(before).as_secs_f64();
     let route = matched.as_ref().map_or("unmatched", MatchedPath::as_str);

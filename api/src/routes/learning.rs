@@ -2,9 +2,9 @@
 
 use super::describe::ChangeProblems;
 use super::{App, agent_names, body};
-use crate::database::LearningReport;
-use crate::json::LearningRequest;
 use crate::problem::RequestFault;
+use api_types::admin::LearningReport;
+use api_types::request::LearningRequest;
 use axum::Json;
 use axum::body::Body;
 use axum::http::HeaderMap;

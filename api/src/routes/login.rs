@@ -3,9 +3,9 @@
 use super::App;
 use super::body::{self, JSON};
 use super::describe::{ChangeProblems, LoginProblems};
-use crate::access::{IssuedKey, LoginTokens, TokenIssuer};
-use crate::json::RequestBody as _;
 use crate::problem::RequestFault;
+use api_types::access::{IssuedKey, LoginTokens, TokenIssuer};
+use api_types::request::RequestBody as _;
 use axum::Json;
 use axum::body::Body;
 use axum::http::{HeaderMap, StatusCode};

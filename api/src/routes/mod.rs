@@ -14,7 +14,7 @@ mod console;
 mod context;
 mod cors;
 mod date;
-pub(crate) mod describe;
+mod describe;
 mod disputes;
 mod effect;
 mod erasure;
@@ -40,7 +40,6 @@ mod trace;
 mod write;
 
 pub(crate) use context::App;
-pub(crate) use describe::Hex64;
 pub use describe::openapi;
 
 use crate::database::Database;

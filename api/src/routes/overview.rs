@@ -3,10 +3,11 @@
 
 use super::describe::{AdminProblems, ExportProblems};
 use super::{App, DescribedRoutes, admin, keys};
-use crate::access::{ListedKey, OwnRights};
-use crate::database::{NodeGauges, NodeReport, RepairStatus, StatusReport};
+use crate::access::OwnRights;
 use crate::problem::RequestFault;
 use crate::query::{self, AccessQuery};
+use api_types::access::ListedKey;
+use api_types::admin::{NodeGauges, NodeReport, RepairStatus, StatusReport};
 use axum::Json;
 use axum::extract::RawQuery;
 use axum::http::HeaderMap;

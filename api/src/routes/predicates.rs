@@ -2,13 +2,14 @@
 
 use super::App;
 use super::describe::QueryProblems;
-use crate::access::{SubjectPrefix, SubjectScope};
-use crate::answer::{PredicateShape, Predicates};
 use crate::database::DefinedPredicate;
 use crate::problem::RequestFault;
 use crate::query::{self, QueryParameters};
+use api_types::access::SubjectScope;
+use api_types::answer::{PredicateShape, Predicates};
 use axum::Json;
 use axum::extract::RawQuery;
+use model::SubjectPrefix;
 use model::record::Subject;
 
 /// List the predicates that curators have defined.

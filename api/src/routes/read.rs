@@ -2,17 +2,20 @@
 
 use super::audit::{AnswerFacts, AuditedQuestion, noted};
 use super::body;
-use super::describe::{AnyEnvelope, LongQueryProblems, QueryProblems, RecordProblems};
+use super::describe::{LongQueryProblems, QueryProblems, RecordProblems};
 use super::served::Requester;
 use super::{App, DescribedRoutes};
-use crate::answer::{self, ConstraintsAnswer, QueryAnswer};
+use crate::answer;
 use crate::database::{AnswerPage, ClaimWindow, HttpObservation, QueryPlan, ResolvedQuestion};
-use crate::json::{envelope_json, parse_question};
 use crate::problem::RequestFault;
 use crate::query::{
     self, CONSTRAINTS_LENS, ConstraintsQuery, LensedQuery, Query, QueryBody, QueryParameters,
     SkepticQuery,
 };
+use api_types::answer::{ConstraintsAnswer, QueryAnswer};
+use api_types::json::envelope_json;
+use api_types::request::parse_question;
+use api_types::schema::AnyEnvelope;
 use axum::body::Body;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, RawQuery};
@@ -269,7 +272,7 @@ pub(crate) async fn resolve(
         who,
         &question,
         facts,
-        (answer.result.into_pieces(), &answer.meta),
+        (answer::into_pieces(answer.result), &answer.meta),
     )
 }
 

@@ -4,9 +4,10 @@
 //! stand beside it, and are kept for some seconds: a source may be erased.
 
 use super::looked_up::LookedUp;
-use crate::access::{GuardedDatabase, KeyId};
-use crate::answer::NamedSource;
+use crate::access::GuardedDatabase;
 use crate::database::Database;
+use api_types::access::KeyId;
+use api_types::answer::NamedSource;
 use memchr::memmem::Finder;
 use model::{AgentId, RecordId};
 use serde_json::Value;

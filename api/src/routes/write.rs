@@ -8,11 +8,12 @@ use super::describe::{
 };
 use super::effect::effect;
 use super::{App, DescribedRoutes, aliases, predicates, trace};
-use crate::answer::Receipt;
-use crate::database::{AckLevel, SubmitError, SubmitOutcome, SubmitTerms};
-use crate::json::parse_envelope;
+use crate::database::{SubmitError, SubmitOutcome, SubmitTerms};
 use crate::problem::RequestFault;
 use crate::query::QueryParameters;
+use api_types::admin::AckLevel;
+use api_types::answer::Receipt;
+use api_types::json::parse_envelope;
 use axum::Json;
 use axum::body::Body;
 use axum::extract::RawQuery;

@@ -2,9 +2,10 @@
 //! each period is judged by itself.
 
 use crate::access::GuardedDatabase;
-use crate::answer::{conflict_weight, shown_conflict};
+use crate::answer::shown_conflict;
 use crate::database::{QueryPlan, ResolvedQuestion, ValidAt};
 use crate::problem::RequestFault;
+use api_types::answer::conflict_weight;
 use model::comparison::ConflictKind;
 use model::lens::{ConflictVerdict, ExclusionReason, Lens, LensOutcome, Rule};
 use model::record::Assertion;

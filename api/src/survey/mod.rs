@@ -15,10 +15,11 @@ mod sides;
 pub(crate) use conflict::{WorstConflict, about};
 pub(crate) use ledger::{AuthorTally, Dispute, DisputeLedger};
 
-use crate::access::{GuardedDatabase, SubjectScope};
-use crate::answer::SurveyProgress;
+use crate::access::GuardedDatabase;
 use crate::database::{AnswerPage, QueryPlan, ResolvedQuestion, ValidAt, WholeList};
 use crate::problem::RequestFault;
+use api_types::access::SubjectScope;
+use api_types::answer::SurveyProgress;
 use futures_util::future::try_join_all;
 use model::lens::{LensSettings, Rule};
 use model::record::Subject;

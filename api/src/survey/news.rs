@@ -1,8 +1,9 @@
 //! What a survey has yet to take in of the records that the cluster accepted.
 
-use crate::access::{GuardedDatabase, SubjectScope};
+use crate::access::GuardedDatabase;
 use crate::database::{FeedItem, FeedRecord, FeedStart};
 use crate::problem::RequestFault;
+use api_types::access::SubjectScope;
 use model::record::Subject;
 use model::{RecordBody, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,17 +4,21 @@
 #![allow(dead_code, reason = "each test file uses its own part")]
 
 use api::Database;
-use api::access::{
-    ClientKey, IssuedKey, KeyId, KeyLimits, KeyRing, KeyScope, KeyUpdate, LoginTokens,
-    MachineToken, NewKey, QuotaMeter, SubjectPrefix, TokenIssuer,
-};
+use api::access::{KeyRing, QuotaMeter};
 use api::database::*;
+use api_types::access::{
+    ClientKey, IssuedKey, KeyId, KeyLimits, KeyScope, KeyUpdate, LoginTokens, MachineToken, NewKey,
+    TokenIssuer,
+};
+use api_types::admin::*;
 use model::acceptance::accept;
 use model::canonical::canonical_bytes;
 use model::lens::Lens;
 use model::record::{OpaqueKind as _, PredicateDefinition, Source, Subject};
 use model::search::FoundClaim;
-use model::{AgentId, Envelope, Home, RecordBody, RecordId, Signature, Stamp, StorageProof};
+use model::{
+    AgentId, Envelope, Home, RecordBody, RecordId, Signature, Stamp, StorageProof, SubjectPrefix,
+};
 use std::collections::{BTreeMap, VecDeque};
 use std::num::NonZeroU8;
 use std::sync::{Arc, LazyLock, Mutex};
@@ -274,7 +278,7 @@ impl Database for FakeDatabase {
 
     fn predicates(
         &self,
-        _: api::access::SubjectScope,
+        _: api_types::access::SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
         let records = self.records.lock().unwrap();
         let defined = records.iter().filter_map(|(id, envelope)| {

@@ -3,8 +3,8 @@
 
 use crate::fake::MACHINE;
 use crate::{TestHttp, TestReply, envelope_of, page};
-use api::access::{AccessToken, KeyId};
 use api::database::FeedItem;
+use api_types::access::{AccessToken, KeyId};
 use axum::Router;
 use axum::body::Body;
 use axum::http::Request;
@@ -288,7 +288,7 @@ async fn records_outside_a_prefix_appear_not_to_exist() {
     *http.fake.feed.lock().unwrap() = Some(VecDeque::from([vec![FeedItem::Cursor("c".into())]]));
     send("/v1/feed", &other, "").await;
     let feed = http.fake.feeds.lock().unwrap().remove(0);
-    let envelope = api::json::parse_envelope(claim.as_bytes(), None).unwrap();
+    let envelope = api_types::json::parse_envelope(claim.as_bytes(), None).unwrap();
     assert!(!feed.takes(envelope.body()));
 
     http.fake.plans.lock().unwrap().clear();

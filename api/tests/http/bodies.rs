@@ -1,12 +1,12 @@
 //! The types of unsigned requests and of answers to operators, as nodes and commands read them.
 
-use api::access::{KeyId, KeyLimits, KeyScope, LoginTokens, NewKey};
-use api::database::{
+use api_types::access::{KeyId, KeyLimits, KeyScope, LoginTokens, NewKey};
+use api_types::admin::{
     ClusterSettings, CurrentAuthorities, ErasureOrder, LearningMode, LearningStatus,
     MembershipChange, NodeName, NodeState, OperatorRuling, RepairState, RepairSteering,
     ReportedSeverity, SubjectErasureStatus,
 };
-use api::json::{
+use api_types::request::{
     ChangeRequest, ErasureRequest, KeyRevocation, KeyRotation, LearningRequest, NewKeyRequest,
     RequestBody, RulingRequest, SettingsChange, SubjectErasureRequest,
 };

@@ -3,7 +3,7 @@
 
 use crate::{TestHttp, TestReply, envelopes};
 use api::database::{FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
-use api::json::parse_envelope;
+use api_types::json::parse_envelope;
 use axum::body::Body;
 use axum::http::Request;
 use expect_test::expect_file;

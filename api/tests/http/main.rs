@@ -152,7 +152,7 @@ fn page() -> api::database::AnswerPage {
     let claims: Vec<ClaimView> = envelopes()
         .iter()
         .filter_map(|text| {
-            let envelope = api::json::parse_envelope(text.as_bytes(), None).unwrap();
+            let envelope = api_types::json::parse_envelope(text.as_bytes(), None).unwrap();
             Some(ClaimView {
                 likeness: None,
                 id: canonical::id_of(&canonical::canonical_bytes(envelope.body())),

@@ -1,9 +1,10 @@
 //! The admin listener: the cluster, its nodes, settings, changes and repair.
 
 use crate::TestHttp;
-use api::database::{
+use api::database::ReadError;
+use api_types::admin::{
     Addresses, Cluster, ClusterSettings, Member, NodeFigures, NodeState, NodeStatus, NodeView,
-    ReadError, RepairPeer, RepairState, Shortfall, Speaks,
+    RepairPeer, RepairState, Shortfall, Speaks,
 };
 use axum::body::Body;
 use axum::http::Request;

@@ -1,7 +1,7 @@
 //! Tests of the routes for load balancers, Prometheus and readers of the documentation.
 
 use crate::TestHttp;
-use api::database::ReadinessPart;
+use api_types::admin::ReadinessPart;
 use axum::body::Body;
 use axum::http::{Request, StatusCode};
 use expect_test::{expect, expect_file};

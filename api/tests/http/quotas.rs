@@ -2,7 +2,7 @@
 
 use crate::{TestHttp, TestReply, envelope_of, envelopes, page};
 use api::ApiSettings;
-use api::access::{AccessToken, KeyLimits};
+use api_types::access::{AccessToken, KeyLimits};
 use axum::body::Body;
 use axum::http::Request;
 use futures_util::StreamExt as _;
@@ -150,9 +150,10 @@ async fn a_key_at_its_storage_limit_retracts_within_a_bound() {
         let agent = model::AgentId(signer().verifying_key().to_bytes()).to_string();
         envelope["authors"] = json!([agent]);
         envelope["signatures"] = json!([{"agent_id": agent, "signature": "0".repeat(128)}]);
-        let unsigned = api::json::parse_envelope(envelope.to_string().as_bytes(), None).unwrap();
+        let unsigned =
+            api_types::json::parse_envelope(envelope.to_string().as_bytes(), None).unwrap();
         let record = model::acceptance::sign(unsigned.into_parts().0, &[signer()]).unwrap();
-        String::from_utf8(api::json::envelope_json(record.envelope())).unwrap()
+        String::from_utf8(api_types::json::envelope_json(record.envelope())).unwrap()
     };
     let mixed = [retraction(1), envelope_of("vote")];
     assert_eq!(client.store(path, &mixed).await, "created storage_exceeded");
@@ -235,7 +236,7 @@ async fn an_agent_has_bytes_of_its_own() {
     let client = LimitedClient::new(json!({"agent_bytes": 65_536})).await;
     let claim = envelope_of("assertion");
     let outcomes = client.store("/v1/records", &vec![claim.clone(); 400]).await;
-    let body = api::json::parse_envelope(claim.as_bytes(), None).unwrap();
+    let body = api_types::json::parse_envelope(claim.as_bytes(), None).unwrap();
     let bytes = model::canonical::canonical_bytes(body.body()).len();
     let fit = 65_536_usize.div_ceil(bytes + size_of_val(body.signatures()));
     assert_eq!(outcomes.matches("quota_exceeded").count(), 400 - fit);

@@ -1,8 +1,9 @@
 //! Tests of writing, erasing and exporting records, and of the response for each record.
 
 use crate::{TestHttp, envelope_of, envelopes};
+use api::ApiSettings;
 use api::database::SubmitError;
-use api::{AckLevel, ApiSettings};
+use api_types::admin::AckLevel;
 use axum::body::Body;
 use axum::http::Request;
 use futures_util::{StreamExt as _, stream};
@@ -33,7 +34,7 @@ async fn a_claim_is_created_once_and_exists_ever_after() {
         (read.status, read.header("stemedb-received-at")),
         (200, "1785000000000.0")
     );
-    let envelope = api::json::parse_envelope(read.text.as_bytes(), None).unwrap();
+    let envelope = api_types::json::parse_envelope(read.text.as_bytes(), None).unwrap();
     let id = acceptance::accept(envelope).unwrap().id().to_string();
     assert_eq!(created.json()["id"], id);
     assert_eq!(exists.json()["copies"], 1);
@@ -75,7 +76,9 @@ async fn a_record_of_each_kind_is_taken_where_its_kind_is_and_read_back_as_it_wa
     let http = TestHttp::new();
     for kind in RecordKind::ALL {
         let sent = envelope_of(kind.as_str());
-        let created = http.post(api::json::submit_path(kind), sent.clone()).await;
+        let created = http
+            .post(api_types::json::submit_path(kind), sent.clone())
+            .await;
         assert_eq!(created.status, 201, "{}: {}", kind.as_str(), created.text);
         let read: Value = http.get(created.header("location")).await.json();
         assert_eq!(read, serde_json::from_str::<Value>(&sent).unwrap());

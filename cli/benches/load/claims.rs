@@ -1,7 +1,7 @@
 //! Signed claims, printed before anything is measured: made ones in the shape of the advisories, or
 //! those of a file.
 
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use cli::cluster::bench::{hex_noise, text_claim};
 use ed25519_dalek::SigningKey;
 use model::canonical::{canonical_bytes, signing_message};

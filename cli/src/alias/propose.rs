@@ -9,7 +9,7 @@ use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::harmless;
 use crate::signing::options::SigningOptions;
-use api::answer::Answer;
+use api_types::answer::Answer;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -8,7 +8,7 @@ use crate::import::bulk::send_all;
 use crate::signing::key_folder::NamedKey;
 use crate::signing::options::post_for_effect;
 use crate::signing::{refused, signed_line, sole_author};
-use api::answer::Receipt;
+use api_types::answer::Receipt;
 use model::record::{
     Brief, OpaqueKind as _, Predicate, PredicateAlias, Retraction, Subject, SubjectPair,
 };

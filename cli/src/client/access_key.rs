@@ -4,7 +4,7 @@
 //! this to make the first key, and to get in after losing theirs.
 
 use crate::failure::CommandFailure;
-use api::access::AccessToken;
+use api_types::access::AccessToken;
 use node::identity::NodeSecret;
 use node::settings::GivenFlags;
 use std::net::IpAddr;

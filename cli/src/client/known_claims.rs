@@ -3,7 +3,7 @@
 use super::NodeClient;
 use super::whole_answer::whole_query;
 use crate::failure::CommandFailure;
-use api::answer::{Answer, Claim, QueryAnswer};
+use api_types::answer::{Answer, Claim, QueryAnswer};
 use intake::PERIOD_META_KEY;
 use model::{AgentId, RecordId, Timestamp};
 use node::text_input::composed;

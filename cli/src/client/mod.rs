@@ -398,10 +398,13 @@ pub(crate) fn in_turn(
 fn warn_if_marked(response: &Response<ureq::Body>) {
     static LOSS: Once = Once::new();
     static CUT_OFF: Once = Once::new();
-    if response.headers().contains_key(api::MAY_BE_INCOMPLETE) {
+    if response
+        .headers()
+        .contains_key(api_types::MAY_BE_INCOMPLETE)
+    {
         LOSS.call_once(|| tell(INCOMPLETE));
     }
-    if response.headers().contains_key(api::STALE) && response.status().is_success() {
+    if response.headers().contains_key(api_types::STALE) && response.status().is_success() {
         let warning = "Answers may be stale: this node's zone is cut off from the others.";
         CUT_OFF.call_once(|| tell(warning));
     }

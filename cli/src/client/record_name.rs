@@ -4,7 +4,7 @@ use super::NodeClient;
 use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::output::text::short;
-use api::answer::{SearchAnswer, Terms};
+use api_types::answer::{SearchAnswer, Terms};
 use model::RecordId;
 
 /// The least that names a record, in hex digits.

@@ -2,7 +2,7 @@
 
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
-use api::database::{ReadinessPart, ReportedFinding};
+use api_types::admin::{ReadinessPart, ReportedFinding};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

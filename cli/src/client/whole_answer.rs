@@ -6,7 +6,7 @@
 use crate::client::typed::understood;
 use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
-use api::answer::QueryAnswer;
+use api_types::answer::QueryAnswer;
 use serde_json::Value;
 
 /// The lists that come in parts.

@@ -5,8 +5,8 @@ use crate::client::NodeClient;
 use crate::client::typed::post;
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
-use api::database::{AckScope, ZONE_LAGS_S};
-use api::json::SettingsChange;
+use api_types::admin::{AckScope, ZONE_LAGS_S};
+use api_types::request::SettingsChange;
 use serde_json::Value;
 use std::num::NonZeroU8;
 

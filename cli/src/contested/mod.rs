@@ -18,7 +18,7 @@ use crate::query::survey::{ClaimTimeline, QuestionSurvey, SurveyedAnswer, are_al
 use crate::query::tables::{ShowOptions, show_column};
 use crate::query::{AliasTerms, ComparisonTerms};
 use crate::signing::key_folder::KeyFolder;
-use api::answer::{Answer, Conflict, Contested, Decimal, conflict_weight};
+use api_types::answer::{Answer, Conflict, Contested, Decimal, conflict_weight};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use comfy_table::{Cell, CellAlignment};

@@ -9,7 +9,7 @@ use crate::output::row_writer::{ColumnType, RowCell, RowColumn, RowWriter};
 use crate::query::labels::unit;
 use crate::query::rows::typed;
 use crate::query::tables::ShowOptions;
-use api::answer::Decimal;
+use api_types::answer::Decimal;
 use std::io;
 
 const COLUMNS: [(&str, ColumnType); 12] = [

@@ -5,7 +5,7 @@ use crate::client::NodeClient;
 use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::query::survey::QuestionSurvey;
-use api::answer::{ContestedList, ContestedResult};
+use api_types::answer::{ContestedList, ContestedResult};
 use node::text_input::composed;
 use std::collections::BTreeMap;
 

@@ -154,7 +154,7 @@ fn ask(client: &NodeClient, claim: &AcknowledgedClaim) -> ClaimAnswer {
     let parameters = [("subject", claim.subject.clone())];
     match client.get(&format!("/v1/records/{}", claim.id), &parameters) {
         Ok(reply) if reply.status == 200 => {
-            let read = api::json::parse_envelope(&reply.body, None);
+            let read = api_types::json::parse_envelope(&reply.body, None);
             let id =
                 read.map(|envelope| canonical::id_of(&canonical::canonical_bytes(envelope.body())));
             if id == Ok(claim.id) {

@@ -4,7 +4,7 @@ use crate::client::NodeClient;
 use crate::client::typed::get;
 use crate::failure::CommandFailure;
 use crate::stop::StopRequest;
-use api::database::{ClusterGlance, Shortfall, StatusReport};
+use api_types::admin::{ClusterGlance, Shortfall, StatusReport};
 use indicatif::ProgressBar;
 use node::clock::NodeClock;
 use std::time::Duration;

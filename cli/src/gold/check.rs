@@ -13,7 +13,7 @@ use crate::output::text::{harmless, short};
 use crate::signing::key_folder::NamedKey;
 use crate::signing::options::SigningOptions;
 use crate::signing::{refused, signed_line, sole_author};
-use api::answer::Answer;
+use api_types::answer::Answer;
 use model::comparison::{unit_key, unit_of_truth};
 use model::record::Outcome;
 use model::{AgentId, InputRefusal, RecordId, Timestamp};

@@ -17,7 +17,7 @@ use crate::output::text::{counted, grouped, harmless};
 use crate::signing::key_folder::NamedKey;
 use crate::signing::options::{SigningOptions, post_for_effect};
 use crate::signing::{refused, signed_line, sole_author};
-use api::answer::Receipt;
+use api_types::answer::Receipt;
 use model::comparison::UNIT_META_KEY;
 use model::lens::ClaimValue;
 use model::record::{Brief, GoldStandard, Predicate, Retraction};

@@ -4,7 +4,7 @@ use crate::client::NodeClient;
 use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::predicate::get_for_curator;
-use api::answer::{ClaimObject, Predicates, SignedRecord};
+use api_types::answer::{ClaimObject, Predicates, SignedRecord};
 use model::comparison::{Tolerance, ValueComparison};
 use model::{AgentId, RecordId, Timestamp};
 use serde::Deserialize;

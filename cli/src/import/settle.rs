@@ -14,7 +14,7 @@ use crate::client::known_claims::{AgentQuestion, ClaimState, KnownClaim};
 use crate::failure::CommandFailure;
 use crate::signing::key_folder::NamedKey;
 use crate::signing::{refused, signed_line, signed_retraction};
-use api::json::parse_envelope;
+use api_types::json::parse_envelope;
 use model::record::{Brief, Subject};
 use model::{AgentId, Assertion, RecordBody, RecordId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};

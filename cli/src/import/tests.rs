@@ -290,7 +290,7 @@ fn signed_claims_verify() {
         .0
         .unwrap();
     let line = lock(&node.played).lines.first().unwrap().clone();
-    let envelope = api::json::parse_envelope(line.as_bytes(), None).unwrap();
-    assert_eq!(api::json::envelope_json(&envelope), line.as_bytes());
+    let envelope = api_types::json::parse_envelope(line.as_bytes(), None).unwrap();
+    assert_eq!(api_types::json::envelope_json(&envelope), line.as_bytes());
     model::acceptance::accept(envelope).unwrap();
 }

@@ -2,8 +2,8 @@
 
 use crate::arguments::time_flags;
 use crate::failure::CommandFailure;
-use api::access::{KeyLimits, KeyScope, LimitKind, SubjectPrefix, SubjectScope};
-use model::AgentId;
+use api_types::access::{KeyLimits, KeyScope, LimitKind, SubjectScope};
+use model::{AgentId, SubjectPrefix};
 use node::settings::SettingKind;
 
 /// The kinds of rights, as flags and scopes name them.

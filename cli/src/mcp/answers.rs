@@ -8,7 +8,7 @@ use crate::output::escaping::printable;
 use crate::output::text::grouped;
 use crate::query::certainty;
 use crate::query::labels::{labelled, listed, other_periods};
-use api::answer::{Answer, Claim, Decided};
+use api_types::answer::{Answer, Claim, Decided};
 
 /// The most statements that are named as supporting: they must not push out those that oppose.
 const SUPPORTERS_MAX: usize = 10;
@@ -233,7 +233,7 @@ mod tests {
     use super::*;
     use crate::mcp::notes::{warnings, with_notes};
     use crate::query::samples::completed;
-    use api::answer::QueryAnswer;
+    use api_types::answer::QueryAnswer;
     use expect_test::expect;
     use serde_json::{Value, json};
     use std::collections::BTreeMap;

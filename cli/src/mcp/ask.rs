@@ -7,7 +7,7 @@ use super::notes::{warnings, with_notes};
 use crate::failure::CommandFailure;
 use crate::query::labels::other_periods;
 use crate::query::survey::counting;
-use api::answer::Answer;
+use api_types::answer::Answer;
 
 /// The most properties in one answer.
 const QUESTIONS_MAX: usize = 50;

@@ -5,7 +5,7 @@
 
 use super::size::cut;
 use crate::query::labels::with_stated_names;
-use api::answer::{Claim, NamedSource};
+use api_types::answer::{Claim, NamedSource};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -10,7 +10,7 @@ use crate::failure::CommandFailure;
 use crate::query::labels::{ClaimPeriod, time_parameter};
 use crate::query::reply;
 use crate::query::source_titles::SourceTitles;
-use api::answer::{Answer, Claim, Meta, QueryAnswer};
+use api_types::answer::{Answer, Claim, Meta, QueryAnswer};
 use model::Timestamp;
 use node::clock::NodeClock as _;
 use serde::de::DeserializeOwned;

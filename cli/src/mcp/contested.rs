@@ -12,7 +12,7 @@ use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::output::text::grouped;
 use crate::query::{AliasTerms, ComparisonTerms};
-use api::answer::Contested;
+use api_types::answer::Contested;
 use serde::Deserialize;
 
 /// The most questions in one answer.

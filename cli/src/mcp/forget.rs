@@ -12,7 +12,7 @@ use super::statements::{ClaimList, in_order, states};
 use crate::failure::CommandFailure;
 use crate::query::survey::counting;
 use crate::signing::signed_retraction;
-use api::answer::{Answer, Claim, QueryAnswer};
+use api_types::answer::{Answer, Claim, QueryAnswer};
 use model::RecordId;
 use model::lens::{ClaimValue, LensVersion};
 use model::record::{Brief, Object};

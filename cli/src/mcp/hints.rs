@@ -7,7 +7,7 @@
 use super::call::{RequestTerms, ToolCall, about};
 use super::similar::{self, NameLikeness, words};
 use crate::query::survey::counting;
-use api::answer::{Claim, SearchAnswer, SearchHit, Terms};
+use api_types::answer::{Claim, SearchAnswer, SearchHit, Terms};
 use std::collections::BTreeSet;
 
 /// The most questions that are read of one subject, and of one prefix.

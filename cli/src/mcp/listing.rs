@@ -6,7 +6,7 @@ use super::notes::{INCOMPLETE, INDEX_BEHIND, more, with_notes};
 use super::size::{BYTES_MAX, bounded, joined};
 use crate::client::typed::understood;
 use crate::failure::CommandFailure;
-use api::answer::Terms;
+use api_types::answer::Terms;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! The lines that follow an answer: how to go on, and how far it can be relied on.
 
 use crate::output::escaping::harmless;
-use api::answer::Meta;
+use api_types::answer::Meta;
 
 /// What an agent reads if a node has lost records.
 pub(super) const INCOMPLETE: &str = "This may be incomplete: the database has lost records.";

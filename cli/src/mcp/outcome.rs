@@ -5,7 +5,7 @@ use super::call::ToolCall;
 use super::size::MENTION_BYTES_MAX;
 use super::statements::{ClaimList, fate, in_order, states};
 use crate::query::survey::counting;
-use api::answer::{Answer, Claim};
+use api_types::answer::{Answer, Claim};
 use std::collections::BTreeSet;
 
 /// How the claims with the `new` ids came out, and what became of the agent's claims from `before`.

@@ -14,7 +14,7 @@ use super::statements::{
 };
 use crate::failure::CommandFailure;
 use crate::signing::{refused, signed_line, sole_author};
-use api::answer::{Answer, Claim};
+use api_types::answer::{Answer, Claim};
 use model::record::{Confidence, Lifecycle, Meta, Object, Predicate, Subject, Validity, Vector};
 use model::{Assertion, InputRefusal, Timestamp};
 use std::collections::BTreeSet;

@@ -10,7 +10,7 @@ use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::query::labels::ClaimPeriod;
 use crate::query::survey::counting;
-use api::answer::{Answer, SearchAnswer, SearchHit};
+use api_types::answer::{Answer, SearchAnswer, SearchHit};
 use model::search::ClaimSearch;
 use std::collections::BTreeSet;
 

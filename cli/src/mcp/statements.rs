@@ -3,7 +3,7 @@
 //! A list is one claim for each value, all with the same timestamp. `meta.position` orders them.
 
 use crate::query::{ClaimPlace, placed};
-use api::answer::{Answer, Claim, ClaimObject, Decided, Excluded};
+use api_types::answer::{Answer, Claim, ClaimObject, Decided, Excluded};
 use model::comparison::{ValueComparison, ValueGroups};
 use model::lens::ClaimValue;
 use std::cmp::Reverse;

@@ -11,8 +11,10 @@ use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{harmless, span};
 use crate::stop::StopRequest;
-use api::database::{ChangeReceipt, ClusterReport, NodeReport, NodeReports, NodeShare, NodeState};
-use api::json::{ChangeKind, ChangeRequest};
+use api_types::admin::{
+    ChangeReceipt, ClusterReport, NodeReport, NodeReports, NodeShare, NodeState,
+};
+use api_types::request::{ChangeKind, ChangeRequest};
 use comfy_table::{Cell, CellAlignment};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::time::Duration;

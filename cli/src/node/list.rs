@@ -2,7 +2,7 @@
 
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{grouped, harmless, span};
-use api::database::{Candidate, NodeReport, NodeState, Shortfall, Speaks};
+use api_types::admin::{Candidate, NodeReport, NodeState, Shortfall, Speaks};
 use comfy_table::{Cell, CellAlignment, Color, ColumnConstraint};
 use std::io;
 

@@ -8,7 +8,7 @@ use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{counted, grouped, harmless, span};
 use crate::output::watch::WatchOptions;
 use crate::stop::StopRequest;
-use api::database::{
+use api_types::admin::{
     AcceptedLoss, AcceptedLosses, ClusterReport, RepairPeer, RepairState, RepairStatus,
     RepairSteering, RepairTotals, StatusReport,
 };

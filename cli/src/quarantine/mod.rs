@@ -13,7 +13,7 @@ use crate::output::console::CommandConsole;
 use crate::output::text::{harmless, short};
 use crate::signing::key_folder::KeyFolder;
 use crate::signing::options::{SigningOptions, record_id, subject_of};
-use api::answer::{Judgement, TraceShape};
+use api_types::answer::{Judgement, TraceShape};
 use mark::{Curator, Mark};
 use model::record::Retraction;
 use model::{RecordId, Timestamp};

@@ -4,7 +4,7 @@
 //! wait for a person.
 
 use super::copies::{KnownTexts, TextSketch};
-use api::answer::{Answer, Claim, ClaimObject, QueryAnswer};
+use api_types::answer::{Answer, Claim, ClaimObject, QueryAnswer};
 use model::{RecordId, Stamp};
 use serde::Deserialize as _;
 use serde_json::Value;

@@ -4,7 +4,7 @@
 //! values are equal.
 
 use crate::output::text::{fraction, grouped, harmless, millionths, number, percent};
-use api::answer::{
+use api_types::answer::{
     Claim, ClaimObject, Decided, Decimal, ShownDecision, ShownReliability, ShownSpread,
     SupportedValue,
 };

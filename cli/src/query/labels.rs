@@ -2,7 +2,7 @@
 //! was claimed.
 
 use crate::output::text::{date, harmless};
-use api::answer::{Answer, Claim};
+use api_types::answer::{Answer, Claim};
 use intake::PERIOD_META_KEY;
 use model::Timestamp;
 use serde::{Deserialize, Serialize};

@@ -12,7 +12,7 @@ use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::output::row_writer::{RowFormat, RowWriter};
 use crate::signing::key_folder::KeyFolder;
-use api::answer::QueryAnswer;
+use api_types::answer::QueryAnswer;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 

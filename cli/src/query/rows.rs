@@ -8,7 +8,7 @@ use super::tables::{more_claims, tier_place};
 use crate::output::console::tell;
 use crate::output::row_writer::{ColumnType, RowCell, RowColumn, RowWriter};
 use crate::output::text::counted;
-use api::answer::{
+use api_types::answer::{
     Answer, Claim, ClaimObject, Conflict, Decided, Decimal, Meta, NamedSource, QueryAnswer,
 };
 use model::Timestamp;

@@ -4,7 +4,7 @@
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
 use crate::output::console::tell;
-use api::answer::NamedSource;
+use api_types::answer::NamedSource;
 use model::RecordId;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

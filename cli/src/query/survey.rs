@@ -10,7 +10,7 @@ use crate::client::whole_answer::whole;
 use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
 use crate::output::text::{counted, grouped, harmless};
-use api::answer::{Answer, Claim, Meta, NamedSource};
+use api_types::answer::{Answer, Claim, Meta, NamedSource};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

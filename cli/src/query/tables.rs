@@ -11,7 +11,7 @@ use crate::output::text::{
     ago, bar, date, fraction, grouped, harmless, millionths, number, percent, short,
 };
 use crate::show::constraints::RuleRow;
-use api::answer::{
+use api_types::answer::{
     Abridged, Answer, Claim, ClaimObject, Conflict, Decimal, Excluded, Layered, Meta, MoreClaims,
     NamedSource, Position, QueryAnswer, Unanswered, Votes,
 };

@@ -1,7 +1,7 @@
 //! Answers of a node, and what a person sees of them.
 
 use super::*;
-use api::answer::{ConstraintsAnswer, QueryAnswer};
+use api_types::answer::{ConstraintsAnswer, QueryAnswer};
 use model::Timestamp;
 
 fn shown(answer: &str, for_person: bool) -> String {

@@ -6,7 +6,7 @@ use super::decided::{
 use super::labels::labelled;
 use super::tables::{ShowOptions, alignment, show_column, tier};
 use crate::output::text::{fraction, grouped, millionths, percent};
-use api::answer::{Claim, ClaimObject, Decided, Decimal};
+use api_types::answer::{Claim, ClaimObject, Decided, Decimal};
 use comfy_table::{Attribute, Cell, CellAlignment, Color};
 use std::io;
 

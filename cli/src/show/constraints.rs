@@ -7,7 +7,7 @@ use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::harmless;
 use crate::query::tables::{ReadableAnswer, ShowOptions, alignment, show_column, tier};
-use api::answer::{Binding, Claim, Constraint, ConstraintsAnswer};
+use api_types::answer::{Binding, Claim, Constraint, ConstraintsAnswer};
 use comfy_table::{Cell, Color};
 use std::io;
 use std::path::Path;

@@ -9,7 +9,7 @@ use crate::output::text::{grouped, harmless};
 use crate::query::tables::warn_of_loss;
 use crate::search::ClaimTerms;
 use crate::signing::key_folder::KeyFolder;
-use api::answer::{CountedTerm, Terms};
+use api_types::answer::{CountedTerm, Terms};
 use clap::ValueEnum;
 use comfy_table::{Cell, CellAlignment};
 use std::cmp::Reverse;

@@ -14,7 +14,7 @@ use crate::query::survey::{ClaimTimeline, QuestionSurvey};
 use crate::query::tables::ShowOptions;
 use crate::query::{AliasTerms, ComparisonTerms};
 use crate::signing::key_folder::KeyFolder;
-use api::answer::{Answer, Claim, NamedSource};
+use api_types::answer::{Answer, Claim, NamedSource};
 use model::Timestamp;
 use node::text_input::composed;
 use std::collections::BTreeMap;

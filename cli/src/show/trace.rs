@@ -11,7 +11,7 @@ use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{date, harmless, short};
 use crate::signing::receipt;
-use api::answer::{Judgement, SignedRecord, TraceShape};
+use api_types::answer::{Judgement, SignedRecord, TraceShape};
 use model::{Home, Record, RecordBody, RecordId, acceptance};
 use node::serve::VerifyReport;
 use serde::Deserialize as _;
@@ -276,7 +276,7 @@ impl TraceCheck {
     fn record(&mut self, name: &str, entry: &SignedRecord) -> Option<Record> {
         let envelope = entry.envelope.to_string();
         let accepted =
-            api::json::parse_envelope(envelope.as_bytes(), None).and_then(acceptance::accept);
+            api_types::json::parse_envelope(envelope.as_bytes(), None).and_then(acceptance::accept);
         match accepted {
             Ok(record) => {
                 self.records += 1;

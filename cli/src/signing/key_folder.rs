@@ -7,7 +7,7 @@
 use super::sole_author;
 use crate::failure::CommandFailure;
 use crate::output::file::OutputFile;
-use api::access::{AccessToken, KeyId};
+use api_types::access::{AccessToken, KeyId};
 use cluster::membership::ClusterKey;
 use ed25519_dalek::SigningKey;
 use model::record::{Brief, Content, Source, SourceClass};

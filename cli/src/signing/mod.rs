@@ -32,7 +32,10 @@ pub(super) fn signed_line(
     key: &NamedKey,
 ) -> Result<(RecordId, Vec<u8>), InputRefusal> {
     let record = acceptance::sign(body, std::slice::from_ref(&key.secret))?;
-    Ok((record.id(), api::json::envelope_json(record.envelope())))
+    Ok((
+        record.id(),
+        api_types::json::envelope_json(record.envelope()),
+    ))
 }
 
 /// A retraction as one line of JSON, without the newline, and its id. `reason` is signed as it

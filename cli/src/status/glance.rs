@@ -6,7 +6,7 @@ use crate::node::list;
 use crate::node::list::shortfall;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{grouped, harmless};
-use api::database::{
+use api_types::admin::{
     ClusterGlance, NodeReport, ReportedFinding, ReportedSeverity, ServedHomes, StatusReport,
 };
 use serde_json::Value;

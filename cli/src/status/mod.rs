@@ -9,7 +9,7 @@ use crate::client::typed::{ReadyAnswer, understood};
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::output::watch::WatchOptions;
-use api::database::NodeReports;
+use api_types::admin::NodeReports;
 use glance::SeenCluster;
 use serde_json::{Value, json};
 

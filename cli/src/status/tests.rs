@@ -2,8 +2,7 @@
 
 use super::*;
 use crate::node::{list, whole_name};
-use api::database::{Candidate, ClusterReport};
-use api::database::{Member, NodeStatus, ReportedFinding};
+use api_types::admin::{Candidate, ClusterReport, Member, NodeStatus, ReportedFinding};
 use model::Timestamp;
 
 pub(crate) fn shown(print: impl FnOnce(&mut CommandConsole<'_>) -> std::io::Result<()>) -> String {

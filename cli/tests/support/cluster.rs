@@ -383,7 +383,7 @@ impl ProcessCluster {
     pub fn own_records(&self, node: usize) -> BTreeSet<String> {
         let lines = BufReader::new(self.clients[node].stream("/v1/records", &[]).unwrap()).lines();
         let id = |line: std::io::Result<String>| {
-            let envelope = api::json::parse_envelope(line.unwrap().as_bytes(), None).unwrap();
+            let envelope = api_types::json::parse_envelope(line.unwrap().as_bytes(), None).unwrap();
             model::canonical::id_of(&model::canonical::canonical_bytes(envelope.body())).to_string()
         };
         lines.map(id).collect()

@@ -6,8 +6,10 @@ use crate::consensus::entries::EntryChange;
 use crate::lock;
 use ::cluster::Millis;
 use ::cluster::control::ControlState;
-use api::access::{ClientKey, IssuedKey, JOB_NAME, KeyId, KeyRing, KeyScope, MachineToken, NewKey};
-use api::database::{ChangeError, OperatorRuling};
+use api::access::KeyRing;
+use api::database::ChangeError;
+use api_types::access::{ClientKey, IssuedKey, JOB_NAME, KeyId, KeyScope, MachineToken, NewKey};
+use api_types::admin::OperatorRuling;
 use model::{AgentId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -332,7 +334,7 @@ fn oldest_logins_are_forgotten_first_and_one_key_stays() {
         let new = NewKey {
             name: "x".to_owned(),
             scopes: Vec::new(),
-            limits: api::access::KeyLimits::default(),
+            limits: api_types::access::KeyLimits::default(),
             family: person.map(|_| KeyId([99; 8])),
             person: person.map(str::to_owned),
             expires_at: Some(1_000),

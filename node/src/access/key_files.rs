@@ -6,8 +6,8 @@
 use crate::access::ClientAccess;
 use crate::settings::Settings;
 use ::cluster::control::ControlState;
-use api::access::{AccessToken, ClientKey, KeyLimits, KeyScope, NewKey};
 use api::database::ChangeError;
+use api_types::access::{AccessToken, ClientKey, KeyLimits, KeyScope, NewKey};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

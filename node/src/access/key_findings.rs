@@ -4,7 +4,7 @@
 //! in again.
 
 use ::cluster::findings::{Code, Finding};
-use api::access::{ClientKey, KEY_WARNING_MS};
+use api_types::access::{ClientKey, KEY_WARNING_MS};
 use std::collections::BTreeMap;
 
 /// How many keys a finding names.
@@ -76,7 +76,7 @@ fn span(ms: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use api::access::{KeyId, KeyLimits, KeyScope, NewKey};
+    use api_types::access::{KeyId, KeyLimits, KeyScope, NewKey};
 
     const DAY_MS: u64 = 24 * HOUR_MS;
 

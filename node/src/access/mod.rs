@@ -17,7 +17,8 @@ use crate::membership::LocalNode;
 use crate::membership::newest_state::ControlStateObserver;
 use ::cluster::control::{ControlState, OpennessLease};
 use ::cluster::{Millis, NodeId};
-use api::access::{ClientKey, MachineToken, QuotaMeter};
+use api::access::QuotaMeter;
+use api_types::access::{ClientKey, MachineToken};
 use proto::KeyUse;
 use std::sync::{Arc, Mutex};
 

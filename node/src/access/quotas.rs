@@ -1,7 +1,8 @@
 //! The use of quotas, as the members exchange it in their reports every second.
 
 use ::cluster::{Millis, NodeId};
-use api::access::{KeyId, QuotaMeter, QuotaUse};
+use api::access::{QuotaMeter, QuotaUse};
+use api_types::access::KeyId;
 use proto::KeyUse;
 use proto::limits::KEYS_MAX;
 use std::time::Duration;

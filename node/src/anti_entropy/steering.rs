@@ -13,7 +13,7 @@ use ::cluster::anti_entropy::SharedHomes;
 use ::cluster::anti_entropy::peer_sync::{PeerSync, SyncState};
 use ::cluster::anti_entropy::session::SessionPurpose;
 use ::cluster::findings::Code;
-use api::database::{RepairPeer, RepairState, RepairStatus, RepairSteering, RepairTotals};
+use api_types::admin::{RepairPeer, RepairState, RepairStatus, RepairSteering, RepairTotals};
 use model::Stamp;
 use proto::SyncQuestion;
 use std::collections::BTreeSet;

@@ -21,9 +21,8 @@ use crate::clock::NodeClock;
 use crate::metrics::NodeMetrics;
 use crate::settings::Settings;
 use crate::world::{BlockingWorkers, World};
-use api::database::{
-    AskedQuestion, AuditedAnswer, AuditedRequest, DigestedResult, PrintedIds, ServedRequest,
-};
+use api::database::{AskedQuestion, DigestedResult, ServedRequest};
+use api_types::admin::{AuditedAnswer, AuditedRequest, PrintedIds};
 use axum::body::Bytes;
 use model::RecordId;
 use prometheus::IntCounterVec;

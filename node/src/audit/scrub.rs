@@ -2,8 +2,8 @@
 //!
 //! No entry is removed: who asked, when, and the ids in the answer stay.
 
-use api::database::{AuditedAnswer, AuditedRequest};
-use api::{HIDDEN, named_subjects, without_words};
+use api::{named_subjects, without_words};
+use api_types::admin::{AuditedAnswer, AuditedRequest, HIDDEN};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

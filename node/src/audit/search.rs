@@ -4,7 +4,8 @@
 //! skips damaged lines.
 
 use crate::audit::files::sheets;
-use api::database::{AuditPage, AuditPlan, AuditPosition, AuditedAnswer, AuditedRequest};
+use api::database::{AuditPage, AuditPlan, AuditPosition};
+use api_types::admin::{AuditedAnswer, AuditedRequest};
 use serde::de::DeserializeOwned;
 use std::io;
 use std::path::Path;

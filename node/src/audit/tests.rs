@@ -5,9 +5,8 @@ use super::{AuditLimits, AuditSender, AuditWriter, SubjectDigest, WAITING_MAX, a
 use crate::audit::files::{AuditFiles, sheets};
 use crate::metrics::NodeMetrics;
 use crate::world::World;
-use api::database::{
-    AskedQuestion, AuditPage, AuditPlan, AuditedAnswer, AuditedRequest, ResultDigest, ServedRequest,
-};
+use api::database::{AskedQuestion, AuditPage, AuditPlan, ResultDigest, ServedRequest};
+use api_types::admin::{AuditedAnswer, AuditedRequest};
 use axum::body::Bytes;
 use model::{RecordId, Stamp, Timestamp};
 use std::path::{Path, PathBuf};

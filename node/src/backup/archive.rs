@@ -15,7 +15,7 @@ use crate::store::local::LocalStore;
 use ::cluster::NodeId;
 use ::cluster::control::ControlState;
 use ::cluster::findings::Code;
-use api::database::BackupSummary;
+use api_types::admin::BackupSummary;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,7 +3,8 @@
 use crate::consensus::ConsensusMember;
 use ::cluster::control::AuthorityRuling;
 use ::cluster::zones::{AckPolicy, Durability};
-use api::database::{AckChange, AckScope, ChangeError};
+use api::database::ChangeError;
+use api_types::admin::{AckChange, AckScope};
 
 impl ConsensusMember {
     /// Changes parts of the policy, and returns once this node goes by it.

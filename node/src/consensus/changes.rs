@@ -11,9 +11,10 @@ use ::cluster::control::{
 };
 use ::cluster::placement::PlacementTable;
 use ::cluster::timing::{DECISION_KNOWN_DEADLINE, KNOWN_BY_GREETING_DEADLINE};
-use api::database::{
-    Addresses, Candidate, ChangeError, ChangeReceipt, MembershipChange, NodeName, NodeShare,
-    PendingMoves, Speaks,
+use api::database::ChangeError;
+use api_types::admin::{
+    Addresses, Candidate, ChangeReceipt, MembershipChange, NodeName, NodeShare, PendingMoves,
+    Speaks,
 };
 use proto::NodeGreeting;
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,7 +2,8 @@
 
 use crate::consensus::ConsensusMember;
 use ::cluster::control::{AuthorityRuling, PrefixAppointment, TimedRuling};
-use api::database::{ChangeError, DatedRuling, OperatorRuling, ReadError};
+use api::database::{ChangeError, ReadError};
+use api_types::admin::{DatedRuling, OperatorRuling};
 use model::lens::LensVersion;
 use model::{AgentId, Stamp, SubjectPrefix};
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,7 +6,8 @@ use crate::control::KeptControlLog;
 use crate::lock;
 use ::cluster::control::{CommandOutcome, CommandRefusal, ControlCommand, ENTRIES_SINCE};
 use ::cluster::timing::DECISION_KNOWN_DEADLINE;
-use api::database::{ChangeError, MembershipChange};
+use api::database::ChangeError;
+use api_types::admin::MembershipChange;
 use std::sync::Arc;
 
 /// What became of a change.

@@ -3,7 +3,8 @@
 use crate::consensus::ConsensusMember;
 use crate::consensus::entries::EntryChange;
 use crate::membership::losses::entry_name;
-use api::database::{AcceptedLoss, ChangeError};
+use api::database::ChangeError;
+use api_types::admin::AcceptedLoss;
 
 impl ConsensusMember {
     /// Accepts the losses that this node knows of, and no later ones. Returns them.

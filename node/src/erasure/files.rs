@@ -6,7 +6,7 @@
 use crate::audit::ErasedSubjects;
 use crate::erasure::Erasures;
 use ::cluster::NodeId;
-use api::database::FileCopies;
+use api_types::admin::FileCopies;
 use futures_util::future::join_all;
 use model::RecordId;
 use proto::FetchRequest;

@@ -10,8 +10,8 @@ use crate::read::aliases::composed_name;
 use ::cluster::NodeId;
 use api::database::{
     EraseError, Feed, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart, QuestionSelection,
-    SubjectErasure, SubjectErasureOrder, SubjectErasureStatus,
 };
+use api_types::admin::{SubjectErasure, SubjectErasureOrder, SubjectErasureStatus};
 use futures_util::future::join_all;
 use model::record::Subject;
 use model::{RecordId, RecordKind, Stamp};

@@ -10,9 +10,8 @@ use crate::identity::NodeSecret;
 use crate::membership::LocalNode;
 use crate::read::QueryCoordinator;
 use crate::write::WriteCoordinator;
-use api::database::{
-    ChangeError, LearningMode, LearningOrder, LearningReport, LearningStatus, ReadError,
-};
+use api::database::{ChangeError, ReadError};
+use api_types::admin::{LearningMode, LearningOrder, LearningReport, LearningStatus};
 use ed25519_dalek::SigningKey;
 use model::Stamp;
 use model::learning::METHOD;

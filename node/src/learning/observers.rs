@@ -1,7 +1,7 @@
 //! The two passes over the questions: one learns, one counts the answers that change by it.
 
 use crate::read::observation::QuestionObserver;
-use api::database::ProposedTolerance;
+use api_types::admin::ProposedTolerance;
 use model::learning::{ObservedQuestion, ReliabilityLearner, ReliabilityModel, stands, weigh};
 use model::lens::{LensContext, SourceIdentity, StoredClaim};
 use model::{AgentId, RecordId};

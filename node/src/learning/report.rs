@@ -3,7 +3,8 @@
 use crate::learning::observers::FinishedLearning;
 use crate::learning::{LearningService, RunTerms};
 use crate::read::learned::RunInForce;
-use api::database::{ChangeError, LearningReport, LearningStatus, ReadError, ReportedAuthor};
+use api::database::{ChangeError, ReadError};
+use api_types::admin::{LearningReport, LearningStatus, ReportedAuthor};
 use model::RecordId;
 use model::learning::METHOD;
 use model::lens::Millionths;

@@ -2,9 +2,8 @@
 
 use crate::learning::observers::FinishedLearning;
 use crate::learning::{LearningService, RunTerms, not_ready, refused};
-use api::database::{
-    ChangeError, OperatorRuling, ReadError, SubmitError, SubmitOutcome, SubmitTerms,
-};
+use api::database::{ChangeError, ReadError, SubmitError, SubmitOutcome, SubmitTerms};
+use api_types::admin::OperatorRuling;
 use ed25519_dalek::SigningKey;
 use model::learning::METHOD;
 use model::record::{Authors, Brief, LearnedPart, LearnedRun, OpaqueKind};

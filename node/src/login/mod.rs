@@ -9,10 +9,9 @@ mod issuer;
 mod signature;
 
 use crate::settings::{Settings, read_grants};
-use api::access::{
-    JOB_NAME, KeyId, LOGIN_NAME, LoginTokens, NewKey, PersonClaims, PersonGrants, TokenIssuer,
-};
+use api::access::{PersonClaims, PersonGrants};
 use api::database::LoginError;
+use api_types::access::{JOB_NAME, KeyId, LOGIN_NAME, LoginTokens, NewKey, TokenIssuer};
 use id_token::IdToken;
 use issuer::IssuerClient;
 use serde_json::Value;

@@ -2,8 +2,8 @@
 
 use crate::read::QueryCoordinator;
 use crate::read::curated::{said_by, upheld, whole, withdrawals};
-use api::access::SubjectScope;
 use api::database::{DefinedPredicate, ReadError};
+use api_types::access::SubjectScope;
 use model::lens::{AuthorStanding, Cardinality, LensVersion, PredicatePolicy, clamped};
 use model::record::{OpaqueKind as _, Predicate, PredicateDefinition};
 use model::{RecordId, Stamp, SubjectPrefix, Timestamp};

@@ -16,19 +16,21 @@ use crate::store::writer::{WriterJob, WriterQueue};
 use crate::traces::TraceParents;
 use crate::world::Entropy;
 use ::cluster::findings::{self, Code};
-use api::access::{
-    ClientKey, IssuedKey, KeyId, KeyRing, KeyUpdate, LoginTokens, NewKey, QuotaMeter, TokenIssuer,
-};
+use api::access::{KeyRing, QuotaMeter};
 use api::database::{
-    AcceptedLoss, AckChange, AliasPlan, AnswerPage, AskedQuestion, AuditPage, AuditPlan,
-    AuditedRequest, BackupCopies, BackupSummary, ChangeError, ChangeReceipt, CompactionReport,
-    CountPage, CountPlan, CountingAlias, CurrentAuthorities, Database, DatabaseFuture, DatedRuling,
-    DefinedPredicate, EraseError, ErasureOrder, ErasureReceipt, ExportPage, ExportPosition, Feed,
-    FeedError, FeedPlan, FileCopies, GoldPage, HttpObservation, LearningOrder, LearningReport,
-    LoginError, MembershipChange, NodeGauges, NodeIdentity, NodeJudgement, NodeStatus, NodeView,
-    OperatorRuling, QueryPlan, ReadError, ReadinessPart, RecordError, RecordTrace, RepairStatus,
-    RepairSteering, ReportedFinding, SearchPage, SearchPlan, ServedRequest, Speaks, StoredEnvelope,
-    SubjectErasure, SubjectErasureOrder, SubmitError, SubmitTerms, Versions, WriteReceipt,
+    AliasPlan, AnswerPage, AskedQuestion, AuditPage, AuditPlan, BackupCopies, ChangeError,
+    CountPage, CountPlan, CountingAlias, Database, DatabaseFuture, DefinedPredicate, EraseError,
+    ErasureReceipt, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage,
+    HttpObservation, LoginError, NodeIdentity, QueryPlan, ReadError, RecordError, RecordTrace,
+    SearchPage, SearchPlan, ServedRequest, StoredEnvelope, SubmitError, SubmitTerms, WriteReceipt,
+};
+use api_types::access::{ClientKey, IssuedKey, KeyId, KeyUpdate, LoginTokens, NewKey, TokenIssuer};
+use api_types::admin::{
+    AcceptedLoss, AckChange, AuditedRequest, BackupSummary, ChangeReceipt, CompactionReport,
+    CurrentAuthorities, DatedRuling, ErasureOrder, FileCopies, LearningOrder, LearningReport,
+    MembershipChange, NodeGauges, NodeJudgement, NodeStatus, NodeView, OperatorRuling,
+    ReadinessPart, RepairStatus, RepairSteering, ReportedFinding, Speaks, SubjectErasure,
+    SubjectErasureOrder, Versions,
 };
 use model::lens::{Lens, Rule};
 use model::record::{Source, Subject};
@@ -179,7 +181,7 @@ impl Database for SharedDatabase {
 
     fn predicates(
         &self,
-        on: api::access::SubjectScope,
+        on: api_types::access::SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
         Box::pin(self.0.services.queries.predicates(on))
     }
@@ -342,7 +344,7 @@ impl Database for SharedDatabase {
         self.read(|database| Ok(database.status()))
     }
 
-    fn cluster(&self) -> DatabaseFuture<'_, Result<api::database::Cluster, ReadError>> {
+    fn cluster(&self) -> DatabaseFuture<'_, Result<api_types::admin::Cluster, ReadError>> {
         Box::pin(async { Ok(self.0.services.status.described()) })
     }
 

@@ -32,7 +32,7 @@ use crate::world::{DatagramSocket, World};
 use ::cluster::ClusterId;
 use ::cluster::founding::{FoundingList, FoundingPromise, FoundingState};
 use ::cluster::membership::{self, ClusterKey, Membership};
-use api::access::ClientKey;
+use api_types::access::ClientKey;
 use std::io;
 use std::net::SocketAddr;
 use std::num::NonZeroU8;

@@ -2,7 +2,8 @@
 
 use crate::feed::FeedRelays;
 use crate::services::NodeServices;
-use api::database::{FeedItem, FeedPlan, FeedStart, LearningMode, LearningOrder};
+use api::database::{FeedItem, FeedPlan, FeedStart};
+use api_types::admin::{LearningMode, LearningOrder};
 use model::record::{KnownKind, LearnedPart, LearnedRun, OpaqueKind as _};
 use model::{RecordBody, Stamp};
 use std::time::Duration;

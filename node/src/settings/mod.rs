@@ -29,7 +29,7 @@ pub use redirect::LoopbackRedirect;
 
 pub(crate) use kind::read_grants;
 
-use api::database::REPAIR_RATES;
+use api_types::admin::REPAIR_RATES;
 use cluster::ClusterId;
 use kind::{GIB, KIB, MIB, SettingValue};
 use std::net::SocketAddr;

@@ -9,7 +9,7 @@ use ::cluster::findings::{
     self, ClusterFacts, Code, Finding, FindingSeverity, GossipContact, MemberFacts, MemberReport,
 };
 use ::cluster::{Millis, NodeId};
-use api::database::{NodeJudgement, ServedHomes};
+use api_types::admin::{NodeJudgement, ServedHomes};
 use proto::NodeReport;
 use std::collections::BTreeMap;
 
@@ -214,7 +214,7 @@ pub(super) fn to_wire_finding(finding: Finding) -> proto::WireFinding {
 }
 
 /// Converts a finding for operators.
-pub(crate) fn finding(finding: Finding) -> api::database::ReportedFinding {
+pub(crate) fn finding(finding: Finding) -> api_types::admin::ReportedFinding {
     let Finding {
         code,
         severity,
@@ -223,12 +223,12 @@ pub(crate) fn finding(finding: Finding) -> api::database::ReportedFinding {
         meanwhile,
         remedy,
     } = finding;
-    api::database::ReportedFinding {
+    api_types::admin::ReportedFinding {
         code: code.into_owned(),
         severity: match severity {
-            FindingSeverity::Note => api::database::ReportedSeverity::Note,
-            FindingSeverity::NeedsAttention => api::database::ReportedSeverity::NeedsAttention,
-            FindingSeverity::RefusesTraffic => api::database::ReportedSeverity::RefusesTraffic,
+            FindingSeverity::Note => api_types::admin::ReportedSeverity::Note,
+            FindingSeverity::NeedsAttention => api_types::admin::ReportedSeverity::NeedsAttention,
+            FindingSeverity::RefusesTraffic => api_types::admin::ReportedSeverity::RefusesTraffic,
         },
         node_id: node.map(|node| node.to_string()),
         what,

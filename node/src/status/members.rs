@@ -1,12 +1,11 @@
 //! The cluster and each of its members, as the admin API shows them.
 
-use crate::status::StatusReporter;
-use crate::status::{count, lag_ms_of};
+use crate::status::{StatusReporter, count, lag_ms_of};
 use ::cluster::findings::Code;
 use ::cluster::timing::REPORT_DEADLINE;
 use ::cluster::zones::Durability;
 use ::cluster::{NodeId, control};
-use api::database::{
+use api_types::admin::{
     AckScope, Addresses, ClusterSettings, Member, NodeFigures, NodeState, NodeView, Shortfall,
     Speaks,
 };
@@ -16,7 +15,7 @@ use proto::NodeReport;
 
 impl StatusReporter {
     /// The cluster as this node knows it.
-    pub(crate) fn described(&self) -> api::database::Cluster {
+    pub(crate) fn described(&self) -> api_types::admin::Cluster {
         let state = self.node.control_state();
         let members = state
             .members()
@@ -25,7 +24,7 @@ impl StatusReporter {
             .map(|(node, member)| self.member(*node, member));
         let standing = self.node.standing(Stamp::MAX);
         let policy = state.ack_policy();
-        api::database::Cluster {
+        api_types::admin::Cluster {
             cluster_id: state.cluster().map(|cluster| cluster.to_string()),
             epoch: self.node.epoch().0,
             leader: self.consensus.leader().map(|leader| leader.to_string()),

@@ -4,7 +4,7 @@ use crate::lock;
 use crate::status::StatusReporter;
 use ::cluster::zones::{AckPolicy, Survival, ZoneRisk};
 use ::cluster::{Millis, NodeId};
-use api::database::SurvivedFailures;
+use api_types::admin::SurvivedFailures;
 use proto::NodeReport;
 
 impl StatusReporter {

@@ -21,9 +21,8 @@ use ::cluster::placement::HomeRoute;
 use ::cluster::replication::write::{Input, Output, Settings, Write, WriteTargets};
 use ::cluster::zones::Durability;
 use ::cluster::{NodeId, TableEpoch};
-use api::database::{
-    AckLevel, DurableRecord, SubmitError, SubmitOutcome, SubmitTerms, WriteReceipt,
-};
+use api::database::{DurableRecord, SubmitError, SubmitOutcome, SubmitTerms, WriteReceipt};
+use api_types::admin::AckLevel;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt};

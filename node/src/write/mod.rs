@@ -17,7 +17,7 @@ use crate::replica::LocalReplica;
 use crate::write::group_commit::GroupCommit;
 use crate::write::routing::RoutingTable;
 use ::cluster::replication::adaptive_timeout::AdaptiveTimeout;
-use api::database::AckLevel;
+use api_types::admin::AckLevel;
 use std::sync::{Arc, Mutex};
 use tokio::sync::Semaphore;
 

@@ -3,7 +3,7 @@
 //! Records come and go as JSON, like over HTTP, and are read by the same strict reader as on a
 //! node.
 
-use api::json::{envelope_json, parse_envelope};
+use api_types::json::{envelope_json, parse_envelope};
 use ed25519_dalek::SigningKey;
 use model::{
     AgentId, Envelope, InputRefusal, RecordId, RecordKind, Signature, StorageProof, acceptance,

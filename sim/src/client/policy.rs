@@ -4,7 +4,7 @@
 use super::choice::NodeChoice;
 use super::http::{HttpClient, HttpRequest};
 use crate::history::{Acknowledgement, AttemptEnding, RunHistory, WriteAttempt};
-use api::json::{envelope_json, submit_path};
+use api_types::json::{envelope_json, submit_path};
 use model::{Record, RecordKind};
 use std::net::SocketAddr;
 use std::time::Duration;

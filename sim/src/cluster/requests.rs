@@ -4,7 +4,7 @@ use super::probe::ProbeAnswer;
 use super::{ADMIN_PORT, CLIENT_PORT, DATA_DIR, SimCluster};
 use crate::client::{HttpAnswer, HttpRequest, NoAnswer, Subscription};
 use crate::history::RunHistory;
-use api::access::AccessToken;
+use api_types::access::AccessToken;
 use node::identity::NodeSecret;
 use std::net::SocketAddr;
 use std::sync::PoisonError;

@@ -15,7 +15,7 @@ use super::{Invariant, InvariantVerdict, UnreadableLog};
 use crate::client::{HttpAnswer, HttpRequest, NoAnswer};
 use crate::history::WrittenRecord;
 use crate::run::{RunFailure, SimRun};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use model::RecordId;
 use std::collections::{BTreeMap, BTreeSet};
 use storage::store::IdLookup;

@@ -13,7 +13,7 @@ use crate::client::{HttpRequest, SigningAuthor};
 use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use crate::world::FaultRates;
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use model::RecordId;
 use serde_json::json;
 use std::time::Duration;

@@ -12,7 +12,7 @@ use crate::client::{HttpRequest, SigningAuthor, ending};
 use crate::history::{AttemptEnding, WriteAttempt};
 use crate::run::{RunFailure, SimRun};
 use crate::world::EPOCH_MS;
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use model::Record;
 use serde_json::json;
 use std::time::Duration;

@@ -11,7 +11,7 @@ use crate::client::{HttpRequest, SigningAuthor};
 use crate::cluster::ClusterShape;
 use crate::run::{RunFailure, SimRun};
 use crate::world::EPOCH_MS;
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use std::cmp::Ordering;
 use std::time::Duration;
 

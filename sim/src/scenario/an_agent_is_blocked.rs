@@ -93,7 +93,7 @@ fn block_in_trouble(run: &mut SimRun, ruling: &Value) -> Result<(), RunFailure> 
 
 /// Writes a claim. Returns when it was accepted.
 fn write(run: &mut SimRun, record: &Record) -> Result<String, RunFailure> {
-    let body = api::json::envelope_json(record.envelope());
+    let body = api_types::json::envelope_json(record.envelope());
     let mut nodes = run.staying().into_iter().cycle();
     until_found(run, "a claim is written", CHANGE_MAX, |run| {
         let node = nodes.next().unwrap_or_default();

@@ -10,7 +10,7 @@ use crate::cluster::ClusterShape;
 use crate::invariants::{EverySubscriberReceivesEveryRecord, Invariant, of_a_cluster};
 use crate::run::{RunFailure, SimRun};
 use crate::world::EPOCH_MS;
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use node::settings::Settings;
 use std::time::Duration;
 

@@ -86,7 +86,7 @@ pub(super) fn write(run: &mut SimRun, number: u64) -> Result<String, RunFailure>
         &text,
         EPOCH_MS + number,
     );
-    let body = api::json::envelope_json(record.envelope());
+    let body = api_types::json::envelope_json(record.envelope());
     let mut nodes = run.staying().into_iter().cycle();
     until_found(run, "a record is written", CHANGE_MAX, |run| {
         let node = nodes.next().unwrap_or_default();

@@ -4,7 +4,7 @@
 use crate::client::{HttpAnswer, HttpRequest, NoAnswer, SigningAuthor};
 use crate::run::{RunFailure, SimRun};
 use crate::world::EPOCH_MS;
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use std::time::Duration;
 
 /// How often a claim is written and read.

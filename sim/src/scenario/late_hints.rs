@@ -9,7 +9,7 @@ use super::{Scenario, owners_of, three_nodes};
 use crate::client::HttpRequest;
 use crate::invariants::{Invariant, WhatIsStableStays, of_a_cluster};
 use crate::run::{RunFailure, SimRun};
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use model::Home;
 use std::time::Duration;
 

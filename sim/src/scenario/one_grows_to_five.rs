@@ -12,7 +12,7 @@ use crate::client::{HttpRequest, SigningAuthor};
 use crate::cluster::ClusterShape;
 use crate::run::{RunFailure, SimRun};
 use crate::world::EPOCH_MS;
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use serde_json::json;
 
 pub(super) const SCENARIO: Scenario = Scenario {

@@ -8,7 +8,7 @@ use crate::invariants::{
 };
 use crate::run::{RunFailure, SimRun};
 use crate::world::FaultRates;
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use node::settings::{Settings, ZoneName};
 use std::time::Duration;
 

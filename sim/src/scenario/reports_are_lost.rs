@@ -8,7 +8,7 @@ use crate::client::{HttpRequest, SigningAuthor};
 use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use crate::world::EPOCH_MS;
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use std::time::Duration;
 
 /// How long reports are lost: several times longer than a member may leave calls unanswered.

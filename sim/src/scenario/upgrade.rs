@@ -56,7 +56,7 @@ pub(super) fn refuses_a_note(
     let number = u64::try_from(number).unwrap_or(u64::MAX);
     let text = format!("too early {number}");
     let note = SigningAuthor::numbered(node as u64).note("sim://note", &text, EPOCH_MS + number);
-    let line = post(run, node, &api::json::envelope_json(note.envelope()))?;
+    let line = post(run, node, &api_types::json::envelope_json(note.envelope()))?;
     let code = line.get("code").and_then(Value::as_str);
     held(code == Some("unknown_kind"), || {
         format!("node {node} answers a note with {line} before version {NEXT} is active")
@@ -174,7 +174,7 @@ pub(super) fn notes_everywhere(run: &mut SimRun, nodes: &[usize]) -> Result<(), 
             let subject = format!("sim://note/{number}");
             let text = format!("by way of {node}");
             let note = SigningAuthor::numbered(number).note(&subject, &text, EPOCH_MS + number);
-            let printed = api::json::envelope_json(note.envelope());
+            let printed = api_types::json::envelope_json(note.envelope());
             let line = post(run, *node, &printed)?;
             let copies = line.get("copies").and_then(Value::as_u64);
             held(copies >= Some(2), || {

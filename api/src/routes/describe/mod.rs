@@ -6,9 +6,9 @@ mod request;
 
 pub(crate) use receipt::{EnvelopeLines, Health, LineResult, Readiness};
 pub(crate) use request::{
-    AliasEnvelope, AnyEnvelope, AssertionEnvelope, EpochEnvelope, GoldStandardEnvelope, Hex64,
-    OutcomeEnvelope, PredicateEnvelope, RetractionEnvelope, SourceEnvelope, StreamParameters,
-    VoteEnvelope, WriteParameters,
+    AliasEnvelope, AssertionEnvelope, EpochEnvelope, GoldStandardEnvelope, OutcomeEnvelope,
+    PredicateEnvelope, RetractionEnvelope, SourceEnvelope, StreamParameters, VoteEnvelope,
+    WriteParameters,
 };
 
 use crate::problem::{PROBLEM_JSON, Problem};

@@ -1,8 +1,8 @@
 //! OpenAPI schemas of the responses to bulk writes and probes.
 
-use crate::answer::Receipt;
-use crate::database::{ReadinessPart, ReportedFinding, Speaks};
 use crate::problem::Problem;
+use api_types::admin::{ReadinessPart, ReportedFinding, Speaks};
+use api_types::answer::Receipt;
 use serde::Serialize;
 use utoipa::ToSchema;
 

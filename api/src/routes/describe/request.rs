@@ -3,6 +3,7 @@
 //! The schemas only document. The JSON parser reads the requests, and is stricter than JSON Schema
 //! can express.
 
+use api_types::schema::{AuthorSignature, Hex64};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use utoipa::{IntoParams, ToSchema};
@@ -84,7 +85,7 @@ pub(crate) struct AssertionEnvelope {
     #[schema(min_length = 1, max_length = 256)]
     predicate: String,
     /// The claimed value.
-    object: crate::answer::shape::ClaimObject,
+    object: api_types::answer::ClaimObject,
     /// The confidence of the authors.
     #[schema(minimum = 0, maximum = 1)]
     confidence: f64,
@@ -296,7 +297,7 @@ pub(crate) struct GoldStandardEnvelope {
     #[schema(min_length = 1, max_length = 256)]
     predicate: String,
     /// The true value.
-    object: crate::answer::shape::ClaimObject,
+    object: api_types::answer::ClaimObject,
     /// One signature for each author, ascending by `agent_id`.
     #[schema(min_items = 1, max_items = 16)]
     signatures: Vec<AuthorSignature>,
@@ -381,38 +382,4 @@ pub(crate) struct PredicateEnvelope {
     /// One signature for each author, ascending by `agent_id`.
     #[schema(min_items = 1, max_items = 16)]
     signatures: Vec<AuthorSignature>,
-}
-
-/// A signed record of any kind.
-#[derive(ToSchema)]
-#[expect(dead_code, reason = "describes what is printed from canonical bytes")]
-pub(crate) struct AnyEnvelope {
-    /// The version of the format.
-    v: u64,
-    /// The kind; the other fields follow from it.
-    #[schema(examples("assertion"))]
-    kind: String,
-    /// The public keys of the authors, ascending.
-    authors: Vec<Hex64>,
-    /// One signature for each author, in their order.
-    signatures: Vec<AuthorSignature>,
-}
-
-/// 32 bytes in lower-case hex.
-#[derive(Serialize, ToSchema)]
-#[schema(
-    pattern = "^[0-9a-f]{64}$",
-    examples("3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29")
-)]
-pub(crate) struct Hex64(String);
-
-/// One author's signature.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct AuthorSignature {
-    /// The author's public key.
-    agent_id: Hex64,
-    /// The Ed25519 signature, R then S.
-    #[schema(pattern = "^[0-9a-f]{128}$")]
-    signature: String,
 }

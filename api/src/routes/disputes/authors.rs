@@ -1,11 +1,11 @@
 //! The authors by their reliability, and the profile of one.
 
-use crate::answer::{AuthorList, AuthorProfile, AuthorSummary, CitedSource, SimilarAuthor};
 use crate::problem::RequestFault;
 use crate::query::{self, AuthorQuery, AuthorsQuery};
 use crate::routes::App;
 use crate::routes::describe::{QueryProblems, RecordProblems};
 use crate::survey::{AuthorTally, SurveyDepth};
+use api_types::answer::{AuthorList, AuthorProfile, AuthorSummary, CitedSource, SimilarAuthor};
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, RawQuery};

@@ -1,9 +1,6 @@
 //! The contested questions, sorted and counted.
 
-use crate::answer::{
-    ConflictCounts, ContestedList, ContestedMeta, ContestedResult, Decimal, HeldAnswer,
-    ListedConflict, PrintedAnswer, print_part, supported_values,
-};
+use crate::answer::{PrintedAnswer, held_answer, print_part, supported_values};
 use crate::database::ClaimWindow;
 use crate::problem::RequestFault;
 use crate::query::{self, AuthorRole, ContestedQuery, ContestedRequest, RankedCursor};
@@ -12,6 +9,9 @@ use crate::routes::audit::{AnswerFacts, AuditedQuestion, noted};
 use crate::routes::describe::QueryProblems;
 use crate::routes::served::Requester;
 use crate::survey::{Dispute, DisputeLedger, SurveyDepth, WorstConflict, about};
+use api_types::answer::{
+    ConflictCounts, ContestedList, ContestedMeta, ContestedResult, Decimal, ListedConflict,
+};
 use axum::extract::RawQuery;
 use axum::response::Response;
 use futures_util::future::try_join;
@@ -164,12 +164,12 @@ async fn answered(
         valid_at,
         other_periods: conflict.other_periods,
         answer: print_part(answer, SHOWN_CLAIMS),
-        holds: HeldAnswer::of(held.as_deref()),
+        holds: held_answer(held.as_deref()),
         values: held.as_deref().map(supported_values).unwrap_or_default(),
         without: match request.author {
             Some((author, AuthorRole::Decides)) => {
                 let answer = ask(None, Some(author)).await?.answers.pop();
-                Some(HeldAnswer::of(answer.as_deref()))
+                Some(held_answer(answer.as_deref()))
             }
             Some((_, AuthorRole::Loses)) | None => None,
         },

@@ -2,9 +2,7 @@
 
 use super::just_before;
 use crate::access::GuardedDatabase;
-use crate::answer::{
-    AnswerChanges, ChangedAnswer, ChangesMeta, ChangesResult, HeldAnswer, hold_the_same,
-};
+use crate::answer::{held_answer, hold_the_same};
 use crate::database::{CountPlan, QueryPlan, ResolvedQuestion, SearchPlan};
 use crate::problem::RequestFault;
 use crate::query::{self, ChangesQuery, ChangesRequest, QueryCursor};
@@ -12,6 +10,7 @@ use crate::routes::App;
 use crate::routes::audit::{AnswerFacts, AuditedQuestion, noted};
 use crate::routes::describe::QueryProblems;
 use crate::routes::served::Requester;
+use api_types::answer::{AnswerChanges, ChangedAnswer, ChangesMeta, ChangesResult};
 use axum::extract::RawQuery;
 use axum::response::Response;
 use futures_util::future::{try_join, try_join_all};
@@ -249,7 +248,7 @@ impl ChangesPage<'_> {
             }
             self.result.checked += 1;
             if !hold_the_same(before.as_deref(), after.as_deref()) {
-                let [before, after] = [before, after].map(|it| HeldAnswer::of(it.as_deref()));
+                let [before, after] = [before, after].map(|it| held_answer(it.as_deref()));
                 let counts = &mut self.result.counts;
                 let (kind, count) = match (before.values.is_empty(), after.values.is_empty()) {
                     (true, _) => ("new", &mut counts.new),

@@ -4,9 +4,7 @@
 //! at the two ends of a gap between them differ, bisection finds the moment.
 
 use super::just_before;
-use crate::answer::{
-    AnswerHistory, HeldAnswer, HistoryResult, HistoryStep, StepClaim, hold_the_same,
-};
+use crate::answer::{held_answer, hold_the_same, step_claim};
 use crate::database::{ClaimView, QueryPlan, ResolvedQuestion, ValidAt};
 use crate::problem::RequestFault;
 use crate::query::{self, HistoryQuery, QueryCursor};
@@ -14,6 +12,7 @@ use crate::routes::App;
 use crate::routes::audit::{AnswerFacts, AuditedQuestion, noted};
 use crate::routes::describe::QueryProblems;
 use crate::routes::served::Requester;
+use api_types::answer::{AnswerHistory, HistoryResult, HistoryStep};
 use axum::extract::RawQuery;
 use axum::response::Response;
 use model::lens::{ExclusionReason, Rule};
@@ -109,7 +108,7 @@ impl PastQuestion<'_> {
         let step = |as_of: Stamp, changed, holds: &PastAnswer, cause: &'static str| HistoryStep {
             as_of: as_of.to_string(),
             changed,
-            holds: HeldAnswer::of(holds.as_deref()),
+            holds: held_answer(holds.as_deref()),
             cause: cause.into(),
             claims: Vec::new(),
         };
@@ -132,7 +131,7 @@ impl PastQuestion<'_> {
             let changed = !hold_the_same(later.as_deref(), after.as_deref());
             let claims = event.claims.iter().take(STEP_CLAIMS_MAX);
             steps.push(HistoryStep {
-                claims: claims.map(|claim| StepClaim::of(all, claim)).collect(),
+                claims: claims.map(|claim| step_claim(all, claim)).collect(),
                 ..step(event.last, changed, &after, event.cause)
             });
         }

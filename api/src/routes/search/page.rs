@@ -6,13 +6,14 @@
 //! better claim counts, the question was on an earlier page.
 
 use super::IN_FLIGHT_MAX;
-use crate::answer::{self, Decimal, PrintedAnswer, SearchHit};
+use crate::answer::{self, PrintedAnswer};
 use crate::database::{ClaimView, QueryPlan, ResolvedQuestion, SearchPage, SearchPlan, ValidAt};
 use crate::problem::RequestFault;
 use crate::query::QueryDigest;
 use crate::routes::App;
 use crate::routes::audit::AnswerFacts;
 use crate::routes::read::ask;
+use api_types::answer::{Decimal, SearchHit};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::lens::ExclusionReason;
 use model::search::{ClaimSearch, FoundClaim, SearchRank, SubjectPart};

@@ -2,8 +2,7 @@
 
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
-use api::HIDDEN;
-use api::database::AuditedAnswer;
+use api_types::admin::{AuditedAnswer, HIDDEN};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::collections::BTreeSet;

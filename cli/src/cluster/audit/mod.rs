@@ -8,7 +8,7 @@ use crate::client::NodeClient;
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{ago, counted, grouped, harmless};
-use api::database::{AuditedAnswer, AuditedQuestions, AuditedRequest, AuditedRequests};
+use api_types::admin::{AuditedAnswer, AuditedQuestions, AuditedRequest, AuditedRequests};
 use check::{AuditVerdict, ask_again};
 use comfy_table::{Cell, CellAlignment};
 use model::Timestamp;

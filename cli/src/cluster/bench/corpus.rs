@@ -5,7 +5,7 @@
 
 use crate::failure::CommandFailure;
 use crate::signing::refused;
-use api::json::envelope_json;
+use api_types::json::envelope_json;
 use axum::body::Bytes;
 use ed25519_dalek::SigningKey;
 use model::record::{
@@ -187,7 +187,7 @@ fn the_same_seed_gives_the_same_claims_however_they_are_parted() {
         )
     );
     let line = shape(1).sign(4..5).unwrap().remove(0).line;
-    let envelope = api::json::parse_envelope(&line, None).unwrap();
+    let envelope = api_types::json::parse_envelope(&line, None).unwrap();
     assert_eq!(
         envelope.body().assertion().unwrap().object,
         Object::Text(Text::new(shape(1).value(4)).unwrap())

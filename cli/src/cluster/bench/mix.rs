@@ -1,6 +1,6 @@
 //! The kinds of requests to send and their weights, as in `write=3,write:all=1,authority=6`.
 
-use api::database::AckLevel;
+use api_types::admin::AckLevel;
 use model::lens::Lens;
 use std::fmt;
 use std::str::FromStr;

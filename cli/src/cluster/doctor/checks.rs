@@ -6,7 +6,7 @@
 use super::scrape::ScrapedMetrics;
 use crate::client::access_key::is_here;
 use crate::output::text::{grouped, span};
-use api::database::{
+use api_types::admin::{
     ClusterGlance, NodeReport, ReportedFinding, ReportedSeverity, SurvivedFailures,
 };
 use std::borrow::Cow;

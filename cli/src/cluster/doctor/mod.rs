@@ -12,7 +12,7 @@ use crate::client::typed::get;
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::harmless;
-use api::database::{
+use api_types::admin::{
     ClusterGlance, NodeReport, NodeReports, ReportedFinding, StatusReport, SurvivedFailures,
 };
 use checks::{CheckVerdict, DoctorCheck, FiringAlert, score};

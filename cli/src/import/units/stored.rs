@@ -5,7 +5,7 @@ use crate::client::NodeClient;
 use crate::client::retry::{self, Attempt, RetryPolicy};
 use crate::client::typed::understood;
 use crate::failure::CommandFailure;
-use api::answer::{Answer, Predicates, QueryAnswer};
+use api_types::answer::{Answer, Predicates, QueryAnswer};
 use model::comparison::UNIT_META_KEY;
 use serde_json::Value;
 use std::cmp::Reverse;

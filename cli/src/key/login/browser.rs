@@ -5,7 +5,7 @@ use super::issuer::{IssuerSession, random};
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::harmless;
-use api::access::LoginTokens;
+use api_types::access::LoginTokens;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
 use node::settings::LoopbackRedirect;

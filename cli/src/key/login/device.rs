@@ -6,7 +6,7 @@ use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::harmless;
 use crate::stop::StopRequest;
-use api::access::LoginTokens;
+use api_types::access::LoginTokens;
 use std::time::Duration;
 
 const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";

@@ -4,7 +4,7 @@
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
 use crate::output::text::harmless;
-use api::access::{LoginTokens, TokenIssuer};
+use api_types::access::{LoginTokens, TokenIssuer};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
 use model::hex;

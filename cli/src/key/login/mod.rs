@@ -14,7 +14,7 @@ use crate::client::typed::{get, post, understood};
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::signing::key_folder::write_synced;
-use api::access::{IssuedKey, LoginTokens};
+use api_types::access::{IssuedKey, LoginTokens};
 use issuer::IssuerSession;
 use node::clock::{NodeClock as _, SystemClock};
 use node::text_input;
@@ -109,7 +109,9 @@ impl LoginCommand {
             return Ok(console.json(&json!({"name": name, "expires_at": expires_at}))?);
         }
         let hours = kept.expires_at.saturating_sub(console.now.ms()) / 3_600_000;
-        let name = issued.name.trim_start_matches(api::access::LOGIN_NAME);
+        let name = issued
+            .name
+            .trim_start_matches(api_types::access::LOGIN_NAME);
         let name = crate::output::text::harmless(name);
         Ok(console.line(format_args!("{name}: logged in for {} h", hours.max(1)))?)
     }

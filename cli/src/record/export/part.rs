@@ -4,7 +4,7 @@ use super::BROKEN_OFF;
 use crate::client::NodeClient;
 use crate::client::record_name::{RecordName, whole_id};
 use crate::failure::CommandFailure;
-use api::json::parse_envelope;
+use api_types::json::parse_envelope;
 use model::RecordId;
 use model::canonical::{canonical_bytes, id_of};
 use node::text_input::composed;

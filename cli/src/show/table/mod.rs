@@ -13,7 +13,7 @@ use crate::output::text::{counted, harmless, number};
 use crate::query::labels::{listed, other_periods};
 use crate::query::survey::{PERIODS_MAX, QuestionSurvey};
 use crate::query::{AliasTerms, ComparisonTerms};
-use api::answer::Answer;
+use api_types::answer::Answer;
 use comfy_table::{Cell, CellAlignment};
 use node::text_input::composed;
 use spool::RowSpool;

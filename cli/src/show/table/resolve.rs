@@ -7,7 +7,7 @@ use crate::query::survey::{
     ClaimTimeline, PERIODS_MAX, QuestionSurvey, are_alike, is_active, too_many_periods,
 };
 use crate::query::{ClaimPlace, placed};
-use api::answer::{Answer, Claim, ClaimObject};
+use api_types::answer::{Answer, Claim, ClaimObject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

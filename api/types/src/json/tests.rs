@@ -12,8 +12,8 @@ use model::{
 use proptest::prelude::*;
 use serde_json::Value;
 
-const REFUSALS: &str = include_str!("../../../model/vectors/refusals.json");
-const RECORDS: &str = include_str!("../../../model/vectors/records.json");
+const REFUSALS: &str = include_str!("../../../../model/vectors/refusals.json");
+const RECORDS: &str = include_str!("../../../../model/vectors/records.json");
 
 fn cases(file: &str) -> Vec<Value> {
     serde_json::from_str(file).unwrap()

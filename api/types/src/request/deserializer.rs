@@ -5,8 +5,8 @@
 //! enums without data. It refuses unknown fields whatever the type says, and `null` except for an
 //! `Option<Option<_>>`.
 
-use super::path::JsonPath;
-use super::reader::JsonReader;
+use crate::json::path::JsonPath;
+use crate::json::reader::JsonReader;
 use model::{InputRefusal, RefusalCode};
 use serde::de::value::StrDeserializer;
 use serde::de::{self, DeserializeOwned, DeserializeSeed, Visitor};

@@ -1,9 +1,44 @@
 //! The limits of a key by name, and how the limits of two keys compare.
 
-use super::quota::KeyLimits;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The lowest limit for bytes a second: a stream goes on at that without looking broken.
 const BYTES_MIN: u64 = 64 * 1024;
+
+/// A client's usage limits. An omitted limit does not apply.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct KeyLimits {
+    /// Requests per second.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1, nullable = false)]
+    pub requests: Option<u64>,
+    /// Bytes per second, sent and received.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 65536, nullable = false)]
+    pub bytes: Option<u64>,
+    /// Total time spent answering the client's requests, in milliseconds per second.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1, nullable = false)]
+    pub time_ms: Option<u64>,
+    /// Concurrent requests at one node, including feeds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1, nullable = false)]
+    pub parallel: Option<u64>,
+    /// Total bytes of new records that the client may store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1, nullable = false)]
+    pub storage_bytes: Option<u64>,
+    /// Records per second for each agent that signs under this key. A record counts against its
+    /// first author.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1, nullable = false)]
+    pub agent_records: Option<u64>,
+    /// Bytes of records per second for each such agent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 65536, nullable = false)]
+    pub agent_bytes: Option<u64>,
+}
 
 /// One limit of a key.
 #[derive(Clone, Copy, Debug)]
@@ -56,9 +91,14 @@ impl LimitKind {
 }
 
 impl KeyLimits {
+    /// Whether it limits nothing.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
     /// Of each limit the higher value that either of the two sets.
     #[must_use]
-    pub(super) fn highest(mut self, other: Self) -> Self {
+    pub fn highest(mut self, other: Self) -> Self {
         for kind in LimitKind::ALL {
             let own = (kind.slot)(&mut self);
             *own = (*own).max(kind.of(other));
@@ -67,7 +107,7 @@ impl KeyLimits {
     }
 
     /// Whether these limits allow all that `other` does.
-    pub(super) fn covers(self, other: Self) -> bool {
+    pub fn covers(self, other: Self) -> bool {
         let most = |kind: LimitKind, limits| kind.of(limits).unwrap_or(u64::MAX);
         let mut kinds = LimitKind::ALL.into_iter();
         kinds.all(|kind| most(kind, self) >= most(kind, other))

@@ -67,7 +67,7 @@ pub struct NodeReports {
 
 impl NodeReports {
     /// `own` is the name of the node that was asked, and `leader` that of the leader.
-    pub(crate) fn new(nodes: Vec<NodeView>, own: &str, leader: Option<&str>) -> Self {
+    pub fn new(nodes: Vec<NodeView>, own: &str, leader: Option<&str>) -> Self {
         let shape = |view: NodeView| {
             let is_self = view.member.node_id == own;
             let is_leader = leader == Some(&view.member.node_id);
@@ -224,7 +224,7 @@ pub struct ClusterGlance {
 
 impl ClusterGlance {
     /// What `cluster` and its `nodes` come to.
-    pub(crate) fn of(cluster: Cluster, nodes: &[NodeView], is_open: bool) -> Self {
+    pub fn of(cluster: Cluster, nodes: &[NodeView], is_open: bool) -> Self {
         let figures = || nodes.iter().filter_map(|node| node.figures.as_ref());
         Self {
             copies: copies(&cluster),

@@ -119,3 +119,12 @@ pub struct SubjectErasure {
     #[serde(skip)]
     pub ordered: Vec<RecordId>,
 }
+
+/// What is to be erased.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ErasureOrder {
+    /// The id of the record.
+    pub id: RecordId,
+    /// Whether backups are rewritten without it.
+    pub backups: bool,
+}

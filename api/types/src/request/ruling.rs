@@ -2,10 +2,10 @@
 
 use super::RequestBody;
 use crate::access::SubjectScope;
-use crate::database::OperatorRuling;
+use crate::admin::OperatorRuling;
 use crate::json::path::JsonPath;
-use crate::query::time::as_of;
-use crate::routes::Hex64;
+use crate::schema::Hex64;
+use crate::time::as_of;
 use model::RefusalCode::{BadHex, Empty, MissingField, TooLarge, UnknownField, UnknownValue};
 use model::acceptance::check_key;
 use model::record::SourceClass;

@@ -1,7 +1,7 @@
 //! Requests that change the cluster's members, its settings, or a node's repair.
 
 use super::RequestBody;
-use crate::database::{
+use crate::admin::{
     AckScope, MembershipChange, NodeName, REPAIR_RATES, REPLICATION_FACTORS, RepairSteering,
     ZONE_LAGS_S,
 };

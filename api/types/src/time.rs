@@ -7,7 +7,7 @@ use model::{Stamp, Timestamp};
 
 /// A stamp `<ms>.<counter>`, an RFC 3339 time, which means the end of its millisecond, or a day in
 /// UTC, which means its end.
-pub(crate) fn as_of(text: &str) -> Option<Stamp> {
+pub fn as_of(text: &str) -> Option<Stamp> {
     let end_of_day = || day_ms(text)?.checked_add(DAY_MS - 1);
     let end = || rfc_3339_ms(text).or_else(end_of_day).map(Stamp::end_of_ms);
     text.parse().ok().or_else(end)
@@ -16,7 +16,7 @@ pub(crate) fn as_of(text: &str) -> Option<Stamp> {
 /// Milliseconds since the Unix epoch, an RFC 3339 time, which is cut to its millisecond, or a day
 /// in UTC, which means its beginning. A number that looks like one of seconds is none: the answer
 /// would be of 1970.
-pub(crate) fn moment(text: &str) -> Option<Timestamp> {
+pub fn moment(text: &str) -> Option<Timestamp> {
     match whole(text) {
         Some(number) => Timestamp::meant_by(number).ok(),
         None => rfc_3339_ms(text)
@@ -26,7 +26,7 @@ pub(crate) fn moment(text: &str) -> Option<Timestamp> {
 }
 
 /// `off`, `class`, or a whole number and a unit: `s`, `m`, `h`, `d`, `w`, `y` (365 days).
-pub(crate) fn half_life(text: &str) -> Option<HalfLife> {
+pub fn half_life(text: &str) -> Option<HalfLife> {
     match text {
         "off" => Some(HalfLife::Off),
         "class" => Some(HalfLife::Class),
@@ -34,7 +34,8 @@ pub(crate) fn half_life(text: &str) -> Option<HalfLife> {
     }
 }
 
-pub(super) fn duration(text: &str) -> Option<Duration> {
+/// A whole number and a unit, as in [`half_life`].
+pub fn duration(text: &str) -> Option<Duration> {
     const UNITS: [(char, u64); 6] = [
         ('s', 1),
         ('m', 60),

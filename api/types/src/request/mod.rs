@@ -6,15 +6,18 @@
 
 mod change;
 mod data;
+mod deserializer;
 mod key;
+mod question;
 mod ruling;
 
 pub use change::{ChangeKind, ChangeRequest, SettingsChange};
 pub use data::{ErasureRequest, LearningRequest, SubjectErasureRequest};
 pub use key::{KeyChange, KeyRevocation, KeyRotation, NewKeyRequest};
+pub use question::{parse_question, push_encoded};
 pub use ruling::{RulingKind, RulingRequest};
 
-use super::deserializer::deserialize;
+use deserializer::deserialize;
 use model::{InputRefusal, RefusalCode};
 use serde::de::DeserializeOwned;
 

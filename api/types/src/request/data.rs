@@ -1,9 +1,9 @@
 //! Requests about stored records: to erase them, or to learn from them.
 
 use super::RequestBody;
-use crate::database::{ErasureOrder, LearningMode, LearningOrder, SubjectErasureOrder};
+use crate::admin::{ErasureOrder, LearningMode, LearningOrder, SubjectErasureOrder};
 use crate::json::path::JsonPath;
-use crate::routes::Hex64;
+use crate::schema::Hex64;
 use model::record::Subject;
 use model::{InputRefusal, RecordId, RefusalCode};
 use serde::{Deserialize, Serialize};

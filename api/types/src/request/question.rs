@@ -2,7 +2,6 @@
 
 use crate::json::path::JsonPath;
 use crate::json::reader::JsonReader;
-use crate::query::encoded;
 use model::{InputRefusal, RefusalCode};
 
 const EXPECTED: &str = "a string, a number, or an array of numbers";
@@ -14,7 +13,7 @@ const EXPECTED: &str = "a string, a number, or an array of numbers";
 ///
 /// A [`InputRefusal`] that names the first rule broken and the field. Which parameters there are is
 /// for others to say.
-pub(crate) fn parse_question(bytes: &[u8]) -> Result<String, InputRefusal> {
+pub fn parse_question(bytes: &[u8]) -> Result<String, InputRefusal> {
     let mut query = String::new();
     let mut reader = JsonReader::new(bytes)?;
     reader.object(JsonPath::Body, |reader, key| {
@@ -40,6 +39,25 @@ pub(crate) fn parse_question(bytes: &[u8]) -> Result<String, InputRefusal> {
     })?;
     reader.end()?;
     Ok(query)
+}
+
+/// Percent-encodes everything that has a meaning in a query string.
+fn encoded(text: &str) -> String {
+    let mut encoded = String::with_capacity(text.len());
+    push_encoded(text, &mut encoded);
+    encoded
+}
+
+/// Appends `text`, percent-encoded for a query string.
+pub fn push_encoded(text: &str, out: &mut String) {
+    for byte in text.bytes() {
+        match byte {
+            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' | b'/' | b':' => {
+                out.push(char::from(byte));
+            }
+            _ => out.push_str(&format!("%{byte:02X}")),
+        }
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Answers that hold records as they were signed: traces and gold standards.
 
 use super::Word;
-use crate::routes::describe::AnyEnvelope;
+use crate::schema::AnyEnvelope;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;

@@ -1,6 +1,6 @@
 //! A client's key: the token that the client holds, and the entry that the control plane keeps.
 
-use super::quota::KeyLimits;
+use super::limits::KeyLimits;
 use super::scope::KeyScope;
 use model::hex;
 use serde::{Deserialize, Serialize};
@@ -267,7 +267,7 @@ impl MachineToken {
     }
 
     /// Whether this is its secret. The time that it takes does not tell how much of it is right.
-    pub(super) fn is(&self, secret: &[u8; SECRET_BYTES]) -> bool {
+    pub fn is(&self, secret: &[u8; SECRET_BYTES]) -> bool {
         blake3::hash(secret) == self.0
     }
 }

@@ -1,11 +1,9 @@
 //! The answer to a query.
 
 use super::values::{AnswerSupport, ShownDecision, ShownReliability};
-use axum::body::Bytes;
 use model::AgentId;
 use model::lens::ClaimValue;
 use serde::{Deserialize, Serialize, Serializer};
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -17,12 +15,9 @@ use utoipa::ToSchema;
 /// releases.
 pub type Word = Cow<'static, str>;
 
-/// An [`Answer`] as JSON, which a node prints once and then keeps.
-pub(crate) type PrintedAnswer = Arc<RawValue>;
-
 /// A number as RFC 8785 prints it wherever that is an integer: `11051600`, not `11051600.0`.
 #[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
-pub struct Decimal(pub(crate) f64);
+pub struct Decimal(pub f64);
 
 impl Decimal {
     /// The number.
@@ -33,7 +28,7 @@ impl Decimal {
     /// Millionths as a decimal: 950,000 is 0.95. The quotient is the nearest double, so every
     /// machine prints the same.
     #[expect(clippy::cast_precision_loss, reason = "weights are far below 2^53")]
-    pub(crate) fn of_millionths(millionths: u64) -> Self {
+    pub fn of_millionths(millionths: u64) -> Self {
         Self(millionths as f64 / 1e6)
     }
 
@@ -42,13 +37,13 @@ impl Decimal {
         clippy::cast_precision_loss,
         reason = "sums of votes are far below 2^53"
     )]
-    pub(crate) fn of_signed_millionths(millionths: i64) -> Self {
+    pub fn of_signed_millionths(millionths: i64) -> Self {
         Self(millionths as f64 / 1e6)
     }
 
     /// A count as it is.
     #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
-    pub(crate) fn of_count(count: u64) -> Self {
+    pub fn of_count(count: u64) -> Self {
         Self(count as f64)
     }
 }
@@ -90,29 +85,6 @@ pub struct QueryResult<A = Answer> {
     /// the most similar first.
     #[schema(value_type = Vec<Answer>)]
     pub answers: Vec<A>,
-}
-
-/// An answer that is sent from where it is kept.
-struct Kept(PrintedAnswer);
-
-impl AsRef<[u8]> for Kept {
-    fn as_ref(&self) -> &[u8] {
-        self.0.get().as_bytes()
-    }
-}
-
-impl QueryResult<PrintedAnswer> {
-    /// The result as JSON, in pieces: each answer stays where it is.
-    pub(crate) fn into_pieces(self) -> Vec<Bytes> {
-        let mut pieces = Vec::with_capacity(2 * self.answers.len() + 2);
-        pieces.push(Bytes::from_static(b"{\"answers\":["));
-        for (place, answer) in self.answers.into_iter().enumerate() {
-            pieces.extend((place > 0).then(|| Bytes::from_static(b",")));
-            pieces.push(Bytes::from_owner(Kept(answer)));
-        }
-        pieces.push(Bytes::from_static(b"]}"));
-        pieces
-    }
 }
 
 /// How a node produced an answer.
@@ -194,8 +166,9 @@ pub struct NamedSource {
     /// The tier of the source: no claim that cites it has a stronger one.
     #[schema(value_type = String, examples("expert"))]
     pub source_class: Word,
+    /// Who signed the source. It is never sent: the node checks by it who may see the name.
     #[serde(skip)]
-    pub(crate) authors: Vec<AgentId>,
+    pub authors: Vec<AgentId>,
 }
 
 /// A question on which there are more claims than the answer shows.
@@ -748,7 +721,7 @@ pub struct Claim {
 
 impl Claim {
     /// Who says what, when, how sure, and how much it counts for.
-    pub(crate) fn in_brief(self) -> Self {
+    pub fn in_brief(self) -> Self {
         let Self {
             id,
             object,
@@ -825,16 +798,4 @@ fn a_value_of_a_later_release_is_read() {
         (object.to_string().as_str(), object.compared()),
         ("[1,2]", None)
     );
-}
-
-#[test]
-fn the_pieces_join_to_the_result() {
-    let answer = |number| Arc::from(serde_json::value::to_raw_value(&number).unwrap());
-    for answers in 0..4 {
-        let result = QueryResult::<PrintedAnswer> {
-            answers: (0..answers).map(answer).collect(),
-        };
-        let whole = serde_json::to_vec(&result).unwrap();
-        assert_eq!(result.into_pieces().concat(), whole);
-    }
 }

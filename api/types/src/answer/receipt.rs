@@ -1,8 +1,8 @@
 //! The answer to a write.
 
 use super::Word;
-use crate::database::{self, AckScope, SubmitOutcome};
-use crate::routes::describe::Hex64;
+use crate::admin::AckScope;
+use crate::schema::Hex64;
 use model::StorageProof;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -98,7 +98,8 @@ impl From<StorageProof> for NodeSignature {
 }
 
 impl Receipt {
-    pub(crate) fn with(self, effect: Option<WriteEffect>, proofs: Vec<StorageProof>) -> Self {
+    /// The receipt with the effect of its record, and the signatures of the nodes that store it.
+    pub fn with(self, effect: Option<WriteEffect>, proofs: Vec<StorageProof>) -> Self {
         Self {
             effect,
             signed_by: proofs.into_iter().map(NodeSignature::from).collect(),
@@ -107,22 +108,19 @@ impl Receipt {
     }
 }
 
-impl From<database::WriteReceipt> for Receipt {
-    fn from(receipt: database::WriteReceipt) -> Self {
-        let (status, durable) = match receipt.outcome {
-            SubmitOutcome::Created(durable) => ("created", Some(durable)),
-            SubmitOutcome::Exists(durable) => ("exists", Some(durable)),
-            SubmitOutcome::WouldCreate => ("would_create", None),
-        };
+impl WriteEffect {
+    /// An effect that replaces no claim.
+    pub fn of(counts: bool, explanation: impl Into<String>) -> Self {
         Self {
-            id: receipt.id.to_string(),
-            status: status.into(),
-            copies: durable.map_or(0, |durable| durable.copies),
-            ack: durable.and_then(|durable| durable.scope),
-            received_at: durable.map(|durable| durable.received_at.to_string()),
-            target_known: receipt.target_known,
-            effect: None,
-            signed_by: Vec::new(),
+            counts,
+            explanation: explanation.into(),
+            replaces: Vec::new(),
+            by_curator: None,
         }
+    }
+
+    /// No effect, for this reason.
+    pub fn none(because: impl std::fmt::Display) -> Self {
+        Self::of(false, format!("Recorded, without effect: {because}."))
     }
 }

@@ -71,7 +71,7 @@ impl<'a> JsonReader<'a> {
 
     /// Reads the key of a member, and the colon after it.
     #[inline]
-    pub(super) fn key(&mut self) -> Result<Cow<'a, str>, InputRefusal> {
+    pub(crate) fn key(&mut self) -> Result<Cow<'a, str>, InputRefusal> {
         if self.peek() != Some(b'"') {
             return Err(self.malformed("a key in double quotes"));
         }
@@ -176,7 +176,7 @@ impl<'a> JsonReader<'a> {
     }
 
     /// Reads the opening bracket of an object or an array.
-    pub(super) fn open(
+    pub(crate) fn open(
         &mut self,
         bracket: u8,
         path: JsonPath<'_>,
@@ -198,7 +198,7 @@ impl<'a> JsonReader<'a> {
 
     /// Before a member or an element: whether the bracket closes instead. Otherwise a comma has
     /// been read, unless it is the first.
-    pub(super) fn ends(&mut self, bracket: u8, is_first: bool) -> Result<bool, InputRefusal> {
+    pub(crate) fn ends(&mut self, bracket: u8, is_first: bool) -> Result<bool, InputRefusal> {
         match self.peek() {
             Some(b',') if !is_first => {
                 self.at += 1;

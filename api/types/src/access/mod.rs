@@ -1,0 +1,11 @@
+//! Access keys, with their rights and limits.
+
+mod key;
+mod limits;
+mod login;
+mod scope;
+
+pub use key::*;
+pub use limits::*;
+pub use login::*;
+pub use scope::*;

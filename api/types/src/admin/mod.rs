@@ -1,0 +1,27 @@
+//! What operators order, and what a node reports to them.
+
+mod ack;
+mod audit;
+mod authorities;
+mod backup;
+mod change;
+mod cluster;
+mod erasure;
+mod findings;
+mod learning;
+mod repair;
+mod reports;
+mod status;
+
+pub use ack::*;
+pub use audit::*;
+pub use authorities::*;
+pub use backup::*;
+pub use change::*;
+pub use cluster::*;
+pub use erasure::*;
+pub use findings::*;
+pub use learning::*;
+pub use repair::*;
+pub use reports::*;
+pub use status::*;

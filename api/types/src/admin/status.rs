@@ -1,0 +1,89 @@
+//! The status that a node reports about itself.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// One thing that must hold before a node should get traffic.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Part)]
+pub struct ReadinessPart {
+    /// Its name: `log`, `index`, `clock`, `disk`.
+    #[schema(examples("index"))]
+    pub name: String,
+    /// Whether it holds.
+    pub ok: bool,
+    /// Its state, as human-readable text.
+    #[schema(examples("rebuilding from the log, 41 %"))]
+    pub detail: String,
+}
+
+/// Figures for an operator.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Status)]
+pub struct NodeStatus {
+    /// The version of the program.
+    #[schema(examples("0.1.0"))]
+    pub version: String,
+    /// The commit that the program was built from, if it knows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, examples("69532800"))]
+    pub commit: Option<String>,
+    /// The oldest format version that the program supports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub format_min: Option<u16>,
+    /// The newest format version that the program supports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub format_max: Option<u16>,
+    /// The node's permanent id.
+    pub node_id: String,
+    /// What must hold before the node should get traffic.
+    pub parts: Vec<ReadinessPart>,
+    /// The index engine in use.
+    #[schema(examples("sled"))]
+    pub index_engine: String,
+    /// Records stored, excluding erased ones.
+    pub records: u64,
+    /// Records erased.
+    pub erased: u64,
+    /// Damaged records of which no other node has sent an intact copy yet. This node does not serve
+    /// them.
+    pub damaged: u64,
+    /// Segments of the log.
+    pub segments: u64,
+    /// Bytes of the log on disk.
+    pub log_bytes: u64,
+    /// Bytes of the index on disk.
+    pub index_bytes: u64,
+    /// Seconds since the node started.
+    pub uptime_s: u64,
+}
+
+/// The few metrics of a node that an overview shows.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+pub struct NodeGauges {
+    /// Claims stored since the node started.
+    pub claims_stored: u64,
+    /// Requests answered since the node started.
+    pub requests_answered: u64,
+    /// Bytes available on the file system of the log or the index, whichever has fewer; null until
+    /// that is measured.
+    pub disk_free_bytes: Option<u64>,
+    /// The size of that file system.
+    pub disk_size_bytes: Option<u64>,
+    /// Seconds since the newest complete backup was begun; null if there is none.
+    pub backup_age_s: Option<u64>,
+}
+
+/// What a compaction did.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Compaction)]
+pub struct CompactionReport {
+    /// Segments rewritten.
+    pub segments: u64,
+    /// Their size in bytes before compaction.
+    pub bytes_before: u64,
+    /// Their size in bytes after compaction.
+    pub bytes_after: u64,
+}

@@ -1,0 +1,21 @@
+//! What a node answers to clients. A field that a released node does not send has a default.
+
+mod aliases;
+mod disputes;
+mod past;
+mod predicates;
+mod receipt;
+mod search;
+mod shape;
+mod trace;
+mod values;
+
+pub use aliases::*;
+pub use disputes::*;
+pub use past::*;
+pub use predicates::*;
+pub use receipt::*;
+pub use search::*;
+pub use shape::*;
+pub use trace::*;
+pub use values::*;

@@ -1,0 +1,139 @@
+//! An answer value by value: the shapes of rows, decisions and spreads, and how they are filled.
+
+use super::shape::{ClaimObject, Decimal, Word};
+use model::learning::AuthorRecord;
+use model::lens::NumberSpread;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// Who supports the winner and who opposes it. Omitted if `meta.lens_version` is 4.
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct AnswerSupport {
+    /// What `confidence` means: the winner's `share` of all support, a `probability` calibrated by
+    /// gold standards, what its authors `stated`, or 1 because a curator `decided`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("share"))]
+    pub confidence_kind: Option<Word>,
+    /// Whether an opposing value is as good as the winner's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub tie: Option<bool>,
+    /// How the claims differ: `spelling`, `near_numbers` or `substance`; omitted if they do not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("substance"))]
+    pub conflict_kind: Option<Word>,
+    /// How many runners-up agree with the winner, or with a value beside it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub supporting: Option<usize>,
+    /// How many runners-up disagree.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub opposing: Option<usize>,
+    /// A row for each value, best first. With `claims`, only the rows up to the last one that a
+    /// listed claim names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub values: Option<Vec<SupportedValue>>,
+    /// The curators' decision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub decision: Option<ShownDecision>,
+    /// For a weighted median, the spread of the numbers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub spread: Option<ShownSpread>,
+}
+
+/// One value, in all its spellings.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct SupportedValue {
+    /// The value, as its best claim states it.
+    pub object: ClaimObject,
+    /// The unit of a number: that of its claim, else that of the predicate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, examples("kg"))]
+    pub unit: Option<String>,
+    /// `winner`, `beside` or `opposed`.
+    #[schema(value_type = String, examples("winner"))]
+    pub stance: Word,
+    /// Its other spellings, or the numbers within the tolerance.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub variants: Vec<ClaimObject>,
+    /// How many sources state it; authors who repeat one source count once.
+    pub sources: usize,
+    /// Under `evidence`, the sum of confidence times reliability in the deciding tier.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>, nullable = false)]
+    pub weight: Option<Decimal>,
+    /// That weight as a share of the weight of all sources in the tier, 0 to 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>, nullable = false)]
+    pub share: Option<Decimal>,
+}
+
+/// The decision of curators on a question.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ShownDecision {
+    /// The id of the record; retract it to undo the decision.
+    pub id: String,
+    /// `decision` or `gold_standard`.
+    #[schema(value_type = String, examples("decision"))]
+    pub kind: Word,
+    /// The reason that the curators gave.
+    pub reason: String,
+    /// Who signed it.
+    pub curators: Vec<String>,
+    /// Whether a claim that disagrees came after it.
+    pub challenged: bool,
+}
+
+/// The spread of the numbers claimed for a question.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ShownSpread {
+    /// The smallest.
+    #[schema(value_type = f64)]
+    pub min: Decimal,
+    /// The weighted lower quartile.
+    #[schema(value_type = f64)]
+    pub lower_quartile: Decimal,
+    /// The weighted upper quartile.
+    #[schema(value_type = f64)]
+    pub upper_quartile: Decimal,
+    /// The largest.
+    #[schema(value_type = f64)]
+    pub max: Decimal,
+}
+
+/// The learned reliability of an author.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ShownReliability {
+    /// The estimated number of questions on which the author was right.
+    pub right: u32,
+    /// Out of how many questions.
+    pub of: u32,
+    /// The weight of the author's claims.
+    #[schema(value_type = f64)]
+    pub weight: Decimal,
+}
+
+impl From<AuthorRecord> for ShownReliability {
+    fn from(record: AuthorRecord) -> Self {
+        Self {
+            right: record.right,
+            of: record.of,
+            weight: Decimal::of_millionths(record.weight),
+        }
+    }
+}
+
+impl From<NumberSpread> for ShownSpread {
+    fn from(spread: NumberSpread) -> Self {
+        Self {
+            min: Decimal(spread.min),
+            lower_quartile: Decimal(spread.lower_quartile),
+            upper_quartile: Decimal(spread.upper_quartile),
+            max: Decimal(spread.max),
+        }
+    }
+}

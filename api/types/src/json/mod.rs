@@ -1,0 +1,18 @@
+//! The JSON rim: bytes in, well-formed envelopes out, and back.
+//!
+//! This module refuses the errors that a body's types cannot catch: invalid JSON, duplicate or
+//! unknown keys, wrong types, other spellings of bytes. It does not verify signatures.
+
+mod definition;
+mod envelope;
+mod learned;
+pub(crate) mod path;
+mod print;
+pub(crate) mod reader;
+
+#[cfg(test)]
+mod tests;
+
+pub use envelope::{parse_envelope, submit_path};
+pub use print::{envelope_json, write_envelope};
+pub use reader::DEPTH_MAX;
