@@ -8,9 +8,10 @@
 use super::ring::{Access, AccessDenied, KeyGrant, KeySigners};
 use super::write_limits::{in_order, unrefused};
 use crate::database::{
-    AnswerPage, AuditPage, AuditPlan, CountPage, CountPlan, Database, DatabaseFuture, ExportPage,
-    ExportPosition, Feed, FeedItem, FeedPlan, HiddenAncestors, QueryPlan, ReadError, RecordTrace,
-    SearchPage, SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WholeList, WriteReceipt,
+    AnswerPage, AuditPage, AuditPlan, CountPage, CountPlan, Database, DatabaseFuture, DatabaseKeys,
+    ExportPage, ExportPosition, Feed, FeedItem, FeedPlan, HiddenAncestors, QueryPlan, ReadError,
+    RecordTrace, SearchPage, SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WholeList,
+    WriteReceipt,
 };
 use crate::problem::RequestFault;
 use api_types::access::{ClientKey, KeyScope, SubjectScope};
@@ -86,7 +87,7 @@ impl<'a> GuardedDatabase<'a> {
     }
 
     /// The whole database, for those who make keys.
-    pub(crate) fn keys(self) -> Result<&'a dyn Database, RequestFault> {
+    pub(crate) fn keys(self) -> Result<&'a dyn DatabaseKeys, RequestFault> {
         self.must_have(&KeyScope::Root)?;
         Ok(self.database.as_ref())
     }
@@ -127,12 +128,12 @@ impl<'a> GuardedDatabase<'a> {
         self.access.key_name()
     }
 
-    /// As [`Database::proofs`], for a record that was taken just now.
+    /// As [`DatabaseWrites::proofs`], for a record that was taken just now.
     pub(crate) async fn proofs(self, id: RecordId, home: Home) -> Vec<StorageProof> {
         self.database.proofs(id, home).await
     }
 
-    /// As [`Database::submit`]. Records on subjects on which the key may not write are refused.
+    /// As [`DatabaseWrites::submit`]. Records on subjects on which the key may not write are refused.
     pub(crate) async fn submit(
         self,
         batch: Vec<Envelope>,
@@ -227,7 +228,7 @@ impl<'a> GuardedDatabase<'a> {
         strangers
     }
 
-    /// As [`Database::query`].
+    /// As [`DatabaseReads::query`].
     pub(crate) async fn query(self, mut plan: QueryPlan) -> Result<AnswerPage, RequestFault> {
         let scope = self.reads()?;
         if *scope == SubjectScope::Every {
@@ -256,7 +257,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(self.database.query(plan).await?)
     }
 
-    /// As [`Database::search`].
+    /// As [`DatabaseReads::search`].
     pub(crate) async fn search(self, mut plan: SearchPlan) -> Result<SearchPage, RequestFault> {
         if self.narrows_to_nothing(&mut plan.search)? {
             return Ok(SearchPage::default());
@@ -267,7 +268,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(self.database.search(plan).await?)
     }
 
-    /// As [`Database::count_claims`].
+    /// As [`DatabaseReads::count_claims`].
     pub(crate) async fn count_claims(self, mut plan: CountPlan) -> Result<CountPage, RequestFault> {
         if self.narrows_to_nothing(&mut plan.search)? {
             return Ok(CountPage::default());
@@ -357,7 +358,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(AnswerPage { names, ..page })
     }
 
-    /// As [`Database::record`].
+    /// As [`DatabaseReads::record`].
     pub(crate) async fn record(
         self,
         id: RecordId,
@@ -374,7 +375,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(stored)
     }
 
-    /// As [`Database::trace`]. Of the claims that it follows, those behind one that the key may not
+    /// As [`DatabaseReads::trace`]. Of the claims that it follows, those behind one that the key may not
     /// see are left out with it.
     pub(crate) async fn trace(
         self,
@@ -481,7 +482,7 @@ impl<'a> GuardedDatabase<'a> {
         (!may_speak).then_some("no operator has admitted you")
     }
 
-    /// As [`Database::feed`]; it ends with the key. The ids of erased records are told whatever
+    /// As [`DatabaseReads::feed`]; it ends with the key. The ids of erased records are told whatever
     /// they were about: an id tells nothing else.
     pub(crate) async fn feed(self, mut plan: FeedPlan) -> Result<Box<dyn Feed>, RequestFault> {
         self.must_have(&KeyScope::Feed)?;
@@ -494,7 +495,7 @@ impl<'a> GuardedDatabase<'a> {
         }))
     }
 
-    /// As [`Database::export`].
+    /// As [`DatabaseReads::export`].
     pub(crate) async fn export(
         self,
         after: Option<ExportPosition>,
@@ -514,7 +515,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(page)
     }
 
-    /// As [`Database::audit`].
+    /// As [`DatabaseAudit::audit`].
     pub(crate) async fn audit(self, plan: AuditPlan) -> Result<AuditPage, RequestFault> {
         self.must_have(&KeyScope::Audit)?;
         self.must_be_current()?;

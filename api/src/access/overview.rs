@@ -73,7 +73,7 @@ impl GuardedDatabase<'_> {
         self.access.is_anybody()
     }
 
-    /// As [`Database::monotonic`](crate::Database::monotonic).
+    /// As [`DatabaseHealth::monotonic`](crate::Database::monotonic).
     pub(crate) fn monotonic(self) -> Duration {
         self.database.monotonic()
     }

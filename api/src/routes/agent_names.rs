@@ -5,7 +5,7 @@
 //! everywhere. Anybody may take any name: only the key tells agents apart.
 
 use super::looked_up::LookedUp;
-use crate::database::{ClaimFilter, Database, QueryPlan, ValidAt};
+use crate::database::{ClaimFilter, Database, DatabaseReads, QueryPlan, ValidAt};
 use futures_util::{StreamExt as _, stream};
 use model::lens::{LensOutcome, Rule};
 use model::record::{Object, Predicate, Subject};
@@ -73,7 +73,7 @@ fn authors(answer: &str) -> impl Iterator<Item = AgentId> {
 }
 
 /// What an agent alone says of its own name.
-pub(super) async fn look_up(database: &dyn Database, agent: AgentId) -> Option<String> {
+pub(super) async fn look_up(database: &dyn DatabaseReads, agent: AgentId) -> Option<String> {
     let question = Question {
         subject: Subject::new(format!("agent://{agent}")).ok()?,
         predicate: Predicate::new(NAME).ok()?,

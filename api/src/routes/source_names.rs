@@ -5,7 +5,7 @@
 
 use super::looked_up::LookedUp;
 use crate::access::GuardedDatabase;
-use crate::database::Database;
+use crate::database::{Database, DatabaseReads};
 use api_types::access::KeyId;
 use api_types::answer::NamedSource;
 use memchr::memmem::Finder;
@@ -114,7 +114,7 @@ fn ids(answer: &str) -> impl Iterator<Item = RecordId> {
     })
 }
 
-async fn look_up(database: &dyn Database, id: RecordId) -> Option<NamedSource> {
+async fn look_up(database: &dyn DatabaseReads, id: RecordId) -> Option<NamedSource> {
     let source = database.source(id).await?;
     Some(NamedSource {
         title: source.title.to_string(),

@@ -5,7 +5,10 @@
 
 use api::Database;
 use api::access::{KeyRing, QuotaMeter};
-use api::database::*;
+use api::database::{
+    DatabaseAudit, DatabaseControl, DatabaseErasures, DatabaseHealth, DatabaseKeys,
+    DatabaseMaintenance, DatabaseReads, DatabaseWrites, *,
+};
 use api_types::access::{
     ClientKey, IssuedKey, KeyId, KeyLimits, KeyScope, KeyUpdate, LoginTokens, MachineToken, NewKey,
     TokenIssuer,
@@ -158,7 +161,9 @@ impl Feed for FakeFeed {
     }
 }
 
-impl Database for FakeDatabase {
+impl Database for FakeDatabase {}
+
+impl DatabaseWrites for FakeDatabase {
     fn submit(
         &self,
         batch: Vec<Envelope>,
@@ -184,7 +189,9 @@ impl Database for FakeDatabase {
         };
         Box::pin(async move { vec![proof] })
     }
+}
 
+impl DatabaseReads for FakeDatabase {
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>> {
         let mut page = self.page.lock().unwrap().clone();
         if let Some(Ok(page)) = &mut page {
@@ -203,40 +210,6 @@ impl Database for FakeDatabase {
         }
         self.plans.lock().unwrap().push(plan);
         Box::pin(async move { page.expect("no page was handed to the fake") })
-    }
-
-    fn record(
-        &self,
-        id: RecordId,
-        _: Option<Subject>,
-    ) -> DatabaseFuture<'_, Result<StoredEnvelope, RecordError>> {
-        Box::pin(async move {
-            if self.erased.lock().unwrap().contains(&id) {
-                return Err(RecordError::Erased);
-            }
-            let envelope = self
-                .records
-                .lock()
-                .unwrap()
-                .get(&id)
-                .cloned()
-                .ok_or(RecordError::NotFound)?;
-            Ok(StoredEnvelope {
-                envelope,
-                received_at: Stamp::new(RECEIVED_AT, 0).unwrap(),
-                target: None,
-            })
-        })
-    }
-
-    fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>> {
-        Box::pin(async move {
-            let records = self.records.lock().unwrap();
-            let RecordBody::Source(source) = records.get(&id)?.body() else {
-                return None;
-            };
-            Some(Source::clone(source))
-        })
     }
 
     fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>> {
@@ -276,21 +249,38 @@ impl Database for FakeDatabase {
         })
     }
 
-    fn predicates(
+    fn record(
         &self,
-        _: api_types::access::SubjectScope,
-    ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
-        let records = self.records.lock().unwrap();
-        let defined = records.iter().filter_map(|(id, envelope)| {
-            let canonical = canonical_bytes(envelope.body());
-            let definition = PredicateDefinition::from_canonical(&canonical)?;
-            Some(DefinedPredicate {
-                id: *id,
-                definition,
+        id: RecordId,
+        _: Option<Subject>,
+    ) -> DatabaseFuture<'_, Result<StoredEnvelope, RecordError>> {
+        Box::pin(async move {
+            if self.erased.lock().unwrap().contains(&id) {
+                return Err(RecordError::Erased);
+            }
+            let envelope = self
+                .records
+                .lock()
+                .unwrap()
+                .get(&id)
+                .cloned()
+                .ok_or(RecordError::NotFound)?;
+            Ok(StoredEnvelope {
+                envelope,
+                received_at: Stamp::new(RECEIVED_AT, 0).unwrap(),
+                target: None,
             })
-        });
-        let defined = defined.collect();
-        Box::pin(async move { Ok(defined) })
+        })
+    }
+
+    fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>> {
+        Box::pin(async move {
+            let records = self.records.lock().unwrap();
+            let RecordBody::Source(source) = records.get(&id)?.body() else {
+                return None;
+            };
+            Some(Source::clone(source))
+        })
     }
 
     fn trace(
@@ -350,6 +340,23 @@ impl Database for FakeDatabase {
         })
     }
 
+    fn predicates(
+        &self,
+        _: api_types::access::SubjectScope,
+    ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
+        let records = self.records.lock().unwrap();
+        let defined = records.iter().filter_map(|(id, envelope)| {
+            let canonical = canonical_bytes(envelope.body());
+            let definition = PredicateDefinition::from_canonical(&canonical)?;
+            Some(DefinedPredicate {
+                id: *id,
+                definition,
+            })
+        });
+        let defined = defined.collect();
+        Box::pin(async move { Ok(defined) })
+    }
+
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
         self.feeds.lock().unwrap().push(plan);
         let parts = self.feed.lock().unwrap().take();
@@ -384,7 +391,9 @@ impl Database for FakeDatabase {
             })
         })
     }
+}
 
+impl DatabaseErasures for FakeDatabase {
     fn erase(&self, id: RecordId) -> DatabaseFuture<'_, Result<ErasureReceipt, EraseError>> {
         Box::pin(async move {
             if self.erased.lock().unwrap().contains(&id) {
@@ -412,7 +421,9 @@ impl Database for FakeDatabase {
             })
         })
     }
+}
 
+impl DatabaseMaintenance for FakeDatabase {
     fn compact(&self) -> DatabaseFuture<'_, Result<CompactionReport, ReadError>> {
         Box::pin(async {
             Ok(CompactionReport {
@@ -423,15 +434,19 @@ impl Database for FakeDatabase {
         })
     }
 
-    fn status(&self) -> DatabaseFuture<'_, Result<NodeStatus, ReadError>> {
-        let status = self.status.lock().unwrap().clone();
-        Box::pin(async {
-            status.ok_or_else(|| ReadError::NotReady {
-                what: "index: rebuilding".into(),
-            })
-        })
+    fn repair(&self) -> RepairStatus {
+        self.repair.lock().unwrap().clone()
     }
 
+    fn steer_repair(&self, steering: RepairSteering) {
+        let mut repair = self.repair.lock().unwrap();
+        repair.is_paused = steering.paused.unwrap_or(repair.is_paused);
+        repair.bytes_per_second = steering.bytes_per_second.unwrap_or(repair.bytes_per_second);
+        repair.totals.comparisons += u64::from(steering.now == Some(true));
+    }
+}
+
+impl DatabaseControl for FakeDatabase {
     fn cluster(&self) -> DatabaseFuture<'_, Result<Cluster, ReadError>> {
         Box::pin(async { Ok(self.cluster.lock().unwrap().clone()) })
     }
@@ -444,15 +459,15 @@ impl Database for FakeDatabase {
         Box::pin(async { Ok(()) })
     }
 
+    fn set_default_lens(&self, lens: Lens) -> DatabaseFuture<'_, Result<(), ChangeError>> {
+        self.cluster.lock().unwrap().settings.default_lens = lens.as_str().to_owned();
+        Box::pin(async { Ok(()) })
+    }
+
     fn set_ack(&self, change: AckChange) -> DatabaseFuture<'_, Result<(), ChangeError>> {
         let settings = &mut self.cluster.lock().unwrap().settings;
         settings.ack = change.scope.unwrap_or(settings.ack);
         settings.ack_copies = change.copies.unwrap_or(settings.ack_copies);
-        Box::pin(async { Ok(()) })
-    }
-
-    fn set_default_lens(&self, lens: Lens) -> DatabaseFuture<'_, Result<(), ChangeError>> {
-        self.cluster.lock().unwrap().settings.default_lens = lens.as_str().to_owned();
         Box::pin(async { Ok(()) })
     }
 
@@ -511,6 +526,12 @@ impl Database for FakeDatabase {
         })
     }
 
+    fn nodes(&self) -> DatabaseFuture<'_, Result<Vec<NodeView>, ReadError>> {
+        Box::pin(async { self.nodes.lock().unwrap().clone() })
+    }
+}
+
+impl DatabaseKeys for FakeDatabase {
     fn key_ring(&self) -> Arc<KeyRing> {
         let machine = Some(MachineToken::new(&MACHINE));
         let ring = KeyRing::new(self.keys.lock().unwrap().iter(), machine);
@@ -521,16 +542,39 @@ impl Database for FakeDatabase {
         Arc::clone(&self.meter)
     }
 
-    fn knows_keys(&self) -> bool {
+    fn hears_of_keys(&self) -> bool {
         !*self.cut_off.lock().unwrap()
     }
 
-    fn hears_of_keys(&self) -> bool {
+    fn knows_keys(&self) -> bool {
         !*self.cut_off.lock().unwrap()
     }
 
     fn keys(&self) -> Vec<ClientKey> {
         self.keys.lock().unwrap().clone()
+    }
+
+    fn issue_key(&self, new: NewKey) -> DatabaseFuture<'_, Result<IssuedKey, ChangeError>> {
+        let mut keys = self.keys.lock().unwrap();
+        let number = u8::try_from(keys.len()).unwrap();
+        let secret = (KeyId([number; 8]), [number; 32]);
+        let (key, issued) = ClientKey::issue(new, secret, self.wall_ms());
+        keys.push(key);
+        Box::pin(async { Ok(issued) })
+    }
+
+    fn update_key(
+        &self,
+        id: KeyId,
+        update: KeyUpdate,
+    ) -> DatabaseFuture<'_, Result<Option<ClientKey>, ChangeError>> {
+        let mut keys = self.keys.lock().unwrap();
+        let key = keys.iter_mut().find(|key| key.id == id.to_string());
+        let updated = key.map(|key| {
+            key.update(&update);
+            key.clone()
+        });
+        Box::pin(async { Ok(updated) })
     }
 
     fn issuer(&self) -> Option<TokenIssuer> {
@@ -561,29 +605,6 @@ impl Database for FakeDatabase {
                 _ => issued.await.map_err(LoginError::Change),
             }
         })
-    }
-
-    fn issue_key(&self, new: NewKey) -> DatabaseFuture<'_, Result<IssuedKey, ChangeError>> {
-        let mut keys = self.keys.lock().unwrap();
-        let number = u8::try_from(keys.len()).unwrap();
-        let secret = (KeyId([number; 8]), [number; 32]);
-        let (key, issued) = ClientKey::issue(new, secret, self.wall_ms());
-        keys.push(key);
-        Box::pin(async { Ok(issued) })
-    }
-
-    fn update_key(
-        &self,
-        id: KeyId,
-        update: KeyUpdate,
-    ) -> DatabaseFuture<'_, Result<Option<ClientKey>, ChangeError>> {
-        let mut keys = self.keys.lock().unwrap();
-        let key = keys.iter_mut().find(|key| key.id == id.to_string());
-        let updated = key.map(|key| {
-            key.update(&update);
-            key.clone()
-        });
-        Box::pin(async { Ok(updated) })
     }
 
     fn end_key(
@@ -618,20 +639,16 @@ impl Database for FakeDatabase {
         let is_ours = enrolled.get(&agent) == Some(&key);
         Box::pin(async move { Ok(is_ours) })
     }
+}
 
-    fn nodes(&self) -> DatabaseFuture<'_, Result<Vec<NodeView>, ReadError>> {
-        Box::pin(async { self.nodes.lock().unwrap().clone() })
-    }
-
-    fn repair(&self) -> RepairStatus {
-        self.repair.lock().unwrap().clone()
-    }
-
-    fn steer_repair(&self, steering: RepairSteering) {
-        let mut repair = self.repair.lock().unwrap();
-        repair.is_paused = steering.paused.unwrap_or(repair.is_paused);
-        repair.bytes_per_second = steering.bytes_per_second.unwrap_or(repair.bytes_per_second);
-        repair.totals.comparisons += u64::from(steering.now == Some(true));
+impl DatabaseHealth for FakeDatabase {
+    fn status(&self) -> DatabaseFuture<'_, Result<NodeStatus, ReadError>> {
+        let status = self.status.lock().unwrap().clone();
+        Box::pin(async {
+            status.ok_or_else(|| ReadError::NotReady {
+                what: "index: rebuilding".into(),
+            })
+        })
     }
 
     fn identity(&self) -> NodeIdentity {
@@ -681,6 +698,20 @@ impl Database for FakeDatabase {
         0
     }
 
+    fn observe(&self, observation: HttpObservation<'_>) {
+        if let HttpObservation::Stuck(stuck) = observation {
+            *self.stuck.lock().unwrap() = stuck;
+        }
+        if let HttpObservation::Request { route, status, .. } = observation {
+            self.requests
+                .lock()
+                .unwrap()
+                .push((route.to_owned(), status));
+        }
+    }
+}
+
+impl DatabaseAudit for FakeDatabase {
     fn note_asked(&self, asked: AskedQuestion) {
         self.asked.lock().unwrap().push(asked);
     }
@@ -710,17 +741,5 @@ impl Database for FakeDatabase {
                 next: None,
             })
         })
-    }
-
-    fn observe(&self, observation: HttpObservation<'_>) {
-        if let HttpObservation::Stuck(stuck) = observation {
-            *self.stuck.lock().unwrap() = stuck;
-        }
-        if let HttpObservation::Request { route, status, .. } = observation {
-            self.requests
-                .lock()
-                .unwrap()
-                .push((route.to_owned(), status));
-        }
     }
 }

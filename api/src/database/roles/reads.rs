@@ -1,0 +1,74 @@
+//! The role [`DatabaseReads`].
+
+use crate::database::{
+    AliasPlan, AnswerPage, CountPage, CountPlan, CountingAlias, DatabaseFuture, DefinedPredicate,
+    ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, QueryPlan, ReadError,
+    RecordError, RecordTrace, SearchPage, SearchPlan, StoredEnvelope,
+};
+use model::record::{Source, Subject};
+use model::{RecordId, Stamp};
+
+/// Answers queries, and finds records.
+pub trait DatabaseReads: Send + Sync {
+    /// Answers a query: one page of questions, in ascending order of (subject, predicate), each
+    /// resolved.
+    fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>>;
+
+    /// Finds questions by what is claimed on them.
+    fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>>;
+
+    /// Counts claims by name, in the order of the names' bytes.
+    fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>>;
+
+    /// The envelope of one record. `subject`, if the caller knows it, says where to look.
+    fn record(
+        &self,
+        id: RecordId,
+        subject: Option<Subject>,
+    ) -> DatabaseFuture<'_, Result<StoredEnvelope, RecordError>>;
+
+    /// A source, if this node's own copy has it. No other node is asked.
+    fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>>;
+
+    /// A record with all that it rests on and that speaks about it.
+    fn trace(
+        &self,
+        id: RecordId,
+        subject: Option<Subject>,
+    ) -> DatabaseFuture<'_, Result<RecordTrace, RecordError>>;
+
+    /// The gold standards that a curator signed and that were accepted after `after`: some `limit`
+    /// of them, the earliest first, and after when there may be more.
+    fn gold_standards(
+        &self,
+        after: Stamp,
+        limit: usize,
+    ) -> DatabaseFuture<'_, Result<GoldPage, ReadError>>;
+
+    /// The definitions of predicates that count on all subjects of a scope, in the order of the
+    /// predicates.
+    fn predicates(
+        &self,
+        on: api_types::access::SubjectScope,
+    ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>>;
+
+    /// Some of the aliases that count, in the order of their ids.
+    fn aliases(
+        &self,
+        _plan: AliasPlan,
+    ) -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Follows what is accepted anywhere in the cluster. Returns once every record accepted from
+    /// then on will be delivered.
+    fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>>;
+
+    /// Up to `limit` (at least 1) envelopes in the order of the log, from just after `after`;
+    /// erased ones are left out.
+    fn export(
+        &self,
+        after: Option<ExportPosition>,
+        limit: usize,
+    ) -> DatabaseFuture<'_, Result<ExportPage, ReadError>>;
+}

@@ -1,0 +1,56 @@
+//! Reads and changes the members, settings and authorities of the cluster.
+
+use super::SharedDatabase;
+use api::database::{ChangeError, DatabaseControl, DatabaseFuture, ReadError};
+use api_types::admin::{
+    AcceptedLoss, AckChange, ChangeReceipt, CurrentAuthorities, DatedRuling, MembershipChange,
+    NodeView, OperatorRuling,
+};
+use model::lens::Lens;
+use std::num::NonZeroU8;
+
+#[deny(clippy::missing_trait_methods)]
+impl DatabaseControl for SharedDatabase {
+    fn cluster(&self) -> DatabaseFuture<'_, Result<api_types::admin::Cluster, ReadError>> {
+        Box::pin(async { Ok(self.0.services.status.described()) })
+    }
+
+    fn set_replication_factor(
+        &self,
+        copies: NonZeroU8,
+    ) -> DatabaseFuture<'_, Result<(), ReadError>> {
+        Box::pin(self.0.services.consensus.set_replication_factor(copies))
+    }
+
+    fn set_default_lens(&self, lens: Lens) -> DatabaseFuture<'_, Result<(), ChangeError>> {
+        Box::pin(self.0.services.consensus.set_default_lens(lens))
+    }
+
+    fn set_ack(&self, change: AckChange) -> DatabaseFuture<'_, Result<(), ChangeError>> {
+        Box::pin(self.0.services.consensus.set_ack(change))
+    }
+
+    fn change(
+        &self,
+        change: MembershipChange,
+        plan_only: bool,
+    ) -> DatabaseFuture<'_, Result<ChangeReceipt, ChangeError>> {
+        Box::pin(self.0.services.consensus.change(change, plan_only))
+    }
+
+    fn authorities(&self) -> CurrentAuthorities {
+        self.0.services.consensus.authorities()
+    }
+
+    fn rule(&self, ruling: OperatorRuling) -> DatabaseFuture<'_, Result<DatedRuling, ChangeError>> {
+        Box::pin(self.0.services.consensus.rule(ruling))
+    }
+
+    fn nodes(&self) -> DatabaseFuture<'_, Result<Vec<NodeView>, ReadError>> {
+        Box::pin(async { Ok(self.0.services.status.nodes().await) })
+    }
+
+    fn accept_losses(&self) -> DatabaseFuture<'_, Result<Vec<AcceptedLoss>, ChangeError>> {
+        Box::pin(self.0.services.consensus.accept_losses())
+    }
+}

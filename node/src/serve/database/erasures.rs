@@ -1,0 +1,61 @@
+//! Erases records from stores, files and backups.
+
+use super::SharedDatabase;
+use crate::erasure::subject::feed_plans;
+use api::database::{
+    BackupCopies, DatabaseErasures, DatabaseFuture, EraseError, ErasureReceipt, SubmitError,
+};
+use api_types::admin::{ErasureOrder, FileCopies, SubjectErasure, SubjectErasureOrder};
+use model::RecordId;
+
+#[deny(clippy::missing_trait_methods)]
+impl DatabaseErasures for SharedDatabase {
+    fn erase(&self, id: RecordId) -> DatabaseFuture<'_, Result<ErasureReceipt, EraseError>> {
+        Box::pin(self.0.services.erasures.erase_everywhere(id))
+    }
+
+    fn erase_in_models(&self, id: RecordId) -> DatabaseFuture<'_, Result<usize, EraseError>> {
+        Box::pin(self.0.services.erasures.erase_in_models(id))
+    }
+
+    fn erase_in_files(&self) -> DatabaseFuture<'_, FileCopies> {
+        Box::pin(self.0.services.erasures.purge_everywhere())
+    }
+
+    fn erase_subject(
+        &self,
+        order: SubjectErasureOrder,
+    ) -> DatabaseFuture<'_, Result<SubjectErasure, EraseError>> {
+        Box::pin(async move {
+            let mut feeds = Vec::new();
+            for plan in feed_plans(&order.subject) {
+                let feed = self.0.relays.subscribe(plan).await;
+                feeds.push(feed.map_err(|error| SubmitError::NotReady {
+                    what: format!("erasure: the feed: {error}"),
+                })?);
+            }
+            let erasures = &self.0.services.erasures;
+            let mut erasure = erasures.erase_subject(&order, feeds).await?;
+            let left_alone = self.0.backups.as_ref().filter(|_| !order.backups);
+            erasure.in_backups_until_ms =
+                left_alone.map(|backups| erasures.backups_expire_ms(backups.keep_days));
+            Ok(erasure)
+        })
+    }
+
+    fn erase_in_backups(
+        &self,
+        order: ErasureOrder,
+    ) -> DatabaseFuture<'_, Result<BackupCopies, EraseError>> {
+        Box::pin(async move {
+            let erasures = &self.0.services.erasures;
+            let mut copies = BackupCopies::default();
+            if order.backups {
+                copies.nodes = erasures.erase_in_backups(order.id).await?;
+            } else if let Some(backups) = &self.0.backups {
+                copies.until_ms = erasures.in_backups_until(order.id, backups.keep_days).await;
+            }
+            Ok(copies)
+        })
+    }
+}

@@ -1,0 +1,206 @@
+//! Reports the state, the metrics and the time of the node.
+
+use super::{NodeDatabase, SharedDatabase};
+use crate::status::findings::finding;
+use ::cluster::findings::{self, Code};
+use api::database::{
+    DatabaseFuture, DatabaseHealth, DatabaseMaintenance as _, HttpObservation, NodeIdentity,
+    ReadError,
+};
+use api_types::admin::{
+    NodeGauges, NodeJudgement, NodeStatus, ReadinessPart, ReportedFinding, Speaks, Versions,
+};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+#[deny(clippy::missing_trait_methods)]
+impl DatabaseHealth for SharedDatabase {
+    fn status(&self) -> DatabaseFuture<'_, Result<NodeStatus, ReadError>> {
+        self.read(|database| Ok(database.status()))
+    }
+
+    fn is_zone_cut_off(&self) -> bool {
+        self.0.services.node.zone_silence().is_some()
+    }
+
+    fn has_lost_records(&self) -> bool {
+        self.0.services.node.may_lack_records(|_| true)
+    }
+
+    fn identity(&self) -> NodeIdentity {
+        self.0.identity.clone()
+    }
+
+    fn versions(&self) -> Versions {
+        let speaks = self.0.services.node.speaks;
+        Versions {
+            speaks: Speaks {
+                min: speaks.min.0,
+                max: speaks.max.0,
+            },
+            active: self.0.services.node.version().map(|version| version.0),
+        }
+    }
+
+    fn readiness(&self) -> Vec<ReadinessPart> {
+        self.0.readiness()
+    }
+
+    fn findings(&self) -> Vec<ReportedFinding> {
+        self.0
+            .services
+            .status
+            .own_findings()
+            .into_iter()
+            .map(finding)
+            .collect()
+    }
+
+    fn judgement(&self) -> NodeJudgement {
+        self.0.services.status.judged()
+    }
+
+    fn metrics(&self) -> String {
+        self.0
+            .state
+            .metrics
+            .ready
+            .set(i64::from(self.0.readiness().iter().all(|part| part.ok)));
+        self.0
+            .state
+            .metrics
+            .set_findings(&self.0.services.status.judged_for_metrics().findings);
+        self.0.state.metrics.set_repair(&self.repair());
+        self.0
+            .state
+            .metrics
+            .keys
+            .set(self.0.services.access.meter().totals());
+        self.0
+            .state
+            .metrics
+            .age_backup(self.0.state.clock.wall_ms());
+        self.0
+            .state
+            .metrics
+            .readers
+            .feed
+            .set(i64::try_from(self.0.relays.readers()).unwrap_or(i64::MAX));
+        self.0.state.metrics.text()
+    }
+
+    fn gauges(&self) -> NodeGauges {
+        self.0.state.metrics.gauges(self.0.state.clock.wall_ms())
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.0.state.clock.monotonic()
+    }
+
+    fn wall_ms(&self) -> u64 {
+        self.0.state.clock.wall_ms()
+    }
+
+    fn observe(&self, observation: HttpObservation<'_>) {
+        if let HttpObservation::Stuck(stuck) = observation {
+            let what = stuck.map(|stuck| {
+                let seconds = stuck.as_secs();
+                format!(
+                    "all request slots have been in use for {seconds} s, and new requests are \
+                     refused"
+                )
+            });
+            self.0.state.notice(Code::RequestsStuck, what);
+        }
+        self.0.state.metrics.observe(observation);
+    }
+}
+
+impl NodeDatabase {
+    /// What must hold for the node to get traffic: a part holds as long as no finding about it
+    /// refuses traffic.
+    pub(in crate::serve) fn readiness(&self) -> Vec<ReadinessPart> {
+        const ALWAYS: [findings::NodePart; 4] = [
+            findings::NodePart::Log,
+            findings::NodePart::Index,
+            findings::NodePart::Clock,
+            findings::NodePart::Cluster,
+        ];
+        let mut failing: BTreeMap<findings::NodePart, Vec<String>> = BTreeMap::new();
+        for finding in self.services.status.own_findings() {
+            if let Some(part) = finding
+                .part()
+                .filter(|_| finding.severity == findings::FindingSeverity::RefusesTraffic)
+            {
+                failing.entry(part).or_default().push(finding.what);
+            }
+        }
+        let is_checking = self.reader.checking();
+        let is_lacking = self.state.damaged.lost().is_some();
+        let well = |part| match part {
+            findings::NodePart::Log if is_lacking => {
+                "ok; a part is missing, and its records are being fetched from other nodes"
+            }
+            findings::NodePart::Index if is_checking => {
+                "ok; being compared with the log since the last stop was not clean"
+            }
+            findings::NodePart::Log
+            | findings::NodePart::Index
+            | findings::NodePart::Clock
+            | findings::NodePart::Cluster
+            | findings::NodePart::Disk
+            | findings::NodePart::Process => "ok",
+        };
+        let others: Vec<_> = failing
+            .keys()
+            .filter(|part| !ALWAYS.contains(part))
+            .copied()
+            .collect();
+        let describe = |part: findings::NodePart| {
+            let why = failing.get(&part).map(|why| why.join("; "));
+            ReadinessPart {
+                name: part.as_str().to_owned(),
+                ok: why.is_none(),
+                detail: why.unwrap_or_else(|| well(part).to_owned()),
+            }
+        };
+        ALWAYS.into_iter().chain(others).map(describe).collect()
+    }
+
+    fn status(&self) -> NodeStatus {
+        let counts = self.reader.counts();
+        let mut parts = self.readiness();
+        let full = self.state.disk_full();
+        let detail = if full {
+            "full: writes are refused, reads continue"
+        } else {
+            "ok"
+        };
+        parts.push(ReadinessPart {
+            name: "disk".to_owned(),
+            ok: !full,
+            detail: detail.to_owned(),
+        });
+        NodeStatus {
+            version: self.identity.version.clone(),
+            commit: crate::release::COMMIT.map(str::to_owned),
+            format_min: Some(self.services.node.speaks.min.0),
+            format_max: Some(self.services.node.speaks.max.0),
+            node_id: self.identity.node_id.clone(),
+            parts,
+            index_engine: self.engine.to_owned(),
+            records: counts.records(),
+            erased: counts.erased,
+            damaged: u64::try_from(self.state.damaged.count()).unwrap_or(0),
+            segments: u64::from(self.reader.applied().segment),
+            log_bytes: self.disk.used_bytes(&self.wal_dir).unwrap_or(0),
+            index_bytes: self.disk.used_bytes(&self.db_dir).unwrap_or(0),
+            uptime_s: self
+                .state
+                .clock
+                .monotonic()
+                .saturating_sub(self.started)
+                .as_secs(),
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! The [`Database`] behind the HTTP interface. It passes requests to the node's services, or to its
+//! own store. Each role has a file.
+
+mod audit;
+mod control;
+mod erasures;
+mod health;
+mod keys;
+mod maintenance;
+mod reads;
+mod writes;
+
+use crate::audit::AuditSender;
+use crate::backup::BackupOrder;
+use crate::feed::FeedRelays;
+use crate::login::ClientLogins;
+use crate::services::NodeServices;
+use crate::store::blocking_pool::BlockingPool;
+use crate::store::state::NodeState;
+use crate::store::writer::WriterQueue;
+use crate::world::Entropy;
+use api::database::{Database, DatabaseFuture, NodeIdentity, ReadError};
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use storage::disk::Disk;
+use storage::store::{StoreMaintenance, StoreReader};
+use tokio::sync::mpsc;
+
+/// Answers the requests of this node's clients and operators, for its whole cluster.
+#[derive(Debug)]
+pub(super) struct NodeDatabase {
+    pub(super) identity: NodeIdentity,
+    pub(super) engine: &'static str,
+    pub(super) services: NodeServices,
+    pub(super) relays: FeedRelays,
+    pub(super) audit: AuditSender,
+    pub(super) reader: StoreReader,
+    pub(super) writer: WriterQueue,
+    pub(super) maintenance: Mutex<StoreMaintenance>,
+    pub(super) blocking_pool: BlockingPool,
+    /// One place, apart from those of clients.
+    pub(super) compactions: BlockingPool,
+    /// `None` if this node keeps no backups.
+    pub(super) backups: Option<KeptBackups>,
+    pub(super) state: Arc<NodeState>,
+    pub(super) write_deadline: Duration,
+    pub(super) started: Duration,
+    pub(super) entropy: Arc<dyn Entropy>,
+    pub(super) login: Option<ClientLogins>,
+    pub(super) disk: Arc<dyn Disk>,
+    pub(super) wal_dir: PathBuf,
+    pub(super) db_dir: PathBuf,
+}
+
+/// The backups of this node.
+#[derive(Debug)]
+pub(super) struct KeptBackups {
+    pub(super) orders: mpsc::Sender<BackupOrder>,
+    /// For how many days they are kept.
+    pub(super) keep_days: u64,
+}
+
+/// A database that is shared with the reads it has under way.
+#[derive(Debug, Clone)]
+pub(super) struct SharedDatabase(pub(super) Arc<NodeDatabase>);
+
+impl Database for SharedDatabase {}
+
+impl SharedDatabase {
+    /// Runs a short read in the blocking pool.
+    fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&NodeDatabase) -> Result<T, ReadError> + Send + 'static,
+    ) -> DatabaseFuture<'_, Result<T, ReadError>> {
+        self.read_until(&self.0.blocking_pool, |database, _| read(database))
+    }
+
+    /// Runs work in a blocking pool; a flag tells the work when the caller no longer waits.
+    fn read_until<'a, T: Send + 'static>(
+        &self,
+        blocking_pool: &'a BlockingPool,
+        read: impl FnOnce(&NodeDatabase, &AtomicBool) -> Result<T, ReadError> + Send + 'static,
+    ) -> DatabaseFuture<'a, Result<T, ReadError>> {
+        let database = Arc::clone(&self.0);
+        let run = blocking_pool.run(move |abandoned| read(&database, abandoned));
+        Box::pin(async move { run.await.unwrap_or(Err(ReadError::Fault)) })
+    }
+}

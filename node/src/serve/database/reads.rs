@@ -1,0 +1,143 @@
+//! Answers queries, and finds records.
+
+use super::SharedDatabase;
+use crate::read::error::to_client_error;
+use api::database::{
+    AliasPlan, AnswerPage, CountPage, CountPlan, CountingAlias, DatabaseFuture, DatabaseReads,
+    DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, QueryPlan,
+    ReadError, RecordError, RecordTrace, SearchPage, SearchPlan, StoredEnvelope,
+};
+use model::record::{Source, Subject};
+use model::{Home, RecordId, Stamp};
+use std::ops::ControlFlow;
+use storage::log::LogPosition;
+
+#[deny(clippy::missing_trait_methods)]
+impl DatabaseReads for SharedDatabase {
+    fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>> {
+        self.0.state.note_request();
+        Box::pin(async move {
+            // A part of a list does not tell the other names that it has read.
+            let subject = plan.selection.subject.as_ref();
+            let home = subject
+                .filter(|_| plan.selection.part_of.is_none())
+                .map(Home::of);
+            let mut page = self.0.services.queries.query_fresh(plan).await?;
+            let reads = |lacking| {
+                home.is_none_or(|home| home == lacking)
+                    || page.names.iter().any(|name| Home::of(name) == lacking)
+            };
+            page.may_be_incomplete = self.0.services.node.may_lack_records(reads);
+            match page.damaged.first() {
+                Some(damaged) if page.answers.is_empty() && page.next.is_none() => {
+                    Err(ReadError::NotReady {
+                        what: format!(
+                            "a claim on {} {} is damaged on disk at {}; send it again to repair it",
+                            damaged.question.subject, damaged.question.predicate, damaged.position
+                        ),
+                    })
+                }
+                _ => Ok(page),
+            }
+        })
+    }
+
+    fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>> {
+        self.0.state.note_request();
+        Box::pin(self.0.services.queries.search(plan))
+    }
+
+    fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>> {
+        Box::pin(self.0.services.queries.count_claims(plan))
+    }
+
+    fn record(
+        &self,
+        id: RecordId,
+        subject: Option<Subject>,
+    ) -> DatabaseFuture<'_, Result<StoredEnvelope, RecordError>> {
+        Box::pin(async move { self.0.services.queries.record(id, subject).await })
+    }
+
+    fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>> {
+        Box::pin(self.0.services.queries.source(id))
+    }
+
+    fn trace(
+        &self,
+        id: RecordId,
+        subject: Option<Subject>,
+    ) -> DatabaseFuture<'_, Result<RecordTrace, RecordError>> {
+        Box::pin(async move { self.0.services.queries.trace(id, subject).await })
+    }
+
+    fn gold_standards(
+        &self,
+        after: Stamp,
+        limit: usize,
+    ) -> DatabaseFuture<'_, Result<GoldPage, ReadError>> {
+        Box::pin(self.0.services.queries.gold_standards(after, limit))
+    }
+
+    fn predicates(
+        &self,
+        on: api_types::access::SubjectScope,
+    ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
+        Box::pin(self.0.services.queries.predicates(on))
+    }
+
+    fn aliases(
+        &self,
+        plan: AliasPlan,
+    ) -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>> {
+        Box::pin(self.0.services.queries.aliases(plan))
+    }
+
+    fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
+        Box::pin(self.0.relays.subscribe(plan))
+    }
+
+    fn export(
+        &self,
+        after: Option<ExportPosition>,
+        limit: usize,
+    ) -> DatabaseFuture<'_, Result<ExportPage, ReadError>> {
+        self.read(move |database| {
+            let from = after.map_or(LogPosition::START, |ExportPosition(bits)| {
+                LogPosition::from_bits(bits)
+            });
+            let mut envelopes = Vec::new();
+            let mut failed = false;
+            let exported = database.reader.export(from, &mut |record| {
+                match record.to_envelope() {
+                    Some(envelope) => envelopes.push(envelope),
+                    None => failed = true,
+                }
+                if failed || envelopes.len() == limit {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
+                }
+            });
+            let exported = exported.map_err(|error| to_client_error(&error))?;
+            for damage in &exported.damages {
+                tracing::error!(%damage, "a damaged region of the log is missing from an export");
+            }
+            for position in &exported.misnamed {
+                tracing::error!(
+                    %position,
+                    "a record that does not hash to its id is missing from an export"
+                );
+            }
+            if failed {
+                return Err(ReadError::Fault);
+            }
+            let next = (envelopes.len() == limit).then(|| ExportPosition(exported.next.to_bits()));
+            Ok(ExportPage {
+                envelopes,
+                next,
+                damaged: exported.damages.len() + exported.misnamed.len(),
+            })
+        })
+    }
+}

@@ -1,0 +1,58 @@
+//! Takes records.
+
+use super::SharedDatabase;
+use crate::traces::TraceParents;
+use api::database::{
+    DatabaseFuture, DatabaseHealth as _, DatabaseWrites, SubmitError, SubmitTerms, WriteReceipt,
+};
+use model::{Envelope, Home, RecordId, StorageProof};
+
+#[deny(clippy::missing_trait_methods)]
+impl DatabaseWrites for SharedDatabase {
+    fn submit(
+        &self,
+        envelopes: Vec<Envelope>,
+        terms: SubmitTerms,
+    ) -> DatabaseFuture<'_, Vec<Result<WriteReceipt, SubmitError>>> {
+        Box::pin(async move {
+            let count = envelopes.len();
+            let begun = self.monotonic();
+            // A write answers by its deadline; if it cannot, for example on a stuck disk, it times
+            // out here.
+            let deadline = self.0.write_deadline + self.0.services.node.settings.owner_deadline;
+            let submitted =
+                tokio::time::timeout(deadline, self.0.services.writes.submit(envelopes, terms))
+                    .await;
+            self.0
+                .state
+                .metrics
+                .write(terms.ack, self.monotonic().saturating_sub(begun));
+            submitted.unwrap_or_else(|_| vec![Err(late()); count])
+        })
+    }
+
+    fn proofs(&self, id: RecordId, home: Home) -> DatabaseFuture<'_, Vec<StorageProof>> {
+        Box::pin(self.0.services.writes.proofs(id, home))
+    }
+
+    fn in_this_trace(
+        &self,
+        write: DatabaseFuture<'static, Vec<Result<WriteReceipt, SubmitError>>>,
+    ) -> DatabaseFuture<'static, Vec<Result<WriteReceipt, SubmitError>>> {
+        match TraceParents::current() {
+            parents if parents.is_empty() => write,
+            parents => Box::pin(parents.scope(write)),
+        }
+    }
+}
+
+/// What is told to a writer whose records were not synced in time. Some of them may be.
+fn late() -> SubmitError {
+    SubmitError::Unavailable {
+        durable: 0,
+        wanted: 1,
+        who: "the disk of this node".to_owned(),
+        retry_after_s: 1,
+        is_new: false,
+    }
+}
