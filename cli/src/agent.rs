@@ -15,9 +15,9 @@ use crate::signing::options::source_class;
 use api_types::admin::{CurrentAuthorities, DatedRuling};
 use api_types::request::{RulingKind, RulingRequest};
 use comfy_table::ColumnConstraint;
+use host::text_input::composed;
 use model::record::SourceClass;
 use model::{AgentId, Stamp};
-use node::text_input::composed;
 use std::collections::BTreeMap;
 use std::path::Path;
 

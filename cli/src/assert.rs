@@ -11,11 +11,11 @@ use crate::signing::options::{
 };
 use crate::signing::receipt;
 use crate::signing::schemes::SchemeChoice;
+use host::text_input::composed;
 use model::record::{
     Confidence, Lifecycle, Meta, Predicate, SourceClass, Subject, Validity, Vector,
 };
 use model::{AgentId, Assertion, InputRefusal, RecordId, RecordKind, Timestamp};
-use node::text_input::composed;
 use std::path::{Path, PathBuf};
 
 /// Signs one claim.

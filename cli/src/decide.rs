@@ -13,12 +13,12 @@ use crate::output::text::harmless;
 use crate::signing::key_folder::NamedKey;
 use crate::signing::options::{SigningOptions, object, post_for_effect};
 use api_types::answer::{Answer, QueryAnswer, Receipt};
+use host::text_input::composed;
 use model::lens::DECISION_META_KEY;
 use model::record::{
     Brief, Confidence, Lifecycle, Meta, Predicate, SourceClass, Subject, Validity, Vector,
 };
 use model::{Assertion, InputRefusal, RecordId, RecordKind, Timestamp};
-use node::text_input::composed;
 use serde_json::{Value, json};
 use std::path::Path;
 

@@ -6,7 +6,7 @@ use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{counted, grouped, harmless, short};
 use api_types::admin::{LearningReport, LearningStatus, ReportedAuthor};
 use api_types::request::LearningRequest;
-use node::text_input::composed;
+use host::text_input::composed;
 use serde_json::json;
 use std::io;
 

@@ -33,9 +33,9 @@ mod show;
 pub mod signing;
 mod status;
 
+pub use ::node::failure;
 use ::node::serve::VerifyReport;
 use ::node::settings::Settings;
-pub use ::node::{failure, stop};
 use arguments::former::FormerCommand;
 use arguments::{
     AddRecordCommand, AgentRoleCommand, CliArguments, CliCommand, ClusterCommand, IdentityCommand,
@@ -44,6 +44,7 @@ use arguments::{
 use client::NodeClient;
 use client::access_key::AccessKey;
 use failure::CommandFailure;
+use host::stop;
 use import::ImportAction;
 use key::login::LoginPlace;
 use output::console::CommandConsole;

@@ -4,7 +4,7 @@
 use cluster::control::{FormatVersion, VersionRange};
 use model::record::{Note, OpaqueKind as _};
 use node::serve;
-use node::world::World;
+use node_world::World;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {

@@ -7,11 +7,11 @@ use crate::client::typed::understood;
 use crate::output::console::CommandConsole;
 use crate::signing::options::{SigningOptions, send};
 use api_types::answer::{PredicateShape, Predicates};
+use host::text_input::composed;
 use model::comparison::{Tolerance, ValueComparison};
 use model::lens::{Cardinality, Lens, PredicatePolicy, Rule};
 use model::record::{Brief, ObjectType, OpaqueKind as _, Predicate, PredicateDefinition};
 use model::{AgentId, InputRefusal, RecordBody, RecordKind};
-use node::text_input::composed;
 use serde_json::Value;
 use std::path::Path;
 

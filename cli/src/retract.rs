@@ -8,9 +8,9 @@ use crate::output::console::CommandConsole;
 use crate::record::add::state;
 use crate::signing::options::{SigningOptions, subject_of};
 use crate::signing::own_claims::OwnQuestion;
+use host::text_input::composed;
 use model::RecordKind;
 use model::record::{Brief, Retraction, Subject};
-use node::text_input::composed;
 use std::path::Path;
 
 /// Retracts claims, or withdraws a source.

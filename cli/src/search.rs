@@ -15,8 +15,8 @@ use crate::query::{AliasTerms, ComparisonTerms, reply};
 use crate::signing::key_folder::KeyFolder;
 use api_types::answer::{Answer, Claim, SearchAnswer, SearchHit};
 use comfy_table::Cell;
+use host::text_input::composed;
 use model::Timestamp;
-use node::text_input::composed;
 use std::path::Path;
 
 /// Which claims are meant.

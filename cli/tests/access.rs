@@ -7,12 +7,12 @@ use api_types::json::envelope_json;
 use cli::client::access_key::AccessKey;
 use cli::client::{NodeClient, NodeReply};
 use ed25519_dalek::SigningKey;
+use host::clock::{NodeClock as _, SystemClock};
 use model::record::{
     Authors, Brief, Content, GoldStandard, Object, Predicate, Source, SourceClass, Subject,
     SubjectPair, Text, Vector,
 };
 use model::{AgentId, Alias, Record, RecordBody, Timestamp, acceptance};
-use node::clock::{NodeClock as _, SystemClock};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 use serde_json::{Value, json};

@@ -2,10 +2,10 @@
 
 use crate::support::{claim, client, get, key, post};
 use api_types::json::envelope_json;
-use node::clock::NodeClock;
+use host::clock::NodeClock;
 use node::serve::Daemon;
 use node::settings::Settings;
-use node::world::World;
+use node_world::World;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};

@@ -4,8 +4,8 @@
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key};
 use api_types::json::envelope_json;
+use host::stop::StopRequest;
 use model::Record;
-use node::stop::StopRequest;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;

@@ -11,8 +11,8 @@
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{TestRng, number};
 use cli::demo::{AcknowledgedClaim, DemoHistory, read_back, write_while};
-use node::clock::{NodeClock as _, SystemClock};
-use node::stop::StopRequest;
+use host::clock::{NodeClock as _, SystemClock};
+use host::stop::StopRequest;
 use std::collections::BTreeMap;
 use std::thread;
 use std::time::Duration;

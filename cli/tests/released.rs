@@ -10,7 +10,7 @@ use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post, program, released};
 use crate::upgrade::{replace, write_during};
 use api_types::json::envelope_json;
-use node::clock::{NodeClock as _, SystemClock};
+use host::clock::{NodeClock as _, SystemClock};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -3,9 +3,9 @@
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, key};
 use api_types::json::envelope_json;
+use host::clock::{NodeClock as _, SystemClock};
 use model::record::{Brief, Content, Source, SourceClass};
 use model::{Record, RecordBody, RecordId, acceptance};
-use node::clock::{NodeClock as _, SystemClock};
 use std::time::Duration;
 
 /// How many claims name a source that never came.

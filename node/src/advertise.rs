@@ -7,7 +7,7 @@
 
 use crate::gossip::{self, AdvertisedAddresses};
 use crate::settings::{HostAddress, SeedAddresses, Settings};
-use crate::world::Network;
+use node_world::Network;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -202,7 +202,7 @@ fn is_here(ip: IpAddr) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::{ByteStream, DatagramSocket, MachineNetwork, NetworkFuture, StreamListener};
+    use node_world::{ByteStream, DatagramSocket, MachineNetwork, NetworkFuture, StreamListener};
 
     const HERE: [u8; 4] = [127, 0, 1, 1];
     const LAN: [u8; 4] = [10, 0, 0, 1];

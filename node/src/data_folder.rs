@@ -23,7 +23,7 @@ const NODE_FILES: [&str; 11] = [
     "tally",
     "control",
     "cluster",
-    crate::identity::FILE,
+    node_transport::identity::FILE,
 ];
 
 /// Deletes the log, the index and all other files of a node that does not run.

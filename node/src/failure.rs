@@ -52,10 +52,3 @@ impl CommandFailure {
         !matches!(self, Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
     }
 }
-
-/// An error and its causes in one line.
-pub fn chain(error: &dyn Error) -> String {
-    let causes =
-        std::iter::successors(Some(error), |error| (*error).source()).map(ToString::to_string);
-    causes.collect::<Vec<_>>().join(": ")
-}

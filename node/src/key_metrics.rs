@@ -1,7 +1,7 @@
 //! Metrics of the usage of each access key at this node.
 
-use crate::lock;
 use api::access::KeyTotals;
+use host::lock;
 use prometheus::core::{Collector, Desc};
 use prometheus::proto::MetricFamily;
 use prometheus::{CounterVec, IntCounterVec, Opts};

@@ -1,8 +1,8 @@
 //! The three calls that a pod makes to the Kubernetes API, with its service account.
 
-use crate::failure::chain;
-use crate::proxy::ProxyRule;
 use cluster::control::automatic::{Roster, RosterError};
+use host::chain;
+use host::proxy::ProxyRule;
 use reqwest::{Certificate, Client, Method, StatusCode};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

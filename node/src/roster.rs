@@ -1,9 +1,9 @@
 //! Where a node reads its [roster](cluster::control::automatic::Roster): a file, or Kubernetes.
 
-use crate::failure::chain;
 use crate::kubernetes::KubernetesApi;
 use crate::settings::Settings;
 use cluster::control::automatic::Roster;
+use host::chain;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -5,7 +5,6 @@ use crate::anti_entropy::AntiEntropy;
 use crate::audit::AuditSender;
 use crate::consensus::ConsensusMember;
 use crate::erasure::Erasures;
-use crate::identity::NodeSecret;
 use crate::learning::LearningService;
 use crate::membership::newest_state::ControlStateObserver;
 use crate::membership::{LocalNode, NodeComponents};
@@ -16,6 +15,7 @@ use crate::settings::Settings;
 use crate::status::StatusReporter;
 use crate::write::WriteCoordinator;
 use api_types::access::{ClientKey, MachineToken};
+use node_transport::identity::NodeSecret;
 use std::sync::Arc;
 
 /// Answers the requests of clients and the calls of other nodes.

@@ -1,6 +1,6 @@
 //! A disk that measures: every `fdatasync` that goes through it is timed. It changes nothing else.
 
-use crate::clock::NodeClock;
+use host::clock::NodeClock;
 use prometheus::Histogram;
 use std::io;
 use std::path::Path;

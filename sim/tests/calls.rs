@@ -7,10 +7,10 @@ use cluster::{ClusterId, NodeId, TableEpoch};
 use model::record::{Predicate, Subject};
 use model::{Home, Question, QuestionSelector, RecordId, Stamp, StoreRole};
 use node::metrics::NodeMetrics;
-use node::rpc::{
+use node_transport::rpc::{
     CallError, CallingNode, Credentials, PageSink, RpcPeers, RpcServer, RpcService, ScanItem,
 };
-use node::world::World;
+use node_world::World;
 use proto::limits::SCAN_QUESTIONS_MAX;
 use proto::{
     AnswerReply, AnswerRequest, BequeathReply, BequeathRequest, BodiesPage, BodiesRequest,

@@ -11,7 +11,7 @@ use super::load::{closed_loop, ms, process, rate};
 use cli::demo::DemoGround;
 use node::serve::Daemon;
 use node::settings::{SeedAddresses, Settings};
-use node::world::{
+use node_world::{
     ByteStream, DatagramSocket, MachineNetwork, Network, NetworkFuture, StreamListener, World,
 };
 use std::net::SocketAddr;

@@ -5,8 +5,8 @@
 
 use crate::failure::CommandFailure;
 use api_types::access::AccessToken;
-use node::identity::NodeSecret;
 use node::settings::GivenFlags;
+use node_transport::identity::NodeSecret;
 use std::net::IpAddr;
 use std::path::Path;
 use storage::disk::StdDisk;

@@ -4,9 +4,9 @@ use super::NodeClient;
 use super::whole_answer::whole_query;
 use crate::failure::CommandFailure;
 use api_types::answer::{Answer, Claim, QueryAnswer};
+use host::text_input::composed;
 use intake::PERIOD_META_KEY;
 use model::{AgentId, RecordId, Timestamp};
-use node::text_input::composed;
 use std::collections::BTreeMap;
 
 /// A claim that one agent signed alone.

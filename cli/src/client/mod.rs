@@ -112,7 +112,7 @@ impl NodeClient {
         let config = Agent::config_builder()
             .http_status_as_error(false)
             .max_redirects(0)
-            .proxy(None) // nodes are reached directly: see `node::proxy`
+            .proxy(None) // nodes are reached directly: see `host::proxy`
             .user_agent(concat!("stemedb/", env!("CARGO_PKG_VERSION")))
             .timeout_connect(Some(Duration::from_secs(CONNECT_SECONDS_MAX)))
             .timeout_recv_response(Some(Duration::from_secs(ANSWER_SECONDS_MAX)))

@@ -74,7 +74,7 @@ impl RetryPolicy {
 
 /// A wait that only the end of the process cuts short.
 pub(crate) fn sleep(time: Duration) -> bool {
-    crate::stop::StopRequest::default().wait(time)
+    host::stop::StopRequest::default().wait(time)
 }
 
 #[test]

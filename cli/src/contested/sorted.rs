@@ -6,7 +6,7 @@ use crate::client::typed::understood;
 use crate::failure::CommandFailure;
 use crate::query::survey::QuestionSurvey;
 use api_types::answer::{ContestedList, ContestedResult};
-use node::text_input::composed;
+use host::text_input::composed;
 use std::collections::BTreeMap;
 
 /// The most questions on a page of the node.

@@ -6,7 +6,7 @@
 use super::history::AcknowledgedClaim;
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
-use crate::stop::StopRequest;
+use host::stop::StopRequest;
 use model::{RecordId, canonical};
 use serde_json::Value;
 use std::collections::BTreeSet;

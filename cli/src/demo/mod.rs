@@ -30,7 +30,7 @@ pub use writers::write_while;
 use crate::arguments::time_flags;
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
-use crate::stop::StopRequest;
+use host::stop::StopRequest;
 use stage::DemoStage;
 use std::path::PathBuf;
 

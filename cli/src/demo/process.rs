@@ -4,7 +4,7 @@
 
 use super::ground::DemoNodePlace;
 use crate::failure::CommandFailure;
-use crate::stop::StopRequest;
+use host::stop::StopRequest;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::File;
 use std::io;

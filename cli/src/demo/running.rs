@@ -12,7 +12,7 @@ use crate::failure::CommandFailure;
 use crate::output::console::TextTone;
 use crate::output::text::span;
 use crate::status::overview;
-use node::clock::NodeClock as _;
+use host::clock::NodeClock as _;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::time::Duration;

@@ -3,10 +3,10 @@
 use crate::client::NodeClient;
 use crate::client::typed::get;
 use crate::failure::CommandFailure;
-use crate::stop::StopRequest;
 use api_types::admin::{ClusterGlance, Shortfall, StatusReport};
+use host::clock::NodeClock;
+use host::stop::StopRequest;
 use indicatif::ProgressBar;
-use node::clock::NodeClock;
 use std::time::Duration;
 
 /// The pause between two polls. Each has every node ask the others for their status.

@@ -10,12 +10,12 @@ use crate::client::{NodeClient, NodeReply};
 use crate::failure::CommandFailure;
 use crate::signing::key_folder::NamedKey;
 use crate::signing::{refused, signed_line, sole_author};
-use crate::stop::StopRequest;
+use host::clock::NodeClock;
+use host::stop::StopRequest;
 use model::record::{
     Confidence, Lifecycle, Meta, Object, Predicate, SourceClass, Subject, Text, Validity, Vector,
 };
 use model::{Assertion, InputRefusal, RecordBody, RecordId, RefusalCode, Timestamp};
-use node::clock::NodeClock;
 use std::thread::{self, ScopedJoinHandle};
 use std::time::Duration;
 

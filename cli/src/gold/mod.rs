@@ -12,10 +12,10 @@ use crate::predicate::get_for_curator;
 use crate::signing::options::{SigningOptions, object, send};
 use crate::signing::{refused, sole_author};
 use check::CheckGold;
+use host::text_input::composed;
 use import::ImportGold;
 use model::record::{GoldStandard, Predicate, Subject};
 use model::{InputRefusal, RecordKind};
-use node::text_input::composed;
 use serde_json::{Value, json};
 use std::path::Path;
 

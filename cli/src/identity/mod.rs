@@ -13,7 +13,7 @@ use crate::output::console::CommandConsole;
 use crate::output::file::OutputFile;
 use crate::output::text::{date, grouped, harmless};
 use crate::signing::key_folder::{KeyFolder, NamedKey, StoredKey, as_read};
-use node::text_input;
+use host::text_input;
 use serde_json::{Value, json};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};

@@ -9,7 +9,7 @@ use super::{BATCH_LINES_MAX, TableOptions, lock};
 use crate::client::NodeClient;
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
-use crate::stop::StopRequest;
+use host::stop::StopRequest;
 use model::{InputRefusal, RefusalCode};
 use std::io;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! Downloads the file at a URL, through the proxy that [`ProxyRule`] names.
 
 use crate::failure::CommandFailure;
-use node::proxy::ProxyRule;
+use host::proxy::ProxyRule;
 use reqwest::redirect::Policy;
 use reqwest::{Client, Response};
 use std::io::{self, Cursor, Read};
@@ -36,7 +36,7 @@ impl DownloadStream {
                 true => "; a proxy is set, and no_proxy names the hosts to reach without it",
                 false => "",
             };
-            failed(node::failure::chain(&error.without_url()) + hint)
+            failed(host::chain(&error.without_url()) + hint)
         })?;
         if !response.status().is_success() {
             return Err(failed(format!("the answer is {}", response.status())));
@@ -81,5 +81,5 @@ fn client(rule: &ProxyRule) -> Result<Client, String> {
     }
     // A system without certificate authorities trusts no server, and can still use plain HTTP.
     let client = builder()?.tls_certs_only([]).build();
-    client.map_err(|error| node::failure::chain(&error))
+    client.map_err(|error| host::chain(&error))
 }

@@ -5,10 +5,10 @@
 use super::claim::{self, ImportLine};
 use crate::failure::CommandFailure;
 use crate::output::console::tell;
-use crate::stop::StopRequest;
 use flate2::bufread::MultiGzDecoder;
+use host::stop::StopRequest;
+use host::text_input::without_mark;
 use intake::{RenamedPredicate, RowRefusal, Table, TableError, TableLayout};
-use node::text_input::without_mark;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use std::fs::File;

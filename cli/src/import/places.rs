@@ -7,7 +7,7 @@ use super::input::ImportInput;
 use crate::failure::CommandFailure;
 use crate::output::console::tell;
 use crate::output::text::{grouped, harmless};
-use crate::stop::StopRequest;
+use host::stop::StopRequest;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};

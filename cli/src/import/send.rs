@@ -14,7 +14,7 @@ use crate::client::{NodeClient, NodeReply, describe};
 use crate::failure::CommandFailure;
 use crate::signing::key_folder::NamedKey;
 use crate::signing::signed_line;
-use crate::stop::StopRequest;
+use host::stop::StopRequest;
 use model::{Assertion, InputRefusal, RecordBody};
 use serde_json::Value;
 use std::sync::{Arc, Mutex};

@@ -4,12 +4,12 @@
 
 use crate::failure::CommandFailure;
 use crate::signing::key_folder::as_read;
+use host::text_input::{self, composed};
 use jiff::Timestamp as Moment;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use model::Timestamp;
 use model::record::{Brief, Confidence, Lifecycle, SourceClass};
-use node::text_input::{self, composed};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -8,11 +8,11 @@ use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::file::OutputFile;
 use crate::output::text::harmless;
+use host::text_input;
 use intake::{
     CellCounts, DateOrder, Mapping, MappingFault, PeriodRule, RowMapper, ScaleFactor, Table,
     TableError, TableLayout, Template,
 };
-use node::text_input;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};

@@ -11,7 +11,7 @@ use crate::output::console::CommandConsole;
 use crate::output::text::{ago, grouped, harmless};
 use crate::signing::key_folder::{KeyFolder, NamedKey};
 use crate::signing::signed_retraction;
-use crate::stop::StopRequest;
+use host::stop::StopRequest;
 use model::record::Brief;
 use model::{AgentId, Timestamp};
 use serde_json::json;

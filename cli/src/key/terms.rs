@@ -186,7 +186,7 @@ fn warnings(scopes: &[String]) -> Vec<String> {
 }
 
 fn prefix(text: &str) -> Result<SubjectPrefix, String> {
-    SubjectPrefix::parse(&node::text_input::composed(text))
+    SubjectPrefix::parse(&host::text_input::composed(text))
         .ok_or_else(|| "a subject without control characters, or `*` for every subject".to_owned())
 }
 

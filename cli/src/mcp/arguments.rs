@@ -5,8 +5,8 @@ use crate::arguments::time_flags;
 use crate::failure::CommandFailure;
 use crate::signing::options::object;
 use crate::signing::refused;
+use host::text_input::composed;
 use model::record::Object;
-use node::text_input::composed;
 use rmcp::model::JsonObject;
 use serde_json::Value;
 

@@ -36,8 +36,8 @@ use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use call::{SubjectLocks, ToolCall};
 use client_key::{KEY_HINT, client_key};
-use node::clock::SystemClock;
-use node::world::BlockingWorkers;
+use host::clock::SystemClock;
+use node_world::BlockingWorkers;
 use rmcp::model::{
     CacheScope, CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock,
     Implementation, JsonObject, ListToolsResult, PaginatedRequestParams, ServerCapabilities,

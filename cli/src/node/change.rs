@@ -10,12 +10,12 @@ use crate::client::typed::{get, post, understood};
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{harmless, span};
-use crate::stop::StopRequest;
 use api_types::admin::{
     ChangeReceipt, ClusterReport, NodeReport, NodeReports, NodeShare, NodeState,
 };
 use api_types::request::{ChangeKind, ChangeRequest};
 use comfy_table::{Cell, CellAlignment};
+use host::stop::StopRequest;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::time::Duration;
 

@@ -7,14 +7,14 @@ use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::{counted, grouped, harmless, span};
 use crate::output::watch::WatchOptions;
-use crate::stop::StopRequest;
 use api_types::admin::{
     AcceptedLoss, AcceptedLosses, ClusterReport, RepairPeer, RepairState, RepairStatus,
     RepairSteering, RepairTotals, StatusReport,
 };
 use comfy_table::{Cell, CellAlignment, Color};
+use host::clock::{NodeClock as _, SystemClock};
+use host::stop::StopRequest;
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
-use node::clock::{NodeClock as _, SystemClock};
 use node::settings::REPAIR_RATE;
 use std::time::Duration;
 

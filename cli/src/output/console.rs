@@ -5,9 +5,9 @@
 use super::escaping::printable;
 use super::text::short;
 use comfy_table::{Attribute, Cell, ContentArrangement, Table};
+use host::clock::{NodeClock as _, SystemClock};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use model::Timestamp;
-use node::clock::{NodeClock as _, SystemClock};
 use std::io::{self, IsTerminal as _, Write};
 
 /// The output of a command.

@@ -6,7 +6,7 @@
 use super::console::{CommandConsole, TextTone};
 use crate::arguments::time_flags;
 use crate::failure::CommandFailure;
-use crate::stop::StopRequest;
+use host::stop::StopRequest;
 use std::time::Duration;
 
 /// Clears what is below the cursor; lines are cleared as they are drawn, so that nothing flickers.

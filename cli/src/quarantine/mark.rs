@@ -8,9 +8,9 @@ use crate::signing::key_folder::NamedKey;
 use crate::signing::signed_retraction;
 use api_types::answer::Receipt;
 use api_types::json::submit_path;
+use host::text_input::composed;
 use model::record::{Brief, Retraction};
 use model::{InputRefusal, RecordId, RecordKind, Timestamp};
-use node::text_input::composed;
 use std::time::Duration;
 
 /// How often a record is sent while nodes are busy or away.

@@ -5,12 +5,12 @@ use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::signing::options::{SigningOptions, record_id, send, source_class};
 use crate::signing::{refused, sole_author};
+use host::text_input::{self, composed};
 use model::record::{
     Authors, Brief, Content, Epoch as EpochBody, EpochSuccession, Source as SourceBody,
     SourceClass, Subject, SubjectPair, Supersession,
 };
 use model::{Alias as AliasBody, InputRefusal, RecordBody, RecordId, RecordKind, Timestamp};
-use node::text_input::{self, composed};
 use std::path::{Path, PathBuf};
 
 /// The class of a source whose kind is not given.

@@ -6,9 +6,9 @@ use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::signing::options::{SigningOptions, send, subject_of};
 use crate::signing::{refused, sole_author};
+use host::text_input::composed;
 use model::record::{Subject, Vote as VoteBody, Weight};
 use model::{InputRefusal, RecordKind};
-use node::text_input::composed;
 use std::path::Path;
 
 /// Signs a verdict on a claim.

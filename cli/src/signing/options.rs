@@ -12,9 +12,9 @@ use crate::output::text::{harmless, parse_moment};
 use api_types::admin::AckScope;
 use api_types::answer::Receipt;
 use api_types::json::submit_path;
+use host::text_input::composed;
 use model::record::{Object, SourceClass, Subject, Text};
 use model::{InputRefusal, RecordBody, RecordId, RecordKind, Timestamp, canonical};
-use node::text_input::composed;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 

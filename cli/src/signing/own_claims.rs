@@ -7,9 +7,9 @@ use crate::client::{NodeClient, describe};
 use crate::failure::CommandFailure;
 use crate::output::console::CommandConsole;
 use crate::output::text::{grouped, harmless};
+use host::text_input::composed;
 use model::Timestamp;
 use model::record::Brief;
-use node::text_input::composed;
 use serde_json::{Value, json};
 
 /// The most answers that are asked for: behind the claims that an answer shows there may be older

@@ -3,13 +3,13 @@
 use crate::access::ClientAccess;
 use crate::access::key_files::not_added;
 use crate::consensus::entries::EntryChange;
-use crate::lock;
 use ::cluster::Millis;
 use ::cluster::control::ControlState;
 use api::access::KeyRing;
 use api::database::ChangeError;
 use api_types::access::{ClientKey, IssuedKey, JOB_NAME, KeyId, KeyScope, MachineToken, NewKey};
 use api_types::admin::OperatorRuling;
+use host::lock;
 use model::{AgentId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};

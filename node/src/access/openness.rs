@@ -2,12 +2,12 @@
 //! [`cluster::control::OpennessLease`].
 
 use crate::access::ClientAccess;
-use crate::lock;
 use ::cluster::NodeId;
 use ::cluster::control::{OpennessLease, witness_all_decisions};
 use ::cluster::timing::CONTROL_STATE_DEADLINE;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use host::lock;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;

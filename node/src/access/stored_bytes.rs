@@ -6,10 +6,10 @@
 
 use crate::access::{AccessState, ClientAccess};
 use crate::consensus::entries::EntryChange;
-use crate::lock;
 use ::cluster::control::ControlState;
 use api::access::{StoredBytes, add, retraction_account};
 use api_types::access::KeyId;
+use host::lock;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;

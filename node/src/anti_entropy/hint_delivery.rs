@@ -4,7 +4,6 @@
 //! only when that says so.
 
 use crate::anti_entropy::{AntiEntropy, broken};
-use crate::rpc::{CallError, encoding};
 use ::cluster::replication::hint_delivery::{HintDelivery, HintPlace, Input, Output, Settings};
 use ::cluster::throttle::BackgroundWork;
 use ::cluster::timing::HINT_CALL_DEADLINE;
@@ -13,6 +12,7 @@ use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use model::{Home, RecordId};
+use node_transport::rpc::{CallError, encoding};
 use proto::{ConfirmRequest, StoreReply};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -17,8 +17,8 @@ pub(crate) mod transfer;
 use crate::anti_entropy::sessions::SyncSessions;
 use crate::membership::LocalNode;
 use crate::replica::LocalReplica;
-use crate::rpc::CallError;
 use ::cluster::throttle::BackgroundWork;
+use node_transport::rpc::CallError;
 use std::sync::Arc;
 use std::time::Duration;
 

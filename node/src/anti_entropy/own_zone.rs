@@ -4,9 +4,9 @@
 //! send only what the zone does not have.
 
 use crate::anti_entropy::AntiEntropy;
-use crate::lock;
 use ::cluster::NodeId;
 use ::cluster::timing::REPAIR_TURN_LASTS;
+use host::lock;
 
 impl AntiEntropy {
     /// Notes that a peer sent a record that this node lacked.

@@ -7,13 +7,13 @@
 
 use crate::anti_entropy::{AntiEntropy, broken};
 use crate::membership::removal::SalvageState;
-use crate::rpc::{CallError, encoding};
 use ::cluster::anti_entropy::salvage::{Input, Output, Salvage, Settings};
 use ::cluster::placement::homes as all_homes;
 use ::cluster::timing::SALVAGE_CALL_DEADLINE;
 use ::cluster::{Millis, NodeId};
 use futures_util::future::join_all;
 use model::{Home, RecordId, Stamp, StoreRole};
+use node_transport::rpc::{CallError, encoding};
 use proto::limits::{CONFIRM_IDS_MAX, MESSAGE_BYTES_FULL, STORE_RECORDS_MAX};
 use proto::{
     BequeathReply, BequeathRequest, CallRefusal, SalvagedRecords as Named, StoreRequest,

@@ -7,16 +7,16 @@
 use crate::anti_entropy::steering::PAUSED;
 use crate::anti_entropy::transfer::{RUN_BYTES, load_of};
 use crate::anti_entropy::{AntiEntropy, broken};
-use crate::lock;
-use crate::rpc::{CallError, CallingNode};
 use ::cluster::anti_entropy::session::{CombinedRoot, HomeRoots, SessionSummary};
 use ::cluster::anti_entropy::{HomeDifference, SharedHomes};
 use ::cluster::throttle::BackgroundWork;
 use ::cluster::{Millis, NodeId};
+use host::lock;
 use model::set::SetSum;
 use model::sketch::{SketchItem, SketchKey};
 use model::tree::{SpanDigest, TimeSpan};
 use model::{Home, HomeRange, Stamp};
+use node_transport::rpc::{CallError, CallingNode};
 use proto::limits::{COMPARED_ITEMS_MAX, STORE_RECORDS_MAX};
 use proto::{
     CallRefusal, HomeSum, RestingSums, SyncQuestion, SyncReply, SyncRequest, UnnamedRecord,
@@ -118,7 +118,7 @@ impl AntiEntropy {
             SyncQuestion::Give(bodies, erased) => {
                 let records = bodies
                     .into_iter()
-                    .map(crate::rpc::encoding::named)
+                    .map(node_transport::rpc::encoding::named)
                     .collect();
                 let this = Arc::clone(self);
                 // Finish what was begun, whether or not the caller still waits.
@@ -424,7 +424,7 @@ fn records(reader: &StoreReader, items: &[SketchItem]) -> Result<SyncReply, Read
             erased.push(*erasure);
         }
         let record = record.and_then(|found| match found {
-            IdLookup::Found(record) => Some(crate::rpc::encoding::to_body(&record)),
+            IdLookup::Found(record) => Some(node_transport::rpc::encoding::to_body(&record)),
             IdLookup::Erased(_) | IdLookup::Absent | IdLookup::Damaged(_) => None,
         });
         bytes += record.as_ref().map_or(0, UnnamedRecord::weight);
@@ -467,7 +467,7 @@ fn run(
             for element in &elements {
                 match reader.get(&element.id)? {
                     IdLookup::Found(record) => {
-                        let record = crate::rpc::encoding::to_body(&record);
+                        let record = node_transport::rpc::encoding::to_body(&record);
                         bytes += record.weight();
                         if !records.is_empty()
                             && (bytes > RUN_BYTES || records.len() == STORE_RECORDS_MAX)

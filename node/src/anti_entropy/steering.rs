@@ -6,7 +6,6 @@
 
 use crate::anti_entropy::AntiEntropy;
 use crate::anti_entropy::sessions::SyncSessions;
-use crate::lock;
 use crate::replica::sync_progress::SyncProgress;
 use ::cluster::NodeId;
 use ::cluster::anti_entropy::SharedHomes;
@@ -14,6 +13,7 @@ use ::cluster::anti_entropy::peer_sync::{PeerSync, SyncState};
 use ::cluster::anti_entropy::session::SessionPurpose;
 use ::cluster::findings::Code;
 use api_types::admin::{RepairPeer, RepairState, RepairStatus, RepairSteering, RepairTotals};
+use host::lock;
 use model::Stamp;
 use proto::SyncQuestion;
 use std::collections::BTreeSet;

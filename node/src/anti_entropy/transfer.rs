@@ -5,9 +5,7 @@
 
 use crate::anti_entropy::steering::PAUSED;
 use crate::anti_entropy::{AntiEntropy, broken};
-use crate::lock;
 use crate::replica::records::own_refusal;
-use crate::rpc::{CallError, SyncStream};
 use ::cluster::anti_entropy::peer_sync::TransferLoad;
 use ::cluster::anti_entropy::question::WantedRecords;
 use ::cluster::anti_entropy::session::TransferResult;
@@ -16,9 +14,11 @@ use ::cluster::frontier::RecordAdmission;
 use ::cluster::throttle::{StoredStep, rest_percent};
 use ::cluster::timing::{BODIES_DEADLINE, COMPARISON_DEADLINE, REPAIR_TURN_LASTS};
 use ::cluster::{NodeId, TableEpoch};
+use host::lock;
 use model::sketch::SketchItem;
 use model::tree::TimeSpan;
 use model::{ErasedRecord, Home, RecordId, Stamp};
+use node_transport::rpc::{CallError, SyncStream};
 use proto::{
     BodiesRequest, CallRefusal, FoundState, StoreRequest, StoreVerdict, SyncQuestion, SyncReply,
     SyncRequest, UnnamedRecord, WireRecord,
@@ -417,7 +417,9 @@ impl AntiEntropy {
             let mut records = Vec::with_capacity(found.len());
             for (home, element, found) in found {
                 match found {
-                    IdLookup::Found(record) => records.push(crate::rpc::encoding::to_wire(&record)),
+                    IdLookup::Found(record) => {
+                        records.push(node_transport::rpc::encoding::to_wire(&record))
+                    }
                     IdLookup::Damaged(_) => moved
                         .left
                         .entry(home)
@@ -471,7 +473,7 @@ impl AntiEntropy {
                 SyncQuestion::Give(
                     records
                         .iter()
-                        .map(crate::rpc::encoding::without_name)
+                        .map(node_transport::rpc::encoding::without_name)
                         .collect(),
                     Vec::new(),
                 ),
@@ -558,7 +560,7 @@ impl AntiEntropy {
 fn with_names(bodies: Vec<UnnamedRecord>) -> Vec<WireRecord> {
     bodies
         .into_iter()
-        .map(crate::rpc::encoding::named)
+        .map(node_transport::rpc::encoding::named)
         .collect()
 }
 

@@ -17,14 +17,14 @@ use crate::audit::files::AuditFiles;
 use crate::audit::printer::AuditPrinter;
 use crate::audit::scrub::{ScrubbedEntry, scrubbed};
 use crate::audit::shares::EntryKind;
-use crate::clock::NodeClock;
 use crate::metrics::NodeMetrics;
 use crate::settings::Settings;
-use crate::world::{BlockingWorkers, World};
 use api::database::{AskedQuestion, DigestedResult, ServedRequest};
 use api_types::admin::{AuditedAnswer, AuditedRequest, PrintedIds};
 use axum::body::Bytes;
+use host::clock::NodeClock;
 use model::RecordId;
+use node_world::{BlockingWorkers, World};
 use prometheus::IntCounterVec;
 pub(crate) use scrub::{ErasedSubjects, SubjectDigest};
 pub(crate) use search::{AuditEntry, search};
@@ -161,7 +161,7 @@ impl AuditSender {
     ) -> (Self, AuditWriter) {
         let (queue, waiting) = mpsc::channel(2 * WAITING_MAX + CHANGES_WAITING_MAX);
         let folder = data_dir.join(FOLDER);
-        let key_file = data_dir.join(crate::identity::FILE);
+        let key_file = data_dir.join(node_transport::identity::FILE);
         let files =
             |folder, limits| AuditFiles::new(Arc::clone(disk), folder, limits).requiring(&key_file);
         let waiting_bytes = Arc::default();

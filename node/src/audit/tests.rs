@@ -4,11 +4,11 @@
 use super::{AuditLimits, AuditSender, AuditWriter, SubjectDigest, WAITING_MAX, audited, search};
 use crate::audit::files::{AuditFiles, sheets};
 use crate::metrics::NodeMetrics;
-use crate::world::World;
 use api::database::{AskedQuestion, AuditPage, AuditPlan, ResultDigest, ServedRequest};
 use api_types::admin::{AuditedAnswer, AuditedRequest};
 use axum::body::Bytes;
 use model::{RecordId, Stamp, Timestamp};
+use node_world::World;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;

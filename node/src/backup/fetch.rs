@@ -4,8 +4,8 @@ use super::choice::{ChosenBackups, FoundBackup};
 use super::repository::snapshots;
 use super::retention::taken_at;
 use super::{BackupRepository, BackupSnapshot, RepositoryError};
-use crate::failure::chain;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use host::chain;
 use std::path::{Path, PathBuf};
 
 /// How many pieces are fetched at once.

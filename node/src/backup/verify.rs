@@ -2,7 +2,8 @@
 
 use super::repository::{pieces, snapshots};
 use super::{BackupKeys, BackupRepository};
-use crate::failure::{CommandFailure, chain};
+use crate::failure::CommandFailure;
+use host::chain;
 
 /// The result of a check of a data folder or of backups.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -12,9 +12,9 @@ use super::snapshot::{LogBranch, PIECE_BYTES_MAX, SnapshotHead};
 use super::{
     BackupRepository, BackupSnapshot, ControlCopy, RepositoryError, SnapshotFile, SnapshotPiece,
 };
-use crate::clock::NodeClock;
 use crate::store::blocking_pool::BlockingPool;
 use ::cluster::throttle::BackgroundWork;
+use host::clock::NodeClock;
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,18 +3,13 @@
 //! The leader proposes the founding, the tables that follow from the settings, and time marks. A
 //! member proposes changes of its own addresses.
 
-use crate::consensus::ConsensusMember;
 use crate::consensus::founder::ClusterBelonging;
 use crate::consensus::high_water::OlderDiskCopy;
 use crate::consensus::lenses::common_version;
 use crate::consensus::log_folder::FOLDER;
-use crate::consensus::not_running;
-use crate::control::{ControlPlane, OpenedControlLog, RaftMetrics, RaftSettings};
-use crate::failure::chain;
+use crate::consensus::{ConsensusMember, not_running};
 use crate::founding_file::load_rulings;
-use crate::lock;
 use crate::membership::readiness::SupersededNode;
-use crate::world::World;
 use ::cluster::control::{
     ClusterMember, ClusterSettings as Founded, CommandOutcome, ControlCommand, ControlState,
     FormatVersion, TimedRuling, VOTERS_MAX, VersionRange,
@@ -24,7 +19,11 @@ use ::cluster::founding::FoundingList;
 use ::cluster::timing::{MARK_EVERY, QUIET_COMPARE_EVERY};
 use ::cluster::{NodeId, NodeKey};
 use futures_util::future::join4;
+use host::chain;
+use host::lock;
 use model::lens::LensSettings;
+use node_raft::{ControlPlane, OpenedControlLog, RaftMetrics, RaftSettings};
+use node_world::World;
 use proto::{CallRefusal, NodeGreeting, RaftKind, RaftReply, RaftRequest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;

@@ -2,12 +2,12 @@
 //! rulings. See [`cluster::control`].
 
 use crate::consensus::ConsensusMember;
-use crate::control::KeptControlLog;
-use crate::lock;
 use ::cluster::control::{CommandOutcome, CommandRefusal, ControlCommand, ENTRIES_SINCE};
 use ::cluster::timing::DECISION_KNOWN_DEADLINE;
 use api::database::ChangeError;
 use api_types::admin::MembershipChange;
+use host::lock;
+use node_raft::KeptControlLog;
 use std::sync::Arc;
 
 /// What became of a change.

@@ -9,7 +9,6 @@ use crate::membership::LocalNode;
 use crate::membership::greeting_rounds::handshake_all;
 use crate::membership::handshake::{ReceivedGreeting, standing};
 use crate::replica::LocalReplica;
-use crate::world::World;
 use ::cluster::findings::Code;
 use ::cluster::founding::{
     Founding, FoundingList, FoundingPromise, FoundingState, FoundingTrouble, Input, Output,
@@ -17,6 +16,7 @@ use ::cluster::founding::{
 };
 use ::cluster::placement::homes;
 use ::cluster::{ClusterId, Millis};
+use node_world::World;
 use proto::GreetedMembership;
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -5,15 +5,15 @@
 //! machine may be rolled back while it runs, and a copy of the machine may run beside it.
 
 use crate::consensus::ConsensusMember;
-use crate::control::ControlPlane;
-use crate::lock;
-use crate::rpc::CallError;
 use ::cluster::NodeId;
 use ::cluster::control::{HighWater, SealedHighWater};
 use ::cluster::timing::{
     HIGH_WATER_DEADLINE, HIGH_WATER_EVERY, HIGH_WATER_WAIT_MAX, QUIET_HIGH_WATER_EVERY,
 };
 use futures_util::future::join_all;
+use host::lock;
+use node_raft::ControlPlane;
+use node_transport::rpc::CallError;
 use proto::{CallRefusal, RaftKind, RaftReply, RaftRequest};
 use std::time::Duration;
 

@@ -3,7 +3,6 @@
 //! It proposes nothing, so it never waits for the control plane that it watches.
 
 use crate::consensus::ConsensusMember;
-use crate::control::{ControlPlane, RaftMetrics};
 use ::cluster::Millis;
 use ::cluster::control::{CommitSample, CommitWatch};
 use ::cluster::findings::Code;
@@ -12,6 +11,7 @@ use ::cluster::timing::{
     GRACE_AFTER_STALL, QUORUM_UNHEARD_MAX, REMOTE_HEARTBEAT_EVERY, election_time,
     leader_silence_max,
 };
+use node_raft::{ControlPlane, RaftMetrics};
 use std::time::Duration;
 
 /// How often it looks.

@@ -1,7 +1,7 @@
 //! What the folder of the control log says before Raft has started.
 
-use crate::control::KeptControlLog;
 use ::cluster::control::ControlState;
+use node_raft::KeptControlLog;
 use std::path::Path;
 use storage::control::HeldControl;
 use storage::disk::Disk;

@@ -1,5 +1,5 @@
 //! This node's part in the control plane: the founding, its duties in Raft, and the changes that
-//! operators ask for. [`crate::control`] is Raft itself.
+//! operators ask for. [`node_raft`] is Raft itself.
 //!
 //! Reads and writes never wait for the control plane: they use the newest placement table that this
 //! node knows. A single node is a Raft group of one, with or without a cluster key.
@@ -23,12 +23,12 @@ mod rulings;
 
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::progress::MemberProgress;
-use crate::control::ControlPlane;
-use crate::identity::NodeSecret;
-use crate::lock;
 use crate::membership::LocalNode;
 use ::cluster::NodeId;
 use ::cluster::control::HighWaters;
+use host::lock;
+use node_raft::ControlPlane;
+use node_transport::identity::NodeSecret;
 use proto::CallRefusal;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};

@@ -3,10 +3,10 @@
 //!
 //! It decides nothing; the steps are those of [`cluster::control::ControlState::next`].
 
-use crate::lock;
 use ::cluster::control::ControlState;
 use ::cluster::placement::PlacementTable;
 use ::cluster::{NodeId, TableEpoch};
+use host::lock;
 use model::Home;
 use proto::NodeReport;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,12 +1,11 @@
 //! Proposes commands to the leader of the control plane, be it this node or another one.
 
-use crate::consensus::ConsensusMember;
-use crate::consensus::not_running;
-use crate::control::ProposeError;
+use crate::consensus::{ConsensusMember, not_running};
 use ::cluster::Millis;
 use ::cluster::control::{ClusterSetting, CommandOutcome, ControlCommand};
 use ::cluster::timing::{LEADER_DEADLINE, PROPOSE_DEADLINE, leader_silence_max};
 use api::database::ReadError;
+use node_raft::ProposeError;
 use proto::{CallRefusal, ProposeReply, ProposeRequest};
 use std::num::NonZeroU8;
 use std::time::Duration;

@@ -6,12 +6,12 @@
 
 use crate::consensus::ConsensusMember;
 use crate::consensus::curators::curator_rulings;
-use crate::control::RaftMetrics;
 use ::cluster::control::{self, CommandOutcome, ControlCommand};
 use ::cluster::timing::DECISION_KNOWN_DEADLINE;
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{CurrentAuthorities, DatedRuling, OperatorRuling};
 use model::Stamp;
+use node_raft::RaftMetrics;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

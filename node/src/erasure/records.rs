@@ -9,12 +9,12 @@
 
 use crate::audit::ErasedSubjects;
 use crate::erasure::Erasures;
-use crate::rpc::encoding;
 use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
 use api::database::{ChangeError, EraseError, ErasureReceipt, ReadError, SubmitError};
 use futures_util::future::join_all;
 use model::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp};
+use node_transport::rpc::encoding;
 use proto::limits::FETCH_IDS_MAX;
 use proto::{FetchRequest, FoundState};
 use std::collections::{BTreeMap, BTreeSet};

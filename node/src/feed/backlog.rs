@@ -4,9 +4,9 @@
 //! meanwhile may be missed or come twice. So a reader that goes beyond the stable time must also
 //! follow the tail of the log.
 
-use crate::rpc::encoding;
 use ::cluster::feed::FeedMarks;
 use model::{Home, RecordId, Stamp};
+use node_transport::rpc::encoding;
 use proto::limits::{PAGE_BYTES_FULL, PAGE_RECORDS_MAX};
 use proto::{FoundRecord, FoundState, HeldRecord};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -7,11 +7,11 @@
 
 use crate::feed::backlog::{FeedBacklog, QueuePortion};
 use crate::feed::{from_wire, to_wire};
-use crate::rpc::{PageSink, ReaderGone, encoding};
 use crate::services::NodeServices;
-use crate::world::BrokenWork;
 use ::cluster::feed::FeedMarks;
 use model::{Home, Stamp};
+use node_transport::rpc::{PageSink, ReaderGone, encoding};
+use node_world::BrokenWork;
 use proto::limits::{PAGE_BYTES_FULL, PAGE_RECORDS_MAX};
 use proto::{FollowPage, FollowRequest, FoundRecord, FoundState, HeldRecord};
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,16 +5,16 @@
 
 use super::{to_wire, wire_homes};
 use crate::feed::change_source::{FeedListener, SILENCE_MAX, send_changes};
-use crate::lock;
 use crate::membership::reachability::MembershipView;
 use crate::read::lookup::KnownRecord;
-use crate::rpc::{CallError, ReaderGone, encoding};
 use crate::services::NodeServices;
 use ::cluster::NodeId;
 use ::cluster::control::ControlState;
 use ::cluster::feed::{FeedMarks, FeedWindow, MARKS_BYTES, Output, OwnerFollower};
 use api::database::FeedRecord;
+use host::lock;
 use model::{Home, RecordId, Stamp};
+use node_transport::rpc::{CallError, ReaderGone, encoding};
 use proto::{FollowPage, FollowRequest, FoundRecord, FoundState, WireRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};

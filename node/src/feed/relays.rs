@@ -7,13 +7,13 @@
 use super::reader::FeedReader;
 use super::relay::{OwnerRelay, RelayRun};
 use crate::feed::subscriber_slots::SubscriberSlots;
-use crate::lock;
 use crate::services::NodeServices;
 use ::cluster::feed::{FeedMarks, WindowReader, cursor};
 use ::cluster::placement::homes;
 use api::database::{
     Feed, FeedError, FeedNotice, FeedPlan, FeedStart, QuestionSelection, ReadError,
 };
+use host::lock;
 use model::{Home, RecordId, Stamp};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};

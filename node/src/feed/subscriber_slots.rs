@@ -4,8 +4,8 @@
 //! its slot only until another subscriber needs one. This is a value behind a lock: time is an
 //! argument.
 
-use crate::lock;
 use api::places::ClientNetwork;
+use host::lock;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;

@@ -11,14 +11,14 @@ mod tests;
 
 pub use view::GossipView;
 
-use crate::clock::NodeClock;
 use crate::metrics::NodeMetrics;
 use crate::settings::SeedAddresses;
-use crate::world::{DatagramSocket, World};
 use cluster::control::ControlState;
 use cluster::membership::{ClusterKeys, Input, Membership, Output, PACKET_BYTES_MAX};
 use cluster::timing::GossipPace;
 use cluster::{ClusterId, Millis};
+use host::clock::NodeClock;
+use node_world::{DatagramSocket, World};
 use prometheus::{IntCounterVec, IntGaugeVec};
 use std::future::pending;
 use std::net::SocketAddr;

@@ -2,7 +2,7 @@
 //! late.
 
 use crate::settings::SeedAddresses;
-use crate::world::Network;
+use node_world::Network;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,9 +3,9 @@
 use super::{AdvertisedAddresses, GossipHandle, GossipView, GossipWatch};
 use crate::metrics::NodeMetrics;
 use crate::settings::{SeedAddresses, SettingSources};
-use crate::world::{DatagramSocket, World};
 use cluster::membership::{ClusterKey, MemberIdentity, Membership, Settings};
 use cluster::{ClusterId, Millis, NodeGeneration, NodeId};
+use node_world::{DatagramSocket, World};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;

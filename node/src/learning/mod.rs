@@ -6,7 +6,6 @@ mod report;
 mod storing;
 
 use crate::consensus::ConsensusMember;
-use crate::identity::NodeSecret;
 use crate::membership::LocalNode;
 use crate::read::QueryCoordinator;
 use crate::write::WriteCoordinator;
@@ -17,6 +16,7 @@ use model::Stamp;
 use model::learning::METHOD;
 use model::lens::LensVersion;
 use model::record::Subject;
+use node_transport::identity::NodeSecret;
 use observers::{ChangedAnswers, FinishedLearning, LearningObserver};
 use std::sync::Arc;
 use std::time::Duration;

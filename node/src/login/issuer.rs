@@ -1,9 +1,9 @@
 //! Asks an issuer for its signing keys, which are cached for an hour, and for what it knows of a
 //! person.
 
-use crate::proxy::ProxyRule;
 use api::access::PersonClaims;
 use api::database::LoginError;
+use host::proxy::ProxyRule;
 use jsonwebtoken::jwk::{Jwk, JwkSet};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -55,9 +55,7 @@ impl IssuerClient {
             let client = client
                 .timeout(ANSWER_WITHIN)
                 .redirect(reqwest::redirect::Policy::none());
-            client
-                .build()
-                .map_err(|error| crate::failure::chain(&error))
+            client.build().map_err(|error| host::chain(&error))
         });
         Self {
             issuer: issuer.to_owned(),
@@ -143,7 +141,7 @@ impl IssuerClient {
         if self.issuer.starts_with("https://") && !url.starts_with("https://") {
             return Err(format!("{url} does not use HTTPS"));
         }
-        let failed = |error: reqwest::Error| format!("{url}: {}", crate::failure::chain(&error));
+        let failed = |error: reqwest::Error| format!("{url}: {}", host::chain(&error));
         let http = self.http.as_ref().map_err(Clone::clone)?;
         let request = token
             .into_iter()

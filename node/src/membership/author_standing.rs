@@ -1,7 +1,7 @@
 //! The curators, tiers and lens settings of a query, by the rulings that this node knows.
 
-use crate::lock;
 use crate::membership::LocalNode;
+use host::lock;
 use model::Stamp;
 use model::lens::{AuthorStanding, LensVersion};
 use std::sync::{Arc, Mutex};

@@ -1,10 +1,10 @@
 //! The clocks of other nodes, compared with that of this one.
 
-use crate::lock;
 use crate::membership::handshake::ReceivedGreeting;
 use crate::membership::{ALONE_AFTER, LocalNode};
 use crate::store::local::ClockReport;
 use ::cluster::{Millis, NodeId};
+use host::lock;
 use model::Stamp;
 use std::collections::BTreeMap;
 

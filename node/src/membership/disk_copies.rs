@@ -6,10 +6,10 @@
 //! cluster knows the node. A node that moved registers its new address only after the old one was
 //! silent for a while.
 
-use crate::lock;
 use crate::membership::LocalNode;
 use ::cluster::control::ClusterMember;
 use ::cluster::{Millis, NodeId};
+use host::lock;
 use std::net::SocketAddr;
 use std::sync::Mutex;
 

@@ -2,10 +2,10 @@
 
 use crate::membership::LocalNode;
 use crate::membership::handshake::ReceivedGreeting;
-use crate::rpc::CallError;
 use ::cluster::NodeId;
 use ::cluster::timing::{GREET_AFTER_REFUSAL, GREET_EVERY};
 use futures_util::future::join_all;
+use node_transport::rpc::CallError;
 use proto::{CallBack, GreetedMembership};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -4,11 +4,11 @@
 //! clock or an address means.
 
 use crate::gossip::AdvertisedAddresses;
-use crate::lock;
 use crate::membership::LocalNode;
 use ::cluster::founding::{FoundingList, FoundingState};
 use ::cluster::timing::{GREETING_DEADLINE, ROUND_TRIP_MAX, ROUND_TRIPS_OF_A_CALL};
 use ::cluster::{ClusterId, Millis, NodeId};
+use host::lock;
 use model::lens::LensVersion;
 use proto::{CallBack, GreetedMembership, NodeGreeting};
 use std::net::SocketAddr;
@@ -103,7 +103,7 @@ impl LocalNode {
         &self,
         address: SocketAddr,
         call_back: bool,
-    ) -> Result<proto::GreetReply, crate::rpc::CallError> {
+    ) -> Result<proto::GreetReply, node_transport::rpc::CallError> {
         let began = self.now();
         let round_trips = ROUND_TRIPS_OF_A_CALL * (1 + u64::from(call_back));
         let deadline = self.greeting_deadline(address, round_trips);

@@ -1,12 +1,12 @@
 //! Settings and circumstances that keep this node from working as a member of its cluster.
 
-use crate::lock;
 use crate::membership::LocalNode;
 use crate::membership::clocks::CLOCK_WORD_MS_MAX;
 use crate::membership::handshake::standing;
 use ::cluster::findings::Code;
 use ::cluster::founding::FoundingState;
 use ::cluster::{Millis, NodeId};
+use host::lock;
 use proto::NodeGreeting;
 use std::net::SocketAddr;
 

@@ -2,8 +2,8 @@
 //!
 //! States are published one at a time, so no observer ever goes back to an earlier one.
 
-use crate::lock;
 use ::cluster::control::ControlState;
+use host::lock;
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 

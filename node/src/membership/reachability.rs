@@ -5,12 +5,12 @@
 //! members ask each other for reports every second, and it notes the outcome.
 
 use crate::gossip;
-use crate::lock;
 use crate::membership::LocalNode;
-use crate::rpc::CallError;
 use ::cluster::membership::{BlockedPath, DropReason, Reachability};
 use ::cluster::replication::read::OTHER_ZONE_US;
 use ::cluster::{Millis, NodeId};
+use host::lock;
+use node_transport::rpc::CallError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;

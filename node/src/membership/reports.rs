@@ -1,9 +1,9 @@
 //! The last report of each member about itself.
 
-use crate::lock;
 use ::cluster::findings::Code;
 use ::cluster::timing::{QUIET_REPORT_EVERY, REPORT_LASTS};
 use ::cluster::{Millis, NodeId};
+use host::lock;
 use proto::{NodeReport, RecordLoss};
 use std::collections::BTreeMap;
 use std::sync::Mutex;

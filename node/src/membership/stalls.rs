@@ -1,10 +1,10 @@
 //! Watches for stalls of this process, by the rules of [`cluster::membership::StallWatch`], and
 //! knows which other member is slow.
 
-use crate::lock;
 use crate::membership::LocalNode;
 use ::cluster::membership::STALL_TICK;
 use ::cluster::{Millis, NodeId};
+use host::lock;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -4,11 +4,11 @@
 //! The control plane decides which version is active. A node uses it once its log was raised to it.
 //! It never uses a version that is not active, even if it speaks it.
 
-use crate::lock;
 use crate::membership::LocalNode;
 use ::cluster::control::{ClusterMember, FormatVersion, VersionRange};
 use ::cluster::{Millis, NodeId};
 use futures_util::future::join_all;
+use host::lock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

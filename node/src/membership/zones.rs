@@ -2,12 +2,12 @@
 //! and whether it is quiet. The rules are those of [`cluster::zones`] and [`cluster::timing`].
 
 use crate::gossip::GossipHandle;
-use crate::lock;
 use crate::membership::LocalNode;
 use ::cluster::control::{ClusterMember, ControlState};
 use ::cluster::timing::{GossipPace, QUIET_AFTER, ZONE_SILENCE_MAX};
 use ::cluster::zones::{AckPolicy, Durability, NodeSite, Topology, ZoneBacklog};
 use ::cluster::{Millis, NodeId};
+use host::lock;
 use model::Stamp;
 use model::lens::LensVersion;
 use std::collections::BTreeSet;

@@ -6,11 +6,10 @@ use crate::read::QueryCoordinator;
 use crate::read::error::to_client_error;
 use crate::read::owners::deadline_factor;
 use crate::read::scan::{self, ScanError, ScanLimits, ScanResult, ScannedQuestion, ScannedRecord};
-use crate::rpc::encoding::{self};
-use crate::rpc::{CallError, ScanItem as Next};
 use ::cluster::NodeId;
 use api::database::ReadError;
 use model::{RecordId, Stamp};
+use node_transport::rpc::{CallError, ScanItem as Next, encoding};
 use proto::{FetchRequest, FoundState, ScanEnd, ScanRequest, ScanSelector};
 
 use std::sync::Arc;

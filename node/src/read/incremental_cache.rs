@@ -5,7 +5,7 @@
 //! than new records ([`storage::store::ReadWatch`]); the value is then computed anew. A query waits
 //! while another query computes the same value.
 
-use crate::lock;
+use host::lock;
 use lru::LruCache;
 use std::collections::hash_map::DefaultHasher;
 use std::fmt::Debug;

@@ -6,9 +6,9 @@
 //! Each curator's runs and the decoded models are kept until the store reports a change under them.
 //! So a look-up reads no run and no part, however many runs there were.
 
-use crate::lock;
 use crate::read::curated::withdrawals;
 use crate::read::lens_context::ContextError;
+use host::lock;
 use lru::LruCache;
 use model::learning::ReliabilityModel;
 use model::lens::{AuthorStanding, LensVersion};

@@ -6,14 +6,14 @@
 use crate::read::QueryCoordinator;
 use crate::read::ask::AskError;
 use crate::read::judgements::subject_of;
-use crate::rpc::encoding;
-use crate::traces::TraceParents;
 use ::cluster::NodeId;
 use api::database::{ReadError, RecordError, StoredEnvelope, VoteTarget};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use model::record::{Source, Subject};
 use model::{Home, RecordBody, RecordId, Vote};
+use node_transport::rpc::encoding;
+use node_transport::traces::TraceParents;
 use proto::FoundState;
 use std::collections::BTreeSet;
 use std::sync::Arc;

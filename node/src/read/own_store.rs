@@ -3,13 +3,13 @@
 //! Small questions that come together share one trip to the pool. A large one is then read by
 //! itself, so that they do not wait for it.
 
-use crate::batching::{OpenBatch, RequestBatcher};
 use crate::read::answer_cache::{CacheableAnswer, QuestionSize};
 use crate::read::coordinator::request;
 use crate::read::{QueryCoordinator, answer_cache};
 use api::database::{AnswerPage, QueryPlan, ReadError};
 use model::lens::AuthorStanding;
 use model::{Home, Stamp};
+use node_transport::batching::{OpenBatch, RequestBatcher};
 use std::sync::Arc;
 use storage::store::StoreReader;
 

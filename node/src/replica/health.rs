@@ -5,8 +5,6 @@
 //! more: [`LocalReplica::eligible_homes`] names no home while live members do not call this node,
 //! and [`LocalReplica::is_eligible`] uses the last reports of other nodes about themselves.
 
-use crate::clock::NodeClock;
-use crate::lock;
 use crate::membership::ALONE_AFTER;
 use crate::membership::newest_state::ControlStateObserver;
 use crate::replica::LocalReplica;
@@ -18,6 +16,8 @@ use ::cluster::control::ControlState;
 use ::cluster::frontier::{EqualHome, FrontierTracker};
 use ::cluster::{Millis, NodeId, TableEpoch};
 use api::database::ReadError;
+use host::clock::NodeClock;
+use host::lock;
 use model::{Home, Stamp};
 use proto::HomeSet;
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,10 +2,10 @@
 
 use crate::replica::LocalReplica;
 use crate::replica::health::InflightWrites;
-use crate::rpc::encoding::EncodedRecords;
-use crate::rpc::{CallError, encoding};
 use ::cluster::{NodeId, TableEpoch};
 use model::Envelope;
+use node_transport::rpc::encoding::EncodedRecords;
+use node_transport::rpc::{CallError, encoding};
 use proto::{CallRefusal, StoreReply, StoreRequest, StoreVerdict, WireRecord};
 use std::cmp::Ordering;
 use std::time::Duration;

@@ -1,9 +1,9 @@
 //! How far this node is in sync with each of its peers.
 
-use crate::lock;
 use crate::replica::LocalReplica;
 use ::cluster::anti_entropy::peer_sync::{PeerSync, SyncState, TransferLoad};
 use ::cluster::{Millis, NodeId};
+use host::lock;
 use model::Stamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;

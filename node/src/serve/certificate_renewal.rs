@@ -1,10 +1,10 @@
 //! Takes up a renewed certificate for clients without a signal, and exports when it expires.
 
-use crate::failure::chain;
 use crate::serve::https::HttpsCertificate;
 use crate::store::state::NodeState;
-use crate::world::BlockingWorkers;
 use ::cluster::findings::Code;
+use host::chain;
+use node_world::BlockingWorkers;
 use std::sync::Arc;
 use std::time::Duration;
 

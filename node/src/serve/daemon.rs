@@ -10,8 +10,8 @@ use crate::serve::preparation::prepare;
 use crate::serve::roster_watch::RosterVerdict;
 use crate::serve::supervisor::{self, NodePulse, NotifyState};
 use crate::settings::{LogFormat, Settings};
-use crate::stop::HeededSignals;
-use crate::world::World;
+use host::stop::HeededSignals;
+use node_world::World;
 use std::error::Error;
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -283,7 +283,12 @@ pub fn serve_in(settings: Settings, world: World) -> Result<(), CommandFailure> 
             )))
         }),
         // After this exit code a service manager does not start it again, as a new and empty node.
-        Some(why) if !settings.data_dir.join(crate::identity::FILE).exists() => {
+        Some(why)
+            if !settings
+                .data_dir
+                .join(node_transport::identity::FILE)
+                .exists() =>
+        {
             Err(CommandFailure::Usage(format!(
                 "the node had to stop: {why}; put its data folder back before you start it again"
             )))

@@ -3,11 +3,11 @@
 //!
 //! Clients show no certificate. Their access keys decide their rights.
 
-use crate::accept::{ConnectionFilter, TakenConnection};
 use crate::serve::certificate_expiry::expiry_s;
 use crate::settings::Settings;
-use crate::world::ByteStream;
 use axum::Router;
+use node_transport::accept::{ConnectionFilter, TakenConnection};
+use node_world::ByteStream;
 use rustls::ServerConfig;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject as _;

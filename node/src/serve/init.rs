@@ -5,12 +5,13 @@
 //! operator has to say once that there is no cluster yet.
 
 use crate::data_folder::NEXT_START;
-use crate::failure::{CommandFailure, chain};
+use crate::failure::CommandFailure;
 use crate::founding_file::{self, KeptError};
-use crate::identity::{IdentityError, NodeSecret};
 use crate::settings::Settings;
-use crate::world::World;
 use ::cluster::founding::{FoundingList, FoundingPromise};
+use host::chain;
+use node_transport::identity::{IdentityError, NodeSecret};
+use node_world::World;
 use std::error::Error;
 use std::ffi::OsString;
 use std::path::Path;

@@ -5,9 +5,9 @@
 use crate::cluster_key::{ClusterKeyError, ClusterKeyFile, SetKeys, name};
 use crate::gossip::GossipKeyring;
 use crate::metrics::NodeMetrics;
-use crate::rpc::Credentials;
 use crate::settings::Settings;
-use crate::world::World;
+use node_transport::rpc::Credentials;
+use node_world::World;
 use prometheus::IntGaugeVec;
 use std::path::PathBuf;
 use std::sync::Arc;

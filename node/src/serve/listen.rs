@@ -2,15 +2,15 @@
 
 use super::StartError;
 use super::https::HttpsCertificate;
-use crate::accept;
 use crate::settings::Settings;
 use crate::store::state::NodeState;
-use crate::traces::trace_requests;
-use crate::world::{Network, StreamListener};
 use api::{Database, ProxyNetworks};
 use api_types::access::KeyLimits;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use hyper_util::server::conn::auto;
+use node_transport::accept;
+use node_transport::traces::trace_requests;
+use node_world::{Network, StreamListener};
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;

@@ -1,14 +1,24 @@
 //! The log of a daemon, on standard error, and the export of its traces.
 
 use crate::failure::CommandFailure;
+use crate::serve::trace_export::TraceExport;
 use crate::settings::{LogFormat, Settings};
-use crate::traces::TraceExport;
 use std::io;
 use tracing_subscriber::EnvFilter;
 
+/// Targets that a filter may name as modules of `node`, each with the target of its log lines.
+const TARGET_ALIASES: [(&str, &str); 6] = [
+    ("node::accept", "node_transport::accept"),
+    ("node::control", "node_raft"),
+    ("node::open_files", "node_world::open_files"),
+    ("node::rpc", "node_transport::rpc"),
+    ("node::unread_answers", "node_transport::unread_answers"),
+    ("node::world", "node_world"),
+];
+
 /// Starts both. Dropping the result sends the last spans, so it must outlive the node.
 pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, CommandFailure> {
-    let filter = EnvFilter::try_new(&settings.logging_filter)
+    let filter = EnvFilter::try_new(with_crate_names(&settings.logging_filter))
         .map_err(|error| CommandFailure::Usage(format!("logging.filter: {error}")))?;
     let lines = tracing_subscriber::fmt()
         .with_env_filter(filter)
@@ -22,4 +32,18 @@ pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, 
     };
     started.map_err(|error| CommandFailure::Failed(format!("logging does not start: {error}")))?;
     TraceExport::start(settings)
+}
+
+/// A target matches by its beginning, so `node` by itself covers all crates of the daemon.
+fn with_crate_names(filter: &str) -> String {
+    let replace = |filter: String, (alias, target)| filter.replace(alias, target);
+    TARGET_ALIASES.into_iter().fold(filter.to_owned(), replace)
+}
+
+#[test]
+fn a_filter_may_name_a_crate_of_the_daemon_as_a_module_of_node() {
+    assert_eq!(
+        with_crate_names("node=warn,node::rpc::server=debug,node::control=off"),
+        "node=warn,node_transport::rpc::server=debug,node_raft=off"
+    );
 }

@@ -1,8 +1,8 @@
 //! Fits the number of client connections to the limit on open files. Each connection is an open
 //! file, and links to other nodes, the log and the index need files too.
 
-use crate::open_files;
 use crate::settings::Settings;
+use node_world::open_files;
 
 /// How many eighths of the open files go to the connections on each of the two addresses.
 const PARTS_OF_EIGHT: u64 = 3;

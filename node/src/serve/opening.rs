@@ -3,12 +3,12 @@
 use super::StartError;
 use crate::cluster_key::ClusterKeyFile;
 use crate::consensus::log_folder::has_taken_part;
-use crate::identity::NodeSecret;
 use crate::settings::{Engine, Settings};
 use crate::store::state::NodeState;
 use crate::timed_disk::TimedDisk;
-use crate::world::World;
 use model::set::SetKey;
+use node_transport::identity::NodeSecret;
+use node_world::World;
 use std::sync::Arc;
 use storage::store;
 

@@ -12,10 +12,10 @@ use crate::anti_entropy::hint_delivery::synced;
 use crate::feed;
 use crate::read::ask::fetch;
 use crate::read::scan;
-use crate::rpc::{CallingNode, PageSink, RpcService, encoding};
 use crate::services::NodeServices;
 use ::cluster::NodeKey;
 use model::RecordId;
+use node_transport::rpc::{CallingNode, PageSink, RpcService, encoding};
 use proto::limits::{FETCH_IDS_MAX, MESSAGE_BYTES_FULL};
 use proto::{
     AnswerReply, AnswerRequest, BequeathReply, BequeathRequest, BodiesPage, BodiesRequest,

@@ -6,20 +6,21 @@
 
 use crate::cluster_key::ClusterKeyFile;
 use crate::consensus::log_folder::FOLDER as CONTROL_FOLDER;
-use crate::control::KeptControlLog as KeptDecisions;
 use crate::data_folder;
-use crate::failure::{CommandFailure, chain};
+use crate::failure::CommandFailure;
 use crate::founding_file;
-use crate::identity::{self, NodeSecret};
 use crate::metrics::NodeMetrics;
 use crate::serve::opening::{set_key, setup};
 use crate::settings::Settings;
 use crate::store::state::NodeState;
-use crate::world::World;
 use ::cluster::NodeId;
 use ::cluster::control::ControlState;
 use ::cluster::founding::FoundingPromise;
+use host::chain;
 use model::Stamp;
+use node_raft::KeptControlLog as KeptDecisions;
+use node_transport::identity::{self, NodeSecret};
+use node_world::World;
 use std::error::Error;
 use std::sync::Arc;
 use storage::control::ControlLog;

@@ -3,13 +3,14 @@
 use crate::backup::BackupKeys;
 pub use crate::backup::verify::VerifyReport;
 use crate::cluster_key::ClusterKeyFile;
-use crate::failure::{CommandFailure, chain};
-use crate::identity::{self, NodeSecret};
+use crate::failure::CommandFailure;
 use crate::metrics::NodeMetrics;
 use crate::serve::opening::{log_report, set_key, setup};
 use crate::settings::Settings;
 use crate::store::state::NodeState;
-use crate::world::World;
+use host::chain;
+use node_transport::identity::{self, NodeSecret};
+use node_world::World;
 use std::path::Path;
 use std::sync::Arc;
 use storage::log::ArchiveKind;

@@ -8,6 +8,7 @@ use super::redirect::LoopbackRedirect;
 use api::ProxyNetworks;
 use api::access::PersonGrants;
 use cluster::ClusterId;
+use host::units::{MILLI_UNITS, read_scaled};
 use model::hex;
 use proto::limits::NAME_BYTES_MAX;
 use std::net::SocketAddr;
@@ -403,28 +404,6 @@ const BYTE_UNITS: &[(&str, u64)] = &[
     ("gb", 1_000_000_000),
     ("tb", 1_000_000_000_000),
 ];
-const MILLI_UNITS: &[(&str, u64)] = &[
-    ("", 1),
-    ("ms", 1),
-    ("s", 1000),
-    ("m", 60_000),
-    ("min", 60_000),
-    ("h", 3_600_000),
-];
-
-fn read_scaled(text: &str, units: &[(&str, u64)]) -> Option<u64> {
-    let end = text
-        .find(|character: char| !character.is_ascii_digit() && character != '_')
-        .unwrap_or(text.len());
-    let (digits, unit) = text.split_at_checked(end)?;
-    let unit = unit.trim().to_ascii_lowercase();
-    let (_, scale) = units.iter().find(|(name, _)| *name == unit)?;
-    digits
-        .replace('_', "")
-        .parse::<u64>()
-        .ok()?
-        .checked_mul(*scale)
-}
 
 fn show_bytes(bytes: u64) -> String {
     show_scaled(

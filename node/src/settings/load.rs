@@ -7,7 +7,7 @@ use super::check::contradictions;
 use super::kind::SettingKind;
 use super::problem::nearest;
 use super::{ALL, RefusedSettings, SettingProblem, SettingRow, Settings};
-use crate::text_input;
+use host::text_input;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};

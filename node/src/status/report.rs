@@ -1,12 +1,11 @@
 //! This node's report about itself, for other members and for its metrics.
 
-use crate::control::ControlPlane;
 use crate::metrics::CopyFigures;
-use crate::status::StatusReporter;
-use crate::status::count;
 use crate::status::findings::to_wire_finding;
+use crate::status::{StatusReporter, count};
 use ::cluster::NodeId;
 use ::cluster::anti_entropy::drain_state::DrainState;
+use node_raft::ControlPlane;
 use proto::{HomeHints, NodeReport};
 
 impl StatusReporter {

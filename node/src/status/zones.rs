@@ -1,10 +1,10 @@
 //! Zones, as operators see them: what the cluster survives, and the metrics by zone.
 
-use crate::lock;
 use crate::status::StatusReporter;
 use ::cluster::zones::{AckPolicy, Survival, ZoneRisk};
 use ::cluster::{Millis, NodeId};
 use api_types::admin::SurvivedFailures;
+use host::lock;
 use proto::NodeReport;
 
 impl StatusReporter {

@@ -2,7 +2,7 @@
 //!
 //! Further reads wait for a place, but no longer than their requests last.
 
-use crate::world::{BlockingWorkers, BrokenWork};
+use node_world::{BlockingWorkers, BrokenWork};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::Semaphore;

@@ -1,11 +1,11 @@
 //! Compacts the log in the background, and purges the store after erasures: a small step, then a
 //! pause, so that clients hardly notice.
 
-use crate::clock::NodeClock;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::state::NodeState;
-use crate::world::{BlockingWorkers, BrokenWork};
 use ::cluster::throttle::BackgroundWork;
+use host::clock::NodeClock;
+use node_world::{BlockingWorkers, BrokenWork};
 use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

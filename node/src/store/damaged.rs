@@ -5,9 +5,9 @@
 //! The other nodes restore all three. Records beyond the limit of this list are found again by a
 //! later pass.
 
-use crate::lock;
 use crate::store::loss_watch::{LossDecisions, OwnLoss};
 use ::cluster::Millis;
+use host::lock;
 use model::{Home, RecordId};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};

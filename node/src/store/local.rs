@@ -13,12 +13,12 @@ use crate::store::verifier::{
     Continuation, Submission, SubmitResults, VerifiedRecords, verify_inline,
 };
 use crate::store::writer::{WriterJob, WriterQueue};
-use crate::world::BrokenWork;
 use ::cluster::findings::{Code, NodeFacts};
 use ::cluster::{TableEpoch, control};
 use api::database::{EraseError, ErasureReceipt, SubmitError, SubmitTerms};
 use model::set::SetSum;
 use model::{Envelope, ErasedRecord, Home, RecordId, Stamp};
+use node_world::BrokenWork;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use storage::index::IndexEngine;
@@ -269,7 +269,7 @@ impl LocalStore {
 
     /// Stops the node: it is no longer certain what its disk holds.
     pub(crate) fn stop_for_good(&self, error: &dyn std::error::Error) {
-        self.state.stop_for_good(crate::failure::chain(error));
+        self.state.stop_for_good(host::chain(error));
     }
 
     /// Whether the last write failed because the disk was full.

@@ -3,13 +3,13 @@
 //! one step at most. There is a pause after each step, unless a caller waits for the work, or soon
 //! will. The check after a crash pauses only while the node serves requests.
 
-use crate::open_files;
 use crate::store::loss_watch::LossWatch;
 use crate::store::rebuild_pace::RebuildPace;
 use crate::store::state::NodeState;
 use crate::store::writer::WriterJob;
-use crate::world::BlockingWorkers;
 use ::cluster::throttle::BackgroundWork;
+use node_world::BlockingWorkers;
+use node_world::open_files;
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::path::PathBuf;

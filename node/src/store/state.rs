@@ -1,12 +1,12 @@
 //! The condition of a node, shared by all parts that report on it. This module decides nothing.
 
-use crate::clock::NodeClock;
-use crate::lock;
 use crate::metrics::NodeMetrics;
 use crate::store::damaged::DamagedParts;
-use crate::world::{NodeTasks, TaskEnd};
 use ::cluster::Millis;
 use ::cluster::findings::{Code, FindingSeverity, NodeFacts, OpenFiles};
+use host::clock::NodeClock;
+use host::lock;
+use node_world::{NodeTasks, TaskEnd};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};

@@ -9,7 +9,7 @@
 //! `docs/formats.md`.
 
 use crate::founding_file;
-use crate::lock;
+use host::lock;
 use model::{Home, Stamp};
 use std::collections::BTreeMap;
 use std::io;

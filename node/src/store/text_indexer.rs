@@ -2,10 +2,10 @@
 //! can go on, and adds what is new once a second. It commits when a search misses claims, or when
 //! the writes pause: each commit makes a segment, which is merged again and again.
 
-use crate::clock::NodeClock;
 use crate::store::text_index::{IndexedClaims, TextIndex, TextIndexState};
 use crate::store::text_tail::{FollowingIndex, IndexFailure};
 use ::cluster::throttle::BackgroundWork;
+use host::clock::NodeClock;
 use search::SearchError;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -251,8 +251,8 @@ fn remove_indexes(folder: &Path, kept: Option<&Path>) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::clock::SystemClock;
     use crate::read::answer_cache::tests::{WALL_MS, WrittenChange, open, record};
+    use host::clock::SystemClock;
 
     #[tokio::test]
     async fn steady_writes_are_committed_for_a_search_after_a_pause_or_at_the_limit() {

@@ -4,13 +4,11 @@
 //! It takes all waiting jobs, up to [`COMMIT_RECORDS_MAX`] records, and answers only after the
 //! store has made them durable and visible. It never verifies signatures.
 
-use crate::failure::chain;
 use crate::store::clock_watch::ClockWatch;
 use crate::store::reserve::DiskReserve;
 use crate::store::state::{ClockReport, NodeState};
 use crate::store::tally::TallyFile;
 use crate::store::verifier::SubmitResults;
-use crate::world::BlockingWorkers;
 use ::cluster::TableEpoch;
 use ::cluster::control::ControlState;
 use ::cluster::placement::PlacementTable;
@@ -18,10 +16,12 @@ use api::database::{
     DurableRecord, EraseError, ErasureReceipt, SubmitError, SubmitOutcome, SubmitTerms,
     WriteReceipt,
 };
+use host::chain;
 use model::set::SetSum;
 use model::{
     AgentId, ErasedRecord, Home, InputRefusal, Record, RecordId, RefusalCode, Stamp, Timestamp,
 };
+use node_world::BlockingWorkers;
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;

@@ -5,12 +5,8 @@
 //! answer until every owner has the records, or a hint is kept for it. Dropping the future of the
 //! answer does not stop the write.
 
-use crate::lock;
-use crate::rpc::CallError;
-use crate::rpc::encoding::{EncodedRecords, StampedRecord};
 use crate::store::local::WritePermit;
 use crate::store::verifier::SubmitResults;
-use crate::traces::TraceParents;
 use crate::write::WriteCoordinator;
 use crate::write::durability::WriteGoal;
 use crate::write::fan_out::ZoneCall;
@@ -26,7 +22,11 @@ use api_types::admin::AckLevel;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt};
+use host::lock;
 use model::{Envelope, Home, Record, RecordBody};
+use node_transport::rpc::CallError;
+use node_transport::rpc::encoding::{EncodedRecords, StampedRecord};
+use node_transport::traces::TraceParents;
 use std::collections::BTreeMap;
 use std::iter::Zip;
 use std::sync::Arc;

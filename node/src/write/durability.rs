@@ -1,13 +1,13 @@
 //! What a write must reach, by the client's request and the cluster's policy, and the way to a
 //! second zone after a local acknowledgement.
 
-use crate::lock;
-use crate::rpc::encoding::EncodedRecords;
 use crate::write::WriteCoordinator;
 use ::cluster::zones::Durability;
 use api::database::SubmitError;
 use api_types::admin::{AckLevel, AckScope};
+use host::lock;
 use model::{InputRefusal, RefusalCode};
+use node_transport::rpc::encoding::EncodedRecords;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;

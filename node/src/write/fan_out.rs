@@ -3,13 +3,13 @@
 //! The write itself knows nothing of this. It asks each owner, and their calls share one message.
 //! If that fails, each is called by itself.
 
-use crate::rpc::encoding::EncodedRecords;
 use crate::write::WriteCoordinator;
 use ::cluster::placement::HomeRoute;
 use ::cluster::{NodeId, TableEpoch};
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared, try_join_all};
 use model::StoreRole;
+use node_transport::rpc::encoding::EncodedRecords;
 use proto::{CallRefusal, StoreVerdict, WireRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

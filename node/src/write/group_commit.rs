@@ -1,14 +1,14 @@
 //! Group commit for single writes: those of several clients are verified, stamped, sent and synced
 //! as one batch, and each is answered as soon as the owners of its own record have it.
 
-use crate::batching::{BatchPace, OpenBatch, RequestBatcher};
 use crate::store::local::WritePermit;
-use crate::traces::TraceParents;
 use crate::write::WriteCoordinator;
 use api::database::{SubmitError, WriteReceipt};
 use api_types::admin::AckLevel;
 use futures_util::StreamExt as _;
 use model::Envelope;
+use node_transport::batching::{BatchPace, OpenBatch, RequestBatcher};
+use node_transport::traces::TraceParents;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;

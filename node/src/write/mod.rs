@@ -10,7 +10,6 @@ pub(crate) mod receipt;
 pub(crate) mod replies;
 pub(crate) mod routing;
 
-use crate::identity::NodeSecret;
 use crate::membership::LocalNode;
 use crate::read::QueryCoordinator;
 use crate::replica::LocalReplica;
@@ -18,6 +17,7 @@ use crate::write::group_commit::GroupCommit;
 use crate::write::routing::RoutingTable;
 use ::cluster::replication::adaptive_timeout::AdaptiveTimeout;
 use api_types::admin::AckLevel;
+use node_transport::identity::NodeSecret;
 use std::sync::{Arc, Mutex};
 use tokio::sync::Semaphore;
 

@@ -2,13 +2,13 @@
 //!
 //! It counts and never sends. The state machine of the write decides how many nodes are enough.
 
-use crate::rpc::CallError;
-use crate::rpc::encoding::StampedRecord;
 use ::cluster::NodeId;
 use ::cluster::replication::write::{Input, WriteOutcome as Reached};
 use api::database::{DurableRecord, SubmitError, SubmitOutcome, WriteReceipt};
 use api_types::admin::AckScope;
 use model::{InputRefusal, RecordBody, RecordId, RefusalCode, Stamp};
+use node_transport::rpc::CallError;
+use node_transport::rpc::encoding::StampedRecord;
 use proto::StoreVerdict;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;

@@ -1,12 +1,12 @@
 //! Which nodes store the records of each home. It is computed once per control state, since every
 //! write needs it.
 
-use crate::lock;
 use crate::membership::control_state::epoch_of;
 use crate::write::WriteCoordinator;
 use ::cluster::TableEpoch;
 use ::cluster::control::ControlState;
 use ::cluster::placement::{HomeRoute, homes};
+use host::lock;
 use model::Home;
 use std::sync::Arc;
 

@@ -15,8 +15,8 @@ use model::tree::{SpanDigest, TimeSpan};
 use model::{Envelope, Signature, Stamp};
 use node::cluster_key::ClusterKeyFile;
 use node::metrics::NodeMetrics;
-use node::rpc::{CallingNode, Credentials, PageSink, RpcPeers, RpcServer, RpcService};
-use node::world::World;
+use node_transport::rpc::{CallingNode, Credentials, PageSink, RpcPeers, RpcServer, RpcService};
+use node_world::World;
 use proto::{
     AnswerReply, AnswerRequest, BequeathReply, BequeathRequest, BodiesPage, BodiesRequest,
     CallRefusal, ConfirmReply, ConfirmRequest, FetchReply, FetchRequest, FindReply, FindRequest,

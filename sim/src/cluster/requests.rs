@@ -5,7 +5,7 @@ use super::{ADMIN_PORT, CLIENT_PORT, DATA_DIR, SimCluster};
 use crate::client::{HttpAnswer, HttpRequest, NoAnswer, Subscription};
 use crate::history::RunHistory;
 use api_types::access::AccessToken;
-use node::identity::NodeSecret;
+use node_transport::identity::NodeSecret;
 use std::net::SocketAddr;
 use std::sync::PoisonError;
 use std::sync::atomic::Ordering;

@@ -18,7 +18,7 @@ use ::cluster::control::VersionRange;
 use ::cluster::membership::ClusterKey;
 use node::cluster_key::ClusterKeyFile;
 use node::settings::{HostAddress as AdvertisedHost, SeedAddresses, Settings};
-use node::world::Network;
+use node_world::Network;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use super::UnreadableLog;
 use crate::cluster::SimCluster;
 use crate::world::HostDisk;
 use cluster::control::ControlState;
-use node::control::KeptControlLog;
+use node_raft::KeptControlLog;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::Path;

@@ -20,7 +20,7 @@ use crate::cluster::SimCluster;
 use crate::history::WrittenRecord;
 use crate::measure::{CLUSTER, leader_in};
 use crate::run::{RunFailure, SimRun};
-use node::control::{KeptControlLog, Leadership};
+use node_raft::{KeptControlLog, Leadership};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -145,7 +145,7 @@ impl OneLeaderPerTerm {
 mod tests {
     use super::*;
     use cluster::NodeId;
-    use node::control::KeptEntry;
+    use node_raft::KeptEntry;
 
     /// A log of term 1. Each entry is given by its leader and its content, and those up to
     /// `committed` are committed.

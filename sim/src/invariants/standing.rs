@@ -11,7 +11,7 @@ use cluster::NodeId;
 use cluster::control::ControlState;
 use cluster::founding::FoundingPromise;
 use cluster::placement::PlacementTable;
-use node::identity::NodeSecret;
+use node_transport::identity::NodeSecret;
 use std::collections::BTreeMap;
 use std::path::Path;
 use storage::disk::{Disk, DiskCrash, MemoryDisk};
@@ -22,7 +22,7 @@ const CHECKSUM: usize = 32;
 /// The id of the node of a disk; `None` if the disk was never used.
 pub(crate) fn node_on(disk: &HostDisk) -> Option<NodeId> {
     let disk = durable(disk);
-    disk.file_length(&Path::new(DATA_DIR).join(node::identity::FILE))
+    disk.file_length(&Path::new(DATA_DIR).join(node_transport::identity::FILE))
         .ok()?;
     let identity =
         NodeSecret::load_or_create(&disk, DATA_DIR.as_ref(), WAL_DIR.as_ref(), [0; 32]).ok()?;

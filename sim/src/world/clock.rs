@@ -3,7 +3,7 @@
 //!
 //! Time itself is turmoil's; nothing here reads the machine's.
 
-use node::clock::NodeClock;
+use host::clock::NodeClock;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 

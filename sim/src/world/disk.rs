@@ -8,7 +8,7 @@
 use super::journal::{DiskJournal, DroppedRecord, DurableSince};
 use crate::chance::SimRng;
 use model::{Home, RecordId};
-use node::world::DiskPace;
+use node_world::DiskPace;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io;

@@ -20,7 +20,7 @@ pub use traffic::{HostTraffic, PassedTraffic};
 
 use crate::chance::SimRng;
 use ::cluster::control::VersionRange;
-use node::world::{BlockingWorkers, Entropy, NodeTasks, World};
+use node_world::{BlockingWorkers, Entropy, NodeTasks, World};
 use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};

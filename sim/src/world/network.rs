@@ -6,7 +6,7 @@
 
 use super::network_faults::NetworkFaults;
 use super::traffic::{CountedStream, HostTraffic};
-use node::world::{ByteStream, CallFate, DatagramSocket, Network, NetworkFuture, StreamListener};
+use node_world::{ByteStream, CallFate, DatagramSocket, Network, NetworkFuture, StreamListener};
 use std::collections::BTreeSet;
 use std::future::pending;
 use std::io;

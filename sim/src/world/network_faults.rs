@@ -4,7 +4,7 @@
 //! Requests of clients are never affected.
 
 use crate::chance::SimRng;
-use node::world::{CallFate, RpcFaults};
+use node_world::{CallFate, RpcFaults};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

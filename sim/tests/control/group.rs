@@ -8,8 +8,8 @@ use cluster::control::{
     ClusterMember, ClusterSettings, CommandOutcome, ControlCommand, ControlState, VersionRange,
 };
 use cluster::{NodeId, NodeKey};
-use node::control::{ControlPlane, ProposeError, RaftAnswer, RaftMetrics, RaftPeers, RaftSettings};
-use node::rpc::CallError;
+use node_raft::{ControlPlane, ProposeError, RaftAnswer, RaftMetrics, RaftPeers, RaftSettings};
+use node_transport::rpc::CallError;
 use proto::RaftKind;
 use sim::chance::SimRng;
 use sim::world::{DiskTiming, HostEnvironment, NetworkCuts};

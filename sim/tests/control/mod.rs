@@ -5,10 +5,9 @@
 mod group;
 
 use cluster::NodeId;
-use cluster::control::CommandOutcome;
-use cluster::control::VOTERS_MAX;
+use cluster::control::{CommandOutcome, VOTERS_MAX};
 use group::{MS, RaftGroup, SECOND, SeenLeaders, numbered, run};
-use node::control::ProposeError;
+use node_raft::ProposeError;
 use sim::chance::SimRng;
 use sim::world::DiskTiming;
 use std::time::Duration;

@@ -7,15 +7,15 @@
 use super::subscribers::{BenchSubscribers, listen};
 use crate::client::describe;
 use crate::failure::CommandFailure;
-use crate::stop::StopRequest;
 use axum::body::Bytes;
 use futures_util::future::{Either, join_all, select};
+use host::clock::NodeClock;
+use host::stop::StopRequest;
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
 use hyper::{Method, Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
-use node::clock::NodeClock;
 use rustix::time::{ClockId, clock_gettime};
 use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};

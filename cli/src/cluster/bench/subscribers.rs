@@ -7,12 +7,12 @@ use super::load::connect;
 use crate::failure::CommandFailure;
 use axum::body::Bytes;
 use hdrhistogram::Histogram;
+use host::clock::NodeClock;
 use http_body_util::{BodyExt as _, Full};
 use hyper::Request;
 use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, HOST};
 use model::RecordId;
-use node::clock::NodeClock;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 

@@ -7,6 +7,7 @@
 use super::sources::{LineDefaults, words};
 use crate::output::text::moment;
 use crate::signing::sole_author;
+use host::text_input::composed;
 use intake::{ReadDay, json_fault};
 use model::id::VisualHash;
 use model::record::{
@@ -14,7 +15,6 @@ use model::record::{
     Validity, Vector,
 };
 use model::{AgentId, Assertion, InputRefusal, RecordId, RefusalCode, Timestamp, canonical};
-use node::text_input::composed;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use std::borrow::Cow;

@@ -5,8 +5,8 @@ use super::issuer::{IssuerAnswer, IssuerSession};
 use crate::failure::CommandFailure;
 use crate::output::console::{CommandConsole, TextTone};
 use crate::output::text::harmless;
-use crate::stop::StopRequest;
 use api_types::access::LoginTokens;
+use host::stop::StopRequest;
 use std::time::Duration;
 
 const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";

@@ -15,7 +15,7 @@ use crate::query::survey::{PERIODS_MAX, QuestionSurvey};
 use crate::query::{AliasTerms, ComparisonTerms};
 use api_types::answer::Answer;
 use comfy_table::{Cell, CellAlignment};
-use node::text_input::composed;
+use host::text_input::composed;
 use spool::RowSpool;
 use std::collections::BTreeSet;
 use std::io;

@@ -5,7 +5,7 @@ use crate::backup::erasure::BackupErasure;
 use crate::backup::retention::sweep;
 use crate::backup::{BackupSnapshot, RepositoryError, SnapshotFile, SnapshotPiece};
 use crate::store::blocking_pool::BlockingPool;
-use crate::world::World;
+use node_world::World;
 use storage::disk::StdDisk;
 use storage::log::LogReader;
 

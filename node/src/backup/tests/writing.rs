@@ -4,7 +4,7 @@ use super::*;
 use crate::backup::writer::{BackupWriter, NodeContents, WriterSetup};
 use crate::backup::{ControlCopy, RepositoryError};
 use crate::store::blocking_pool::BlockingPool;
-use crate::world::World;
+use node_world::World;
 use std::path::PathBuf;
 
 async fn start(

@@ -9,9 +9,9 @@ pub(crate) mod set;
 
 use crate::read::QueryCoordinator;
 use crate::read::aliases::set::AliasSet;
-use crate::text_input::composed;
 use api::database::{AliasPlan, AliasedNames, CountingAlias, QuestionSelection, ReadError};
 use api_types::access::SubjectScope;
+use host::text_input::composed;
 use model::lens::AuthorStanding;
 use model::record::{Predicate, Subject};
 use model::search::SubjectPart;

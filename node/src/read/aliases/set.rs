@@ -2,11 +2,11 @@
 //!
 //! The result is kept until an alias, a retraction or an opaque record arrives there.
 
-use crate::lock;
 use crate::read::aliases::graph::{AliasReach, NameGraph};
 use crate::read::curated::{said_by, upheld, whole, withdrawals};
 use crate::read::error::to_client_error;
 use api::database::{AliasedNames, ReadError};
+use host::lock;
 use model::lens::AuthorStanding;
 use model::record::{OpaqueKind as _, Predicate, PredicateAlias, Subject};
 use model::{AgentId, RecordId, Stamp, SubjectPrefix};

@@ -8,7 +8,6 @@
 //! gets in, and a client that goes over all questions does not push the others out. Source: bimodal
 //! insertion, Qureshi et al., ISCA 2007.
 
-use crate::lock;
 use crate::read::aliases::has_other_names;
 use crate::read::answer::{ResolvedHere, resolve};
 use crate::read::error::to_client_error;
@@ -18,6 +17,7 @@ use api::database::{
     AbridgedQuestion, ClaimFilter, ClaimView, Consistency, QueryPlan, ReadError, ResolvedQuestion,
     ValidAt,
 };
+use host::lock;
 use lru::LruCache;
 use model::lens::{AuthorStanding, HalfLife};
 use model::{Question, Stamp, Timestamp};

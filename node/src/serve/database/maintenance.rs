@@ -2,12 +2,12 @@
 
 use super::{NodeDatabase, SharedDatabase};
 use crate::backup::BackupOrder;
-use crate::lock;
 use crate::store::writer::WriterJob;
 use api::database::{ChangeError, DatabaseFuture, DatabaseMaintenance, ReadError};
 use api_types::admin::{
     BackupSummary, CompactionReport, LearningOrder, LearningReport, RepairStatus, RepairSteering,
 };
+use host::lock;
 use std::error::Error;
 use tokio::sync::oneshot;
 

@@ -1,11 +1,11 @@
 //! Takes records.
 
 use super::SharedDatabase;
-use crate::traces::TraceParents;
 use api::database::{
     DatabaseFuture, DatabaseHealth as _, DatabaseWrites, SubmitError, SubmitTerms, WriteReceipt,
 };
 use model::{Envelope, Home, RecordId, StorageProof};
+use node_transport::traces::TraceParents;
 
 #[deny(clippy::missing_trait_methods)]
 impl DatabaseWrites for SharedDatabase {

@@ -6,16 +6,16 @@
 use super::RestoreFault;
 use crate::backup::ControlCopy;
 use crate::consensus::log_folder::{FOLDER, last_decided};
-use crate::control::{ControlPlane, RaftAnswer, RaftPeers, RaftSettings};
 use crate::erasure;
-use crate::rpc::CallError;
-use crate::world::World;
 use ::cluster::control::{
     ClusterMember, ClusterSettings, CommandOutcome, ControlCommand, ControlState, ENTRIES_SINCE,
     VersionRange,
 };
 use ::cluster::{NodeId, NodeKey};
 use model::ErasedRecord;
+use node_raft::{ControlPlane, RaftAnswer, RaftPeers, RaftSettings};
+use node_transport::rpc::CallError;
+use node_world::World;
 use proto::RaftKind;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::num::NonZeroU8;

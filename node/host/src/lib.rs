@@ -1,0 +1,15 @@
+//! What a process takes from its host: clocks, signals, proxies and text that people saved.
+//!
+//! The daemon and the commands share it. It knows nothing of claims or clusters.
+
+pub mod clock;
+pub mod proxy;
+pub mod stop;
+pub mod text_input;
+pub mod units;
+
+mod error_chain;
+mod lock;
+
+pub use error_chain::chain;
+pub use lock::lock;

@@ -1,0 +1,133 @@
+//! The one rule on proxies, for every HTTP client of a node or a command.
+//!
+//! Nodes, loopback addresses and the Kubernetes API are always reached directly. Any other server,
+//! such as an object store, a login issuer or the origin of an imported file, is reached through
+//! the proxy in `https_proxy` or `http_proxy`, or else in `all_proxy`, unless `no_proxy` names it.
+//! Each variable may be in upper case instead.
+
+use reqwest::{Client, ClientBuilder, NoProxy, Proxy};
+
+const LOOPBACK: &str = "localhost,127.0.0.0/8,::1";
+/// `*` covers only names for the HTTP library.
+const EVERY_HOST: &str = "*,0.0.0.0/0,::/0";
+
+/// Which proxies lead to servers that are not nodes.
+#[derive(Clone)]
+pub struct ProxyRule {
+    http: Option<String>,
+    https: Option<String>,
+    /// The hosts that are reached directly, in the syntax of `no_proxy`.
+    exceptions: String,
+}
+
+impl ProxyRule {
+    /// The rule of this process.
+    pub fn of_environment() -> Self {
+        Self::of(|name| std::env::var(name).ok())
+    }
+
+    fn of(variable: impl Fn(&str) -> Option<String>) -> Self {
+        let set = |name: &str| {
+            let values = [variable(name), variable(&name.to_uppercase())];
+            values
+                .into_iter()
+                .flatten()
+                .find(|value| !value.trim().is_empty())
+        };
+        let exceptions = match set("no_proxy") {
+            Some(hosts) if hosts.trim() == "*" => EVERY_HOST.to_owned(),
+            Some(hosts) => format!("{hosts},{LOOPBACK}"),
+            None => LOOPBACK.to_owned(),
+        };
+        Self {
+            http: set("http_proxy").or_else(|| set("all_proxy")),
+            https: set("https_proxy").or_else(|| set("all_proxy")),
+            exceptions,
+        }
+    }
+
+    /// Whether any proxy is set.
+    pub fn has_proxy(&self) -> bool {
+        self.http.is_some() || self.https.is_some()
+    }
+
+    /// A client that uses no proxy.
+    pub fn direct() -> ClientBuilder {
+        // The client needs a cryptography provider for the whole process; a second call changes
+        // nothing.
+        rustls::crypto::ring::default_provider()
+            .install_default()
+            .ok();
+        Client::builder().no_proxy()
+    }
+
+    /// A client that follows the rule, for each redirect anew.
+    ///
+    /// # Errors
+    ///
+    /// If a variable is not a URL. The message leaves its value out, which may hold a password.
+    pub fn client(&self) -> Result<ClientBuilder, String> {
+        let proxies = [
+            ("http_proxy", self.http.as_ref().map(Proxy::http)),
+            ("https_proxy", self.https.as_ref().map(Proxy::https)),
+        ];
+        let mut client = Self::direct();
+        for (name, proxy) in proxies {
+            let Some(proxy) = proxy else { continue };
+            let proxy = proxy.or(Err(format!(
+                "{name} or all_proxy is not the URL of a proxy"
+            )))?;
+            client = client.proxy(proxy.no_proxy(NoProxy::from_string(&self.exceptions)));
+        }
+        Ok(client)
+    }
+
+    /// Adds the rule to the options of an object store, unless they name a proxy themselves.
+    pub fn add_to_store_options(&self, options: &mut Vec<(String, String)>) {
+        let is_plain = options
+            .iter()
+            .any(|(name, value)| name.starts_with("aws_endpoint") && value.starts_with("http://"));
+        let proxy = if is_plain { &self.http } else { &self.https };
+        if let Some(proxy) = proxy
+            && !options.iter().any(|(name, _)| name == "aws_proxy_url")
+        {
+            options.push(("proxy_url".to_owned(), proxy.clone()));
+            options.push(("proxy_excludes".to_owned(), self.exceptions.clone()));
+        }
+    }
+}
+
+impl std::fmt::Debug for ProxyRule {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ProxyRule")
+            .field("exceptions", &self.exceptions)
+            .finish_non_exhaustive()
+    }
+}
+
+#[test]
+fn an_object_store_gets_the_proxy_for_the_scheme_of_its_endpoint() {
+    let rule = ProxyRule::of(|name| match name {
+        "http_proxy" => Some("http://plain.test".to_owned()),
+        "https_proxy" => Some(String::new()),
+        "ALL_PROXY" => Some("http://any.test".to_owned()),
+        "NO_PROXY" => Some(".inside.test".to_owned()),
+        _ => None,
+    });
+    let added = |name: &str, value: &str| {
+        let mut options = vec![(name.to_owned(), value.to_owned())];
+        rule.add_to_store_options(&mut options);
+        let values = options.into_iter().skip(1).map(|(_, value)| value);
+        values.collect::<Vec<_>>().join(" but ")
+    };
+    let direct = "but .inside.test,localhost,127.0.0.0/8,::1";
+    assert_eq!(
+        added("aws_endpoint", "http://s3.test"),
+        format!("http://plain.test {direct}")
+    );
+    assert_eq!(
+        added("aws_region", "eu-west-1"),
+        format!("http://any.test {direct}")
+    );
+    assert_eq!(added("aws_proxy_url", "http://own.test"), "");
+}

@@ -1,0 +1,113 @@
+//! The connections to a peer, and their limits.
+
+use crate::rpc::corked::CorkedStream;
+use crate::rpc::link::PeerLink;
+use ::cluster::timing::{CONNECT_DEADLINE, KEEP_ALIVE, ZONE_KEEP_ALIVE};
+use hyper_util::rt::TokioIo;
+use node_world::{ByteStream, Network};
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio_rustls::TlsConnector;
+use tonic::transport::{Channel, Endpoint, Uri};
+
+/// How many cancelled calls are remembered at once, for [`Network::late_frames_last`], so that late
+/// frames of them are ignored. A late frame of a call that is forgotten counts as an error of the
+/// peer. After a thousand of those, the connection ends with all calls on it.
+const GIVEN_UP_KEPT: usize = 4_096;
+/// How many unread bytes of one answer may be in flight.
+pub(crate) const STREAM_WINDOW: u32 = 1 << 20;
+/// How many unread bytes of all answers on a connection may be in flight.
+pub(crate) const CONNECTION_WINDOW: u32 = 16 << 20;
+/// The most streams that are read from one peer at once; further ones wait.
+pub(crate) const STREAMS_MAX: u32 = 8;
+/// The most subscriptions to what a peer stores at once; further ones wait.
+pub(crate) const FOLLOWED_MAX: u32 = 12;
+const _: () = assert!(
+    FOLLOWED_MAX * STREAM_WINDOW < CONNECTION_WINDOW,
+    "an unread subscription must not delay another one"
+);
+const _: () = assert!(
+    STREAMS_MAX * STREAM_WINDOW < CONNECTION_WINDOW,
+    "unread streams must not delay calls"
+);
+
+/// The connections to one peer. Traffic on one of them does not delay the others.
+#[derive(Clone, Debug)]
+pub(crate) struct PeerChannels {
+    pub(crate) raft: Channel,
+    pub(crate) control: Channel,
+    pub(crate) bulk: Channel,
+    /// For subscriptions, which never end.
+    pub(crate) feed: Channel,
+}
+
+/// When a connection is checked with pings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KeepAlive {
+    /// Within a zone.
+    Always,
+    /// Between zones, where an idle connection must cost nothing.
+    DuringCalls,
+    /// For a connection that is dropped with its only call.
+    Never,
+}
+
+impl PeerChannels {
+    /// Connections that `channel` makes.
+    pub(crate) fn of(channel: impl Fn() -> Channel) -> Self {
+        Self {
+            raft: channel(),
+            control: channel(),
+            bulk: channel(),
+            feed: channel(),
+        }
+    }
+}
+
+/// Makes one connection. It is opened when it is first used, and again when it breaks. With `seal`,
+/// it uses TLS.
+pub(crate) fn channel(
+    (address, link): (SocketAddr, &Arc<PeerLink>),
+    network: &Arc<dyn Network>,
+    seal: Option<&Arc<ClientConfig>>,
+    keep_alive: KeepAlive,
+) -> Channel {
+    let link = Arc::clone(link);
+    let given_up_kept = network.late_frames_last();
+    let network = Arc::clone(network);
+    let seal = seal.map(|seal| TlsConnector::from(Arc::clone(seal)));
+    let connector = tower::service_fn(move |_: Uri| {
+        let network = Arc::clone(&network);
+        let seal = seal.clone();
+        let link = Arc::clone(&link);
+        async move {
+            let stream = link.counted(network.connect(address).await?);
+            let stream = match seal {
+                None => stream,
+                // The name is not sent, and not checked: only the key counts.
+                Some(seal) => {
+                    ByteStream::new(seal.connect(ServerName::from(address.ip()), stream).await?)
+                }
+            };
+            Ok::<_, std::io::Error>(TokioIo::new(CorkedStream::new(stream)))
+        }
+    });
+    // The name is not looked up: the connector knows the address.
+    let endpoint = Endpoint::from_static("http://node").connect_timeout(CONNECT_DEADLINE);
+    let pinged = |endpoint: Endpoint, time| {
+        (endpoint.http2_keep_alive_interval(time)).keep_alive_timeout(time)
+    };
+    let endpoint = match keep_alive {
+        KeepAlive::Always => pinged(endpoint, KEEP_ALIVE).keep_alive_while_idle(true),
+        KeepAlive::DuringCalls => pinged(endpoint, ZONE_KEEP_ALIVE.into()),
+        KeepAlive::Never => endpoint,
+    };
+    endpoint
+        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_connection_window_size(CONNECTION_WINDOW)
+        .http2_reset_stream_duration(given_up_kept)
+        .http2_max_concurrent_reset_streams(GIVEN_UP_KEPT)
+        .connect_with_connector_lazy(connector)
+}

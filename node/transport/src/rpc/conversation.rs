@@ -1,0 +1,168 @@
+//! A stream to a peer for comparing the homes that both keep: questions and their answers, one
+//! after the other.
+//!
+//! It sends nothing on its own. It counts the bytes of questions and answers, without the records.
+
+use super::credentials::CallDemand;
+use super::error::CallError;
+use crate::rpc::client::{RpcClient, not_understood};
+use cluster::TableEpoch;
+use node_world::carry;
+use proto::{CompareReply, Message, SyncQuestion, SyncReply, SyncRequest, length, wire};
+use std::future::ready;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use tonic::Streaming;
+
+/// The frame of a message: 5 bytes by gRPC, 9 bytes by HTTP/2.
+const FRAME_BYTES: usize = 14;
+
+/// The answer to one question, and what it cost.
+#[derive(Debug)]
+pub struct SyncAnswer {
+    /// The answer.
+    pub reply: SyncReply,
+    /// The bytes of question and answer with their frames, without the archives of records.
+    pub bytes: u64,
+}
+
+/// An open stream. It ends when it is dropped, and at the first error.
+#[derive(Debug)]
+pub struct SyncStream {
+    asks: mpsc::Sender<wire::Ask>,
+    replies: Streaming<wire::Tell>,
+    client: RpcClient,
+    epoch: TableEpoch,
+    is_over: bool,
+}
+
+impl SyncStream {
+    /// Takes the first answer, which only says which node answers.
+    pub(super) async fn begin(
+        client: RpcClient,
+        epoch: TableEpoch,
+        asks: mpsc::Sender<wire::Ask>,
+        replies: Streaming<wire::Tell>,
+        deadline: Duration,
+    ) -> Result<Self, CallError> {
+        let mut conversation = Self {
+            asks,
+            replies,
+            client,
+            epoch,
+            is_over: false,
+        };
+        let first = conversation.receive(deadline).await?;
+        let header = CompareReply::header(&first).map_err(not_understood)?;
+        conversation
+            .client
+            .open::<CompareReply>(first, CallDemand::Member)?;
+        if !conversation.client.credentials.has_the_same_sums(&header) {
+            return Err(CallError::Refused(
+                "its checksums use another set key, which is being rotated".to_owned(),
+            ));
+        }
+        Ok(conversation)
+    }
+
+    /// The placement table that both sides use.
+    pub fn epoch(&self) -> TableEpoch {
+        self.epoch
+    }
+
+    /// Whether the stream has ended.
+    pub fn is_over(&self) -> bool {
+        self.is_over
+    }
+
+    /// Sends a question, and waits for the answer.
+    ///
+    /// # Errors
+    ///
+    /// [`CallError`]; the stream has ended then.
+    pub async fn ask(
+        &mut self,
+        ask: SyncRequest,
+        deadline: Duration,
+    ) -> Result<SyncAnswer, CallError> {
+        if self.is_over {
+            return Err(CallError::Unreachable(
+                "the conversation is over".to_owned(),
+            ));
+        }
+        self.is_over = true; // unless an answer comes; this future may be dropped
+        let name = name(&ask.question);
+        let cutoff = ask.cutoff;
+        let given = archives(&ask.question);
+        let wire = ask.into_wire();
+        let asked = length(&wire);
+        let rpc_faults = self.client.rpc_faults.clone();
+        let address = self.client.address;
+        let arrives = carry(rpc_faults.as_ref(), address, name, || ready(()));
+        timeout(deadline, arrives)
+            .await
+            .or(Err(CallError::Deadline))?;
+        let sent = self.asks.send(wire).await;
+        sent.or(Err(CallError::Unreachable(
+            "the peer has hung up".to_owned(),
+        )))?;
+        let answer = self.receive(deadline).await?;
+        let answered = length(&answer);
+        let answer = SyncReply::from_wire(answer, cutoff).map_err(not_understood)?;
+        let bytes = asked + answered + 2 * FRAME_BYTES - given - archives_in(&answer);
+        self.is_over = false;
+        Ok(SyncAnswer {
+            reply: answer,
+            bytes: u64::try_from(bytes).unwrap_or(u64::MAX),
+        })
+    }
+
+    async fn receive(&mut self, deadline: Duration) -> Result<wire::Tell, CallError> {
+        let received = timeout(deadline, self.replies.message())
+            .await
+            .or(Err(CallError::Deadline))?;
+        let received = received.map_err(|status| self.client.failed(&status))?;
+        received.ok_or_else(|| CallError::Unreachable("the peer has hung up".to_owned()))
+    }
+}
+
+/// The name of a question, for the injection of faults.
+fn name(asked: &SyncQuestion) -> &'static str {
+    match asked {
+        SyncQuestion::Sums { .. } => "compare sums",
+        SyncQuestion::Children(..) => "compare children",
+        SyncQuestion::Items(..) => "compare items",
+        SyncQuestion::Symbols(..) => "compare symbols",
+        SyncQuestion::Records(_) => "fetch records",
+        SyncQuestion::Run(..) => "fetch a run",
+        SyncQuestion::Give(..) => "give records",
+    }
+}
+
+/// How many bytes of a question are archives of records.
+fn archives(asked: &SyncQuestion) -> usize {
+    match asked {
+        SyncQuestion::Give(records, _) => records.iter().map(|record| record.archive.len()).sum(),
+        SyncQuestion::Sums { .. }
+        | SyncQuestion::Children(..)
+        | SyncQuestion::Items(..)
+        | SyncQuestion::Symbols(..)
+        | SyncQuestion::Records(_)
+        | SyncQuestion::Run(..) => 0,
+    }
+}
+
+/// The same for an answer.
+fn archives_in(reply: &SyncReply) -> usize {
+    match reply {
+        SyncReply::Records(_, records, _) | SyncReply::Run { records, .. } => {
+            records.iter().map(|record| record.archive.len()).sum()
+        }
+        SyncReply::Sums { .. }
+        | SyncReply::Children(_)
+        | SyncReply::Items(_)
+        | SyncReply::Symbols(_)
+        | SyncReply::Taken(_) => 0,
+    }
+}

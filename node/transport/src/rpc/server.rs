@@ -1,0 +1,131 @@
+//! The listener for calls of other nodes. It does not know what it serves.
+
+use super::credentials::Credentials;
+use super::service::RpcService;
+use crate::accept;
+use crate::rpc::admission::CallAdmission;
+use crate::rpc::channels::{CONNECTION_WINDOW, STREAM_WINDOW};
+use crate::rpc::handshake::TlsHandshake;
+use crate::traces::trace_calls;
+use ::cluster::timing::{CALLER_PING_DEADLINE, CALLER_PING_EVERY};
+use axum::Router;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use hyper_util::server::conn::auto;
+use node_world::{Network, StreamListener};
+use prometheus::IntCounterVec;
+use proto::limits::MESSAGE_BYTES_MAX;
+use proto::wire::control_server::ControlServer;
+use proto::wire::data_server::DataServer;
+#[cfg(feature = "next")]
+use proto::wire::next::next_server::NextServer;
+use proto::wire::raft_server::RaftServer;
+use std::future::Future;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio_rustls::TlsAcceptor;
+use tonic::service::Routes;
+
+/// The most connections at once: four for each of about 250 peers.
+const CONNECTIONS_MAX: usize = 1024;
+/// The most concurrent calls on one connection.
+const CALLS_MAX: u32 = 256;
+/// The longest message of a caller that is not a member, in bytes: a greeting fits.
+const STRANGERS_MESSAGE_BYTES_MAX: usize = 4 << 10;
+
+/// A bound socket for calls of other nodes, which does not answer yet.
+#[derive(Debug)]
+pub struct RpcServer {
+    listener: Box<dyn StreamListener>,
+}
+
+impl RpcServer {
+    /// Binds `address`; port 0 lets the network choose.
+    ///
+    /// # Errors
+    ///
+    /// The error of the network.
+    pub async fn bind(network: &dyn Network, address: SocketAddr) -> io::Result<Self> {
+        Ok(Self {
+            listener: network.listen(address).await?,
+        })
+    }
+
+    /// The address on which it listens.
+    ///
+    /// # Errors
+    ///
+    /// The error of the network.
+    pub fn address(&self) -> io::Result<SocketAddr> {
+        self.listener.local_address()
+    }
+
+    /// Answers calls until `stop`, and then those that are in progress. Dropping it closes every
+    /// connection.
+    ///
+    /// If the credentials have a certificate, callers without one are refused; `refused` counts
+    /// them, by reason.
+    pub fn serve<S: RpcService>(
+        self,
+        service: Arc<S>,
+        credentials: Arc<Credentials>,
+        refused: IntCounterVec,
+        stop: watch::Receiver<bool>,
+    ) -> impl Future<Output = ()> + Send + 'static {
+        let sealed = credentials
+            .certificate()
+            .map(|certificate| TlsAcceptor::from(certificate.server()));
+        let door = CallAdmission::new(service, Arc::clone(&credentials), stop.clone());
+        let members = trace_calls(router(&door, MESSAGE_BYTES_MAX));
+        // HTTP/2 asks a silent peer whether it is there.
+        let limits = (CONNECTIONS_MAX, Duration::MAX);
+        async move {
+            match sealed {
+                None => accept::run(self.listener, http(), members, limits, || false, stop).await,
+                Some(acceptor) => {
+                    let strangers = router(&door, STRANGERS_MESSAGE_BYTES_MAX);
+                    let sealed =
+                        TlsHandshake::new(acceptor, members, strangers, credentials, refused);
+                    accept::run(self.listener, http(), sealed, limits, || false, stop).await;
+                }
+            }
+        }
+    }
+}
+
+/// The services for calls that `door` admits, with messages up to a length.
+fn router<S: RpcService>(door: &CallAdmission<S>, message_bytes_max: usize) -> Router {
+    let routes =
+        Routes::new(RaftServer::new(door.clone()).max_decoding_message_size(message_bytes_max))
+            .add_service(
+                ControlServer::new(door.clone()).max_decoding_message_size(message_bytes_max),
+            )
+            .add_service(
+                DataServer::new(door.clone()).max_decoding_message_size(message_bytes_max),
+            );
+    // A build that does not speak this version has no such service, and says so.
+    #[cfg(feature = "next")]
+    let routes = match door.speaks(proto::RaisedRequest::SINCE) {
+        true => routes.add_service(
+            NextServer::new(door.clone()).max_decoding_message_size(message_bytes_max),
+        ),
+        false => routes,
+    };
+    routes.into_axum_router()
+}
+
+/// HTTP/2 only, and without a date: no client reads it, and it would come from the machine's clock.
+fn http() -> auto::Builder<TokioExecutor> {
+    let mut http = auto::Builder::new(TokioExecutor::new()).http2_only();
+    http.http2()
+        .auto_date_header(false)
+        .timer(TokioTimer::new())
+        .keep_alive_interval(CALLER_PING_EVERY)
+        .keep_alive_timeout(CALLER_PING_DEADLINE)
+        .max_concurrent_streams(CALLS_MAX)
+        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_connection_window_size(CONNECTION_WINDOW);
+    http
+}

@@ -1,0 +1,16 @@
+//! The tracer of the process.
+
+use opentelemetry_sdk::trace::SdkTracer;
+use std::sync::OnceLock;
+
+static TRACER: OnceLock<SdkTracer> = OnceLock::new();
+
+/// The tracer, if this process exports traces.
+pub(super) fn tracer() -> Option<&'static SdkTracer> {
+    TRACER.get()
+}
+
+/// Has this process trace its requests from now on. A second call changes nothing.
+pub fn install_tracer(tracer: SdkTracer) {
+    TRACER.get_or_init(|| tracer);
+}

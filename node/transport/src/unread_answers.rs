@@ -1,0 +1,201 @@
+//! Long answers over HTTP/2 of which a client takes nothing while others on the same connection go
+//! on: they end, and free their memory and their place.
+//!
+//! A connection that stands still as a whole is closed by [`crate::connections`].
+
+use axum::body::{Body, Bytes, HttpBody as _};
+use axum::response::Response;
+use host::lock;
+use hyper::body::{Frame, SizeHint};
+use std::io;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio::task::AbortHandle;
+use tokio::time::sleep;
+
+/// The connection holds so many bytes of an answer at most beyond those that the client has room
+/// for. Shorter answers are not watched.
+const PIECE_BYTES: usize = 64 * 1024;
+
+/// Ends an answer of which the client takes nothing for `pause_max`, or up to twice as long.
+pub(crate) fn end_unread(answer: Response, pause_max: Duration) -> Response {
+    let is_short = |body: &Body| {
+        let bytes = body.size_hint().upper();
+        bytes.is_some_and(|bytes| bytes <= PIECE_BYTES as u64)
+    };
+    if pause_max == Duration::MAX || is_short(answer.body()) {
+        return answer;
+    }
+    answer.map(|body| Body::new(WatchedAnswer::new(body, pause_max)))
+}
+
+/// The body of an answer, given out piece by piece.
+struct WatchedAnswer {
+    rest: Arc<Mutex<AnswerRest>>,
+    watch: AbortHandle,
+}
+
+/// What was not given out yet.
+struct AnswerRest {
+    /// Nothing once it was given up.
+    body: Option<Body>,
+    /// The rest of the last frame.
+    frame: Bytes,
+    /// How often a piece was asked for.
+    asked: u64,
+    /// Whether the last piece is out and the client has not made room for another one.
+    is_client_due: bool,
+}
+
+impl WatchedAnswer {
+    fn new(body: Body, pause_max: Duration) -> Self {
+        let rest = Arc::new(Mutex::new(AnswerRest {
+            body: Some(body),
+            frame: Bytes::new(),
+            asked: 0,
+            is_client_due: false,
+        }));
+        let watch = tokio::spawn(give_up(Arc::clone(&rest), pause_max)).abort_handle();
+        Self { rest, watch }
+    }
+}
+
+impl Drop for WatchedAnswer {
+    fn drop(&mut self) {
+        self.watch.abort();
+    }
+}
+
+/// Waits until the client has taken nothing for a whole pause, and drops the rest of its answer.
+async fn give_up(rest: Arc<Mutex<AnswerRest>>, pause_max: Duration) {
+    let mut seen = 0;
+    loop {
+        sleep(pause_max).await;
+        let mut rest = lock(&rest);
+        if rest.is_client_due && rest.asked == seen {
+            tracing::debug!("a response was aborted: the client stopped reading");
+            (rest.body, rest.frame) = (None, Bytes::new());
+            return;
+        }
+        seen = rest.asked;
+    }
+}
+
+impl hyper::body::Body for WatchedAnswer {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let mut rest = lock(&self.rest);
+        rest.asked += 1;
+        rest.is_client_due = false;
+        if rest.frame.is_empty() {
+            let Some(body) = &mut rest.body else {
+                let late = io::Error::from(io::ErrorKind::TimedOut);
+                return Poll::Ready(Some(Err(axum::Error::new(late))));
+            };
+            match ready!(Pin::new(body).poll_frame(context)) {
+                Some(Ok(frame)) => match frame.into_data() {
+                    Ok(data) => rest.frame = data,
+                    Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
+                },
+                end => return Poll::Ready(end),
+            }
+        }
+        let length = rest.frame.len().min(PIECE_BYTES);
+        let piece = rest.frame.split_to(length);
+        rest.is_client_due = true;
+        Poll::Ready(Some(Ok(Frame::data(piece))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        let rest = lock(&self.rest);
+        rest.frame.is_empty() && rest.body.as_ref().is_some_and(Body::is_end_stream)
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        let rest = lock(&self.rest);
+        let body = rest.body.as_ref().map(Body::size_hint).unwrap_or_default();
+        let frame = rest.frame.len() as u64;
+        let mut all = SizeHint::new();
+        all.set_lower(body.lower().saturating_add(frame));
+        if let Some(upper) = body.upper().and_then(|upper| upper.checked_add(frame)) {
+            all.set_upper(upper);
+        }
+        all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::accept::respond;
+    use axum::Router;
+    use axum::extract::Request;
+    use axum::routing::get;
+    use futures_util::stream;
+    use hyper::client::conn::http2;
+    use hyper::service::service_fn;
+    use hyper_util::rt::{TokioExecutor, TokioIo};
+    use hyper_util::server::conn::auto;
+    use std::convert::Infallible;
+
+    const PAUSE: Duration = Duration::from_secs(30);
+
+    #[tokio::test(start_paused = true)]
+    async fn unread_answer_ends_while_others_on_its_connection_go_on() {
+        let held = Arc::new(());
+        let long = {
+            let held = Arc::clone(&held);
+            move || {
+                let held = Arc::clone(&held);
+                let piece = move || {
+                    let _held = &held;
+                    Ok::<_, Infallible>(Bytes::from(vec![7; 300_000]))
+                };
+                async { Body::from_stream(stream::repeat_with(piece)) }
+            }
+        };
+        let router = Router::new()
+            .route("/long", get(long))
+            .route("/short", get(|| async { "here" }));
+        let (server, client) = tokio::io::duplex(1 << 20);
+        tokio::spawn(async move {
+            let service = service_fn(move |request: Request<_>| {
+                respond(router.clone(), request.map(Body::new), PAUSE)
+            });
+            let builder = auto::Builder::new(TokioExecutor::new());
+            builder
+                .serve_connection(TokioIo::new(server), service)
+                .await
+        });
+        let (mut send, connection) =
+            http2::handshake::<_, _, Body>(TokioExecutor::new(), TokioIo::new(client))
+                .await
+                .unwrap();
+        tokio::spawn(connection);
+        let ask = |path: &str| Request::get(format!("http://x{path}")).body(Body::empty());
+        let nobody_asks = Arc::strong_count(&held);
+        let open = || Arc::strong_count(&held) - nobody_asks;
+        let unread = send.send_request(ask("/long").unwrap()).await.unwrap();
+        let read = send.send_request(ask("/long").unwrap()).await.unwrap();
+        let mut read = Body::new(read.into_body()).into_data_stream();
+        let mut next = async || futures_util::StreamExt::next(&mut read).await;
+        for _ in 0..6 {
+            assert_eq!(open(), 2);
+            sleep(PAUSE / 4).await;
+            next().await.unwrap().unwrap();
+        }
+        sleep(PAUSE / 2 + Duration::from_secs(1)).await;
+        assert_eq!(open(), 1, "the one that is read goes on");
+        next().await.unwrap().unwrap();
+        let short = send.send_request(ask("/short").unwrap()).await.unwrap();
+        assert_eq!(short.status(), 200);
+        drop(unread);
+    }
+}

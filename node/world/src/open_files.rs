@@ -1,0 +1,84 @@
+//! The number of files that the process has open, and the limit on it. Connections count as files,
+//! so some are reserved for log and index.
+//!
+//! Source: getrlimit(2). A new file gets the lowest free number, so at least as many files are open
+//! as the number of a new connection says.
+
+use cluster::findings::OpenFiles;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use std::os::fd::{AsFd, AsRawFd};
+
+/// Where the files of this process are listed.
+const LISTED: &str = "/proc/self/fd";
+/// How many files are reserved for log and index, unless the limit is too low for that.
+const RESERVE: u64 = 256;
+
+/// Raises the limit on open files as far as the system allows: the lower limit that shells set is
+/// for old programs. Returns the new limit; `None` if there is none.
+pub fn raise_limit() -> Option<u64> {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    if current != maximum
+        && setrlimit(
+            Resource::Nofile,
+            Rlimit {
+                current: maximum,
+                maximum,
+            },
+        )
+        .is_err()
+    {
+        tracing::info!(?current, ?maximum, "cannot raise the limit on open files");
+        return current;
+    }
+    maximum
+}
+
+/// The number of open files; `None` if the system does not report it.
+pub fn count() -> Option<OpenFiles> {
+    let max = getrlimit(Resource::Nofile).current?;
+    let open = match std::fs::read_dir(LISTED) {
+        Ok(files) => files.count() as u64,
+        Err(error) if is_for_want_of_files(&error) => max,
+        Err(_) => return None,
+    };
+    Some(OpenFiles {
+        open,
+        max,
+        reserve: reserve(max),
+    })
+}
+
+/// Whether there is room for a connection that was just made, beside what log and index may need.
+pub(crate) fn has_room(connection: &impl AsFd) -> bool {
+    let number = u64::try_from(connection.as_fd().as_raw_fd()).unwrap_or(u64::MAX);
+    // The node reports that it is not ready some connections earlier, so that load balancers choose
+    // other nodes first.
+    getrlimit(Resource::Nofile)
+        .current
+        .is_none_or(|max| number < max - reserve(max) / 2)
+}
+
+fn reserve(max: u64) -> u64 {
+    RESERVE.min(max / 4)
+}
+
+fn is_for_want_of_files(error: &std::io::Error) -> bool {
+    use rustix::io::Errno;
+    error.raw_os_error().is_some_and(|code| {
+        [Errno::MFILE, Errno::NFILE]
+            .iter()
+            .any(|errno| errno.raw_os_error() == code)
+    })
+}
+
+#[test]
+fn this_process_has_files_open_and_room_for_more() {
+    let Some(OpenFiles { open, max, reserve }) = count() else {
+        return;
+    };
+    assert!(
+        open >= 3 && open + reserve <= max,
+        "{open} of {max}, {reserve} in reserve"
+    );
+    assert!(has_room(&std::io::stderr()));
+}
