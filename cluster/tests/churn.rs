@@ -1,15 +1,8 @@
 //! Tests fifty machines that come and go, with the real membership, planner and steps. This is a
 //! short part of `cargo run --release -p cluster --example churn`.
 
-#[expect(
-    dead_code,
-    clippy::indexing_slicing,
-    reason = "other targets use the rest; a machine is an index"
-)]
-mod simulation;
-
-use simulation::churn::ChurningCluster;
-use simulation::{SECOND, SimulationShape, percentile};
+use crate::simulation::churn::ChurningCluster;
+use crate::simulation::{SECOND, SimulationShape, percentile};
 
 #[test]
 fn fifty_machines_come_and_go_and_no_home_moves_needlessly() {

@@ -1,12 +1,6 @@
 //! Runs the real anti-entropy session on two sets in memory, and checks its findings, its transfers
 //! and its cost.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
-
 #[path = "support/held.rs"]
 mod held;
 

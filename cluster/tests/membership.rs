@@ -3,14 +3,7 @@
 //!
 //! A bounded part of what `cargo run --release -p cluster --example membership` measures in full.
 
-#[expect(
-    dead_code,
-    clippy::indexing_slicing,
-    reason = "other targets use the rest; a machine is an index"
-)]
-mod simulation;
-
-use simulation::{GossipSimulation, MS, SECOND, SimulationShape, node, percentile};
+use crate::simulation::{GossipSimulation, MS, SECOND, SimulationShape, node, percentile};
 
 /// A simulation in which everybody has met everybody.
 fn whole(shape: SimulationShape) -> GossipSimulation {
@@ -110,7 +103,7 @@ fn a_deaf_machine_spreads_no_suspicion() {
     simulation.set_deaf(2, true);
     simulation.run_for(60 * SECOND);
     let accused =
-        |verdict: &&simulation::measure::DownVerdict| verdict.by != 2 && verdict.about != 2;
+        |verdict: &&crate::simulation::measure::DownVerdict| verdict.by != 2 && verdict.about != 2;
     let wrong: Vec<_> = simulation
         .measures
         .verdicts

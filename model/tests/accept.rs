@@ -1,13 +1,6 @@
 //! Envelopes: a batch gives each the verdict and the refusal that it gets alone.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on fails"
-)]
-
-mod support;
-
+use crate::support::{bodies, key};
 use ed25519_dalek::SigningKey;
 use model::acceptance::{self, KeyCache, accept, accept_batch, accept_batch_with};
 use model::canonical::{OPAQUE_BYTES_MAX, canonical_bytes, id_of, signing_message};
@@ -15,7 +8,6 @@ use model::home::Home;
 use model::record::{Authors, BODY_BYTES_MAX, Meta, Object, OpaqueBody, Text};
 use model::{AgentId, Envelope, RecordBody, RefusalCode, Signature};
 use proptest::prelude::*;
-use support::{bodies, key};
 
 fn claim(keys: &[SigningKey], text: &str) -> RecordBody {
     RecordBody::Assertion(Box::new(bodies::assertion(

@@ -1,10 +1,5 @@
 //! Recomputes the example of `docs/answers.md`.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "what is wrong in the page fails the test"
-)]
-
 use model::id::ArchivedAgentId;
 use model::lens::*;
 use model::record::{Confidence, Lifecycle, SourceClass, Validity};

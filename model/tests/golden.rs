@@ -4,14 +4,7 @@
 //! A difference means that logs already written could not be read. `UPDATE_VECTORS=1` writes the
 //! file; that is right only for new entries.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on fails"
-)]
-
-mod support;
-
+use crate::support::{bodies, key};
 use model::canonical::{CanonicalBody, canonical_bytes};
 use model::record::{
     ArchivedStoredBody, ArchivedStoredOpaque, Epoch, GoldStandard, Object, Outcome, Retraction,
@@ -21,7 +14,6 @@ use model::{Alias, Assertion, RecordBody, Signature, Vote, acceptance};
 use rkyv::rancor::Error;
 use serde_json::{Value, json};
 use std::path::PathBuf;
-use support::{bodies, key};
 
 fn signed<B: Into<RecordBody> + Clone>(body: B) -> StoredBody<B> {
     let record = acceptance::sign(body.clone().into(), &[key(1), key(2)]).unwrap();

@@ -4,14 +4,7 @@
 //! The body is also sent through its archive: canonical bytes read in place are the same.
 //! `PROPTEST_CASES` tries more.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on fails"
-)]
-
-mod support;
-
+use crate::support::{bodies, key};
 use model::canonical::{CanonicalBody, canonical_bytes, id_of};
 use model::id::VisualHash;
 use model::record::{
@@ -24,7 +17,6 @@ use model::record::{
 use model::{Alias, Assertion, RecordBody, RecordId, Timestamp, Vote};
 use proptest::prelude::*;
 use serde_json::{Map, Value, json};
-use support::{bodies, key};
 
 /// Characters that JSON writers and UTF-16 sorters get wrong.
 fn odd_char() -> impl Strategy<Value = char> {

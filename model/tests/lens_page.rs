@@ -1,11 +1,5 @@
 //! Checks `docs/lenses.md`: resolves the page's claims and compares the results with its tables.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "what is wrong on the page fails the test"
-)]
-
 use model::id::{AgentId, ArchivedAgentId, RecordId};
 use model::lens::*;
 use model::record::{Lifecycle, SourceClass, Validity};

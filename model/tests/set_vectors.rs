@@ -2,14 +2,8 @@
 //! `vectors/sketches.json`.
 //!
 //! Each case holds elements and a key, and what follows from them.
-//! `UPDATE_VECTORS=1 cargo test -p model --test set_vectors` writes that anew, which would cut
+//! `UPDATE_VECTORS=1 cargo test -p model set_vectors::` writes that anew, which would cut
 //! every cluster in two: it never changes.
-
-#![expect(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "what is wrong in the file fails the test"
-)]
 
 use model::hex;
 use model::set::{SetKey, SetLeaf, SetSum};

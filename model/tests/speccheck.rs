@@ -1,12 +1,6 @@
 //! The twelve vectors of "Taming the many EdDSAs": exactly 2, 3, 4 and 5 are accepted, alone and in
 //! any company.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on fails"
-)]
-
 use model::acceptance::{SignatureItem, verify, verify_batch};
 use model::{AgentId, Signature};
 

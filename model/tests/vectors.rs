@@ -1,22 +1,14 @@
 //! The vector files for other languages: written by this test, compared with what is in the
 //! repository.
 //!
-//! `UPDATE_VECTORS=1 cargo test -p model --test vectors` writes them anew. They change only when
+//! `UPDATE_VECTORS=1 cargo test -p model vectors::` writes them anew. They change only when
 //! the format does, that is never for records that were once accepted.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on fails"
-)]
-
-mod support;
-
+use crate::support::{bodies, refusals};
 use model::canonical::{canonical_bytes, id_of, signing_message};
 use model::{Envelope, Record, acceptance};
 use serde_json::{Value, json};
 use std::path::PathBuf;
-use support::{bodies, refusals};
 
 /// Compares `value` with the file, or writes it if `UPDATE_VECTORS` is set.
 fn check(name: &str, value: &Value) {

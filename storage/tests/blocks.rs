@@ -5,12 +5,6 @@
 //! opening the log says that a part of it is gone. It is never passed over, and nothing is served
 //! in its place. On the disk in memory and in real folders.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
-
 use ed25519_dalek::SigningKey;
 use model::record::{
     Assertion, Authors, Confidence, Lifecycle, Meta, Object, Predicate, SourceClass, Subject, Text,

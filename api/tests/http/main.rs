@@ -9,9 +9,10 @@
 mod access;
 mod audit;
 mod bodies;
-#[path = "../fake/mod.rs"]
 mod fake;
 mod feed;
+mod fuzz_corpus;
+mod lenses;
 mod operators;
 mod probes;
 mod questions;

@@ -1,20 +1,12 @@
 //! Tests each lens's answer as a reader sees it: resolved by the real rules, shown by the real
 //! interface.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
-
-mod fake;
-
+use crate::fake::FakeDatabase;
 use api::database::{AnswerPage, ClaimView, PrintedAnswer, ResolvedQuestion};
 use api::{ApiSettings, routers};
 use axum::body::Body;
 use axum::http::Request;
 use expect_test::{expect, expect_file};
-use fake::FakeDatabase;
 use model::id::ArchivedAgentId;
 use model::lens::{
     ClaimRetraction, ClaimValue, KnownSource, Lens, LensContext, LensTerms, StoredClaim, VotePoll,

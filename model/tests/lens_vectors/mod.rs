@@ -2,14 +2,8 @@
 //!
 //! Each case holds claims, terms, their context, and one expected answer per lens; claims are named
 //! by their position. All but the expected answers is written by hand in the file.
-//! `UPDATE_VECTORS=1 cargo test -p model --test lens_vectors` writes those anew, which is right for
+//! `UPDATE_VECTORS=1 cargo test -p model lens_vectors::` writes those anew, which is right for
 //! old cases only together with a new `LensVersion`.
-
-#![expect(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "what is wrong in the file fails the test"
-)]
 
 mod answers;
 mod claims;
