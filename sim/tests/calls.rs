@@ -50,6 +50,7 @@ fn no<T>() -> Result<T, CallRefusal> {
     Err(CallRefusal::Refused("not in this test".to_owned()))
 }
 
+#[tonic::async_trait]
 impl RpcService for EchoService {
     async fn catch_up(&self, _: CallingNode) {}
 

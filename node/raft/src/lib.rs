@@ -18,6 +18,8 @@
 //! - **Voters** are at first the first five nodes of a founding list, and later those that
 //!   [`cluster::control::voters`] names. The other members follow without a vote, and removed nodes
 //!   receive nothing any more.
+//!
+//! Large futures are boxed: the body of an `async fn` is compiled into each crate that awaits it.
 
 mod failure;
 mod kept;
@@ -188,34 +190,36 @@ impl OpenedControlLog {
     /// # Errors
     ///
     /// [`StartError`].
-    pub async fn open(world: &World, settings: RaftSettings) -> Result<Self, StartError> {
-        let disk = Arc::clone(&world.disk);
-        let dir = settings.dir.clone();
-        let began = Instant::now();
-        let (log, recovered) = world
-            .workers
-            .run(move || ControlLog::open(disk, &dir))
-            .await??;
-        let sync = began.elapsed() / SYNCS_OF_AN_OPENING;
-        if recovered.torn_bytes > 0 {
-            tracing::warn!(
-                bytes = recovered.torn_bytes,
-                "removed an incomplete write from the end of the control log"
-            );
-        }
-        let kept = KeptControlLog::of(log.held())
-            .map_err(|failure| StartError::Failed(Arc::new(failure)))?;
-        let failures = FirstFailure::default();
-        let (store, snapshots, released) =
-            ControlStore::new(log, world.workers.clone(), failures.clone());
-        Ok(Self {
-            settings,
-            sync,
-            store,
-            snapshots,
-            released,
-            failures,
-            kept,
+    pub fn open(world: &World, settings: RaftSettings) -> BoxFuture<'_, Result<Self, StartError>> {
+        Box::pin(async move {
+            let disk = Arc::clone(&world.disk);
+            let dir = settings.dir.clone();
+            let began = Instant::now();
+            let (log, recovered) = world
+                .workers
+                .run(move || ControlLog::open(disk, &dir))
+                .await??;
+            let sync = began.elapsed() / SYNCS_OF_AN_OPENING;
+            if recovered.torn_bytes > 0 {
+                tracing::warn!(
+                    bytes = recovered.torn_bytes,
+                    "removed an incomplete write from the end of the control log"
+                );
+            }
+            let kept = KeptControlLog::of(log.held())
+                .map_err(|failure| StartError::Failed(Arc::new(failure)))?;
+            let failures = FirstFailure::default();
+            let (store, snapshots, released) =
+                ControlStore::new(log, world.workers.clone(), failures.clone());
+            Ok(Self {
+                settings,
+                sync,
+                store,
+                snapshots,
+                released,
+                failures,
+                kept,
+            })
         })
     }
 
@@ -233,58 +237,64 @@ impl OpenedControlLog {
     /// # Panics
     ///
     /// Outside a tokio runtime.
-    pub async fn start(
+    pub fn start(
         self,
         world: &World,
         id: NodeId,
         peers: Arc<dyn RaftPeers>,
-    ) -> Result<ControlPlane, StartError> {
-        let Self {
-            settings,
-            sync,
-            store,
-            snapshots,
-            released,
-            failures,
-            ..
-        } = self;
-        let heartbeat = settings.heartbeat;
-        let slowness = pace::slowness(settings.sync.unwrap_or(sync), heartbeat);
-        let settings = settings.slowed(slowness);
-        let config = settings
-            .config()
-            .validate()
-            .map_err(|error| StartError::Settings(Box::new(error)))?;
-        let (publisher, state) = watch::channel(Arc::default());
-        let starting = async {
-            let machine =
-                ControlStateMachine::open(store.clone(), snapshots, failures.clone(), publisher)
-                    .await?;
-            let channels = RaftChannels {
-                peers,
-                pause: settings.heartbeat,
+    ) -> BoxFuture<'_, Result<ControlPlane, StartError>> {
+        Box::pin(async move {
+            let Self {
+                settings,
+                sync,
+                store,
+                snapshots,
+                released,
+                failures,
+                ..
+            } = self;
+            let heartbeat = settings.heartbeat;
+            let slowness = pace::slowness(settings.sync.unwrap_or(sync), heartbeat);
+            let settings = settings.slowed(slowness);
+            let config = settings
+                .config()
+                .validate()
+                .map_err(|error| StartError::Settings(Box::new(error)))?;
+            let (publisher, state) = watch::channel(Arc::default());
+            let starting = async {
+                let machine = ControlStateMachine::open(
+                    store.clone(),
+                    snapshots,
+                    failures.clone(),
+                    publisher,
+                )
+                .await?;
+                let channels = RaftChannels {
+                    peers,
+                    pause: settings.heartbeat,
+                };
+                Raft::new(id.0, Arc::new(config), channels, store.clone(), machine).await
             };
-            Raft::new(id.0, Arc::new(config), channels, store.clone(), machine).await
-        };
-        let started = runtime::with_entropy(Arc::clone(&world.entropy), starting).await;
-        let raft =
-            started.map_err(|fatal: Fatal<u64>| StartError::Failed(failures.cause(&fatal)))?;
-        tokio::spawn(
-            world
-                .tasks
-                .watch_part("voters", voters::keep(raft.clone(), state.clone())),
-        );
-        let store = Arc::new(Mutex::new(Some(store)));
-        let released = Arc::new(released);
-        Ok(ControlPlane {
-            id,
-            raft,
-            store,
-            state,
-            failures,
-            released,
-            heartbeat,
-            slowness,
+            let started = runtime::with_entropy(Arc::clone(&world.entropy), starting).await;
+            let raft =
+                started.map_err(|fatal: Fatal<u64>| StartError::Failed(failures.cause(&fatal)))?;
+            tokio::spawn(
+                world
+                    .tasks
+                    .watch_part("voters", voters::keep(raft.clone(), state.clone())),
+            );
+            let store = Arc::new(Mutex::new(Some(store)));
+            let released = Arc::new(released);
+            Ok(ControlPlane {
+                id,
+                raft,
+                store,
+                state,
+                failures,
+                released,
+                heartbeat,
+                slowness,
+            })
         })
     }
 }
@@ -369,26 +379,28 @@ impl ControlPlane {
     /// # Errors
     ///
     /// [`ProposeError`].
-    pub async fn propose(
-        &self,
-        command: &ControlCommand,
+    pub fn propose<'a>(
+        &'a self,
+        command: &'a ControlCommand,
         deadline: Duration,
-    ) -> Result<CommandOutcome, ProposeError> {
-        let command = command.encode();
-        if command.len() > COMMAND_BYTES_MAX {
-            return Err(ProposeError::TooLarge(command.len()));
-        }
-        match timeout(deadline, self.raft.client_write(command)).await {
-            Err(_elapsed) => Err(ProposeError::Deadline),
-            Ok(Ok(written)) => written.data.ok_or(ProposeError::Stopped),
-            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(leader)))) => {
-                Err(ProposeError::NotLeader(leader.leader_id.map(NodeId)))
+    ) -> BoxFuture<'a, Result<CommandOutcome, ProposeError>> {
+        Box::pin(async move {
+            let command = command.encode();
+            if command.len() > COMMAND_BYTES_MAX {
+                return Err(ProposeError::TooLarge(command.len()));
             }
-            Ok(Err(
-                RaftError::APIError(ClientWriteError::ChangeMembershipError(_))
-                | RaftError::Fatal(_),
-            )) => Err(ProposeError::Stopped),
-        }
+            match timeout(deadline, self.raft.client_write(command)).await {
+                Err(_elapsed) => Err(ProposeError::Deadline),
+                Ok(Ok(written)) => written.data.ok_or(ProposeError::Stopped),
+                Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(leader)))) => {
+                    Err(ProposeError::NotLeader(leader.leader_id.map(NodeId)))
+                }
+                Ok(Err(
+                    RaftError::APIError(ClientWriteError::ChangeMembershipError(_))
+                    | RaftError::Fatal(_),
+                )) => Err(ProposeError::Stopped),
+            }
+        })
     }
 
     /// The control state as this node knows it. It never goes back while the node runs.
@@ -402,18 +414,20 @@ impl ControlPlane {
     /// # Errors
     ///
     /// [`ProposeError`]; nothing was done.
-    pub async fn confirmed_state(
+    pub fn confirmed_state(
         &self,
         deadline: Duration,
-    ) -> Result<Arc<ControlState>, ProposeError> {
-        match timeout(deadline, self.raft.ensure_linearizable()).await {
-            Err(_elapsed) => Err(ProposeError::Deadline),
-            Ok(Ok(_)) => Ok(Arc::clone(&self.state.borrow())),
-            Ok(Err(RaftError::APIError(_))) => Err(ProposeError::NotLeader(
-                self.leader().filter(|leader| *leader != self.id),
-            )),
-            Ok(Err(RaftError::Fatal(_))) => Err(ProposeError::Stopped),
-        }
+    ) -> BoxFuture<'_, Result<Arc<ControlState>, ProposeError>> {
+        Box::pin(async move {
+            match timeout(deadline, self.raft.ensure_linearizable()).await {
+                Err(_elapsed) => Err(ProposeError::Deadline),
+                Ok(Ok(_)) => Ok(Arc::clone(&self.state.borrow())),
+                Ok(Err(RaftError::APIError(_))) => Err(ProposeError::NotLeader(
+                    self.leader().filter(|leader| *leader != self.id),
+                )),
+                Ok(Err(RaftError::Fatal(_))) => Err(ProposeError::Stopped),
+            }
+        })
     }
 
     /// The leader, as far as this node knows.
@@ -452,21 +466,25 @@ impl ControlPlane {
     /// # Errors
     ///
     /// [`HandleError`].
-    pub async fn handle_raft(
-        &self,
+    pub fn handle_raft<'a>(
+        &'a self,
         kind: RaftKind,
-        message: &[u8],
-    ) -> Result<Vec<u8>, HandleError> {
-        match kind {
-            RaftKind::Append => answer(self.raft.append_entries(decode(message)?)).await,
-            RaftKind::Vote => answer(self.raft.vote(decode(message)?)).await,
-            RaftKind::Snapshot => match self.raft.install_snapshot(decode(message)?).await {
-                Ok(installed) => Ok(encode(&Ok::<_, InstallSnapshotError>(installed))),
-                Err(RaftError::APIError(error)) => Ok(encode(&Err::<InstalledSnapshot, _>(error))),
-                Err(RaftError::Fatal(_)) => Err(HandleError::Stopped),
-            },
-            RaftKind::HighWater => Err(HandleError::NotRaft),
-        }
+        message: &'a [u8],
+    ) -> BoxFuture<'a, Result<Vec<u8>, HandleError>> {
+        Box::pin(async move {
+            match kind {
+                RaftKind::Append => answer(self.raft.append_entries(decode(message)?)).await,
+                RaftKind::Vote => answer(self.raft.vote(decode(message)?)).await,
+                RaftKind::Snapshot => match self.raft.install_snapshot(decode(message)?).await {
+                    Ok(installed) => Ok(encode(&Ok::<_, InstallSnapshotError>(installed))),
+                    Err(RaftError::APIError(error)) => {
+                        Ok(encode(&Err::<InstalledSnapshot, _>(error)))
+                    }
+                    Err(RaftError::Fatal(_)) => Err(HandleError::Stopped),
+                },
+                RaftKind::HighWater => Err(HandleError::NotRaft),
+            }
+        })
     }
 
     /// The present state of Raft on this node.

@@ -32,6 +32,7 @@ use storage::store::ReadError;
 #[derive(Clone, Debug)]
 pub(crate) struct PeerService(pub(crate) NodeServices);
 
+#[tonic::async_trait]
 impl RpcService for PeerService {
     async fn catch_up(&self, caller: CallingNode) {
         let members = self.0.node.member_ids();

@@ -43,7 +43,7 @@ pub trait ConnectionFilter: Clone + Send + 'static {
 }
 
 /// An admitted connection.
-#[derive(Debug)]
+#[expect(missing_debug_implementations, reason = "it holds a future")]
 pub struct TakenConnection {
     /// The bytes in both directions.
     pub stream: ByteStream,

@@ -4,6 +4,7 @@
 //! made. So each of them runs under [`NodeTasks::watch`], wherever it is spawned, and if one ends,
 //! the node is no longer ready. This module restarts nothing.
 
+use futures_util::future::BoxFuture;
 use host::lock;
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -25,39 +26,41 @@ pub enum TaskEnd {
 impl NodeTasks {
     /// Runs `work`, which should run as long as the node does, and notes its end. If `work` is
     /// dropped while it runs, that does not count as its end: then the node is stopping.
-    pub fn watch<F: Future<Output = ()> + Send>(
+    ///
+    /// The result is boxed, so that all tasks share one copy of tokio's code for a task.
+    pub fn watch<'a>(
         &self,
         name: &'static str,
-        work: F,
-    ) -> impl Future<Output = ()> + Send + use<F> {
+        work: impl Future<Output = ()> + Send + 'a,
+    ) -> BoxFuture<'a, ()> {
         let watched = WatchedTask {
             tasks: self.clone(),
             name,
             has_returned: false,
         };
-        async move {
+        Box::pin(async move {
             let mut watched = watched; // all of it, to be dropped with the work
             work.await;
             watched.has_returned = true;
-        }
+        })
     }
 
     /// The same for `work` that may return, because its purpose may end and begin again: only a
     /// panic counts as its end.
-    pub fn watch_part<F: Future<Output = ()> + Send>(
+    pub fn watch_part<'a>(
         &self,
         name: &'static str,
-        work: F,
-    ) -> impl Future<Output = ()> + Send + use<F> {
+        work: impl Future<Output = ()> + Send + 'a,
+    ) -> BoxFuture<'a, ()> {
         let watched = WatchedTask {
             tasks: self.clone(),
             name,
             has_returned: false,
         };
-        async move {
+        Box::pin(async move {
             let _watched = watched;
             work.await;
-        }
+        })
     }
 
     /// The tasks that have ended, by name.

@@ -8,6 +8,8 @@
 //! Inline, a disk call takes no time. So the simulated disk adds up the time that its calls would
 //! have taken, and its user waits for that time before giving an answer.
 
+use futures_util::future::BoxFuture;
+use std::any::Any;
 use std::fmt::Debug;
 use std::future::Future;
 use std::io;
@@ -18,6 +20,9 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
+
+/// What a piece of blocking work returns.
+type AnyValue = Box<dyn Any + Send>;
 
 /// How much time the calls of a disk would have taken.
 pub trait DiskPace: Debug + Send + Sync + 'static {
@@ -67,6 +72,15 @@ impl BlockingWorkers {
         work: impl Future<Output = ()> + Send + 'static,
         panicked: impl FnOnce() + Send + 'static,
     ) -> io::Result<BlockingLoop> {
+        self.start_boxed(name, Box::pin(work), Box::new(panicked))
+    }
+
+    fn start_boxed(
+        &self,
+        name: &'static str,
+        work: BoxFuture<'static, ()>,
+        panicked: Box<dyn FnOnce() + Send>,
+    ) -> io::Result<BlockingLoop> {
         match self {
             Self::Threads => {
                 let runtime = Handle::current();
@@ -96,6 +110,15 @@ impl BlockingWorkers {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, BrokenWork> {
+        let value = self.run_boxed(Box::new(|| Box::new(work()))).await?;
+        value.downcast().map(|value| *value).or(Err(BrokenWork))
+    }
+
+    /// Not generic: tokio's code for a task is compiled anew for each type of work.
+    async fn run_boxed(
+        &self,
+        work: Box<dyn FnOnce() -> AnyValue + Send>,
+    ) -> Result<AnyValue, BrokenWork> {
         match self {
             Self::Threads => {
                 #[expect(

@@ -80,7 +80,7 @@ pub(super) async fn lie(stolen: StolenNode, keys: &ClusterKeyFile, world: &World
     let (_stop, stopped) = watch::channel(false);
     let byzantine_peer = Arc::new(ByzantinePeer(Mutex::new(chance)));
     let serving = server.serve(
-        Arc::clone(&byzantine_peer),
+        byzantine_peer.clone(),
         Arc::clone(&credentials),
         metrics.connections_refused,
         stopped,
@@ -169,6 +169,7 @@ fn no<T>() -> Result<T, CallRefusal> {
     Err(CallRefusal::Refused("no".to_owned()))
 }
 
+#[tonic::async_trait]
 impl RpcService for ByzantinePeer {
     async fn catch_up(&self, _: CallingNode) {}
 

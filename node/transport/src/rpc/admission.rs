@@ -47,12 +47,11 @@ const STRANGERS_MAX: usize = 4;
 const RETRY_AFTER_MS: u64 = 50;
 
 /// Admits the calls to one node. Clones share its limits.
-#[derive(Debug)]
-pub(crate) struct CallAdmission<S>(Arc<AdmittedCalls<S>>);
+#[derive(Clone)]
+pub(crate) struct CallAdmission(Arc<AdmittedCalls>);
 
-#[derive(Debug)]
-struct AdmittedCalls<S> {
-    service: Arc<S>,
+struct AdmittedCalls {
+    service: Arc<dyn RpcService>,
     credentials: Arc<Credentials>,
     raft: Arc<Semaphore>,
     control: Arc<Semaphore>,
@@ -66,12 +65,6 @@ struct AdmittedCalls<S> {
     stop: watch::Receiver<bool>,
 }
 
-impl<S> Clone for CallAdmission<S> {
-    fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
-    }
-}
-
 /// An admitted call.
 struct AdmittedCall<Q> {
     caller: CallingNode,
@@ -81,9 +74,9 @@ struct AdmittedCall<Q> {
     place: OwnedSemaphorePermit,
 }
 
-impl<S: RpcService> CallAdmission<S> {
+impl CallAdmission {
     pub(crate) fn new(
-        service: Arc<S>,
+        service: Arc<dyn RpcService>,
         credentials: Arc<Credentials>,
         stop: watch::Receiver<bool>,
     ) -> Self {
@@ -215,7 +208,7 @@ impl<S: RpcService> CallAdmission<S> {
     async fn answer<'a, Q, R, F>(
         &'a self,
         call: AdmittedCall<Q>,
-        ask: impl FnOnce(&'a S, CallingNode, Q) -> F,
+        ask: impl FnOnce(&'a dyn RpcService, CallingNode, Q) -> F,
     ) -> Result<Response<R::Wire>, Status>
     where
         Q: Message,
@@ -228,7 +221,7 @@ impl<S: RpcService> CallAdmission<S> {
             header,
             place,
         } = call;
-        let answer = ask(&self.0.service, caller, request).await;
+        let answer = ask(&*self.0.service, caller, request).await;
         drop(place);
         match answer {
             Ok(answer) => Ok(Response::new(answer.seal(&header))),
@@ -240,7 +233,7 @@ impl<S: RpcService> CallAdmission<S> {
     fn stream<Q, P, F>(
         &self,
         call: AdmittedCall<Q>,
-        make: impl FnOnce(Arc<S>, CallingNode, Q, PageSink<P>) -> F,
+        make: impl FnOnce(Arc<dyn RpcService>, CallingNode, Q, PageSink<P>) -> F,
     ) -> Response<OutgoingMessages<P>>
     where
         Q: Message,
@@ -270,7 +263,7 @@ impl<S: RpcService> CallAdmission<S> {
     }
 }
 
-impl<S: RpcService> CallAdmission<S> {
+impl CallAdmission {
     /// Answers questions, one after the other, until the caller has no more, or one is refused.
     async fn converse(
         self,
@@ -356,29 +349,29 @@ impl<M: Message> Stream for OutgoingMessages<M> {
 type CallResponse<T> = Result<Response<T>, Status>;
 
 #[tonic::async_trait]
-impl<S: RpcService> Raft for CallAdmission<S> {
+impl Raft for CallAdmission {
     async fn call(&self, request: Request<wire::RaftRequest>) -> CallResponse<wire::RaftReply> {
         let call = self
             .admit(request, CallDemand::Member, &self.0.raft)
             .await?;
-        self.answer(call, S::raft).await
+        self.answer(call, RpcService::raft).await
     }
 }
 
 #[tonic::async_trait]
-impl<S: RpcService> Control for CallAdmission<S> {
+impl Control for CallAdmission {
     async fn greet(&self, request: Request<wire::GreetRequest>) -> CallResponse<wire::GreetReply> {
         let call = self
             .admit(request, CallDemand::Greeting, &self.0.control)
             .await?;
-        self.answer(call, S::greet).await
+        self.answer(call, RpcService::greet).await
     }
 
     async fn table(&self, request: Request<wire::TableRequest>) -> CallResponse<wire::TableReply> {
         let call = self
             .admit(request, CallDemand::Member, &self.0.control)
             .await?;
-        self.answer(call, S::table).await
+        self.answer(call, RpcService::table).await
     }
 
     async fn propose(
@@ -388,7 +381,7 @@ impl<S: RpcService> Control for CallAdmission<S> {
         let call = self
             .admit(request, CallDemand::Member, &self.0.control)
             .await?;
-        self.answer(call, S::propose).await
+        self.answer(call, RpcService::propose).await
     }
 
     async fn report(
@@ -398,7 +391,7 @@ impl<S: RpcService> Control for CallAdmission<S> {
         let call = self
             .admit(request, CallDemand::Member, &self.0.control)
             .await?;
-        self.answer(call, S::report).await
+        self.answer(call, RpcService::report).await
     }
 
     async fn bequeath(
@@ -408,13 +401,13 @@ impl<S: RpcService> Control for CallAdmission<S> {
         let call = self
             .admit(request, CallDemand::Removed, &self.0.salvages)
             .await?;
-        self.answer(call, S::bequeath).await
+        self.answer(call, RpcService::bequeath).await
     }
 }
 
 #[cfg(feature = "next")]
 #[tonic::async_trait]
-impl<S: RpcService> wire::next::next_server::Next for CallAdmission<S> {
+impl wire::next::next_server::Next for CallAdmission {
     async fn raised(
         &self,
         request: Request<wire::next::RaisedRequest>,
@@ -422,12 +415,12 @@ impl<S: RpcService> wire::next::next_server::Next for CallAdmission<S> {
         let call = self
             .admit(request, CallDemand::Member, &self.0.control)
             .await?;
-        self.answer(call, S::raised).await
+        self.answer(call, RpcService::raised).await
     }
 }
 
 #[tonic::async_trait]
-impl<S: RpcService> Data for CallAdmission<S> {
+impl Data for CallAdmission {
     type ScanStream = OutgoingMessages<proto::ScanPage>;
     type CompareStream = OutgoingMessages<CompareReply>;
     type BodiesStream = OutgoingMessages<proto::BodiesPage>;
@@ -435,7 +428,7 @@ impl<S: RpcService> Data for CallAdmission<S> {
 
     async fn store(&self, request: Request<wire::StoreRequest>) -> CallResponse<wire::StoreReply> {
         let call = self.admit_to_data(request, &self.0.data).await?;
-        self.answer(call, S::store).await
+        self.answer(call, RpcService::store).await
     }
 
     async fn store_in_zone(
@@ -443,7 +436,7 @@ impl<S: RpcService> Data for CallAdmission<S> {
         request: Request<wire::StoreRequest>,
     ) -> CallResponse<wire::StoreReply> {
         let call = self.admit_to_data(request, &self.0.data).await?;
-        self.answer(call, S::store_in_zone).await
+        self.answer(call, RpcService::store_in_zone).await
     }
 
     async fn confirm(
@@ -451,12 +444,12 @@ impl<S: RpcService> Data for CallAdmission<S> {
         request: Request<wire::ConfirmRequest>,
     ) -> CallResponse<wire::ConfirmReply> {
         let call = self.admit_to_data(request, &self.0.data).await?;
-        self.answer(call, S::confirm).await
+        self.answer(call, RpcService::confirm).await
     }
 
     async fn fetch(&self, request: Request<wire::FetchRequest>) -> CallResponse<wire::FetchReply> {
         let call = self.admit_to_data(request, &self.0.data).await?;
-        self.answer(call, S::fetch).await
+        self.answer(call, RpcService::fetch).await
     }
 
     async fn answer(
@@ -464,12 +457,12 @@ impl<S: RpcService> Data for CallAdmission<S> {
         request: Request<wire::AnswerRequest>,
     ) -> CallResponse<wire::AnswerReply> {
         let call = self.admit_to_data(request, &self.0.data).await?;
-        self.answer(call, S::answer).await
+        self.answer(call, RpcService::answer).await
     }
 
     async fn find(&self, request: Request<wire::FindRequest>) -> CallResponse<wire::FindReply> {
         let call = self.admit_to_data(request, &self.0.data).await?;
-        self.answer(call, S::find).await
+        self.answer(call, RpcService::find).await
     }
 
     async fn scan(&self, request: Request<wire::ScanRequest>) -> CallResponse<Self::ScanStream> {

@@ -9,6 +9,7 @@ use crate::rpc::handshake::TlsHandshake;
 use crate::traces::trace_calls;
 use ::cluster::timing::{CALLER_PING_DEADLINE, CALLER_PING_EVERY};
 use axum::Router;
+use futures_util::future::BoxFuture;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use hyper_util::server::conn::auto;
 use node_world::{Network, StreamListener};
@@ -19,7 +20,6 @@ use proto::wire::data_server::DataServer;
 #[cfg(feature = "next")]
 use proto::wire::next::next_server::NextServer;
 use proto::wire::raft_server::RaftServer;
-use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -67,13 +67,13 @@ impl RpcServer {
     ///
     /// If the credentials have a certificate, callers without one are refused; `refused` counts
     /// them, by reason.
-    pub fn serve<S: RpcService>(
+    pub fn serve(
         self,
-        service: Arc<S>,
+        service: Arc<dyn RpcService>,
         credentials: Arc<Credentials>,
         refused: IntCounterVec,
         stop: watch::Receiver<bool>,
-    ) -> impl Future<Output = ()> + Send + 'static {
+    ) -> BoxFuture<'static, ()> {
         let sealed = credentials
             .certificate()
             .map(|certificate| TlsAcceptor::from(certificate.server()));
@@ -81,7 +81,7 @@ impl RpcServer {
         let members = trace_calls(router(&door, MESSAGE_BYTES_MAX));
         // HTTP/2 asks a silent peer whether it is there.
         let limits = (CONNECTIONS_MAX, Duration::MAX);
-        async move {
+        Box::pin(async move {
             match sealed {
                 None => accept::run(self.listener, http(), members, limits, || false, stop).await,
                 Some(acceptor) => {
@@ -91,12 +91,12 @@ impl RpcServer {
                     accept::run(self.listener, http(), sealed, limits, || false, stop).await;
                 }
             }
-        }
+        })
     }
 }
 
 /// The services for calls that `door` admits, with messages up to a length.
-fn router<S: RpcService>(door: &CallAdmission<S>, message_bytes_max: usize) -> Router {
+fn router(door: &CallAdmission, message_bytes_max: usize) -> Router {
     let routes =
         Routes::new(RaftServer::new(door.clone()).max_decoding_message_size(message_bytes_max))
             .add_service(

@@ -9,7 +9,6 @@ use proto::{
     RaftReply, RaftRequest, ReportRequest, ScanPage, ScanRequest, StoreReply, StoreRequest,
     SyncReply, SyncRequest, TableReply, TableRequest,
 };
-use std::future::Future;
 
 /// The caller. It was checked that it holds the cluster's key, and that it uses its own id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,137 +30,138 @@ pub struct CallingNode {
 ///
 /// Any future may be dropped before its end, when the caller has gone. Work that must not be left
 /// half done needs a task of its own.
+#[tonic::async_trait]
 pub trait RpcService: Send + Sync + 'static {
     /// Tries to fetch a placement table as new as the caller's. It asks only members, since the
     /// caller may not be one; only a node that knows no member yet asks the caller. The
     /// [`Credentials`](super::Credentials) get the result, and the call is admitted if they then
     /// agree with the caller.
-    fn catch_up(&self, caller: CallingNode) -> impl Future<Output = ()> + Send;
+    async fn catch_up(&self, caller: CallingNode);
 
     /// Passes a message to Raft.
-    fn raft(
+    async fn raft(
         &self,
         caller: CallingNode,
         request: RaftRequest,
-    ) -> impl Future<Output = Result<RaftReply, CallRefusal>> + Send;
+    ) -> Result<RaftReply, CallRefusal>;
 
     /// Returns this node's greeting. The caller may be this very process.
-    fn greet(
+    async fn greet(
         &self,
         caller: CallingNode,
         request: GreetRequest,
-    ) -> impl Future<Output = Result<GreetReply, CallRefusal>> + Send;
+    ) -> Result<GreetReply, CallRefusal>;
 
     /// Returns the control state.
-    fn table(
+    async fn table(
         &self,
         caller: CallingNode,
         request: TableRequest,
-    ) -> impl Future<Output = Result<TableReply, CallRefusal>> + Send;
+    ) -> Result<TableReply, CallRefusal>;
 
     /// Proposes a command to the control plane.
-    fn propose(
+    async fn propose(
         &self,
         caller: CallingNode,
         request: ProposeRequest,
-    ) -> impl Future<Output = Result<ProposeReply, CallRefusal>> + Send;
+    ) -> Result<ProposeReply, CallRefusal>;
 
     /// Returns this node's report.
-    fn report(
+    async fn report(
         &self,
         caller: CallingNode,
         request: ReportRequest,
-    ) -> impl Future<Output = Result<NodeReport, CallRefusal>> + Send;
+    ) -> Result<NodeReport, CallRefusal>;
 
     /// Takes over the records of a removed node.
-    fn bequeath(
+    async fn bequeath(
         &self,
         caller: CallingNode,
         request: BequeathRequest,
-    ) -> impl Future<Output = Result<BequeathReply, CallRefusal>> + Send;
+    ) -> Result<BequeathReply, CallRefusal>;
 
     /// Returns the version that this node's log was raised to.
     #[cfg(feature = "next")]
-    fn raised(
+    async fn raised(
         &self,
         caller: CallingNode,
         request: proto::RaisedRequest,
-    ) -> impl Future<Output = Result<proto::RaisedReply, CallRefusal>> + Send;
+    ) -> Result<proto::RaisedReply, CallRefusal>;
 
     /// Syncs records, and then answers with a verdict for each.
-    fn store(
+    async fn store(
         &self,
         caller: CallingNode,
         request: StoreRequest,
-    ) -> impl Future<Output = Result<StoreReply, CallRefusal>> + Send;
+    ) -> Result<StoreReply, CallRefusal>;
 
     /// The same as an owner, once all other owners in this node's zone have synced them too.
-    fn store_in_zone(
+    async fn store_in_zone(
         &self,
         _caller: CallingNode,
         _request: StoreRequest,
-    ) -> impl Future<Output = Result<StoreReply, CallRefusal>> + Send {
-        async { Err(CallRefusal::Refused("it passes no records on".to_owned())) }
+    ) -> Result<StoreReply, CallRefusal> {
+        Err(CallRefusal::Refused("it passes no records on".to_owned()))
     }
 
     /// Says which of these records this node has synced as an owner.
-    fn confirm(
+    async fn confirm(
         &self,
         caller: CallingNode,
         request: ConfirmRequest,
-    ) -> impl Future<Output = Result<ConfirmReply, CallRefusal>> + Send;
+    ) -> Result<ConfirmReply, CallRefusal>;
 
     /// Returns records for a reader who waits.
-    fn fetch(
+    async fn fetch(
         &self,
         caller: CallingNode,
         request: FetchRequest,
-    ) -> impl Future<Output = Result<FetchReply, CallRefusal>> + Send;
+    ) -> Result<FetchReply, CallRefusal>;
 
     /// Answers questions as for its clients, as far as it can do so by itself.
-    fn answer(
+    async fn answer(
         &self,
         caller: CallingNode,
         request: AnswerRequest,
-    ) -> impl Future<Output = Result<AnswerReply, CallRefusal>> + Send;
+    ) -> Result<AnswerReply, CallRefusal>;
 
     /// Finds claims by their words, or counts them.
-    fn find(
+    async fn find(
         &self,
         caller: CallingNode,
         request: FindRequest,
-    ) -> impl Future<Output = Result<FindReply, CallRefusal>> + Send;
+    ) -> Result<FindReply, CallRefusal>;
 
     /// Sends questions with all records about each. `Ok` without [`PageSink::end`] is a bug of the
     /// service.
-    fn scan(
+    async fn scan(
         &self,
         caller: CallingNode,
         request: ScanRequest,
         pages: PageSink<ScanPage>,
-    ) -> impl Future<Output = Result<(), CallRefusal>> + Send;
+    ) -> Result<(), CallRefusal>;
 
     /// Answers a question about the homes that this node and the caller keep, or takes records from
     /// the caller. No state is kept from one question to the next.
-    fn compare(
+    async fn compare(
         &self,
         caller: CallingNode,
         ask: SyncRequest,
-    ) -> impl Future<Output = Result<SyncReply, CallRefusal>> + Send;
+    ) -> Result<SyncReply, CallRefusal>;
 
     /// Sends what this node has stored, and then what it stores, for as long as the caller listens.
-    fn follow(
+    async fn follow(
         &self,
         caller: CallingNode,
         request: FollowRequest,
         pages: PageSink<FollowPage>,
-    ) -> impl Future<Output = Result<(), CallRefusal>> + Send;
+    ) -> Result<(), CallRefusal>;
 
     /// Sends records to repair damaged ones.
-    fn bodies(
+    async fn bodies(
         &self,
         caller: CallingNode,
         request: BodiesRequest,
         pages: PageSink<BodiesPage>,
-    ) -> impl Future<Output = Result<(), CallRefusal>> + Send;
+    ) -> Result<(), CallRefusal>;
 }

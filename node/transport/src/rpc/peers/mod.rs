@@ -2,6 +2,8 @@
 //!
 //! It knows addresses, connections and deadlines. Its callers decide which node to call, and what a
 //! failure leads to.
+//!
+//! Large futures are boxed: the body of an `async fn` is compiled into each crate that awaits it.
 
 mod paths;
 mod relay;
@@ -17,6 +19,7 @@ use crate::rpc::channels::{FOLLOWED_MAX, KeepAlive, PeerChannels, STREAMS_MAX, c
 use crate::rpc::client::RpcClient;
 use crate::rpc::scan_stream::ScanStream;
 use cluster::{NodeId, NodeKey, TableEpoch};
+use futures_util::future::BoxFuture;
 use node_world::World;
 use proto::limits::MESSAGE_BYTES_MAX;
 use proto::wire::control_client::ControlClient;
@@ -146,32 +149,34 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`].
-    pub async fn greet(
+    pub fn greet(
         &self,
         address: SocketAddr,
         request: GreetRequest,
         deadline: Duration,
-    ) -> Result<GreetReply, CallError> {
-        let client = self.client(address, None);
-        let shown = client.shown.clone();
-        let channel = connect(&client, &self.0.world, KeepAlive::Never);
-        let send = |wire| {
-            let mut stub = control(&channel);
-            async move { stub.greet(wire).await }
-        };
-        let reply: GreetReply = client
-            .ask("greet", CallDemand::Greeting, deadline, request, send)
-            .await?;
-        let id = NodeId(reply.greeting.node);
-        let key = NodeKey(reply.greeting.key);
-        // A node must answer for itself: under its own key, and under no other node's id.
-        if key.node() == id && shown.key().is_none_or(|shown| shown == key) {
-            Ok(reply)
-        } else {
-            Err(CallError::WrongNode {
-                theirs: shown.key().map_or(id, |shown| shown.node()),
-            })
-        }
+    ) -> BoxFuture<'_, Result<GreetReply, CallError>> {
+        Box::pin(async move {
+            let client = self.client(address, None);
+            let shown = client.shown.clone();
+            let channel = connect(&client, &self.0.world, KeepAlive::Never);
+            let send = |wire| {
+                let mut stub = control(&channel);
+                async move { stub.greet(wire).await }
+            };
+            let reply: GreetReply = client
+                .ask("greet", CallDemand::Greeting, deadline, request, send)
+                .await?;
+            let id = NodeId(reply.greeting.node);
+            let key = NodeKey(reply.greeting.key);
+            // A node must answer for itself: under its own key, and under no other node's id.
+            if key.node() == id && shown.key().is_none_or(|shown| shown == key) {
+                Ok(reply)
+            } else {
+                Err(CallError::WrongNode {
+                    theirs: shown.key().map_or(id, |shown| shown.node()),
+                })
+            }
+        })
     }
 
     /// Sends a message to a node's Raft.
@@ -179,20 +184,22 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`].
-    pub async fn raft(
+    pub fn raft(
         &self,
         to: NodeId,
         request: RaftRequest,
         deadline: Duration,
-    ) -> Result<RaftReply, CallError> {
-        let peer = self.peer(to)?;
-        let send = |wire| {
-            let mut stub = RaftClient::new(peer.channels.raft.clone())
-                .max_decoding_message_size(MESSAGE_BYTES_MAX);
-            async move { stub.call(wire).await }
-        };
-        let ask = (peer.client).ask("raft", CallDemand::Member, deadline, request, send);
-        self.sampled(&peer, ask).await
+    ) -> BoxFuture<'_, Result<RaftReply, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let send = |wire| {
+                let mut stub = RaftClient::new(peer.channels.raft.clone())
+                    .max_decoding_message_size(MESSAGE_BYTES_MAX);
+                async move { stub.call(wire).await }
+            };
+            let ask = (peer.client).ask("raft", CallDemand::Member, deadline, request, send);
+            self.sampled(&peer, ask).await
+        })
     }
 
     /// Asks for the control state.
@@ -200,20 +207,22 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`].
-    pub async fn table(
+    pub fn table(
         &self,
         to: NodeId,
         request: TableRequest,
         deadline: Duration,
-    ) -> Result<TableReply, CallError> {
-        let peer = self.peer(to)?;
-        let send = |wire| {
-            let mut stub = control(&peer.channels.control);
-            async move { stub.table(wire).await }
-        };
-        peer.client
-            .ask("table", CallDemand::Member, deadline, request, send)
-            .await
+    ) -> BoxFuture<'_, Result<TableReply, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let send = |wire| {
+                let mut stub = control(&peer.channels.control);
+                async move { stub.table(wire).await }
+            };
+            peer.client
+                .ask("table", CallDemand::Member, deadline, request, send)
+                .await
+        })
     }
 
     /// Asks a node to propose a command to the control plane.
@@ -221,20 +230,22 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`].
-    pub async fn propose(
+    pub fn propose(
         &self,
         to: NodeId,
         request: ProposeRequest,
         deadline: Duration,
-    ) -> Result<ProposeReply, CallError> {
-        let peer = self.peer(to)?;
-        let send = |wire| {
-            let mut stub = control(&peer.channels.control);
-            async move { stub.propose(wire).await }
-        };
-        peer.client
-            .ask("propose", CallDemand::Member, deadline, request, send)
-            .await
+    ) -> BoxFuture<'_, Result<ProposeReply, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let send = |wire| {
+                let mut stub = control(&peer.channels.control);
+                async move { stub.propose(wire).await }
+            };
+            peer.client
+                .ask("propose", CallDemand::Member, deadline, request, send)
+                .await
+        })
     }
 
     /// Asks for a node's report.
@@ -242,14 +253,21 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`].
-    pub async fn report(&self, to: NodeId, deadline: Duration) -> Result<NodeReport, CallError> {
-        let peer = self.peer(to)?;
-        let send = |wire| {
-            let mut stub = control(&peer.channels.control);
-            async move { stub.report(wire).await }
-        };
-        let ask = (peer.client).ask("report", CallDemand::Member, deadline, ReportRequest, send);
-        self.sampled(&peer, ask).await
+    pub fn report(
+        &self,
+        to: NodeId,
+        deadline: Duration,
+    ) -> BoxFuture<'_, Result<NodeReport, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let send = |wire| {
+                let mut stub = control(&peer.channels.control);
+                async move { stub.report(wire).await }
+            };
+            let ask =
+                (peer.client).ask("report", CallDemand::Member, deadline, ReportRequest, send);
+            self.sampled(&peer, ask).await
+        })
     }
 
     /// Asks which version a node's log was raised to. A node that does not speak
@@ -259,26 +277,28 @@ impl RpcPeers {
     ///
     /// [`CallError`].
     #[cfg(feature = "next")]
-    pub async fn raised(
+    pub fn raised(
         &self,
         to: NodeId,
         deadline: Duration,
-    ) -> Result<proto::RaisedReply, CallError> {
-        let peer = self.peer(to)?;
-        let send = |wire| {
-            let mut stub = NextClient::new(peer.channels.control.clone())
-                .max_decoding_message_size(MESSAGE_BYTES_MAX);
-            async move { stub.raised(wire).await }
-        };
-        peer.client
-            .ask(
-                "raised",
-                CallDemand::Member,
-                deadline,
-                proto::RaisedRequest,
-                send,
-            )
-            .await
+    ) -> BoxFuture<'_, Result<proto::RaisedReply, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let send = |wire| {
+                let mut stub = NextClient::new(peer.channels.control.clone())
+                    .max_decoding_message_size(MESSAGE_BYTES_MAX);
+                async move { stub.raised(wire).await }
+            };
+            peer.client
+                .ask(
+                    "raised",
+                    CallDemand::Member,
+                    deadline,
+                    proto::RaisedRequest,
+                    send,
+                )
+                .await
+        })
     }
 
     /// Sends a member the ids of records that this node holds, or the records; this node was
@@ -287,31 +307,33 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`].
-    pub async fn bequeath(
+    pub fn bequeath(
         &self,
         to: NodeId,
         request: BequeathRequest,
         deadline: Duration,
-    ) -> Result<BequeathReply, CallError> {
-        let peer = self.peer(to)?;
-        let asked = match &request.what {
-            SalvagedRecords::Ids(ids) => ids.len(),
-            SalvagedRecords::Records(records) => records.len(),
-        };
-        let send = |wire| {
-            let mut stub = control(&peer.channels.control);
-            async move { stub.bequeath(wire).await }
-        };
-        let reply: BequeathReply = peer
-            .client
-            .ask("bequeath", CallDemand::Removed, deadline, request, send)
-            .await?;
-        match reply.safe.len() {
-            found if found == asked => Ok(reply),
-            found => Err(CallError::Malformed(format!(
-                "{found} answers on {asked} records"
-            ))),
-        }
+    ) -> BoxFuture<'_, Result<BequeathReply, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let asked = match &request.what {
+                SalvagedRecords::Ids(ids) => ids.len(),
+                SalvagedRecords::Records(records) => records.len(),
+            };
+            let send = |wire| {
+                let mut stub = control(&peer.channels.control);
+                async move { stub.bequeath(wire).await }
+            };
+            let reply: BequeathReply = peer
+                .client
+                .ask("bequeath", CallDemand::Removed, deadline, request, send)
+                .await?;
+            match reply.safe.len() {
+                found if found == asked => Ok(reply),
+                found => Err(CallError::Malformed(format!(
+                    "{found} answers on {asked} records"
+                ))),
+            }
+        })
     }
 
     /// Asks which of these records a node has synced as an owner. The answer has an entry for each
@@ -320,28 +342,30 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`].
-    pub async fn confirm(
+    pub fn confirm(
         &self,
         to: NodeId,
         request: ConfirmRequest,
         deadline: Duration,
-    ) -> Result<ConfirmReply, CallError> {
-        let peer = self.peer(to)?;
-        let asked = request.ids.len();
-        let send = |wire| {
-            let mut stub = data(&peer.channels.control);
-            async move { stub.confirm(wire).await }
-        };
-        let ask = peer
-            .client
-            .ask("confirm", CallDemand::Member, deadline, request, send);
-        let reply: ConfirmReply = self.measured(&peer, ask).await?;
-        match reply.synced.len() {
-            found if found == asked => Ok(reply),
-            found => Err(CallError::Malformed(format!(
-                "{found} confirmations of {asked} ids"
-            ))),
-        }
+    ) -> BoxFuture<'_, Result<ConfirmReply, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let asked = request.ids.len();
+            let send = |wire| {
+                let mut stub = data(&peer.channels.control);
+                async move { stub.confirm(wire).await }
+            };
+            let ask = peer
+                .client
+                .ask("confirm", CallDemand::Member, deadline, request, send);
+            let reply: ConfirmReply = self.measured(&peer, ask).await?;
+            match reply.synced.len() {
+                found if found == asked => Ok(reply),
+                found => Err(CallError::Malformed(format!(
+                    "{found} confirmations of {asked} ids"
+                ))),
+            }
+        })
     }
 
     /// Asks for records by id. The answer covers the first of the ids, at least one.
@@ -349,35 +373,37 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`].
-    pub async fn fetch(
+    pub fn fetch(
         &self,
         to: NodeId,
         request: FetchRequest,
         deadline: Duration,
-    ) -> Result<FetchReply, CallError> {
-        let peer = self.peer(to)?;
-        let ids = request.ids.clone();
-        let send = |wire| {
-            let mut stub = data(&peer.channels.bulk);
-            async move { stub.fetch(wire).await }
-        };
-        let ask = peer
-            .client
-            .ask("fetch", CallDemand::Member, deadline, request, send);
-        let reply: FetchReply = self.measured(&peer, ask).await?;
-        let in_order = reply.found.len() <= ids.len()
-            && reply
-                .found
-                .iter()
-                .zip(&ids)
-                .all(|(found, id)| found.id == *id);
-        if in_order {
-            Ok(reply)
-        } else {
-            Err(CallError::Malformed(
-                "the records found are not the ones asked for".to_owned(),
-            ))
-        }
+    ) -> BoxFuture<'_, Result<FetchReply, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let ids = request.ids.clone();
+            let send = |wire| {
+                let mut stub = data(&peer.channels.bulk);
+                async move { stub.fetch(wire).await }
+            };
+            let ask = peer
+                .client
+                .ask("fetch", CallDemand::Member, deadline, request, send);
+            let reply: FetchReply = self.measured(&peer, ask).await?;
+            let in_order = reply.found.len() <= ids.len()
+                && reply
+                    .found
+                    .iter()
+                    .zip(&ids)
+                    .all(|(found, id)| found.id == *id);
+            if in_order {
+                Ok(reply)
+            } else {
+                Err(CallError::Malformed(
+                    "the records found are not the ones asked for".to_owned(),
+                ))
+            }
+        })
     }
 
     /// Has a node find claims in some of its homes.
@@ -385,21 +411,23 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`]; also from a node whose release does not have this call.
-    pub async fn find(
+    pub fn find(
         &self,
         to: NodeId,
         request: FindRequest,
         deadline: Duration,
-    ) -> Result<FindReply, CallError> {
-        let peer = self.peer(to)?;
-        let send = |wire| {
-            let mut stub = data(&peer.channels.bulk);
-            async move { stub.find(wire).await }
-        };
-        let ask = peer
-            .client
-            .ask("find", CallDemand::Member, deadline, request, send);
-        Box::pin(self.measured(&peer, ask)).await
+    ) -> BoxFuture<'_, Result<FindReply, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let send = |wire| {
+                let mut stub = data(&peer.channels.bulk);
+                async move { stub.find(wire).await }
+            };
+            let ask = peer
+                .client
+                .ask("find", CallDemand::Member, deadline, request, send);
+            Box::pin(self.measured(&peer, ask)).await
+        })
     }
 
     /// Opens a stream for comparing the homes that this node and another one keep.
@@ -407,35 +435,41 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`].
-    pub async fn converse(&self, to: NodeId, deadline: Duration) -> Result<SyncStream, CallError> {
-        let peer = self.peer(to)?;
-        let epoch = self.0.credentials.epoch();
-        let client = RpcClient {
-            routed_by: Some(epoch),
-            ..peer.client.clone()
-        };
-        // The stream stays open, and would have a shared connection pinged all the time.
-        let channel = match peer.is_in_other_zone {
-            true => connect(&client, &self.0.world, KeepAlive::Never),
-            false => peer.channels.bulk.clone(),
-        };
-        let send = |first: Request<wire::Ask>| {
-            let mut stub = data(&channel);
-            async move {
-                let (asks, questions) = mpsc::channel(1);
-                asks.try_send(first.into_inner())
-                    .or(Err(Status::internal("a new queue is full")))?;
-                let answer = stub.compare(ReceiverStream::new(questions)).await?;
-                Ok((asks, answer.into_inner()))
-            }
-        };
-        let begin = async {
-            let (asks, answers) = client
-                .send("compare", deadline, CompareRequest, send)
-                .await?;
-            SyncStream::begin(client.clone(), epoch, asks, answers, deadline).await
-        };
-        self.measured(&peer, begin).await
+    pub fn converse(
+        &self,
+        to: NodeId,
+        deadline: Duration,
+    ) -> BoxFuture<'_, Result<SyncStream, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let epoch = self.0.credentials.epoch();
+            let client = RpcClient {
+                routed_by: Some(epoch),
+                ..peer.client.clone()
+            };
+            // The stream stays open, and would have a shared connection pinged all the time.
+            let channel = match peer.is_in_other_zone {
+                true => connect(&client, &self.0.world, KeepAlive::Never),
+                false => peer.channels.bulk.clone(),
+            };
+            let send = |first: Request<wire::Ask>| {
+                let mut stub = data(&channel);
+                async move {
+                    let (asks, questions) = mpsc::channel(1);
+                    asks.try_send(first.into_inner())
+                        .or(Err(Status::internal("a new queue is full")))?;
+                    let answer = stub.compare(ReceiverStream::new(questions)).await?;
+                    Ok((asks, answer.into_inner()))
+                }
+            };
+            let begin = async {
+                let (asks, answers) = client
+                    .send("compare", deadline, CompareRequest, send)
+                    .await?;
+                SyncStream::begin(client.clone(), epoch, asks, answers, deadline).await
+            };
+            self.measured(&peer, begin).await
+        })
     }
 
     /// Asks for questions with all records about each. The deadline counts for the start, and again
@@ -444,19 +478,22 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`].
-    pub async fn scan(
+    pub fn scan(
         &self,
         to: NodeId,
         request: ScanRequest,
         deadline: Duration,
-    ) -> Result<ScanStream, CallError> {
-        let peer = self.peer(to)?;
-        let send = |wire| {
-            let mut stub = data(&peer.channels.bulk);
-            async move { stub.scan(wire).await }
-        };
-        let open = peer.stream::<_, ScanPage, _>("scan", &peer.streams, deadline, request, send);
-        self.measured(&peer, open).await.map(ScanStream::new)
+    ) -> BoxFuture<'_, Result<ScanStream, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let send = |wire| {
+                let mut stub = data(&peer.channels.bulk);
+                async move { stub.scan(wire).await }
+            };
+            let open =
+                peer.stream::<_, ScanPage, _>("scan", &peer.streams, deadline, request, send);
+            self.measured(&peer, open).await.map(ScanStream::new)
+        })
     }
 
     /// Asks for records to repair damaged ones. The deadline counts for the start, and again for
@@ -465,19 +502,21 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`].
-    pub async fn bodies(
+    pub fn bodies(
         &self,
         to: NodeId,
         request: BodiesRequest,
         deadline: Duration,
-    ) -> Result<PageStream<BodiesPage>, CallError> {
-        let peer = self.peer(to)?;
-        let send = |wire| {
-            let mut stub = data(&peer.channels.bulk);
-            async move { stub.bodies(wire).await }
-        };
-        peer.stream("bodies", &peer.streams, deadline, request, send)
-            .await
+    ) -> BoxFuture<'_, Result<PageStream<BodiesPage>, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let send = |wire| {
+                let mut stub = data(&peer.channels.bulk);
+                async move { stub.bodies(wire).await }
+            };
+            peer.stream("bodies", &peer.streams, deadline, request, send)
+                .await
+        })
     }
 
     /// Follows what a node stores. The deadline counts for the start, and again for every page.
@@ -485,19 +524,21 @@ impl RpcPeers {
     /// # Errors
     ///
     /// [`CallError`].
-    pub async fn follow(
+    pub fn follow(
         &self,
         to: NodeId,
         request: FollowRequest,
         deadline: Duration,
-    ) -> Result<PageStream<FollowPage>, CallError> {
-        let peer = self.peer(to)?;
-        let send = |wire| {
-            let mut stub = data(&peer.channels.feed);
-            async move { stub.follow(wire).await }
-        };
-        peer.stream("follow", &peer.followed, deadline, request, send)
-            .await
+    ) -> BoxFuture<'_, Result<PageStream<FollowPage>, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let send = |wire| {
+                let mut stub = data(&peer.channels.feed);
+                async move { stub.follow(wire).await }
+            };
+            peer.stream("follow", &peer.followed, deadline, request, send)
+                .await
+        })
     }
 
     /// Adds the time that a node took to answer a question in a comparison; see

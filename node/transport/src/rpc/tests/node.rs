@@ -110,7 +110,7 @@ impl RpcNode {
         let (stop, stopped) = watch::channel(false);
         let refused = IntCounterVec::new(Opts::new("refused", "connections"), &["reason"]).unwrap();
         let serving = tokio::spawn(server.serve(
-            Arc::clone(&fake),
+            fake.clone(),
             Arc::clone(&credentials),
             refused.clone(),
             stopped,
@@ -223,6 +223,7 @@ pub(super) fn greeting(node: NodeId, address: SocketAddr) -> NodeGreeting {
     }
 }
 
+#[tonic::async_trait]
 impl RpcService for FakeService {
     async fn catch_up(&self, _: CallingNode) {
         self.credentials.learn(self.newest);
