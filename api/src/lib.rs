@@ -19,4 +19,4 @@ pub use database::{Database, HttpObservation};
 pub use proxies::ProxyNetworks;
 pub use query::{named_subjects, without_words};
 pub use routes::{openapi, routers};
-pub use settings::ApiSettings;
+pub use settings::{ApiSettings, StaticFile, WebPages};

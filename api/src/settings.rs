@@ -53,6 +53,26 @@ pub struct ApiSettings {
     /// What each client address may use in a cluster without keys. Default: no limit, and use is
     /// not counted.
     pub meter: Option<KeyLimits>,
+    /// The console and the dashboard. Default: neither.
+    pub pages: WebPages,
+}
+
+/// The files that a node serves to browsers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WebPages {
+    /// The files of the admin listener.
+    pub console: &'static [StaticFile],
+    /// The files of the client listener.
+    pub dashboard: &'static [StaticFile],
+}
+
+/// A file that is served as it is, and to anybody.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StaticFile {
+    /// The path in its URL. The extension gives the media type; without one it is HTML.
+    pub path: &'static str,
+    /// Its text.
+    pub content: &'static str,
 }
 
 impl Default for ApiSettings {
@@ -76,6 +96,7 @@ impl Default for ApiSettings {
             page_max: 1000,
             answer_bytes_max: usize::MAX,
             meter: None,
+            pages: WebPages::default(),
         }
     }
 }

@@ -25,7 +25,6 @@ mod load;
 mod support;
 
 use clap::Parser;
-use cli::client::NodeClient;
 use load::claims::{self, SignedClaim};
 use load::import;
 use load::report::{BenchReport, FigureTarget};
@@ -33,6 +32,7 @@ use load::{BenchForm, now, rate, sleep_until};
 use std::io::{BufRead, BufReader};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
+use stemedb_client::NodeClient;
 use support::cluster::ProcessCluster;
 
 /// How many claims are awaited one by one.

@@ -17,8 +17,6 @@ mod noise;
 mod support;
 
 use clap::Parser;
-use cli::client::NodeClient;
-use cli::client::access_key::AccessKey;
 use load::claims::{self, LoadQuestion, SignedClaim};
 use load::import;
 use load::open_loop::SteadyRequests;
@@ -30,6 +28,7 @@ use rustix::process::setpriority_process;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use stemedb_client::NodeClient;
 
 /// How many claims there are before.
 const STORED: u64 = 20_000;
@@ -116,7 +115,7 @@ fn judge_key(report: &mut BenchReport) {
     });
     let [(open, _), (closed, data_dir)] = &nodes;
     let admin = NodeClient::new(&closed.admin_url).unwrap();
-    let admin = admin.with_key(AccessKey::of_machine(data_dir));
+    let admin = admin.with_key(commands::machine_key(data_dir));
     make_key(&admin, "operators", &json!({"scopes": ["root"]}));
     let limits = json!({"limits": {"requests": 1_000_000, "bytes": 1_u64 << 40}});
     let token = make_key(&admin, "counted", &limits);
@@ -170,7 +169,7 @@ fn main() {
     noise::prepare(&node.url);
 
     let admin = NodeClient::new(&node.admin_url).unwrap();
-    let admin = admin.with_key(AccessKey::of_machine(&data_dir));
+    let admin = admin.with_key(commands::machine_key(&data_dir));
     make_key(&admin, "operators", &json!({"scopes": ["root"]}));
     let limits = json!({"requests": 200, "bytes": 8 << 20, "time_ms": 200, "parallel": 256});
     let token = make_key(&admin, "noisy", &json!({"limits": limits}));

@@ -5,18 +5,18 @@
 //! and is stopped at the end; its data and the keys of the sources stay in `data/countries`, so a
 //! second run creates nothing.
 
-use cli::client::NodeClient;
-use cli::import::{ImportCommand, TableOptions};
-use cli::output::console::{CommandConsole, TextTone};
-use cli::query::{PageOptions, QueryCommand, ReadTerms, SkepticCommand};
-use cli::signing::schemes::SchemeChoice;
-use node::failure::CommandFailure;
+use answers::{PageOptions, QueryCommand, ReadTerms, SkepticCommand};
+use importer::{ImportCommand, TableOptions};
 use node::serve::Daemon;
 use node::settings::Settings;
+use signing::schemes::SchemeChoice;
 use std::io::{self, Write as _};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use stemedb_client::NodeClient;
+use terminal::console::{CommandConsole, TextTone};
+use terminal::failure::CommandFailure;
 
 const CLAIMS: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),

@@ -5,8 +5,11 @@ const _: () = assert!(
     "planted bugs are for the simulation: the program never has them"
 );
 
+mod pages;
+
+use commands::NodeFunctions;
 use mimalloc::MiMalloc;
-use node::serve;
+use node::release::ProgramBuild;
 use std::process::ExitCode;
 
 /// A write takes some hundred allocations, most of them freed on another thread: the system's
@@ -15,15 +18,10 @@ use std::process::ExitCode;
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
-    cli::run(
-        std::env::args_os(),
-        cli::NodeFunctions {
-            serve: serve::serve,
-            init: serve::init,
-            undo_init: serve::undo_init,
-            verify: serve::verify,
-            verify_backup: serve::verify_backup,
-            restore: serve::restore,
-        },
-    )
+    let build = ProgramBuild {
+        commit: option_env!("STEMEDB_BUILD_COMMIT"),
+        pages: pages::PAGES,
+    };
+    build.install();
+    commands::run(std::env::args_os(), NodeFunctions::REAL)
 }

@@ -2,6 +2,7 @@
 //! formats.
 
 use cluster::control::{FormatVersion, VersionRange};
+use commands::NodeFunctions;
 use model::record::{Note, OpaqueKind as _};
 use node::serve;
 use node_world::World;
@@ -17,16 +18,11 @@ fn main() -> ExitCode {
                 ..World::machine()
             },
         )
+        .map_err(commands::node_failure)
     };
-    cli::run(
-        std::env::args_os(),
-        cli::NodeFunctions {
-            serve,
-            init: serve::init,
-            undo_init: serve::undo_init,
-            verify: serve::verify,
-            verify_backup: serve::verify_backup,
-            restore: serve::restore,
-        },
-    )
+    let node = NodeFunctions {
+        serve,
+        ..NodeFunctions::REAL
+    };
+    commands::run(std::env::args_os(), node)
 }

@@ -2,10 +2,8 @@
 //! a revoked key ends within a second, open streams included.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{NodeServer, claim, key};
+use crate::support::{NodeServer, access_key, claim, key};
 use api_types::json::envelope_json;
-use cli::client::access_key::AccessKey;
-use cli::client::{NodeClient, NodeReply};
 use ed25519_dalek::SigningKey;
 use host::clock::{NodeClock as _, SystemClock};
 use model::record::{
@@ -23,6 +21,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
+use stemedb_client::{AccessKey, NodeClient, NodeReply};
 
 pub(crate) const NODES: usize = 3;
 const KEYS: &str = "/v1/admin/keys";
@@ -49,13 +48,12 @@ pub(crate) fn make_key(admin: &NodeClient, scopes: &[&str]) -> (AccessKey, Strin
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("key");
     std::fs::write(&file, field("token")).unwrap();
-    let key = AccessKey::find(Some(&file), "http://nowhere", folder.path()).unwrap();
-    (key.unwrap(), field("id"))
+    (access_key(&file), field("id"))
 }
 
 /// A client of each node on the machine of the first one.
 pub(crate) fn operator(cluster: &ProcessCluster) -> NodeClient {
-    let key = AccessKey::of_machine(&cluster.data_dir(0));
+    let key = commands::machine_key(&cluster.data_dir(0));
     assert!(key.is_some());
     cluster.admins[0].clone().with_key(key)
 }
@@ -386,7 +384,7 @@ fn a_key_learns_nothing_of_a_hidden_record_by_naming_it() {
         assert!(post(&client, "/v1/assert", &envelope_json(record.envelope())).is_success());
     }
     let admin = NodeClient::new(&server.admin_url).unwrap();
-    let admin = admin.with_key(AccessKey::of_machine(&data));
+    let admin = admin.with_key(commands::machine_key(&data));
     let root = client.clone().with_key(Some(make_key(&admin, &["root"]).0));
     let scopes = ["read open://a", "write open://", "audit"];
     let own = client.with_key(Some(make_key(&admin, &scopes).0));
@@ -553,7 +551,7 @@ fn the_first_key_closes_tiers_only_if_no_node_has_a_claim() {
         let empty = (0..NODES)
             .find(|node| cluster.own_records(*node).is_empty())
             .unwrap();
-        let own = AccessKey::of_machine(&cluster.data_dir(empty));
+        let own = commands::machine_key(&cluster.data_dir(empty));
         let operator = cluster.admins[empty].clone().with_key(own);
         make_key(&operator, &["root"]);
         let authorities = operator.get("/v1/admin/authorities", &[]).unwrap();

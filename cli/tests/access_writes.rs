@@ -5,7 +5,6 @@ use crate::access::{NODES, SECRET, make_key, operator, store};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::key;
 use api_types::json::{envelope_json, parse_envelope};
-use cli::client::{NodeClient, NodeReply};
 use model::{AgentId, Record, RecordId, acceptance};
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -13,6 +12,7 @@ use proptest::test_runner::{Config, TestRunner};
 use serde_json::{Value, json};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
+use stemedb_client::{NodeClient, NodeReply};
 
 const SUBJECTS: [&str; 4] = ["open://a", "open://a/below", "open://ab", "hidden://a"];
 const KINDS: [(&str, &str); 9] = [

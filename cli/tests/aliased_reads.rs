@@ -5,7 +5,6 @@ use crate::access::{NODES, make_key, operator};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{alias, claim, key, vote};
 use api_types::json::envelope_json;
-use cli::client::NodeClient;
 use model::lens::{Cardinality, PredicatePolicy};
 use model::record::{
     Authors, Brief, GoldStandard, Object, OpaqueKind, Predicate, PredicateAlias,
@@ -13,6 +12,7 @@ use model::record::{
 };
 use model::{AgentId, Record, RecordBody, Timestamp, acceptance};
 use serde_json::{Value, json};
+use stemedb_client::NodeClient;
 
 const CURATOR: u8 = 9;
 const YEAR_MS: u64 = 365 * 86_400_000;

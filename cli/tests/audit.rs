@@ -4,9 +4,9 @@
 use crate::support::cluster::until;
 use crate::support::{NodeServer, claim, key};
 use api_types::json::envelope_json;
-use cli::client::NodeClient;
 use serde_json::Value;
 use std::process::Command;
+use stemedb_client::NodeClient;
 
 /// What `stemedb cluster audit` prints for programs, a question a line.
 fn audit(server: &NodeServer, arguments: &[&str]) -> Vec<Value> {

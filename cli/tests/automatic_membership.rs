@@ -1,11 +1,11 @@
 //! Real processes whose cluster follows its roster. No test gives a command that changes it.
 
 use crate::changes::{each_is_on_two, find, name_of, named, prepare, store, use_during};
+use crate::support::access_key;
 use crate::support::cluster::{ProcessCluster, until};
-use cli::client::NodeClient;
-use cli::client::access_key::AccessKey;
 use serde_json::Value;
 use std::fs;
+use stemedb_client::{AccessKey, NodeClient};
 
 /// The exit code of a node that is to be started again.
 const RESTART: Option<i32> = Some(75);
@@ -127,7 +127,7 @@ fn give_key(cluster: &mut ProcessCluster, variable: &'static str, file: &str) ->
     let path = file.to_str().unwrap();
     cluster.done(0, &["cluster", "keygen", "--access", "--out", path]);
     (0..cluster.clients.len()).for_each(|node| cluster.set(node, variable, path));
-    AccessKey::find(Some(&file), "http://nowhere", cluster.folder()).unwrap()
+    Some(access_key(&file))
 }
 
 fn use_key(cluster: &mut ProcessCluster, key: &Option<AccessKey>) {

@@ -62,7 +62,7 @@ fn held(folder: &Path, ids: impl Iterator<Item = String>) -> (Vec<String>, Value
 
 /// What the page on full disks tells to delete from a node's folder.
 fn strangers(folder: &Path) -> Vec<String> {
-    let page = include_str!("../../docs/runbooks/disk-full.md");
+    let page = fs::read_to_string("../docs/runbooks/disk-full.md").unwrap();
     let own = page
         .split_once("grep -vxE '")
         .and_then(|(_, rest)| rest.split_once('\''))
@@ -382,7 +382,7 @@ fn a_closed_node_comes_back_closed_from_encrypted_backups_beside_those_of_anothe
         let request = client().get(format!("{}/v1/records/{id}", server.url));
         request
             .header("authorization", &bearer)
-            .call()
+            .send()
             .unwrap()
             .status()
     };

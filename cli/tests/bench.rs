@@ -1,9 +1,9 @@
 //! `stemedb cluster bench` against a real node: its counts match the records on the node.
 
 use crate::support::NodeServer;
-use cli::client::NodeClient;
 use serde_json::Value;
 use std::process::{Command, Output};
+use stemedb_client::NodeClient;
 
 fn bench(server: &NodeServer, arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_stemedb"));

@@ -4,13 +4,13 @@
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, key};
 use api_types::json::envelope_json;
-use cli::client::NodeClient;
 use model::{AgentId, Record, RecordBody};
 use serde_json::Value;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
+use stemedb_client::NodeClient;
 
 /// What a node of a cluster is told that a node alone is not.
 const AMONG_OTHERS: [&str; 3] = [

@@ -4,12 +4,12 @@
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{alias, claim, key};
 use api_types::json::envelope_json;
-use cli::client::NodeClient;
 use model::Record;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
+use stemedb_client::NodeClient;
 
 /// Has a node store a record, and returns the receipt.
 fn store(client: &NodeClient, path: &str, record: &Record) -> Value {

@@ -4,10 +4,10 @@
 use crate::support::cluster::until;
 use crate::support::{NodeServer, claim, client, get, key, signal};
 use api_types::json::envelope_json;
-use cli::client::NodeClient;
-use cli::demo::DemoGround;
+use commands::demo::DemoGround;
 use std::fs::{self, File};
 use std::process::{Child, Command, Output, Stdio};
+use stemedb_client::NodeClient;
 
 fn stemedb(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_stemedb"));
@@ -125,7 +125,7 @@ fn a_node_runs_though_its_output_cannot_be_written() {
         .unwrap();
     until("it is ready", || {
         assert_eq!(node.try_wait().unwrap(), None, "it ended");
-        let answer = client().get(format!("{}/v1/ready", place.url())).call();
+        let answer = client().get(format!("{}/v1/ready", place.url())).send();
         answer
             .is_ok_and(|answer| answer.status().is_success())
             .then_some(())

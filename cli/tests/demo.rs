@@ -4,18 +4,18 @@
 use crate::aliased_reads::get;
 use crate::support::cluster::{until, until_within};
 use crate::support::signal;
-use cli::client::NodeClient;
-use cli::demo::{AcknowledgedClaim, DemoGround, DemoNodes, read_back, write_while};
+use commands::demo::{AcknowledgedClaim, DemoGround, DemoNodes, read_back, write_while};
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
 use model::RecordId;
-use node::failure::CommandFailure;
 use serde_json::Value;
 use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::Duration;
+use stemedb_client::NodeClient;
+use terminal::failure::CommandFailure;
 
 /// The processes that a demo must not leave behind are looked for here, where there is such a
 /// thing.

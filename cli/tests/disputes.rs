@@ -6,10 +6,10 @@ use crate::aliased_reads::{
 use crate::support::cluster::until;
 use crate::support::{claim, key};
 use api_types::json::envelope_json;
-use cli::client::NodeClient;
 use model::record::{Authors, Brief, Content, Retraction, Source, SourceClass};
 use model::{Record, RecordBody, Timestamp, acceptance};
 use serde_json::{Value, json};
+use stemedb_client::NodeClient;
 
 /// A page of a survey that is complete.
 fn surveyed(client: &NodeClient, path: &str, query: &str) -> Value {

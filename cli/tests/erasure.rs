@@ -4,12 +4,12 @@
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, copy_folder, get, key};
 use api_types::json::envelope_json;
-use cli::client::NodeClient;
 use model::Record;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use stemedb_client::NodeClient;
 
 /// Stands in the record, and nowhere else.
 const SECRET: &str = "a-value-that-has-to-go";

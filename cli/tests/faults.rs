@@ -76,7 +76,7 @@ struct PlayedNode {
     disk: MemoryDisk,
     clock: Arc<PlayedClock>,
     url: String,
-    http: ureq::Agent,
+    http: reqwest::blocking::Client,
     sent: u64,
 }
 

@@ -9,8 +9,7 @@
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::fabric::FabricLink;
 use crate::support::{claim, key};
-use cli::client::NodeClient;
-use cli::demo::{DemoHistory, read_back, write_while};
+use commands::demo::{DemoHistory, read_back, write_while};
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
 use model::Home;
@@ -19,6 +18,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 use std::time::Duration;
+use stemedb_client::NodeClient;
 
 const NODES: usize = 3;
 /// How long all is well before, and how long trouble stays once it was noticed.

@@ -3,13 +3,13 @@
 use crate::support::cluster::ProcessCluster;
 use crate::support::{NodeServer, alias, claim, key, vote};
 use api_types::json::envelope_json;
-use cli::client::NodeClient;
 use model::Record;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Read};
 use std::process::{Command, Stdio};
 use std::time::Duration;
+use stemedb_client::NodeClient;
 
 /// Longer than a node is ever silent.
 const SILENCE: Duration = Duration::from_secs(20);

@@ -4,9 +4,9 @@
 use crate::pem::pem;
 use crate::support::NodeServer;
 use crate::support::cluster::until;
-use cli::client::NodeClient;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use stemedb_client::NodeClient;
 
 /// The files of a certificate for a host name, as an operator keeps them.
 struct CertificateFiles {

@@ -52,8 +52,8 @@ impl NodeShell<'_> {
             if let Some(origin) = origin {
                 request = request.header("origin", *origin);
             }
-            let answer = request.send(call.to_string());
-            let text = answer.and_then(|mut answer| answer.body_mut().read_to_string());
+            let answer = request.body(call.to_string()).send();
+            let text = answer.and_then(|answer| answer.text());
             text.unwrap_or_else(|error| error.to_string())
         };
         let answers = origins.iter().map(ask).collect();

@@ -2,7 +2,7 @@
 //! anything that was acknowledged and is missing.
 //!
 //! One writer a node writes claim after claim and goes on by the rules of
-//! [`cli::demo::FailoverClient`]. A random node is killed, stays dead for a while, and is started
+//! [`commands::demo::FailoverClient`]. A random node is killed, stays dead for a while, and is started
 //! again; the next one follows when all are back. At the end every claim that was acknowledged is
 //! read from every node, and is looked for on the disks of both its owners. How long writers saw
 //! errors after each kill is printed. `CLUSTER_KILLS` sets the number of kills, `CLUSTER_SEED`
@@ -10,7 +10,7 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{TestRng, number};
-use cli::demo::{AcknowledgedClaim, DemoHistory, read_back, write_while};
+use commands::demo::{AcknowledgedClaim, DemoHistory, read_back, write_while};
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
 use std::collections::BTreeMap;

@@ -4,7 +4,6 @@ use crate::access::{NODES, make_key, operator};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{NodeServer, TestRng, client, get, key, post, program};
 use api_types::json::{envelope_json, parse_envelope};
-use cli::client::access_key::AccessKey;
 use model::record::{Authors, Brief, LearnedPart, LearnedRun, OpaqueKind, Retraction};
 use model::{AgentId, Record, RecordBody, RecordId, Stamp, Timestamp, acceptance};
 use serde_json::Value;
@@ -12,6 +11,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::{Command, Output};
+use stemedb_client::AccessKey;
 
 /// Two careless sources outvote a careful one here.
 const DISPUTED: &str = "disputed";

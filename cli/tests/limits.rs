@@ -1,10 +1,8 @@
 //! Limits on a client's writes and reads count over all nodes, and across their restarts.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{NodeServer, claim, key};
+use crate::support::{NodeServer, access_key, claim, key};
 use api_types::json::envelope_json;
-use cli::client::NodeClient;
-use cli::client::access_key::AccessKey;
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
 use model::Record;
@@ -12,6 +10,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::Duration;
+use stemedb_client::NodeClient;
 
 const NODES: usize = 3;
 
@@ -36,7 +35,7 @@ fn limited(cluster: &ProcessCluster, limit: [&str; 2]) -> Vec<NodeClient> {
     on_keys(cluster, 0, &["create", "operators", "--root"]);
     let new = ["create", "team", "--read", "*", "--write", "*"];
     on_keys(cluster, 0, &[&new[..], &limit, &out].concat());
-    let key = AccessKey::find(Some(&file), "http://nowhere", cluster.folder()).unwrap();
+    let key = Some(access_key(&file));
     let clients = cluster.clients.iter();
     let clients: Vec<_> = clients
         .map(|client| client.clone().with_key(key.clone()))
@@ -243,8 +242,9 @@ fn without_keys_a_metered_address_gets_a_quarter_of_the_places() {
     let client = NodeClient::new(&node.url).unwrap();
     store_long_question(&client);
     assert_eq!(parts_of_long_question(&client, usize::MAX), [100]);
-    let follow = || ureq::get(format!("{}/v1/feed?from=now", node.url)).call();
-    let _first = follow().unwrap();
-    let _second = follow().unwrap();
-    assert!(matches!(follow(), Err(ureq::Error::StatusCode(429))));
+    let http = crate::support::client();
+    let follow = || http.get(format!("{}/v1/feed?from=now", node.url)).send();
+    let _first = follow().unwrap().error_for_status().unwrap();
+    let _second = follow().unwrap().error_for_status().unwrap();
+    assert_eq!(follow().unwrap().status(), 429);
 }

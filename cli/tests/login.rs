@@ -38,7 +38,9 @@ impl TokenIssuer {
             .spawn()
             .unwrap();
         let url = format!("http://127.0.0.1:{port}");
-        until("the issuer answers", || ureq::get(&url).call().map(drop));
+        until("the issuer answers", || {
+            crate::support::client().get(&url).send().map(drop)
+        });
         Some(Self { process, url })
     }
 }
@@ -52,12 +54,16 @@ impl Drop for TokenIssuer {
 
 /// Does in a browser what a person does who is sent to this address.
 fn log_in(address: &str, person: &str) {
-    let browser = ureq::Agent::config_builder().max_redirects(0).build();
-    let browser = ureq::Agent::new_with_config(browser);
-    let sent_back = browser.post(address).send_form([("sub", person)]).unwrap();
+    let browser = crate::support::client();
+    let sent_back = browser
+        .post(address)
+        .header("content-type", "application/x-www-form-urlencoded")
+        .body(format!("sub={person}"))
+        .send()
+        .unwrap();
     let back = sent_back.headers()["location"].to_str().unwrap().to_owned();
-    let page = browser.get(&back).call().unwrap();
-    let text = page.into_body().read_to_string().unwrap();
+    let page = browser.get(&back).send().unwrap();
+    let text = page.text().unwrap();
     assert!(text.contains("close this page"), "{text}");
 }
 

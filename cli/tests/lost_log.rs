@@ -150,7 +150,7 @@ fn zeros_at_the_end_of_the_log_mark_answers_and_a_deleted_folder_stops_the_node(
     let marked_paths = || {
         let has_header = |path: &&str| {
             let url = format!("{}/v1/{path}", cluster.clients[0].url());
-            let answer = client().get(url).call().unwrap();
+            let answer = client().get(url).send().unwrap();
             answer.headers().contains_key("stemedb-may-be-incomplete")
         };
         let paths = [by_id.as_str(), "records", "feed"];

@@ -3,9 +3,9 @@
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, key};
 use api_types::json::envelope_json;
-use cli::client::NodeClient;
-use cli::failure::CommandFailure;
 use serde_json::{Value, json};
+use stemedb_client::NodeClient;
+use terminal::failure::CommandFailure;
 
 /// How many subjects there are: enough that every node owns some.
 const SUBJECTS: u64 = 40;

@@ -313,8 +313,8 @@ fn a_question_with_a_damaged_claim_is_not_answered_without_it_and_the_claim_can_
     );
     let (_, meta) = body.split_once("\"meta\"").unwrap();
     assert!(meta.contains("rot://x"), "{meta}");
-    let export = client().get(format!("{}/v1/records", server.url)).call();
-    let whole = export.and_then(|mut export| export.body_mut().read_to_string());
+    let export = client().get(format!("{}/v1/records", server.url)).send();
+    let whole = export.and_then(|export| export.text());
     whole.expect_err("an export that lacks a record does not end as if it were whole");
     let (status, body) = ask("/v1/records?damaged=skip");
     assert_eq!((status, body.lines().count()), (200, 2), "{body}");
@@ -383,7 +383,7 @@ fn a_vote_says_whether_its_target_is_known() {
     let seen = |record: &model::Record| {
         let answer = client()
             .get(format!("{}/v1/records/{}", server.url, record.id()))
-            .call()
+            .send()
             .unwrap();
         answer.headers()["stemedb-target"]
             .to_str()

@@ -2,15 +2,14 @@
 //! the other's sources.
 
 use crate::support::cluster::until;
-use crate::support::{NodeServer, program};
+use crate::support::{NodeServer, access_key, program};
 use api_types::json::envelope_json;
-use cli::client::access_key::AccessKey;
-use cli::client::{NodeClient, NodeReply};
-use cli::signing::key_folder::NamedKey;
 use model::record::{Authors, Brief, Retraction, Subject};
 use model::{Home, RecordId, Timestamp, acceptance};
 use serde_json::Value;
+use signing::key_folder::NamedKey;
 use std::process::Command;
+use stemedb_client::{NodeClient, NodeReply};
 
 const ADA: &str = "hr://a/ada";
 const BOB: &str = "hr://ab/bob";
@@ -71,7 +70,7 @@ impl SharedNode {
 
     fn client(&self, who: &str) -> NodeClient {
         let file = self.folder.path().join(format!("{who}.key"));
-        let key = AccessKey::find(Some(&file), "http://nowhere", self.folder.path()).unwrap();
+        let key = Some(access_key(&file));
         NodeClient::new(&self.server.url).unwrap().with_key(key)
     }
 

@@ -4,7 +4,7 @@ use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, client, get, key, post, program};
 use api_types::json::envelope_json;
 use axum::body::Bytes;
-use cli::demo::NodeProcess;
+use commands::demo::NodeProcess;
 use prost::Message;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -33,14 +33,18 @@ fn a_trace_follows_writes_and_questions_to_other_nodes() {
         let request = client().post(format!("{}{path}", urls[0]));
         let request =
             (request.header("content-type", kind)).header("traceparent", traceparent(trace, "01"));
-        let mut answer = request.send(&envelope_json(record.envelope())).unwrap();
-        let text = answer.body_mut().read_to_string().unwrap();
-        assert!(answer.status().is_success(), "{text}");
+        let answer = request
+            .body(envelope_json(record.envelope()))
+            .send()
+            .unwrap();
+        let status = answer.status();
+        let text = answer.text().unwrap();
+        assert!(status.is_success(), "{text}");
     };
     let ask = |node: usize, path: &str, parent: String| {
         let request = client().get(format!("{}{path}", urls[node]));
         let request = request.header("tracestate", "vendor=1");
-        let answer = request.header("traceparent", parent).call().unwrap();
+        let answer = request.header("traceparent", parent).send().unwrap();
         assert_eq!(answer.status(), 200, "{path}");
     };
 

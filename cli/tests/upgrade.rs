@@ -8,7 +8,6 @@
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key};
 use api_types::json::envelope_json;
-use cli::client::NodeClient;
 use model::record::{Authors, Note, OpaqueKind as _, Subject, Text};
 use model::{AgentId, Record, RecordBody, Timestamp, acceptance};
 use serde_json::Value;
@@ -17,6 +16,7 @@ use std::process::Command;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
+use stemedb_client::NodeClient;
 
 const SHIPPED: &str = env!("CARGO_BIN_EXE_stemedb");
 const NEXT: &str = env!("CARGO_BIN_EXE_stemedb-next");

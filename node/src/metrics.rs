@@ -723,7 +723,8 @@ impl NodeMetrics {
 
 #[test]
 fn the_document_has_a_row_for_every_metric_and_no_other() {
-    let rows = include_str!("../../docs/metrics.md")
+    let page = std::fs::read_to_string("../docs/metrics.md").unwrap();
+    let rows = page
         .lines()
         .filter_map(|line| line.strip_prefix("| `")?.split('`').next());
     let documented: Vec<_> = rows.filter(|name| *name != "process_*").collect();

@@ -77,6 +77,7 @@ pub fn routers(database: Arc<dyn Database>, settings: ApiSettings) -> (Router, R
 /// The interface for clients: everything under `/v1` but the administration, `/metrics`,
 /// `/docs` and the dashboard.
 fn client_router(database: Arc<dyn Database>, settings: ApiSettings, places: Places) -> Router {
+    let dashboard = console::routes(settings.pages.dashboard);
     let app = share(database, settings, places, || {
         client_openapi().to_json().unwrap_or_default()
     });
@@ -89,13 +90,14 @@ fn client_router(database: Arc<dyn Database>, settings: ApiSettings, places: Pla
         .merge(behind(&app, RequestAdmission::Streams, streams()))
         .merge(behind(&app, RequestAdmission::Endless, endless()))
         .merge(behind(&app, RequestAdmission::Free, probe::routes()))
-        .merge(elsewhere(&app, docs.merge(console::dashboard_routes())));
+        .merge(elsewhere(&app, docs.merge(dashboard)));
     router.with_state(app)
 }
 
 /// The interface for operators: `/v1/admin` and the console, with logins, health, readiness and
 /// metrics. Only for an internal network.
 fn admin_router(database: Arc<dyn Database>, settings: ApiSettings, places: Places) -> Router {
+    let console = console::routes(settings.pages.console);
     // Pages never administer a node.
     let settings = ApiSettings {
         cors_origins: Vec::new(),
@@ -109,7 +111,7 @@ fn admin_router(database: Arc<dyn Database>, settings: ApiSettings, places: Plac
         .merge(behind(&app, RequestAdmission::Operators, operators))
         .merge(behind(&app, RequestAdmission::Strangers, logins()))
         .merge(behind(&app, RequestAdmission::Bounded, logouts()))
-        .merge(elsewhere(&app, console::routes()));
+        .merge(elsewhere(&app, console));
     router.with_state(app)
 }
 

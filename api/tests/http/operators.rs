@@ -1,6 +1,7 @@
 //! The admin listener: the cluster, its nodes, settings, changes and repair.
 
 use crate::TestHttp;
+use api::ApiSettings;
 use api::database::ReadError;
 use api_types::admin::{
     Addresses, Cluster, ClusterSettings, Member, NodeFigures, NodeState, NodeStatus, NodeView,
@@ -422,9 +423,9 @@ async fn web_pages_get_nothing_that_is_for_operators() {
 
 #[tokio::test]
 async fn a_node_with_names_answers_to_no_other() {
-    let http = TestHttp::with(api::ApiSettings {
+    let http = TestHttp::with(ApiSettings {
         hosts: vec!["db.example.com".to_owned()],
-        ..api::ApiSettings::default()
+        ..ApiSettings::default()
     });
     for (host, status) in [
         ("DB.example.com:18181", 200),
@@ -447,7 +448,17 @@ async fn a_node_with_names_answers_to_no_other() {
 
 #[tokio::test]
 async fn the_console_is_at_the_admin_listener_and_runs_only_its_own_script() {
-    let http = TestHttp::new();
+    let console = &[api::StaticFile {
+        path: "/console",
+        content: "<script src=console/page.js></script>",
+    }];
+    let http = TestHttp::with(ApiSettings {
+        pages: api::WebPages {
+            console,
+            dashboard: &[],
+        },
+        ..ApiSettings::default()
+    });
     let sent_back = Request::get("/console?code=a").header("sec-fetch-site", "cross-site");
     let page = http.send(&http.admin, sent_back.body(Body::empty()).unwrap());
     let page = page.await;

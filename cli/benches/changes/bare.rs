@@ -8,7 +8,7 @@ use super::load::claims::{self, SignedClaim};
 use super::load::import::{self, wait_until_ready};
 use super::load::report::{BenchReport, median};
 use super::load::{closed_loop, ms, process, rate};
-use cli::demo::DemoGround;
+use commands::demo::DemoGround;
 use node::serve::Daemon;
 use node::settings::{SeedAddresses, Settings};
 use node_world::{

@@ -2,7 +2,7 @@
 //! those of a file.
 
 use api_types::json::envelope_json;
-use cli::cluster::bench::{hex_noise, text_claim};
+use commands::cluster::bench::{hex_noise, text_claim};
 use ed25519_dalek::SigningKey;
 use model::canonical::{canonical_bytes, signing_message};
 use model::record::{
@@ -335,5 +335,5 @@ fn key(name: &str) -> SigningKey {
 }
 
 fn in_parallel(numbers: Range<u64>, make: impl Fn(u64) -> SignedClaim + Sync) -> Vec<SignedClaim> {
-    cli::cluster::bench::in_parallel(numbers, make).unwrap()
+    commands::cluster::bench::in_parallel(numbers, make).unwrap()
 }

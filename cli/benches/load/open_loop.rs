@@ -6,7 +6,7 @@
 use super::claims::{LoadQuestion, SignedClaim};
 use super::now;
 use super::wire::host;
-use cli::cluster::bench::{BenchClient, BenchSubscribers, PreparedRequest, RequestBodyKind};
+use commands::cluster::bench::{BenchClient, BenchSubscribers, PreparedRequest, RequestBodyKind};
 use hdrhistogram::Histogram;
 use host::clock::SystemClock;
 use host::stop::StopRequest;

@@ -51,15 +51,17 @@ impl AgentServer {
 
     /// What the agent reads, after `error: ` if the call failed.
     fn call(&self, headers: &[(&str, &str)], tool: &str, arguments: &Value) -> String {
-        let mut request = client().post(&self.1).content_type("application/json");
+        let mut request = client()
+            .post(&self.1)
+            .header("content-type", "application/json");
         request = request.header("accept", "application/json, text/event-stream");
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
         let params = json!({"name": tool, "arguments": arguments});
         let call = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params});
-        let mut response = request.send(call.to_string()).unwrap();
-        let reply = response.body_mut().read_to_string().unwrap();
+        let response = request.body(call.to_string()).send().unwrap();
+        let reply = response.text().unwrap();
         let result = &reply.parse::<Value>().unwrap()["result"];
         let text = result["content"][0]["text"].as_str().unwrap();
         match result["isError"] == true {

@@ -7,8 +7,7 @@
 
 use super::fabric::{self, CLIENTS, GOSSIP, NetworkFabric, OPERATORS, RPC};
 use super::program;
-use cli::client::NodeClient;
-use cli::demo::{DemoGround, DemoNodes, NodeProcess};
+use commands::demo::{DemoGround, DemoNodes, NodeProcess};
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
 use rustix::process::{Pid, Signal, kill_process};
@@ -20,6 +19,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
+use stemedb_client::NodeClient;
 
 /// The longest a cluster may take for anything before a test calls it lost.
 pub const TIMEOUT: Duration = Duration::from_secs(90);

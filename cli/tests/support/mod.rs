@@ -20,12 +20,14 @@ pub mod cluster;
 pub mod fabric;
 pub mod folder;
 
-use cli::cluster::bench::text_claim;
-use cli::demo::NodeProcess;
+use commands::cluster::bench::text_claim;
+use commands::demo::NodeProcess;
 use ed25519_dalek::SigningKey;
 use model::record::{Assertion, Authors, Confidence, Lifecycle, Subject, SubjectPair, Weight};
 use model::{AgentId, Alias, Record, RecordBody, RecordId, Timestamp, Vote, acceptance};
-use std::io::{BufRead, BufReader, PipeReader, Read};
+use reqwest::blocking::Client;
+use reqwest::redirect::Policy;
+use std::io::{BufRead, BufReader, PipeReader};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
@@ -172,41 +174,40 @@ pub fn signal(pid: u32, name: &str) {
 }
 
 /// An HTTP client that keeps its connection and reports statuses as values.
-pub fn client() -> ureq::Agent {
-    ureq::Agent::config_builder()
-        .http_status_as_error(false)
-        .timeout_global(Some(REQUEST_DEADLINE))
+pub fn client() -> Client {
+    rustls::crypto::ring::default_provider()
+        .install_default()
+        .ok();
+    Client::builder()
+        .no_proxy()
+        .tls_certs_only([])
+        .redirect(Policy::none())
+        .timeout(REQUEST_DEADLINE)
         .build()
-        .into()
+        .unwrap()
 }
 
 /// A GET: status and body.
-pub fn get(client: &ureq::Agent, url: &str) -> (u16, String) {
-    let mut response = client.get(url).call().unwrap();
-    let mut text = String::new();
-    response
-        .body_mut()
-        .as_reader()
-        .read_to_string(&mut text)
-        .unwrap(); // however long it is
-    (response.status().as_u16(), text)
+pub fn get(client: &Client, url: &str) -> (u16, String) {
+    let response = client.get(url).send().unwrap();
+    (response.status().as_u16(), response.text().unwrap())
 }
 
 /// A POST: status and body, or the error of a connection that broke.
-pub fn post(client: &ureq::Agent, url: &str, body: &[u8]) -> Result<(u16, String), ureq::Error> {
+pub fn post(client: &Client, url: &str, body: &[u8]) -> Result<(u16, String), reqwest::Error> {
     let kind = if url.ends_with("/v1/records") {
         "application/x-ndjson"
     } else {
         "application/json"
     };
-    let mut response = client.post(url).header("content-type", kind).send(body)?;
-    let mut text = String::new();
-    response
-        .body_mut()
-        .as_reader()
-        .read_to_string(&mut text)
-        .map_err(ureq::Error::Io)?;
-    Ok((response.status().as_u16(), text))
+    let request = client.post(url).header("content-type", kind);
+    let response = request.body(body.to_vec()).send()?;
+    Ok((response.status().as_u16(), response.text()?))
+}
+
+/// The access key in a file.
+pub fn access_key(file: &Path) -> stemedb_client::AccessKey {
+    std::fs::read_to_string(file).unwrap().parse().unwrap()
 }
 
 /// The key of a test agent.

@@ -2,7 +2,7 @@
 
 use super::repository::{pieces, snapshots};
 use super::{BackupKeys, BackupRepository};
-use crate::failure::CommandFailure;
+use crate::failure::NodeFailure;
 use host::chain;
 
 /// The result of a check of a data folder or of backups.
@@ -19,13 +19,10 @@ pub struct VerifyReport {
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Failed`] if there is no backup, or the repository cannot be read.
-pub(crate) async fn verify(
-    address: &str,
-    keys: BackupKeys,
-) -> Result<VerifyReport, CommandFailure> {
+/// [`NodeFailure::Failed`] if there is no backup, or the repository cannot be read.
+pub(crate) async fn verify(address: &str, keys: BackupKeys) -> Result<VerifyReport, NodeFailure> {
     let failed =
-        |error: super::RepositoryError| CommandFailure::of("cannot verify the backup", &error);
+        |error: super::RepositoryError| NodeFailure::of("cannot verify the backup", &error);
     let repository = BackupRepository::existing(address, keys).map_err(failed)?;
     let mut nodes = 0;
     let mut read = 0;
@@ -67,7 +64,7 @@ pub(crate) async fn verify(
         }
     }
     if nodes == 0 {
-        return Err(CommandFailure::Failed(format!(
+        return Err(NodeFailure::Failed(format!(
             "there is no backup in {address}"
         )));
     }

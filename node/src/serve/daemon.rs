@@ -4,7 +4,7 @@
 //! It decides when the process ends, and nothing else.
 
 use super::{KeepKeys, RunningNode, StartError};
-use crate::failure::CommandFailure;
+use crate::failure::NodeFailure;
 use crate::serve::logging::start_logging;
 use crate::serve::preparation::prepare;
 use crate::serve::roster_watch::RosterVerdict;
@@ -231,9 +231,9 @@ fn new_runtime() -> Result<Runtime, StartError> {
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Failed`] if it could not start, or had to stop because its disk failed;
-/// [`CommandFailure::Restart`] if its roster asks for work that only a start can do.
-pub fn serve(settings: Settings) -> Result<(), CommandFailure> {
+/// [`NodeFailure::Failed`] if it could not start, or had to stop because its disk failed;
+/// [`NodeFailure::Restart`] if its roster asks for work that only a start can do.
+pub fn serve(settings: Settings) -> Result<(), NodeFailure> {
     serve_in(settings, World::machine())
 }
 
@@ -242,14 +242,14 @@ pub fn serve(settings: Settings) -> Result<(), CommandFailure> {
 /// # Errors
 ///
 /// As [`serve`].
-pub fn serve_in(settings: Settings, world: World) -> Result<(), CommandFailure> {
+pub fn serve_in(settings: Settings, world: World) -> Result<(), NodeFailure> {
     let _telemetry = start_logging(&settings)?;
     crate::private_files::restrict_node(&settings);
     let settings = crate::serve::open_files::fit(settings);
     let settings = prepare(settings, &world)?;
     let disk = Arc::clone(&world.disk);
     let (mut node, mut signals) = Daemon::start_with_signals(&settings, world)
-        .map_err(|error| CommandFailure::of("the node did not start", &error))?;
+        .map_err(|error| NodeFailure::of("the node did not start", &error))?;
     if let Err(error) = node.introduce(&settings) {
         tracing::warn!(
             error = &error as &dyn Error,
@@ -273,12 +273,12 @@ pub fn serve_in(settings: Settings, world: World) -> Result<(), CommandFailure> 
     }
     if let Some((_, Some(order))) = restart {
         (order.keep(disk.as_ref(), &settings.data_dir))
-            .map_err(|error| CommandFailure::of("the node had to stop", &error))?;
+            .map_err(|error| NodeFailure::of("the node had to stop", &error))?;
     }
     end_at_the_deadline(&settings)?;
     match node.stop() {
         None => restart.map_or(Ok(()), |(why, _)| {
-            Err(CommandFailure::Restart(format!(
+            Err(NodeFailure::Restart(format!(
                 "start this node again, {why}"
             )))
         }),
@@ -289,19 +289,17 @@ pub fn serve_in(settings: Settings, world: World) -> Result<(), CommandFailure> 
                 .join(node_transport::identity::FILE)
                 .exists() =>
         {
-            Err(CommandFailure::Usage(format!(
+            Err(NodeFailure::Usage(format!(
                 "the node had to stop: {why}; put its data folder back before you start it again"
             )))
         }
-        Some(why) => Err(CommandFailure::Failed(format!(
-            "the node had to stop: {why}"
-        ))),
+        Some(why) => Err(NodeFailure::Failed(format!("the node had to stop: {why}"))),
     }
 }
 
 /// Ends the process once the notice period and the shutdown deadline have passed, even if the node
 /// is still writing. Everything acknowledged is on disk, and the next start checks the index.
-fn end_at_the_deadline(settings: &Settings) -> Result<(), CommandFailure> {
+fn end_at_the_deadline(settings: &Settings) -> Result<(), NodeFailure> {
     let deadline =
         Duration::from_millis(settings.shutdown_notice_ms + settings.shutdown_deadline_ms);
     let watchdog = std::thread::Builder::new()
@@ -313,5 +311,5 @@ fn end_at_the_deadline(settings: &Settings) -> Result<(), CommandFailure> {
         });
     watchdog
         .map(drop)
-        .map_err(|error| CommandFailure::of("cannot start a thread", &error))
+        .map_err(|error| NodeFailure::of("cannot start a thread", &error))
 }

@@ -5,7 +5,7 @@
 //! operator has to say once that there is no cluster yet.
 
 use crate::data_folder::NEXT_START;
-use crate::failure::CommandFailure;
+use crate::failure::NodeFailure;
 use crate::founding_file::{self, KeptError};
 use crate::settings::Settings;
 use ::cluster::founding::{FoundingList, FoundingPromise};
@@ -32,16 +32,15 @@ pub(super) enum NoNode {
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Refused`] if a folder is not empty; [`CommandFailure::Failed`] if nothing can
+/// [`NodeFailure::Refused`] if a folder is not empty; [`NodeFailure::Failed`] if nothing can
 /// be written.
-pub fn init(settings: Settings) -> Result<String, CommandFailure> {
-    let failed = |error: &dyn Error| {
-        CommandFailure::Failed(format!("cannot create a node: {}", chain(error)))
-    };
+pub fn init(settings: Settings) -> Result<String, NodeFailure> {
+    let failed =
+        |error: &dyn Error| NodeFailure::Failed(format!("cannot create a node: {}", chain(error)));
     for folder in [&settings.data_dir, &settings.wal_folder()] {
         if holds_files(folder) {
             let folder = folder.display();
-            return Err(CommandFailure::Refused(format!(
+            return Err(NodeFailure::Refused(format!(
                 "{folder} is not empty: if it holds a node, start that with `stemedb serve`"
             )));
         }

@@ -149,6 +149,7 @@ fn meter(settings: &Settings) -> KeyLimits {
 fn limits(settings: &Settings) -> api::ApiSettings {
     let size = |setting: u64| usize::try_from(setting).unwrap_or(usize::MAX);
     api::ApiSettings {
+        pages: crate::release::ProgramBuild::current().pages,
         body_bytes_max: size(settings.http_body_bytes_max),
         source_bytes_max: size(settings.http_source_bytes_max),
         line_bytes_max: size(settings.http_line_bytes_max),

@@ -1,6 +1,6 @@
 //! The log of a daemon, on standard error, and the export of its traces.
 
-use crate::failure::CommandFailure;
+use crate::failure::NodeFailure;
 use crate::serve::trace_export::TraceExport;
 use crate::settings::{LogFormat, Settings};
 use std::io;
@@ -17,9 +17,9 @@ const TARGET_ALIASES: [(&str, &str); 6] = [
 ];
 
 /// Starts both. Dropping the result sends the last spans, so it must outlive the node.
-pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, CommandFailure> {
+pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, NodeFailure> {
     let filter = EnvFilter::try_new(with_crate_names(&settings.logging_filter))
-        .map_err(|error| CommandFailure::Usage(format!("logging.filter: {error}")))?;
+        .map_err(|error| NodeFailure::Usage(format!("logging.filter: {error}")))?;
     let lines = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(io::stderr)
@@ -30,7 +30,7 @@ pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, 
             .try_init(),
         LogFormat::Json => lines.json().try_init(),
     };
-    started.map_err(|error| CommandFailure::Failed(format!("logging does not start: {error}")))?;
+    started.map_err(|error| NodeFailure::Failed(format!("logging does not start: {error}")))?;
     TraceExport::start(settings)
 }
 

@@ -4,7 +4,7 @@
 use super::restore::{RestoreOrder, restore};
 use crate::consensus::log_folder::last_decided;
 use crate::data_folder::{self, NEXT_START};
-use crate::failure::CommandFailure;
+use crate::failure::NodeFailure;
 use crate::founding_file::{self, KeptError};
 use crate::kubernetes::KubernetesApi;
 use crate::roster::RosterSource;
@@ -51,7 +51,7 @@ impl StartOrder {
 }
 
 /// Prepares the data folder, and returns the settings to start with.
-pub(super) fn prepare(mut settings: Settings, world: &World) -> Result<Settings, CommandFailure> {
+pub(super) fn prepare(mut settings: Settings, world: &World) -> Result<Settings, NodeFailure> {
     let disk = world.disk.as_ref();
     if let Some(order) = StartOrder::load(disk, &settings.data_dir).map_err(not_started)? {
         carry_out(order, &settings, disk)?;
@@ -69,11 +69,7 @@ pub(super) fn prepare(mut settings: Settings, world: &World) -> Result<Settings,
     Ok(settings)
 }
 
-fn carry_out(
-    order: StartOrder,
-    settings: &Settings,
-    disk: &dyn Disk,
-) -> Result<(), CommandFailure> {
+fn carry_out(order: StartOrder, settings: &Settings, disk: &dyn Disk) -> Result<(), NodeFailure> {
     tracing::info!(
         ?order,
         "emptying the data folder, as this node decided before it stopped"
@@ -105,7 +101,7 @@ fn carry_out(
 }
 
 /// How many nodes this one founds a cluster with, if it is new and on a roster.
-async fn founders(settings: &Settings, world: &World) -> Result<Option<u64>, CommandFailure> {
+async fn founders(settings: &Settings, world: &World) -> Result<Option<u64>, NodeFailure> {
     let kept = founding_file::load(world.disk.as_ref(), &settings.data_dir).map_err(not_started)?;
     let source = RosterSource::of(settings, &world.disk).map_err(not_started)?;
     let Some(source) = source.filter(|_| kept == FoundingPromise::Nothing) else {
@@ -121,13 +117,13 @@ async fn zone_of(
     node: &str,
     disk: &dyn Disk,
     data_dir: &Path,
-) -> Result<Option<ZoneName>, CommandFailure> {
+) -> Result<Option<ZoneName>, NodeFailure> {
     let label = async { KubernetesApi::of_pod()?.zone(node).await };
     let zone = label.await.or_else(|error| {
         tracing::warn!(error = &error as &dyn Error, "cannot read the zone");
         last_zone(disk, data_dir)
             .map(Some)
-            .ok_or_else(|| CommandFailure::of("kubernetes.node: cannot read the zone", &error))
+            .ok_or_else(|| NodeFailure::of("kubernetes.node: cannot read the zone", &error))
     })?;
     Ok(zone.as_deref().and_then(ZoneName::parse))
 }
@@ -143,6 +139,6 @@ fn last_zone(disk: &dyn Disk, data_dir: &Path) -> Option<String> {
     )
 }
 
-fn not_started(error: impl Error) -> CommandFailure {
-    CommandFailure::of("the node did not start", &error)
+fn not_started(error: impl Error) -> NodeFailure {
+    NodeFailure::of("the node did not start", &error)
 }

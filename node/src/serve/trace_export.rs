@@ -3,7 +3,7 @@
 //! The SDK queues them for a thread of its own, and drops those that do not fit, so no request ever
 //! waits for the collector.
 
-use crate::failure::CommandFailure;
+use crate::failure::NodeFailure;
 use crate::settings::Settings;
 use host::chain;
 use host::proxy::ProxyRule;
@@ -31,11 +31,11 @@ pub(crate) struct TraceExport(SdkTracerProvider);
 
 impl TraceExport {
     /// Starts the export, if the settings name a collector. Only nodes that start later are traced.
-    pub(crate) fn start(settings: &Settings) -> Result<Option<Self>, CommandFailure> {
+    pub(crate) fn start(settings: &Settings) -> Result<Option<Self>, NodeFailure> {
         let Some(endpoint) = &settings.tracing_otlp_endpoint else {
             return Ok(None);
         };
-        let unusable = |why| CommandFailure::Usage(format!("tracing.otlp_endpoint: {why}"));
+        let unusable = |why| NodeFailure::Usage(format!("tracing.otlp_endpoint: {why}"));
         let exporter = SpanExporter::builder()
             .with_http()
             .with_protocol(Protocol::HttpBinary)

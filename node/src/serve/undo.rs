@@ -7,7 +7,7 @@
 use crate::cluster_key::ClusterKeyFile;
 use crate::consensus::log_folder::FOLDER as CONTROL_FOLDER;
 use crate::data_folder;
-use crate::failure::CommandFailure;
+use crate::failure::NodeFailure;
 use crate::founding_file;
 use crate::metrics::NodeMetrics;
 use crate::serve::opening::{set_key, setup};
@@ -31,16 +31,16 @@ use storage::store::{RecordCounts, Store};
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Refused`] if the node holds records or rulings, its cluster has had other
-/// members, or it is running; [`CommandFailure::Failed`] if the folder cannot be read or emptied.
-pub fn undo_init(settings: Settings) -> Result<String, CommandFailure> {
+/// [`NodeFailure::Refused`] if the node holds records or rulings, its cluster has had other
+/// members, or it is running; [`NodeFailure::Failed`] if the folder cannot be read or emptied.
+pub fn undo_init(settings: Settings) -> Result<String, NodeFailure> {
     let failed = |error: &dyn Error| {
-        CommandFailure::Failed(format!("cannot undo the founding: {}", chain(error)))
+        NodeFailure::Failed(format!("cannot undo the founding: {}", chain(error)))
     };
     let data_dir = &settings.data_dir;
     let world = World::machine();
     if !data_dir.join(identity::FILE).exists() {
-        return Err(CommandFailure::Refused(format!(
+        return Err(NodeFailure::Refused(format!(
             "{} holds no node: there is nothing to undo",
             data_dir.display()
         )));
@@ -70,7 +70,7 @@ pub fn undo_init(settings: Settings) -> Result<String, CommandFailure> {
         .map_err(|error| failed(&error))?
         .state();
     let (appender, reader, _) = Store::open(setup).map_err(|error| failed(&error))?;
-    let refuse = |why| CommandFailure::Refused(format!("the founding stays: {why}"));
+    let refuse = |why| NodeFailure::Refused(format!("the founding stays: {why}"));
     if let Some(lost) = what_would_be_lost(
         identity.node_key().node(),
         &kept,
@@ -150,7 +150,7 @@ mod tests {
         let name = init(settings.clone()).unwrap();
         assert_eq!(undo_init(settings.clone()).unwrap(), name);
         assert!(
-            matches!(undo_init(settings.clone()), Err(CommandFailure::Refused(_))),
+            matches!(undo_init(settings.clone()), Err(NodeFailure::Refused(_))),
             "nothing is left"
         );
         assert_ne!(init(settings).unwrap(), name);

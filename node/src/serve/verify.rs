@@ -3,7 +3,7 @@
 use crate::backup::BackupKeys;
 pub use crate::backup::verify::VerifyReport;
 use crate::cluster_key::ClusterKeyFile;
-use crate::failure::CommandFailure;
+use crate::failure::NodeFailure;
 use crate::metrics::NodeMetrics;
 use crate::serve::opening::{log_report, set_key, setup};
 use crate::settings::Settings;
@@ -24,14 +24,14 @@ use storage::store::Store;
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Failed`] if the folder holds no node or cannot be read.
-pub fn verify(settings: Settings) -> Result<VerifyReport, CommandFailure> {
+/// [`NodeFailure::Failed`] if the folder holds no node or cannot be read.
+pub fn verify(settings: Settings) -> Result<VerifyReport, NodeFailure> {
     let failed = |error: &dyn std::error::Error| {
-        CommandFailure::Failed(format!("cannot verify: {}", chain(error)))
+        NodeFailure::Failed(format!("cannot verify: {}", chain(error)))
     };
     if !settings.data_dir.join(identity::FILE).exists() {
         let folder = settings.data_dir.display();
-        return Err(CommandFailure::Failed(format!(
+        return Err(NodeFailure::Failed(format!(
             "{folder} holds no node; name the folder of one with --data-dir"
         )));
     }
@@ -95,16 +95,13 @@ pub fn verify(settings: Settings) -> Result<VerifyReport, CommandFailure> {
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Failed`] if there is none, or the repository cannot be read.
-pub fn verify_backup(
-    address: &str,
-    key_file: Option<&Path>,
-) -> Result<VerifyReport, CommandFailure> {
+/// [`NodeFailure::Failed`] if there is none, or the repository cannot be read.
+pub fn verify_backup(address: &str, key_file: Option<&Path>) -> Result<VerifyReport, NodeFailure> {
     let keys = BackupKeys::read(World::machine().disk.as_ref(), key_file);
-    let keys = keys.map_err(|error| CommandFailure::of("cannot verify the backup", &error))?;
+    let keys = keys.map_err(|error| NodeFailure::of("cannot verify the backup", &error))?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build();
-    let runtime = runtime.map_err(|error| CommandFailure::of("no runtime", &error))?;
+    let runtime = runtime.map_err(|error| NodeFailure::of("no runtime", &error))?;
     runtime.block_on(crate::backup::verify::verify(address, keys))
 }

@@ -1,6 +1,7 @@
 //! Reports the state, the metrics and the time of the node.
 
 use super::{NodeDatabase, SharedDatabase};
+use crate::release::ProgramBuild;
 use crate::status::findings::finding;
 use ::cluster::findings::{self, Code};
 use api::database::{
@@ -183,7 +184,7 @@ impl NodeDatabase {
         });
         NodeStatus {
             version: self.identity.version.clone(),
-            commit: crate::release::COMMIT.map(str::to_owned),
+            commit: ProgramBuild::current().commit.map(str::to_owned),
             format_min: Some(self.services.node.speaks.min.0),
             format_max: Some(self.services.node.speaks.max.0),
             node_id: self.identity.node_id.clone(),

@@ -17,7 +17,7 @@ use crate::backup::fetch::{fetch, find, find_all};
 use crate::backup::{BackupKeys, BackupRepository, RepositoryError};
 use crate::cluster_key::ClusterKeyFile;
 use crate::data_folder::FETCHED_BACKUPS;
-use crate::failure::CommandFailure;
+use crate::failure::NodeFailure;
 use crate::founding_file;
 use crate::metrics::NodeMetrics;
 use crate::private_files;
@@ -89,15 +89,15 @@ const PAGE: usize = 1_024;
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Refused`] if there is a node already, a backup cannot be read, or it is not
+/// [`NodeFailure::Refused`] if there is a node already, a backup cannot be read, or it is not
 /// clear which cluster is meant;
-/// [`CommandFailure::Failed`] if something cannot be read or written. The folder then holds no
+/// [`NodeFailure::Failed`] if something cannot be read or written. The folder then holds no
 /// node, and may be emptied.
 pub fn restore(
     settings: Settings,
     order: &RestoreOrder,
     progress: &mut dyn FnMut(&str),
-) -> Result<RestoreReport, CommandFailure> {
+) -> Result<RestoreReport, NodeFailure> {
     let folder = settings.data_dir.clone();
     let wal_dir = settings.wal_folder();
     if folder.join(FETCHED_BACKUPS).exists() {
@@ -105,14 +105,14 @@ pub fn restore(
             "an earlier restore into {} was interrupted: empty this folder, and start again",
             folder.display()
         );
-        return Err(CommandFailure::Refused(why));
+        return Err(NodeFailure::Refused(why));
     }
     if holds_files(&folder) || holds_files(&wal_dir) {
         let why = format!(
             "{} is not empty: a node is restored into an empty folder, and nothing is overwritten",
             folder.display()
         );
-        return Err(CommandFailure::Refused(why));
+        return Err(NodeFailure::Refused(why));
     }
     private_files::restrict_node(&settings);
     let world = World::machine();
@@ -128,7 +128,7 @@ pub fn restore(
 
     let fetched = folder.join(FETCHED_BACKUPS);
     // Until the new log is begun, a failure leaves the folder empty for the next attempt.
-    let clear = |_: &CommandFailure| drop(std::fs::remove_dir_all(&fetched));
+    let clear = |_: &NodeFailure| drop(std::fs::remove_dir_all(&fetched));
     let logs = runtime.block_on(fetch(&repository, &chosen, &fetched, progress));
     let logs = logs.map_err(unreadable).inspect_err(clear)?;
     let restorer = NodeRestoration::new(&settings, &world).inspect_err(clear)?;
@@ -177,20 +177,18 @@ pub fn restore(
 async fn choose(
     repository: &BackupRepository,
     order: &RestoreOrder,
-) -> Result<ChosenBackups, CommandFailure> {
+) -> Result<ChosenBackups, NodeFailure> {
     let from = &order.from;
     let found = find_all(repository).await.map_err(unreadable)?;
     if found.is_empty() {
-        return Err(CommandFailure::Failed(format!(
-            "there is no backup in {from}"
-        )));
+        return Err(NodeFailure::Failed(format!("there is no backup in {from}")));
     }
     if order.nodes.is_empty() {
-        return choice::choose(&found, order.cluster.as_deref()).map_err(CommandFailure::Refused);
+        return choice::choose(&found, order.cluster.as_deref()).map_err(NodeFailure::Refused);
     }
     let mut named = Vec::new();
     for node in order.nodes.iter().collect::<BTreeSet<_>>() {
-        let unknown = || CommandFailure::Refused(format!("there is no backup {node} in {from}"));
+        let unknown = || NodeFailure::Refused(format!("there is no backup {node} in {from}"));
         named.push(
             find(repository, node)
                 .await
@@ -198,11 +196,11 @@ async fn choose(
                 .ok_or_else(unknown)?,
         );
     }
-    choice::accept(named, &found).map_err(CommandFailure::Refused)
+    choice::accept(named, &found).map_err(NodeFailure::Refused)
 }
 
 /// Asks the operator unless the logs show that they are of one cluster.
-fn must_be_kin(copies: &[LogCopy], readers: &[StoreReader]) -> Result<(), CommandFailure> {
+fn must_be_kin(copies: &[LogCopy], readers: &[StoreReader]) -> Result<(), NodeFailure> {
     let readers = readers.get(..copies.len()).unwrap_or_default();
     let families = kinship::families(readers).map_err(|error| cannot(error.as_ref()))?;
     if families.len() < 2 {
@@ -218,7 +216,7 @@ fn must_be_kin(copies: &[LogCopy], readers: &[StoreReader]) -> Result<(), Comman
             nodes.join(",")
         )
     };
-    Err(CommandFailure::Refused(format!(
+    Err(NodeFailure::Refused(format!(
         "which nodes are to be restored? These backups name no cluster, and judging by their \
          records they come from {}. Add one of these, or name all nodes if they are one cluster:{}",
         families.len(),
@@ -236,7 +234,7 @@ pub fn restore_from(
     settings: &Settings,
     world: &World,
     copies: &[LogCopy],
-) -> Result<RestoreReport, CommandFailure> {
+) -> Result<RestoreReport, NodeFailure> {
     let restorer = NodeRestoration::new(settings, world)?;
     let readers = restorer.open_copies(copies, &mut |_| ())?;
     let restored = restorer.unite(copies, readers, &[], None, &mut |_| ())?;
@@ -245,13 +243,13 @@ pub fn restore_from(
     Ok(restored)
 }
 
-fn cannot(error: &dyn Error) -> CommandFailure {
-    CommandFailure::Failed(format!("cannot restore: {}", chain(error)))
+fn cannot(error: &dyn Error) -> NodeFailure {
+    NodeFailure::Failed(format!("cannot restore: {}", chain(error)))
 }
 
-fn unreadable(error: RepositoryError) -> CommandFailure {
+fn unreadable(error: RepositoryError) -> NodeFailure {
     if error.is_lasting() {
-        CommandFailure::Refused(chain(&error))
+        NodeFailure::Refused(chain(&error))
     } else {
         cannot(&error)
     }
@@ -267,7 +265,7 @@ struct NodeRestoration<'a> {
 }
 
 impl<'a> NodeRestoration<'a> {
-    fn new(settings: &'a Settings, world: &'a World) -> Result<Self, CommandFailure> {
+    fn new(settings: &'a Settings, world: &'a World) -> Result<Self, NodeFailure> {
         let state = NodeState::new(
             Arc::clone(&world.clock),
             world.tasks.clone(),
@@ -298,7 +296,7 @@ impl<'a> NodeRestoration<'a> {
         &self,
         settings: &Settings,
         engine: IndexEngine,
-    ) -> Result<(StoreWriter, StoreReader), CommandFailure> {
+    ) -> Result<(StoreWriter, StoreReader), NodeFailure> {
         let setup = setup(settings, self.world, &self.state, self.key);
         let mut setup = setup.map_err(|error| cannot(&error))?;
         setup.settings.open_frames_max = u64::MAX;
@@ -311,7 +309,7 @@ impl<'a> NodeRestoration<'a> {
         &self,
         copies: &[LogCopy],
         progress: &mut dyn FnMut(&str),
-    ) -> Result<Vec<StoreReader>, CommandFailure> {
+    ) -> Result<Vec<StoreReader>, NodeFailure> {
         let mut readers = Vec::with_capacity(copies.len());
         for LogCopy { node, data_dir, .. } in copies {
             progress(&format!("opening the backup of {node}"));
@@ -334,7 +332,7 @@ impl<'a> NodeRestoration<'a> {
         erased: &[ErasedRecord],
         until: Option<Stamp>,
         progress: &mut dyn FnMut(&str),
-    ) -> Result<RestoreReport, CommandFailure> {
+    ) -> Result<RestoreReport, NodeFailure> {
         let (mut appender, _) = self.open(self.settings, engine(self.settings.index_engine))?;
         let mut union = RestoredUnion {
             until: until.unwrap_or(Stamp::MAX),

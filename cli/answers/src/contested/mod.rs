@@ -1,0 +1,484 @@
+//! `contested`: the questions on which sources disagree and no curator has decided: conflicts of
+//! substance first, and of each kind the most contested.
+//!
+//! Claims disagree only if they are valid at the same time, so each period is judged by itself.
+
+mod rows;
+mod sorted;
+
+use crate::labels::{ClaimPeriod, with_unit};
+use crate::source_titles::{SourceTitles, sources_in};
+use crate::survey::{ClaimTimeline, QuestionSurvey, SurveyedAnswer, are_alike, counting};
+use crate::tables::{ShowOptions, show_column};
+use crate::{AliasTerms, ComparisonTerms};
+use api_types::answer::{Answer, Conflict, Contested, Decimal, conflict_weight};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use comfy_table::{Cell, CellAlignment};
+use host::text_input::composed;
+use model::comparison::{ConflictKind, ValueComparison, ValueGroups};
+use rows::ContestedRows;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use signing::key_folder::KeyFolder;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use stemedb_client::NodeClient;
+use terminal::console::{CommandConsole, TextTone, tell};
+use terminal::failure::CommandFailure;
+use terminal::row_writer::{RowFormat, RowWriter};
+use terminal::text::{counted, harmless};
+use terminal::time_flags;
+
+/// How many questions are listed unless `--limit` says otherwise.
+const LIMIT_DEFAULT: usize = 20;
+/// The most values of a question that are shown.
+const VALUES_MAX: usize = 4;
+
+/// Lists the questions on which sources disagree.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ContestedCommand {
+    /// Only subjects with this prefix
+    #[arg(long)]
+    pub prefix: Option<String>,
+    /// Only with this predicate
+    #[arg(long)]
+    pub predicate: Option<String>,
+    /// Only conflicts of this kind: spelling, near_numbers or substance. The first two are listed
+    /// even where the values agree
+    #[arg(long, value_parser = parse_kind)]
+    pub kind: Option<ConflictKind>,
+    /// Which values agree.
+    #[command(flatten)]
+    pub comparison: ComparisonTerms,
+    /// Only questions on which an identity of this machine has a claim
+    #[arg(long)]
+    pub mine: bool,
+    /// Only claims valid at this time, like 2019 [default: each period by itself]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
+    pub valid_at: Option<String>,
+    /// Whether aliases are followed.
+    #[command(flatten)]
+    pub aliases: AliasTerms,
+    /// How many questions, the most contested first [default: 20; in a table, all]
+    #[arg(long, value_name = "NUMBER")]
+    pub limit: Option<usize>,
+    /// Prints CSV, one row per value and period; formulas get an apostrophe
+    #[arg(long, conflicts_with_all = ["json", "cursor", "out"])]
+    pub csv: bool,
+    /// Writes the same rows to a file: .csv, .parquet or .jsonl
+    #[arg(long, value_name = "FILE", conflicts_with = "cursor")]
+    pub out: Option<PathBuf>,
+    /// In CSV, writes text exactly as it was signed
+    #[arg(long)]
+    pub raw: bool,
+    /// Continues after an earlier page, as of the time of the first page
+    #[arg(long, value_parser = ContestedCursor::parse)]
+    pub cursor: Option<ContestedCursor>,
+}
+
+/// Where a page ended.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ContestedCursor {
+    as_of: String,
+    last: QuestionRank,
+}
+
+/// The place of a question: by its kind and its weight in billionths, the greatest first; then by
+/// subject and predicate.
+type QuestionRank = (Reverse<u64>, String, String);
+
+/// The most contested questions behind a cursor.
+#[derive(Default)]
+struct ContestedPage {
+    top: Vec<ContestedQuestion>,
+    /// How many there are on all pages.
+    count: u64,
+    /// Where the next page begins, if there is one.
+    cursor: Option<String>,
+}
+
+/// A question on which sources disagree.
+struct ContestedQuestion {
+    kind: ConflictKind,
+    score: f64,
+    /// How far numbers lie apart, next to the largest; 1 for texts.
+    spread: f64,
+    rank: QuestionRank,
+    /// When the values are valid; empty if they have no period.
+    period: String,
+    /// In how many other periods the question is contested.
+    other_periods: usize,
+    answer: Contested,
+    /// As it came.
+    json: Value,
+}
+
+impl ContestedQuestion {
+    /// Nothing if all say the same, or if a decision stands.
+    fn of((answer, json): SurveyedAnswer, period: String) -> Option<Self> {
+        let Answer::Conflict(answer) = answer else {
+            return None;
+        };
+        let conflict = &answer.conflict;
+        if is_challenged(&answer) == Some(false) {
+            return None;
+        }
+        let kind = kind(conflict)?;
+        let score = conflict.score.map_or(0.0, Decimal::get);
+        let spread = conflict.spread();
+        let weight = Reverse(conflict_weight(kind, score, spread));
+        Some(Self {
+            kind,
+            score,
+            spread,
+            rank: (weight, answer.subject.clone(), answer.predicate.clone()),
+            period,
+            other_periods: 0,
+            answer,
+            json,
+        })
+    }
+
+    /// Whether one of these agents claims something there.
+    fn has_any(&self, agents: &BTreeMap<String, String>) -> bool {
+        let values = self.answer.conflict.values.iter();
+        let mut authors = values
+            .flat_map(|value| &value.claims)
+            .flat_map(|claim| &claim.authors);
+        authors.any(|author| agents.contains_key(author))
+    }
+
+    /// The node's answer, with its period if it has one.
+    fn into_json(mut self) -> Value {
+        if let Some(fields) = self
+            .json
+            .as_object_mut()
+            .filter(|_| !self.period.is_empty())
+        {
+            fields.insert("period".to_owned(), self.period.into());
+            fields.insert("other_periods".to_owned(), self.other_periods.into());
+        }
+        self.json
+    }
+
+    /// The cursor of the page that it ends.
+    fn cursor(&self, as_of: String) -> String {
+        let last = self.rank.clone();
+        URL_SAFE_NO_PAD.encode(json!(ContestedCursor { as_of, last }).to_string())
+    }
+}
+
+impl ContestedCursor {
+    /// Reads a cursor that the command printed.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let json = URL_SAFE_NO_PAD.decode(text).ok();
+        let cursor = json.and_then(|json| serde_json::from_slice(&json).ok());
+        cursor.ok_or_else(|| "expected a cursor that `contested` printed".to_owned())
+    }
+}
+
+fn parse_kind(word: &str) -> Result<ConflictKind, String> {
+    let kind = ConflictKind::from_word(word);
+    kind.ok_or_else(|| "expected spelling, near_numbers or substance".to_owned())
+}
+
+/// The kind that the node names. One of an earlier release names none: the values tell it.
+fn kind(conflict: &Conflict) -> Option<ConflictKind> {
+    let named = conflict.kind.as_deref().and_then(ConflictKind::from_word);
+    named.or_else(|| {
+        let values = conflict
+            .values
+            .iter()
+            .filter_map(|value| value.object.compared());
+        ValueGroups::of(&values.collect::<Vec<_>>(), ValueComparison::default()).kind
+    })
+}
+
+/// Whether a claim disagrees that came after the decision; nothing if there is no decision.
+fn is_challenged(answer: &Contested) -> Option<bool> {
+    answer.decision.as_ref().map(|decision| decision.challenged)
+}
+
+impl ContestedCommand {
+    /// Prints the most contested questions.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node refuses the question or does not answer.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let names = KeyFolder::new(keys, true).names();
+        let mut survey = self.survey(client);
+        if self.csv || self.out.is_some() {
+            return self.export(&mut survey, ShowOptions::new(console, names));
+        }
+        let ContestedPage { top, count, cursor } = match self.sorted_by_node(client)? {
+            Some(sorted) => self.page_of(sorted, &mut survey, &names)?,
+            None => self.page(&mut survey, &names)?,
+        };
+        let may_be_incomplete = std::mem::take(&mut survey.may_be_incomplete);
+        survey.warnings().iter().for_each(tell);
+        let QuestionSurvey {
+            mut sources,
+            agents,
+            ..
+        } = survey;
+        if console.is_json {
+            let answers: Vec<_> = top.into_iter().map(ContestedQuestion::into_json).collect();
+            let mut found = json!({"answers": answers, "contested": count, "cursor": cursor});
+            if let Some(found) = found.as_object_mut().filter(|_| may_be_incomplete) {
+                found.insert("may_be_incomplete".to_owned(), true.into());
+            }
+            return Ok(console.json(&found)?);
+        }
+        crate::tables::warn_of_loss(console, may_be_incomplete)?;
+        if count == 0 {
+            return Ok(console.line(self.total(0))?);
+        }
+        let mut missing = sources_in(top.iter().map(|question| &question.json));
+        missing.retain(|id| !sources.contains_key(&id.to_string()));
+        sources.extend(SourceTitles::default().of(client, missing)?);
+        let mut show = ShowOptions::new(console, names);
+        (show.sources, show.agents) = (sources, agents);
+        show.is_by_value = true;
+        let mut table = show.console.table(&[
+            "Conflict",
+            "Apart",
+            "Kind",
+            "Subject",
+            "Predicate",
+            "Period",
+            "Values",
+        ]);
+        for question in &top {
+            let ContestedQuestion {
+                kind,
+                score,
+                spread,
+                answer,
+                ..
+            } = question;
+            let values = values(&answer.conflict, &show);
+            let apart = match kind {
+                ConflictKind::Spelling => String::new(),
+                ConflictKind::NearNumbers | ConflictKind::Substance => {
+                    format!("{:.1} %", spread * 100.0)
+                }
+            };
+            let since = is_challenged(answer).map_or("", |_| "\nagainst a decision");
+            table.add_row([
+                Cell::new(format!("{score:.2}")).set_alignment(CellAlignment::Right),
+                Cell::new(apart).set_alignment(CellAlignment::Right),
+                Cell::new(kind.as_str().replace('_', " ") + since),
+                Cell::new(harmless(&answer.subject)),
+                Cell::new(harmless(&answer.predicate)),
+                Cell::new(match question.other_periods {
+                    0 => harmless(&question.period),
+                    more => format!("{}\nand {more} more", harmless(&question.period)),
+                }),
+                Cell::new(values),
+            ]);
+        }
+        let has_periods = top
+            .iter()
+            .any(|it| !it.period.is_empty() || it.other_periods > 0);
+        show_column(&mut table, "Period", has_periods);
+        show.console.line(table.trim_fmt())?;
+        let more = cursor.map_or_else(String::new, |next| {
+            format!("; for more, ask the same with --cursor {next}")
+        });
+        let hint = self.total(count) + &more;
+        let hint = show.console.paint(TextTone::Dim, &hint);
+        Ok(show.console.line(hint)?)
+    }
+
+    /// Says how many questions were found.
+    fn total(&self, count: u64) -> String {
+        let questions = counted(count, "question");
+        match (self.kind.map(ConflictKind::as_str), count) {
+            (None, 0) => "Nothing is contested.".to_owned(),
+            (None, 1) => format!("{questions} is contested in all"),
+            (None, _) => format!("{questions} are contested in all"),
+            (Some(kind), 0) => format!("No question has a conflict of the kind {kind}."),
+            (Some(_), 1) => format!("{questions} has a conflict of this kind"),
+            (Some(_), _) => format!("{questions} have a conflict of this kind"),
+        }
+    }
+
+    /// Whether only questions with the verdict `contested` are listed. Values that differ in less
+    /// than substance may count as one, and are not contested.
+    fn needs_verdict(&self) -> bool {
+        self.kind.is_none_or(|kind| kind == ConflictKind::Substance)
+    }
+
+    fn moment(&self) -> Option<&str> {
+        self.valid_at.as_deref().filter(|time| *time != "any")
+    }
+
+    fn survey<'a>(&self, client: &'a NodeClient) -> QuestionSurvey<'a> {
+        let terms = [
+            (
+                "verdict",
+                self.needs_verdict().then(|| "contested".to_owned()),
+            ),
+            ("kind", self.kind.map(|kind| kind.as_str().to_owned())),
+            ("dated", self.moment().is_none().then(|| "true".to_owned())),
+            ("prefix", self.prefix.as_deref().map(composed)),
+            ("predicate", self.predicate.as_deref().map(composed)),
+            (
+                "as_of",
+                self.cursor.as_ref().map(|after| after.as_of.clone()),
+            ),
+        ];
+        let terms = terms
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?)));
+        let terms = terms.chain(self.comparison.parameters());
+        let terms = terms.chain(self.aliases.parameter()).collect();
+        QuestionSurvey::new(client, "/v1/skeptic", terms, self.moment())
+    }
+
+    /// The conflicts on one question, one for each period that has one. `names` has the keys of
+    /// this machine.
+    fn conflicts(
+        &self,
+        found: SurveyedAnswer,
+        survey: &mut QuestionSurvey<'_>,
+        names: &BTreeMap<String, String>,
+    ) -> Result<Vec<ContestedQuestion>, CommandFailure> {
+        let mut conflicts = Vec::new();
+        let timeline = ClaimTimeline::of(&found.0)?;
+        if self.moment().is_none() && timeline.is_dated() {
+            for (period, moment) in timeline.stretches() {
+                if !are_alike(&timeline.at(moment)) {
+                    let answer = survey.at(&found.0, moment)?;
+                    conflicts.extend(answer.and_then(|it| ContestedQuestion::of(it, period.name)));
+                }
+            }
+        } else {
+            let periods = counting(&found.0).into_iter().map(ClaimPeriod::of);
+            let shortest = periods.min_by_key(|period| period.to - period.from);
+            let period = shortest.map(|period| period.name).unwrap_or_default();
+            conflicts.extend(ContestedQuestion::of(found, period));
+        }
+        conflicts.retain(|one| {
+            (!self.needs_verdict() || one.answer.conflict.verdict == "contested")
+                && self.kind.is_none_or(|kind| kind == one.kind)
+                && (!self.mine || one.has_any(names))
+        });
+        Ok(conflicts)
+    }
+
+    /// The conflict of the most contested period; of equal ones, that of the latest.
+    fn worst(
+        &self,
+        found: SurveyedAnswer,
+        survey: &mut QuestionSurvey<'_>,
+        names: &BTreeMap<String, String>,
+    ) -> Result<Option<ContestedQuestion>, CommandFailure> {
+        let conflicts = self.conflicts(found, survey, names)?;
+        let other_periods = conflicts.len().saturating_sub(1);
+        let worst = conflicts.into_iter().max_by_key(|it| it.rank.0.0);
+        Ok(worst.map(|worst| ContestedQuestion {
+            other_periods,
+            ..worst
+        }))
+    }
+
+    /// Goes over all questions, and keeps the most contested behind the cursor, each in its worst
+    /// period.
+    fn page(
+        &self,
+        survey: &mut QuestionSurvey<'_>,
+        names: &BTreeMap<String, String>,
+    ) -> Result<ContestedPage, CommandFailure> {
+        let limit = self.limit.unwrap_or(LIMIT_DEFAULT);
+        let mut kept = ContestedPage::default();
+        let mut has_more = false;
+        while let Some(answers) = survey.page()? {
+            for found in answers {
+                let Some(worst) = self.worst(found, survey, names)? else {
+                    continue;
+                };
+                kept.count += 1;
+                if self
+                    .cursor
+                    .as_ref()
+                    .is_none_or(|after| worst.rank > after.last)
+                {
+                    kept.top.push(worst);
+                }
+            }
+            kept.top.sort_by(|one, other| one.rank.cmp(&other.rank));
+            has_more |= kept.top.len() > limit;
+            kept.top.truncate(limit);
+        }
+        let last = kept.top.last().filter(|_| has_more);
+        kept.cursor = last.map(|last| last.cursor(survey.as_of.clone()));
+        Ok(kept)
+    }
+
+    /// Writes every conflict of every period as rows.
+    fn export(
+        &self,
+        survey: &mut QuestionSurvey<'_>,
+        mut show: ShowOptions<'_, '_>,
+    ) -> Result<(), CommandFailure> {
+        let file = self
+            .out
+            .as_deref()
+            .map(|path| RowWriter::file(path, RowFormat::of(path, self.raw)?, rows::columns()));
+        let file = file.transpose()?;
+        let mut rows = ContestedRows::default();
+        while let Some(answers) = survey.page()? {
+            let mut conflicts = Vec::new();
+            for found in answers {
+                conflicts.extend(self.conflicts(found, survey, &show.names)?);
+            }
+            // Each page brings the names that its rows need.
+            show.sources = std::mem::take(&mut survey.sources);
+            show.agents = std::mem::take(&mut survey.agents);
+            for conflict in &conflicts {
+                rows.push(conflict, &show)?;
+            }
+        }
+        let format = RowFormat::Csv { is_raw: self.raw };
+        let out = match file {
+            Some(file) => file,
+            None => RowWriter::stream(&mut *show.console.out, format, rows::columns())?,
+        };
+        let count = rows.write(out, self.limit.unwrap_or(usize::MAX))?;
+        if let Some(path) = &self.out {
+            tell(format_args!(
+                "Wrote {} to {}.",
+                counted(count, "conflict"),
+                path.display()
+            ));
+        }
+        survey.warnings().iter().for_each(tell);
+        Ok(())
+    }
+}
+
+/// The values with the largest shares, and who holds each.
+fn values(conflict: &Conflict, show: &ShowOptions<'_, '_>) -> String {
+    let mut positions: Vec<_> = conflict.values.iter().collect();
+    positions.sort_by_key(|position| Reverse(position.claims.len()));
+    let shown = positions.iter().take(VALUES_MAX).map(|position| {
+        let claims: Vec<_> = position.claims.iter().collect();
+        // The period has a column of its own.
+        let value = show.spellings(&position.object, &position.variants, &claims, with_unit);
+        let who = show.sources_of(&claims, claims.len());
+        format!("{} ({who})", value.replace('\n', ", "))
+    });
+    let mut lines: Vec<_> = shown.collect();
+    let more = positions.len().saturating_sub(VALUES_MAX);
+    lines.extend((more > 0).then(|| format!("and {more} more")));
+    lines.join("\n")
+}

@@ -1,0 +1,84 @@
+//! The first page from the node's own list, which spares reading all questions.
+
+use super::{ContestedCommand, ContestedPage, LIMIT_DEFAULT};
+use crate::survey::QuestionSurvey;
+use api_types::answer::{ContestedList, ContestedResult};
+use host::text_input::composed;
+use std::collections::BTreeMap;
+use stemedb_client::NodeClient;
+use stemedb_client::typed::understood;
+use terminal::failure::CommandFailure;
+
+/// The most questions on a page of the node.
+const NODE_LIMIT_MAX: usize = 100;
+/// How often the node may stand still or begin anew before the command reads for itself.
+const SETBACKS_MAX: u32 = 2;
+
+impl ContestedCommand {
+    /// Nothing if the node has no such list: for other terms than the default ones, in an earlier
+    /// release, or among so many writes that it does not catch up.
+    pub(super) fn sorted_by_node(
+        &self,
+        client: &NodeClient,
+    ) -> Result<Option<ContestedResult>, CommandFailure> {
+        let limit = self.limit.unwrap_or(LIMIT_DEFAULT);
+        let is_plain = self.needs_verdict()
+            && !(self.mine || self.cursor.is_some() || self.moment().is_some())
+            && self.comparison.parameters().next().is_none()
+            && self.aliases.parameter().is_some()
+            && (1..=NODE_LIMIT_MAX).contains(&limit);
+        if !is_plain {
+            return Ok(None);
+        }
+        // A part is read faster than the node would go over all.
+        let is_part = self.prefix.is_some() || self.predicate.is_some();
+        let terms = [
+            ("prefix", self.prefix.as_deref().map(composed)),
+            ("predicate", self.predicate.as_deref().map(composed)),
+            ("kind", self.kind.map(|kind| kind.as_str().to_owned())),
+            ("limit", Some(limit.to_string())),
+            ("wait_ms", (!is_part).then(|| "2000".to_owned())),
+        ];
+        let terms = terms.into_iter();
+        let terms = Vec::from_iter(terms.filter_map(|(name, value)| Some((name, value?))));
+        let (mut checked, mut setbacks) = (0, 0);
+        while setbacks < SETBACKS_MAX {
+            let reply = client.get("/v1/contested", &terms)?;
+            if !reply.is_success() {
+                break;
+            }
+            let ContestedList { result, meta } = understood(reply.taken()?)?;
+            if meta.survey.complete || is_part {
+                // Only a scan tells whether lost records concern these subjects.
+                let is_whole = !(meta.survey.truncated || meta.page.may_be_incomplete);
+                return Ok((meta.survey.complete && is_whole).then_some(result));
+            }
+            let before = std::mem::replace(&mut checked, meta.survey.questions_checked);
+            setbacks += u32::from(checked <= before || meta.survey.passes > 0);
+        }
+        Ok(None)
+    }
+
+    /// The questions of the node's list, judged as those of any other page.
+    pub(super) fn page_of(
+        &self,
+        sorted: ContestedResult,
+        survey: &mut QuestionSurvey<'_>,
+        names: &BTreeMap<String, String>,
+    ) -> Result<ContestedPage, CommandFailure> {
+        let mut top = Vec::new();
+        for listed in &sorted.questions {
+            if let Some(found) = survey.one(&listed.subject, &listed.predicate)? {
+                top.extend(self.worst(found, survey, names)?);
+            }
+        }
+        top.sort_by(|one, other| one.rank.cmp(&other.rank));
+        let has_more = sorted.total > sorted.questions.len() as u64;
+        let last = top.last().filter(|_| has_more);
+        Ok(ContestedPage {
+            cursor: last.map(|last| last.cursor(survey.as_of.clone())),
+            count: sorted.total,
+            top,
+        })
+    }
+}

@@ -1,0 +1,247 @@
+//! The answer of a lens that decides: which claims support it, which oppose it, and how sure it is.
+//!
+//! A node of an earlier release tells neither stances nor values. There, claims agree if their
+//! values are equal.
+
+use api_types::answer::{
+    Claim, ClaimObject, Decided, Decimal, ShownDecision, ShownReliability, ShownSpread,
+    SupportedValue,
+};
+use terminal::text::{fraction, grouped, harmless, millionths, number, percent};
+
+/// How a claim or a value came out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClaimPlace {
+    /// It is the winning claim.
+    Winner,
+    /// Another value that the winner does not contradict.
+    Beside,
+    /// Another claim of a value that holds.
+    Supporting,
+    /// It states another value.
+    Opposing,
+}
+
+/// A value, and the listed claims that state it, the strongest first.
+pub(crate) struct ValueLine<'a> {
+    pub(crate) object: &'a ClaimObject,
+    pub(crate) variants: &'a [ClaimObject],
+    pub(crate) place: ClaimPlace,
+    pub(crate) share: Option<Decimal>,
+    pub(crate) weight: Option<Decimal>,
+    /// How many state it, listed or not.
+    pub(crate) sources: usize,
+    pub(crate) claims: Vec<&'a Claim>,
+}
+
+impl ClaimPlace {
+    pub(crate) fn mark(self) -> &'static str {
+        match self {
+            Self::Winner => "▸",
+            Self::Beside => "+",
+            Self::Supporting => "=",
+            Self::Opposing => "",
+        }
+    }
+
+    /// The word of the API.
+    pub fn stance(self) -> &'static str {
+        match self {
+            Self::Winner | Self::Beside | Self::Supporting => "supporting",
+            Self::Opposing => "opposing",
+        }
+    }
+}
+
+/// The listed claims in the order of the node, each with how it came out.
+pub fn placed(decided: &Decided) -> impl Iterator<Item = (&Claim, ClaimPlace)> {
+    let winner = decided
+        .winner
+        .iter()
+        .map(|claim| (claim, ClaimPlace::Winner));
+    let beside = decided
+        .beside
+        .iter()
+        .map(|claim| (claim, ClaimPlace::Beside));
+    let others = decided.runners_up.iter();
+    winner
+        .chain(beside)
+        .chain(others.map(|claim| (claim, place(decided, claim))))
+}
+
+fn place(decided: &Decided, runner_up: &Claim) -> ClaimPlace {
+    let supports = match &runner_up.stance {
+        Some(stance) => stance == "supporting",
+        None => {
+            let mut held = decided.winner.iter().chain(&decided.beside);
+            held.any(|held| held.object == runner_up.object)
+        }
+    };
+    match supports {
+        true => ClaimPlace::Supporting,
+        false => ClaimPlace::Opposing,
+    }
+}
+
+fn values(decided: &Decided) -> &[SupportedValue] {
+    decided.support.values.as_deref().unwrap_or_default()
+}
+
+/// The value that a claim counts for, and the share of that.
+pub(crate) fn value_of<'a>(
+    decided: &'a Decided,
+    claim: &'a Claim,
+) -> (&'a ClaimObject, Option<Decimal>) {
+    let row = claim.value_row.and_then(|row| values(decided).get(row));
+    row.map_or((&claim.object, None), |row| (&row.object, row.share))
+}
+
+/// The values, the best first.
+pub(crate) fn value_lines(decided: &Decided) -> Vec<ValueLine<'_>> {
+    let mut lines: Vec<_> = values(decided).iter().map(ValueLine::of).collect();
+    for (claim, place) in placed(decided) {
+        let equal = || lines.iter().position(|line| *line.object == claim.object);
+        let row = claim.value_row.or_else(equal);
+        match row.and_then(|row| lines.get_mut(row)) {
+            Some(line) => line.claims.push(claim),
+            None => lines.push(ValueLine {
+                object: &claim.object,
+                variants: &[],
+                place,
+                share: None,
+                weight: claim.weight,
+                sources: 0,
+                claims: vec![claim],
+            }),
+        }
+    }
+    // A decision goes by no weights: beside it they would make another value look the winner.
+    if decided.support.decision.is_some() {
+        for line in &mut lines {
+            line.share = None;
+            line.weight = None;
+        }
+    }
+    lines
+}
+
+/// Why some claims have no part in the shares, if they have none.
+pub(crate) fn deciding_tier(decided: &Decided) -> Option<String> {
+    let tier = &decided.winner.as_ref()?.effective_tier;
+    let has_shares = values(decided).iter().any(|row| row.share.is_some());
+    let has_others = placed(decided).any(|(claim, _)| claim.effective_tier != *tier);
+    (has_shares && has_others && decided.support.decision.is_none())
+        .then(|| format!("Only the strongest tier counts for shares: {tier}."))
+}
+
+/// How many claims are for and against what holds, if there is more than one.
+pub(crate) fn tally(decided: &Decided) -> Option<String> {
+    let listed = |place| placed(decided).filter(|(_, is)| *is == place).count();
+    let supporting = decided
+        .support
+        .supporting
+        .unwrap_or_else(|| listed(ClaimPlace::Supporting));
+    let opposing = decided
+        .support
+        .opposing
+        .unwrap_or_else(|| listed(ClaimPlace::Opposing));
+    let held = decided.winner.iter().count() + decided.beside.len();
+    let kind = decided.support.conflict_kind.as_deref();
+    let kind = kind.map_or_else(String::new, |kind| format!("; {}", difference(kind)));
+    (supporting + opposing > 0).then(|| {
+        let supporting = held + supporting;
+        format!("Claims: {supporting} supporting, {opposing} opposing{kind}.")
+    })
+}
+
+impl<'a> ValueLine<'a> {
+    fn of(row: &'a SupportedValue) -> Self {
+        Self {
+            object: &row.object,
+            variants: &row.variants,
+            place: match &*row.stance {
+                "winner" => ClaimPlace::Winner,
+                "beside" => ClaimPlace::Beside,
+                _ => ClaimPlace::Opposing,
+            },
+            share: row.share,
+            weight: row.weight,
+            sources: row.sources,
+            claims: Vec::new(),
+        }
+    }
+}
+
+/// A sentence each on the decision, a tie, the spread and the confidence, where there is one, to
+/// follow the node's `explanation`. `name` says what an agent is called.
+pub fn certainty(decided: &Decided, name: impl Fn(&str) -> String) -> Vec<String> {
+    let support = &decided.support;
+    let decision = support.decision.as_ref();
+    let decision = decision.map(|decision| ruling(decision, &decided.explanation, name));
+    let tie = (support.tie == Some(true) && !decided.explanation.starts_with("A tie"))
+        .then(|| "A tie: another value has as much support.".to_owned());
+    let spread = support.spread.as_ref().map(spread);
+    let sentences = [decision, tie, spread, confidence(decided)];
+    sentences.into_iter().flatten().collect()
+}
+
+fn confidence(decided: &Decided) -> Option<String> {
+    let confidence = millionths(decided.confidence?.get());
+    let part = percent(confidence);
+    Some(match decided.support.confidence_kind.as_deref()? {
+        "decided" => return None,
+        "probability" => format!("Confidence: a probability of {part}, calibrated by gold."),
+        "stated" => format!(
+            "Confidence: {}, from what its authors state.",
+            fraction(confidence)
+        ),
+        _ => format!("Confidence: a share of {part} of the evidence."),
+    })
+}
+
+/// Who decided, and why unless that is `told` already. `name` says what an agent is called.
+pub(crate) fn ruling(
+    decision: &ShownDecision,
+    told: &str,
+    name: impl Fn(&str) -> String,
+) -> String {
+    let curators: Vec<_> = decision.curators.iter().map(|id| name(id)).collect();
+    let how = match &*decision.kind {
+        "gold_standard" => "Decided by a gold standard of",
+        _ => "Decided by",
+    };
+    let reason = match told.contains(&decision.reason) || how.contains(&decision.reason) {
+        true => String::new(),
+        false => format!(": “{}”", harmless(&decision.reason)),
+    };
+    let since = match decision.challenged {
+        true => " A later claim disagrees.",
+        false => "",
+    };
+    format!("{how} {}{reason}.{since}", curators.join(", "))
+}
+
+fn spread(spread: &ShownSpread) -> String {
+    let ends = [
+        spread.min,
+        spread.lower_quartile,
+        spread.upper_quartile,
+        spread.max,
+    ];
+    let [min, lower, upper, max] = ends.map(|end| number(&end.to_string()));
+    format!("Spread: the middle half from {lower} to {upper}, all from {min} to {max}.")
+}
+
+/// How often the author of a claim was right, like `90 of 100`, if that was learned.
+pub(crate) fn track_record(claim: &Claim) -> Option<String> {
+    let ShownReliability { right, of, .. } = *claim.reliability.as_ref()?;
+    (of > 0).then(|| format!("{} of {}", grouped(right.into()), grouped(of.into())))
+}
+
+/// A kind of conflict, as a part of a sentence.
+pub(crate) fn difference(kind: &str) -> String {
+    match kind {
+        "near_numbers" => "the values are near numbers".to_owned(),
+        kind => format!("the values differ in {}", harmless(kind)),
+    }
+}

@@ -1,0 +1,391 @@
+//! `stemedb query`, and the tables and rows in which other commands print answers, too.
+//!
+//! It hands its parameters to the node as they were typed, so that a node never gets another
+//! question than the user asked; the node reports any mistake in them.
+
+#![expect(
+    clippy::missing_errors_doc,
+    reason = "callers only print an error, which names the next step"
+)]
+
+pub mod constraints;
+pub mod contested;
+pub mod decided;
+pub mod labels;
+pub(crate) mod pages;
+pub mod record_name;
+pub(crate) mod rows;
+pub mod source_titles;
+pub mod survey;
+pub mod tables;
+pub(crate) mod value_table;
+
+pub use decided::{ClaimPlace, certainty, placed};
+pub use pages::PageOptions;
+
+use host::text_input::composed;
+use model::lens::Lens;
+use signing::key_folder::KeyFolder;
+use std::path::Path;
+use std::sync::Once;
+use stemedb_client::typed::understood;
+use stemedb_client::{NodeClient, NodeReply};
+use tables::{ReadableAnswer, ShowOptions};
+use terminal::console::{CommandConsole, tell};
+use terminal::failure::CommandFailure;
+use terminal::time_flags;
+use url::form_urlencoded;
+
+/// A vector of more than so many characters is sent in a body.
+const ADDRESS_BYTES_MAX: usize = 4096;
+/// What a node answers whose release takes questions only in addresses.
+const METHOD_NOT_ALLOWED: u16 = 405;
+/// What a node answers to a parameter that it does not take.
+const BAD_REQUEST: u16 = 400;
+
+/// When two values count as the same.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct ComparisonTerms {
+    /// Only identical values agree: no spelling variants, no tolerance
+    #[arg(long, conflicts_with = "tolerance")]
+    pub exact: bool,
+    /// Numbers this close agree: 0.5%, 2, `none` [default: by predicate]
+    #[arg(long, value_name = "DISTANCE")]
+    pub tolerance: Option<String>,
+}
+
+impl ComparisonTerms {
+    /// The parameters of a query that say so.
+    pub fn parameters(&self) -> impl Iterator<Item = (&'static str, String)> + use<> {
+        let exact = self.exact.then(|| ("compare", "exact".to_owned()));
+        let tolerance = self.tolerance.clone().map(|near| ("tolerance", near));
+        exact.into_iter().chain(tolerance)
+    }
+}
+
+/// Which questions, and under which terms they are resolved.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct ReadTerms {
+    /// The subject, like geo://country/BO
+    pub subject: Option<String>,
+    /// The predicate, like capital
+    pub predicate: Option<String>,
+    /// All subjects with this prefix, instead of one subject
+    #[arg(long, conflicts_with = "subject")]
+    pub prefix: Option<String>,
+    /// The predicate, if no subject is given
+    #[arg(
+        long = "predicate",
+        value_name = "PREDICATE",
+        conflicts_with = "predicate"
+    )]
+    pub any_predicate: Option<String>,
+    /// Whether aliases are followed.
+    #[command(flatten)]
+    pub aliases: AliasTerms,
+    /// Only claims of this agent
+    #[arg(long, value_name = "AGENT_ID")]
+    pub agent: Option<String>,
+    /// Only claims of this tier
+    #[arg(long, value_name = "CLASS")]
+    pub source_class: Option<String>,
+    /// Only claims in this lifecycle stage
+    #[arg(long)]
+    pub lifecycle: Option<String>,
+    /// Only claims of this epoch
+    #[arg(long, value_name = "ID")]
+    pub epoch: Option<String>,
+    /// Only claims that cite this source
+    #[arg(long, value_name = "ID")]
+    pub source: Option<String>,
+    /// Only claims with a similar vector: comma-separated numbers
+    #[arg(
+        long,
+        value_name = "NUMBERS",
+        allow_hyphen_values = true,
+        conflicts_with = "visual_hash"
+    )]
+    pub vector: Option<String>,
+    /// The minimum cosine similarity, 0 to 1 [default: 0.9]
+    #[arg(long, value_name = "COSINE", requires = "vector")]
+    pub similarity: Option<String>,
+    /// Only claims whose image has a similar hash
+    #[arg(long, value_name = "HASH")]
+    pub visual_hash: Option<String>,
+    /// The maximum number of differing bits, 0 to 64 [default: 8]
+    #[arg(long, value_name = "NUMBER", requires = "visual_hash")]
+    pub bits: Option<String>,
+    /// As known at this time, or at the `as_of` of another answer
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
+    pub as_of: Option<String>,
+    /// Only claims valid then: 2019, a time, `any` [default: --as-of]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
+    pub valid_at: Option<String>,
+    /// How fast claims lose weight: `class` (by tier), or like 90d
+    #[arg(long, value_name = "DURATION", value_parser = time_flags::for_half_life)]
+    pub half_life: Option<String>,
+    /// Which values agree.
+    #[command(flatten)]
+    pub comparison: ComparisonTerms,
+    /// How many replicas must answer: one or all
+    #[arg(long)]
+    pub consistency: Option<String>,
+    /// Refuses an answer that may be older than this, like 10s
+    #[arg(long, value_name = "DURATION")]
+    pub max_staleness: Option<String>,
+    /// The maximum number of claims in each list, the strongest first
+    #[arg(long, value_name = "NUMBER")]
+    pub claims: Option<String>,
+    /// Skips this many claims in each list
+    #[arg(long, value_name = "NUMBER")]
+    pub claims_from: Option<String>,
+    /// The maximum number of questions
+    #[arg(long, value_name = "NUMBER")]
+    pub limit: Option<String>,
+    /// Continues after the previous page
+    #[arg(long)]
+    pub cursor: Option<String>,
+}
+
+impl ReadTerms {
+    /// The terms on one question.
+    pub fn on(subject: &str, predicate: &str) -> Self {
+        Self {
+            subject: Some(subject.to_owned()),
+            predicate: Some(predicate.to_owned()),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
+        // As they are signed; macOS types letters in parts. Nodes compose a subject themselves.
+        let [prefix, predicate, any_predicate] =
+            [&self.prefix, &self.predicate, &self.any_predicate]
+                .map(|text| text.as_deref().map(composed));
+        let named = [
+            ("subject", &self.subject),
+            ("predicate", &predicate),
+            ("predicate", &any_predicate),
+            ("prefix", &prefix),
+            ("agent", &self.agent),
+            ("source_class", &self.source_class),
+            ("lifecycle", &self.lifecycle),
+            ("epoch", &self.epoch),
+            ("source", &self.source),
+            ("vector", &self.vector),
+            ("similarity", &self.similarity),
+            ("visual_hash", &self.visual_hash),
+            ("bits", &self.bits),
+            ("as_of", &self.as_of),
+            ("valid_at", &self.valid_at),
+            ("half_life", &self.half_life),
+            ("consistency", &self.consistency),
+            ("max_staleness", &self.max_staleness),
+            ("claims", &self.claims),
+            ("claims_from", &self.claims_from),
+            ("limit", &self.limit),
+            ("cursor", &self.cursor),
+        ];
+        let named = named
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value.clone()?)));
+        let named = named.chain(self.comparison.parameters());
+        named.chain(self.aliases.parameter()).collect()
+    }
+}
+
+/// Whether the other names of subjects and predicates count.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct AliasTerms {
+    /// Ignores the aliases that curators have stated
+    #[arg(long)]
+    pub no_aliases: bool,
+    /// Follows aliases, which is the default
+    #[arg(long, hide = true, conflicts_with = "no_aliases")]
+    pub aliases: bool,
+}
+
+impl AliasTerms {
+    /// The parameter of a query that says so.
+    pub fn parameter(&self) -> Option<(&'static str, String)> {
+        (!self.no_aliases).then(|| ("aliases", "follow".to_owned()))
+    }
+}
+
+/// Resolves claims by a lens.
+#[derive(Clone, Debug, clap::Args)]
+pub struct QueryCommand {
+    /// The question.
+    #[command(flatten)]
+    pub terms: ReadTerms,
+    /// The lens, as the node reads it.
+    #[arg(long)]
+    #[arg(help = format!(
+        "How to resolve conflicts: {} [default: the predicate's, else the cluster's]",
+        Lens::CHOICES
+    ))]
+    pub lens: Option<String>,
+    /// How much of the answer, and how.
+    #[command(flatten)]
+    pub pages: PageOptions,
+}
+
+impl QueryCommand {
+    /// Asks and prints.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node refuses the question or does not answer.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let mut parameters = self.terms.parameters();
+        parameters.extend(self.lens.clone().map(|lens| ("lens", lens)));
+        self.pages
+            .ask(client, "/v1/query", parameters, keys, console)
+    }
+}
+
+/// Shows how contested a question is.
+#[derive(Clone, Debug, clap::Args)]
+pub struct SkepticCommand {
+    /// The question.
+    #[command(flatten)]
+    pub terms: ReadTerms,
+    /// How much of the answer, and how.
+    #[command(flatten)]
+    pub pages: PageOptions,
+}
+
+impl SkepticCommand {
+    /// Asks and prints.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node refuses the question or does not answer.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let parameters = self.terms.parameters();
+        self.pages
+            .ask(client, "/v1/skeptic", parameters, keys, console)
+    }
+}
+
+/// Shows what each tier says.
+#[derive(Clone, Debug, clap::Args)]
+pub struct LayeredCommand {
+    /// The question.
+    #[command(flatten)]
+    pub terms: ReadTerms,
+    /// How much of the answer, and how.
+    #[command(flatten)]
+    pub pages: PageOptions,
+}
+
+impl LayeredCommand {
+    /// Asks and prints.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node refuses the question or does not answer.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let parameters = self.terms.parameters();
+        self.pages
+            .ask(client, "/v1/layered", parameters, keys, console)
+    }
+}
+
+/// Has a node answer. One of an earlier release follows aliases only for a single subject: where it
+/// refuses them, they are taken out of `parameters`, with a warning.
+pub fn reply(
+    client: &NodeClient,
+    path: &str,
+    parameters: &mut Vec<(&str, String)>,
+) -> Result<NodeReply, CommandFailure> {
+    static WARNING: Once = Once::new();
+    let first = sent(client, path, parameters)?;
+    let place = parameters.iter().position(|(name, _)| *name == "aliases");
+    let Some(place) = place.filter(|_| first.status == BAD_REQUEST) else {
+        return Ok(first);
+    };
+    let mut plain = parameters.clone();
+    plain.remove(place);
+    let second = sent(client, path, &plain)?;
+    if second.is_success() {
+        *parameters = plain;
+        WARNING.call_once(|| tell("Aliases are not followed: the node is of an earlier release."));
+    }
+    Ok(second)
+}
+
+/// A query whose address would be too long for a load balancer goes as a body, which all lenses
+/// take at one path.
+fn sent(
+    client: &NodeClient,
+    path: &str,
+    parameters: &[(&str, String)],
+) -> Result<NodeReply, CommandFailure> {
+    if parameters
+        .iter()
+        .any(|(name, value)| *name == "vector" && value.len() > ADDRESS_BYTES_MAX)
+    {
+        let lens = path
+            .strip_prefix("/v1/")
+            .filter(|lens| *lens != "query")
+            .map(|lens| ("lens", lens));
+        let named = parameters
+            .iter()
+            .map(|(name, value)| (*name, value.as_str()))
+            .chain(lens);
+        let form = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(named)
+            .finish();
+        let reply = client.post(
+            "/v1/query",
+            &[],
+            "application/x-www-form-urlencoded",
+            form.as_bytes(),
+        )?;
+        if reply.status != METHOD_NOT_ALLOWED {
+            return Ok(reply);
+        }
+    }
+    Ok(client.get_with_names(path, parameters)?)
+}
+
+/// Asks, and prints the answer: for programs as it came, for people as tables.
+pub(crate) fn ask<A: ReadableAnswer>(
+    client: &NodeClient,
+    path: &str,
+    parameters: &[(&str, String)],
+    keys: &Path,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let mut answer = reply(client, path, &mut parameters.to_vec())?.taken()?;
+    if console.is_json {
+        return Ok(console.json(&answer)?);
+    }
+    source_titles::SourceTitles::default().complete(client, &mut answer)?;
+    let answer: A = understood(answer)?;
+    let names = KeyFolder::new(keys, true).names();
+    Ok(answer.show(&mut ShowOptions::new(console, names))?)
+}
+
+#[cfg(test)]
+mod tests;
+
+#[cfg(test)]
+#[path = "../../tests/support/samples.rs"]
+mod samples;

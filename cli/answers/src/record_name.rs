@@ -1,0 +1,131 @@
+//! Records as people name them: by their whole ids, or by how these begin.
+
+use api_types::answer::{SearchAnswer, Terms};
+use model::RecordId;
+use stemedb_client::NodeClient;
+use stemedb_client::typed::understood;
+use terminal::failure::CommandFailure;
+use terminal::text::short;
+
+/// The least that names a record, in hex digits.
+const DIGITS_MIN: usize = 6;
+const DIGITS: usize = 64;
+
+/// A record that was named on the command line.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RecordName {
+    /// By its id.
+    Whole(RecordId),
+    /// By the first digits of it.
+    Begin(String),
+}
+
+impl RecordName {
+    /// Reads an id, or the beginning of one as tables show it: `2debd94e53…`.
+    ///
+    /// # Errors
+    ///
+    /// A phrase that says what would be accepted.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let digits = text.trim_end_matches('…');
+        let is_hex = digits
+            .bytes()
+            .all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
+        match RecordId::from_hex(digits) {
+            Some(id) => Ok(Self::Whole(id)),
+            None if is_hex && (DIGITS_MIN..DIGITS).contains(&digits.len()) => {
+                Ok(Self::Begin(digits.to_owned()))
+            }
+            None => Err(format!(
+                "expected {DIGITS} lower-case hex digits, or at least the first {DIGITS_MIN}"
+            )),
+        }
+    }
+
+    /// The whole id: that of the only claim whose id begins so.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Refused`] if there is none, or several.
+    pub fn id(&self, client: &NodeClient) -> Result<RecordId, CommandFailure> {
+        let begin = match self {
+            Self::Whole(id) => return Ok(*id),
+            Self::Begin(begin) => begin,
+        };
+        let asked = [("id", begin.clone()), ("lens", "none".to_owned())];
+        let found: SearchAnswer = understood(client.get("/v1/search", &asked)?.taken()?)?;
+        let ids: Vec<_> = found.result.hits.iter().map(|hit| &hit.claim).collect();
+        match ids.as_slice() {
+            [only] => RecordId::from_hex(only).ok_or_else(|| {
+                CommandFailure::Failed("the node's answer is not understood".to_owned())
+            }),
+            [] => Err(CommandFailure::Refused(format!(
+                "no claim that counts has an id that begins with {begin}"
+            ))),
+            several => {
+                let several: Vec<_> = several.iter().map(|id| short(id)).collect();
+                Err(CommandFailure::Refused(format!(
+                    "several claims have such an id: {}; type more of it",
+                    several.join(", ")
+                )))
+            }
+        }
+    }
+}
+
+/// The id of the only agent or source whose id begins so; `kind` says which. Any other text is
+/// left for the node to judge.
+///
+/// # Errors
+///
+/// [`CommandFailure::Refused`] if there is none, or several.
+pub fn whole_id(client: &NodeClient, kind: &str, text: &str) -> Result<String, CommandFailure> {
+    let Ok(RecordName::Begin(begin)) = RecordName::parse(text) else {
+        return Ok(text.to_owned());
+    };
+    let asked = [("by", kind), ("after", &begin), ("limit", "2")];
+    let asked = asked.map(|(name, value)| (name, value.to_owned()));
+    let Terms { terms, .. } = understood(client.get("/v1/terms", &asked)?.taken()?)?;
+    let ids = terms.iter().map(|term| term.name.as_str());
+    let ids: Vec<_> = ids.filter(|id| id.starts_with(&begin)).collect();
+    match ids.as_slice() {
+        [only] => Ok((*only).to_owned()),
+        [] => Err(CommandFailure::Refused(format!(
+            "no {kind} has an id that begins with {begin}: `stemedb show names {kind}s` shows them"
+        ))),
+        _ => Err(CommandFailure::Refused(format!(
+            "several {kind}s have an id that begins with {begin}; type more of it"
+        ))),
+    }
+}
+
+/// Completes the ids of agent and source among the parameters of a request.
+///
+/// # Errors
+///
+/// As [`whole_id`].
+pub fn complete_ids(
+    client: &NodeClient,
+    parameters: &mut [(&str, String)],
+) -> Result<(), CommandFailure> {
+    for (name, value) in parameters {
+        if matches!(*name, "agent" | "source") {
+            *value = whole_id(client, name, value)?;
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn an_id_may_be_cut() {
+    let whole = "ab".repeat(32);
+    assert_eq!(
+        RecordName::parse(&whole),
+        Ok(RecordName::Whole(RecordId([0xab; 32])))
+    );
+    let begin = Ok(RecordName::Begin("2debd94e53".to_owned()));
+    assert_eq!(RecordName::parse("2debd94e53…"), begin);
+    for wrong in ["2debd", "2DEBD94E", "xyzxyz", "", &format!("{whole}a")] {
+        assert!(RecordName::parse(wrong).is_err(), "{wrong}");
+    }
+}

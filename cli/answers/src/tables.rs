@@ -1,0 +1,544 @@
+//! Answers as tables that a person reads at a glance.
+//!
+//! A table with a row for each value has short ids. Elsewhere they are shortened for a person,
+//! unless there is room, and a program that reads a pipe gets them whole, like long texts.
+
+use super::decided::{ClaimPlace, difference, ruling, track_record};
+use super::labels::{labelled, listed, other_periods, with_stated_names, with_unit};
+use super::survey::counting;
+use crate::constraints::RuleRow;
+use api_types::answer::{
+    Abridged, Answer, Claim, ClaimObject, Conflict, Decimal, Excluded, Layered, Meta, MoreClaims,
+    NamedSource, Position, QueryAnswer, Unanswered, Votes,
+};
+use comfy_table::{Attribute, Cell, CellAlignment, Color, ColumnConstraint, Table};
+use intake::PERIOD_META_KEY;
+use model::Timestamp;
+use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use terminal::connection::INCOMPLETE;
+use terminal::console::{CommandConsole, TextTone, tell};
+use terminal::text::{
+    ago, bar, date, fraction, grouped, harmless, millionths, number, percent, short,
+};
+
+/// The most characters of a text that a person sees in a table.
+const TEXT_CHARS_MAX: usize = 160;
+/// How wide the bar of the whole is.
+const BAR_CELLS: u64 = 16;
+
+/// Prints answers.
+#[derive(Debug)]
+pub struct ShowOptions<'a, 'c> {
+    /// Where the tables go.
+    pub console: &'a mut CommandConsole<'c>,
+    /// What agents are called here.
+    pub(crate) names: BTreeMap<String, String>,
+    /// What the claims of the page rest on.
+    pub sources: BTreeMap<String, Arc<NamedSource>>,
+    /// What authors call themselves.
+    pub agents: BTreeMap<String, String>,
+    /// A row for each value, with short ids, rather than one for each claim.
+    pub is_by_value: bool,
+}
+
+/// What a node answers and a person reads.
+pub(crate) trait ReadableAnswer: DeserializeOwned {
+    /// Prints it.
+    fn show(&self, show: &mut ShowOptions<'_, '_>) -> io::Result<()>;
+}
+
+impl ReadableAnswer for QueryAnswer {
+    fn show(&self, show: &mut ShowOptions<'_, '_>) -> io::Result<()> {
+        let Self { result, meta } = self;
+        show.sources.clone_from(&meta.sources);
+        show.agents.clone_from(&meta.agents);
+        show.age(meta)?;
+        if result.answers.is_empty() && meta.damaged.is_empty() && meta.cursor.is_none() {
+            show.console.line("There are no claims on that.")?;
+            tell("Names must match exactly; `stemedb search WORDS` finds similar ones.");
+            return Ok(());
+        }
+        for (position, answer) in result.answers.iter().enumerate() {
+            if position > 0 {
+                show.console.line("")?;
+            }
+            let lens = answer.decided().and_then(|decided| decided.lens.as_ref());
+            show.heading(answer, lens.unwrap_or(&meta.lens))?;
+            let periods = other_periods(answer);
+            if periods.is_empty() || !counting(answer).is_empty() {
+                show.outcome(answer)?;
+            } else {
+                show.console.line("No claim is valid at that time.")?;
+            }
+            // A series has many other periods: they are only named here.
+            let is_folded = |one: &&Excluded| {
+                show.is_by_value
+                    && one.reason == "not_valid"
+                    && one.claim.meta.contains_key(PERIOD_META_KEY)
+            };
+            let excluded: Vec<_> = answer
+                .excluded()
+                .iter()
+                .filter(|it| !is_folded(it))
+                .collect();
+            show.excluded(excluded.into_iter())?;
+            if !periods.is_empty() {
+                let periods = listed(&periods);
+                show.console.line(format_args!(
+                    "There are claims for {periods}: choose with --valid-at, or see `stemedb show \
+                     table`."
+                ))?;
+            }
+        }
+        show.damaged(meta)?;
+        if let Some(cursor) = &meta.cursor {
+            let hint = format!("There may be more: --cursor {cursor}");
+            let hint = show.console.paint(TextTone::Dim, &hint);
+            show.console.line(format_args!("\n{hint}"))?;
+        }
+        Ok(())
+    }
+}
+
+/// Prints the warning for an answer that may be incomplete.
+pub fn warn_of_loss(console: &mut CommandConsole<'_>, is_marked: bool) -> io::Result<()> {
+    if !is_marked {
+        return Ok(());
+    }
+    console.line(console.paint(TextTone::Bad, INCOMPLETE))
+}
+
+impl<'a, 'c> ShowOptions<'a, 'c> {
+    /// The default options. `names` has the names of agents, by id.
+    pub fn new(console: &'a mut CommandConsole<'c>, names: BTreeMap<String, String>) -> Self {
+        Self {
+            console,
+            names,
+            sources: BTreeMap::new(),
+            agents: BTreeMap::new(),
+            is_by_value: false,
+        }
+    }
+}
+
+impl ShowOptions<'_, '_> {
+    /// Warnings if the answer may be incomplete, or its age is unknown.
+    pub(crate) fn age(&mut self, meta: &Meta) -> io::Result<()> {
+        warn_of_loss(self.console, meta.may_be_incomplete)?;
+        // The client has warned of a zone that is cut off.
+        if meta.freshness_ms.is_some() || meta.stale {
+            return Ok(());
+        }
+        let warning = "This may be stale: the nodes that answered have been away, and no other \
+            owner could be reached.";
+        let warning = self.console.paint(TextTone::Warning, warning);
+        self.console.line(warning)
+    }
+
+    /// The questions that are not answered, or not from all that is said on them.
+    pub(crate) fn damaged(&mut self, meta: &Meta) -> io::Result<()> {
+        for Abridged {
+            subject,
+            predicate,
+            claims_left_out,
+        } in &meta.abridged
+        {
+            let warning = format!(
+                "{}  {}  is answered from its newest claims; {} older ones are too many to count",
+                harmless(subject),
+                harmless(predicate),
+                grouped(*claims_left_out)
+            );
+            let warning = self.console.paint(TextTone::Warning, &warning);
+            self.console.line(warning)?;
+        }
+        for more in &meta.more_claims {
+            let warning = self.console.paint(TextTone::Warning, &more_claims(more));
+            self.console.line(warning)?;
+        }
+        for Unanswered {
+            subject,
+            predicate,
+            position,
+        } in &meta.damaged
+        {
+            let warning = format!(
+                "{}  {}  not answered: a claim is damaged on the node's disk at {position}; send \
+                 it again to repair it",
+                harmless(subject),
+                harmless(predicate)
+            );
+            let warning = self.console.paint(TextTone::Bad, &warning);
+            self.console.line(warning)?;
+        }
+        Ok(())
+    }
+
+    fn heading(&mut self, answer: &Answer, lens: &str) -> io::Result<()> {
+        let (subject, predicate) = answer.question();
+        let question = format!("{}  {}", harmless(subject), harmless(predicate));
+        let question = self.console.paint(TextTone::Strong, &question);
+        let lens = self.console.paint(TextTone::Dim, &format!("by {lens}"));
+        self.console.line(format_args!("{question}  {lens}"))
+    }
+
+    fn outcome(&mut self, answer: &Answer) -> io::Result<()> {
+        match answer {
+            Answer::Decision(decided) => self.decided(decided),
+            Answer::Candidates(all) => {
+                self.claims(all.candidates.iter().map(|claim| (claim, None)))
+            }
+            Answer::Conflict(contested) => {
+                self.conflict(&contested.conflict)?;
+                let Some(decision) = &contested.decision else {
+                    return Ok(());
+                };
+                self.console
+                    .line(ruling(decision, "", |agent| self.agent(agent)))
+            }
+            Answer::Constraints(ruled) => {
+                self.rules(&Vec::from_iter(ruled.constraints.iter().map(RuleRow::of)))
+            }
+            Answer::Layers(layered) => self.layers(layered),
+        }
+    }
+
+    /// A row a claim; the one that won is marked, and those that stand beside it or support it.
+    /// Trust and votes are shown where they tell some claims from others.
+    pub(crate) fn claims<'a>(
+        &mut self,
+        claims: impl Iterator<Item = (&'a Claim, Option<ClaimPlace>)>,
+    ) -> io::Result<()> {
+        let claims: Vec<_> = claims.collect();
+        let header = [
+            "", "Value", "Weight", "Trust", "Votes", "Who", "Right in", "Tier", "When", "Claim",
+        ];
+        let mut table = self.console.table(&header);
+        for (claim, place) in &claims {
+            let weight = match claim.weight {
+                Some(weight) => fraction(millionths(weight.get())),
+                None => format!("({})", fraction(millionths(claim.confidence.get()))),
+            };
+            let trust = claim.trust.map(|trust| fraction(millionths(trust.get())));
+            let votes = |votes: &Votes| format!("{:+} of {}", votes.weight.get(), votes.voters);
+            let cells = [
+                Cell::new(place.map_or("", ClaimPlace::mark)),
+                Cell::new(self.claimed(claim)).set_alignment(alignment(&claim.object)),
+                Cell::new(weight).set_alignment(CellAlignment::Right),
+                Cell::new(trust.unwrap_or_default()).set_alignment(CellAlignment::Right),
+                Cell::new(claim.votes.as_ref().map_or_else(String::new, votes))
+                    .set_alignment(CellAlignment::Right),
+                Cell::new(self.who(claim)),
+                Cell::new(track_record(claim).unwrap_or_default()),
+                Cell::new(tier(claim)),
+                Cell::new(self.when(claim)),
+                Cell::new(self.id(&claim.id)),
+            ];
+            let strong = |cell: Cell| cell.add_attribute(Attribute::Bold).fg(Color::Green);
+            let stands = place.is_some_and(|place| place != ClaimPlace::Opposing);
+            table.add_row(cells.map(|cell| if stands { strong(cell) } else { cell }));
+        }
+        let trust = claims.first().map(|(claim, _)| claim.trust);
+        show_column(
+            &mut table,
+            "Trust",
+            claims.iter().any(|(claim, _)| Some(claim.trust) != trust),
+        );
+        show_column(
+            &mut table,
+            "Votes",
+            claims.iter().any(|(claim, _)| claim.votes.is_some()),
+        );
+        let has_records = claims
+            .iter()
+            .any(|(claim, _)| track_record(claim).is_some());
+        show_column(&mut table, "Right in", has_records);
+        self.console.line(table.trim_fmt())
+    }
+
+    /// A row a value, with its share drawn.
+    fn conflict(&mut self, conflict: &Conflict) -> io::Result<()> {
+        let mut table = self
+            .console
+            .table(&["Value", "Share", "", "Who", "Tier", "When"]);
+        for position in &conflict.values {
+            table.add_row(self.position(position));
+        }
+        if !conflict.values.is_empty() {
+            self.console.line(table.trim_fmt())?;
+        }
+        self.verdict(conflict)
+    }
+
+    fn position(&self, position: &Position) -> Vec<Cell> {
+        let each = |show: &dyn Fn(&Claim) -> String| {
+            position
+                .claims
+                .iter()
+                .map(show)
+                .collect::<Vec<_>>()
+                .join("\n")
+        };
+        let share = position.share.map(|share| millionths(share.get()));
+        vec![
+            Cell::new(self.with_variants(
+                &position.object,
+                &position.variants,
+                &Vec::from_iter(&position.claims),
+            ))
+            .set_alignment(alignment(&position.object)),
+            Cell::new(share.map_or_else(|| "-".to_owned(), percent))
+                .set_alignment(CellAlignment::Right),
+            Cell::new(share.map_or_else(String::new, |share| bar(share, BAR_CELLS)))
+                .fg(Color::Cyan),
+            Cell::new(each(&|claim| self.who(claim))),
+            Cell::new(each(&tier)),
+            Cell::new(each(&|claim| self.when(claim))),
+        ]
+    }
+
+    fn verdict(&mut self, conflict: &Conflict) -> io::Result<()> {
+        let tone = match &*conflict.verdict {
+            "unanimous" => TextTone::Good,
+            "agreed" => TextTone::Warning,
+            "contested" => TextTone::Bad,
+            _ => TextTone::Dim,
+        };
+        let verdict = self.console.paint(tone, &conflict.verdict);
+        let score = match conflict.score.map(Decimal::get) {
+            Some(score) => format!("conflict score {score:.3}"),
+            None => "no conflict score, since nothing has any weight".to_owned(),
+        };
+        let scale = self.console.paint(
+            TextTone::Dim,
+            "(0: all say the same; 1: each says something else)",
+        );
+        self.console
+            .line(format_args!("{verdict}, {score} {scale}"))?;
+        match &conflict.kind {
+            Some(kind) => self
+                .console
+                .line(format_args!("Kind: {}.", difference(kind))),
+            None => Ok(()),
+        }
+    }
+
+    fn layers(&mut self, layered: &Layered) -> io::Result<()> {
+        let mut table =
+            self.console
+                .table(&["", "Tier", "Value", "Who", "When", "Inside the tier"]);
+        for tier in &layered.tiers {
+            let place = tier_place(&tier.winner, layered);
+            let won = place == ClaimPlace::Winner;
+            let cells = [
+                Cell::new(place.mark()),
+                Cell::new(&tier.tier),
+                Cell::new(self.values(&tier.winner, &tier.beside))
+                    .set_alignment(alignment(&tier.winner.object)),
+                Cell::new(self.who(&tier.winner)),
+                Cell::new(self.when(&tier.winner)),
+                Cell::new(match tier.conflict.score.map(Decimal::get) {
+                    Some(score) => format!("{}, {score:.3}", tier.conflict.verdict),
+                    None => tier.conflict.verdict.to_string(),
+                }),
+            ];
+            let strong = |cell: Cell| cell.add_attribute(Attribute::Bold).fg(Color::Green);
+            table.add_row(cells.map(|cell| if won { strong(cell) } else { cell }));
+        }
+        self.console.line(table.trim_fmt())?;
+        if let Some(strongest) = layered.tiers.first() {
+            self.sentence(&format!("{}: {}", strongest.tier, strongest.explanation))?;
+        }
+        self.console.line("Between the tiers:")?;
+        self.verdict(&layered.cross_tier)
+    }
+
+    pub(crate) fn excluded<'a>(
+        &mut self,
+        excluded: impl ExactSizeIterator<Item = &'a Excluded>,
+    ) -> io::Result<()> {
+        if excluded.len() == 0 {
+            return Ok(());
+        }
+        let mut table = self
+            .console
+            .table(&["Excluded", "Who", "When", "Claim", "Why"]);
+        for Excluded {
+            explanation, claim, ..
+        } in excluded
+        {
+            table.add_row(
+                [
+                    Cell::new(self.claimed(claim)),
+                    Cell::new(self.who(claim)),
+                    Cell::new(self.when(claim)),
+                    Cell::new(self.id(&claim.id)),
+                    Cell::new(self.explanation(explanation)),
+                ]
+                .map(|cell| cell.add_attribute(Attribute::Dim)),
+            );
+        }
+        self.console.line(table.trim_fmt())
+    }
+
+    pub(crate) fn sentence(&mut self, text: &str) -> io::Result<()> {
+        self.console.line(self.explanation(text))
+    }
+
+    /// A sentence of the node, with ids as this reader gets them.
+    pub fn explanation(&self, text: &str) -> String {
+        let word = |word: &str| {
+            let id = word.trim_end_matches([',', '.']);
+            let is_id = id.len() == 64 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+            if is_id {
+                self.id(id) + word.trim_start_matches(id)
+            } else {
+                word.to_owned()
+            }
+        };
+        harmless(text)
+            .split(' ')
+            .map(word)
+            .collect::<Vec<_>>()
+            .join(" ")
+    }
+
+    /// The value of a claim with its unit and its period.
+    pub fn claimed(&self, claim: &Claim) -> String {
+        labelled(self.value(&claim.object), Some(claim))
+    }
+
+    /// The value of a claim with its unit.
+    pub fn measured(&self, claim: &Claim) -> String {
+        with_unit(self.value(&claim.object), Some(claim))
+    }
+
+    pub(crate) fn value(&self, object: &ClaimObject) -> String {
+        let text = match object {
+            ClaimObject::Number(literal) => return number(&literal.to_string()),
+            ClaimObject::Boolean(boolean) => return boolean.to_string(),
+            ClaimObject::Text(text) => harmless(text),
+            ClaimObject::Unknown { .. } => harmless(&object.to_string()),
+            ClaimObject::Reference(subject) => format!("→ {}", harmless(subject)),
+        };
+        if self.console.for_person && text.chars().count() > TEXT_CHARS_MAX {
+            return text.chars().take(TEXT_CHARS_MAX).chain(['…']).collect();
+        }
+        text
+    }
+
+    /// The values that stand in a tier, one a line.
+    fn values(&self, winner: &Claim, beside: &[Claim]) -> String {
+        let claims = [winner].into_iter().chain(beside);
+        let values: Vec<_> = claims.map(|claim| self.claimed(claim)).collect();
+        values.join("\n")
+    }
+
+    /// The authors, by their names here. Strangers go by the source that they give, or by what they
+    /// call themselves, with their keys: others may say the same.
+    pub fn who(&self, claim: &Claim) -> String {
+        with_stated_names(self.authors(claim), claim)
+    }
+
+    fn authors(&self, claim: &Claim) -> String {
+        let source = claim.source_hash.as_ref();
+        if let Some(source) = source.and_then(|id| self.sources.get(id))
+            && let [author] = claim.authors.as_slice()
+        {
+            let Some(name) = self.names.get(author) else {
+                return format!("{} ({})", harmless(&source.title), short(author));
+            };
+            // The title of an edition, such as "Atlas 2" by "Atlas", says more than the name.
+            if source.title.starts_with(&format!("{name} ")) {
+                return harmless(&source.title);
+            }
+        }
+        let names: Vec<_> = claim.authors.iter().map(|id| self.agent(id)).collect();
+        names.join(", ")
+    }
+
+    /// An agent by its name here, else by what it calls itself, with its key.
+    pub(crate) fn agent(&self, agent: &str) -> String {
+        match (self.names.get(agent), self.agents.get(agent)) {
+            (Some(name), _) => harmless(name),
+            (None, Some(name)) => format!("{} ({})", harmless(name), short(agent)),
+            (None, None) => self.id(agent),
+        }
+    }
+
+    /// When a claim was made, as a person reads it.
+    pub fn when(&self, claim: &Claim) -> String {
+        Timestamp::from_ms(claim.timestamp).map_or_else(String::new, |time| {
+            format!("{} ({})", date(time), ago(time, self.console.now))
+        })
+    }
+
+    pub(crate) fn id(&self, id: &str) -> String {
+        match self.is_by_value {
+            true => short(id),
+            false => self.console.id(id),
+        }
+    }
+}
+
+/// How a claim that holds in its tier stands to the winner of all tiers.
+pub(crate) fn tier_place(claim: &Claim, layered: &Layered) -> ClaimPlace {
+    match &layered.winner {
+        Some(winner) if winner.id == claim.id => ClaimPlace::Winner,
+        Some(winner) if agree(&layered.cross_tier, winner, claim) => ClaimPlace::Supporting,
+        Some(_) | None => ClaimPlace::Opposing,
+    }
+}
+
+/// Whether two claims state the same, be it in other spellings.
+fn agree(conflict: &Conflict, one: &Claim, other: &Claim) -> bool {
+    let has_both = |position: &Position| {
+        let has =
+            |object: &ClaimObject| position.object == *object || position.variants.contains(object);
+        has(&one.object) && has(&other.object)
+    };
+    one.object == other.object || conflict.values.iter().any(has_both)
+}
+
+/// The tier that counts, and the one that is claimed if that is another.
+pub(crate) fn tier(claim: &Claim) -> String {
+    let tier = &claim.effective_tier;
+    match claim.source_class.as_ref().filter(|class| *class != tier) {
+        Some(class) => format!("{tier} (claims {class})"),
+        None => tier.to_string(),
+    }
+}
+
+/// The warning for an answer that lists only a part of its claims.
+pub(crate) fn more_claims(more: &MoreClaims) -> String {
+    format!(
+        "{}  {}  has more claims than are listed: a query with --claims-from {} continues",
+        harmless(&more.subject),
+        harmless(&more.predicate),
+        more.claims_from
+    )
+}
+
+/// Hides a column unless there is something to see in it.
+pub fn show_column(table: &mut Table, name: &str, is_shown: bool) {
+    let position = table
+        .header()
+        .and_then(|header| header.cell_iter().position(|cell| cell.content() == name));
+    let column = position
+        .filter(|_| !is_shown)
+        .and_then(|position| table.column_mut(position));
+    if let Some(column) = column {
+        column.set_constraint(ColumnConstraint::Hidden);
+    }
+}
+
+/// How a value is aligned in its cell.
+pub fn alignment(object: &ClaimObject) -> CellAlignment {
+    match object.number() {
+        Some(_) => CellAlignment::Right,
+        None => CellAlignment::Left,
+    }
+}

@@ -1,0 +1,118 @@
+//! What a lens decided, as a table with a row for each value.
+
+use super::decided::{
+    ClaimPlace, ValueLine, certainty, deciding_tier, placed, tally, track_record, value_lines,
+};
+use super::labels::labelled;
+use super::tables::{ShowOptions, alignment, show_column, tier};
+use api_types::answer::{Claim, ClaimObject, Decided, Decimal};
+use comfy_table::{Attribute, Cell, CellAlignment, Color};
+use std::io;
+use terminal::text::{fraction, grouped, millionths, percent};
+
+/// The most sources that a row names.
+const NAMED_MAX: usize = 5;
+/// The most variants of a value that a row shows.
+const VARIANTS_MAX: usize = 4;
+
+impl ShowOptions<'_, '_> {
+    /// The table, why the winner won, and how sure that is.
+    pub(crate) fn decided(&mut self, decided: &Decided) -> io::Result<()> {
+        match self.is_by_value {
+            true => self.value_table(&value_lines(decided))?,
+            false => self.claims(placed(decided).map(|(claim, place)| (claim, Some(place))))?,
+        }
+        self.sentence(&decided.explanation)?;
+        let remarks = self.remarks(decided);
+        remarks.iter().try_for_each(|line| self.console.line(line))
+    }
+
+    /// What is said of an answer besides why it won, a sentence each.
+    pub fn remarks(&self, decided: &Decided) -> Vec<String> {
+        let certainty = certainty(decided, |agent| self.agent(agent));
+        let remarks = tally(decided).into_iter().chain(certainty);
+        remarks.chain(deciding_tier(decided)).collect()
+    }
+
+    /// Tier, time and id are those of the strongest claim of a value.
+    fn value_table(&mut self, lines: &[ValueLine<'_>]) -> io::Result<()> {
+        let header = [
+            "", "Value", "Share", "Weight", "Who", "Tier", "When", "Claim",
+        ];
+        let mut table = self.console.table(&header);
+        for line in lines {
+            let best = line.claims.first().copied();
+            let figure = |figure: Option<Decimal>, print: fn(u64) -> String| {
+                let text =
+                    figure.map_or_else(String::new, |figure| print(millionths(figure.get())));
+                Cell::new(text).set_alignment(CellAlignment::Right)
+            };
+            let cells = [
+                Cell::new(line.place.mark()),
+                Cell::new(self.with_variants(line.object, line.variants, &line.claims))
+                    .set_alignment(alignment(line.object)),
+                figure(line.share, percent),
+                figure(line.weight, fraction),
+                Cell::new(self.sources_of(&line.claims, line.sources)),
+                Cell::new(best.map_or_else(String::new, tier)),
+                Cell::new(best.map_or_else(String::new, |claim| self.when(claim))),
+                Cell::new(best.map_or_else(String::new, |claim| self.id(&claim.id))),
+            ];
+            let strong = |cell: Cell| cell.add_attribute(Attribute::Bold).fg(Color::Green);
+            let holds = line.place != ClaimPlace::Opposing;
+            table.add_row(cells.map(|cell| if holds { strong(cell) } else { cell }));
+        }
+        let has_shares = lines.iter().any(|line| line.share.is_some());
+        let has_weights = lines.iter().any(|line| line.weight.is_some());
+        show_column(&mut table, "Share", has_shares);
+        show_column(&mut table, "Weight", has_weights && !has_shares);
+        self.console.line(table.trim_fmt())
+    }
+
+    /// A value, and below it the other spellings and near numbers that count as it.
+    pub(crate) fn with_variants(
+        &self,
+        object: &ClaimObject,
+        variants: &[ClaimObject],
+        claims: &[&Claim],
+    ) -> String {
+        self.spellings(object, variants, claims, labelled)
+    }
+
+    /// The same, where `label` adds to each what its claim says about it.
+    pub(crate) fn spellings(
+        &self,
+        object: &ClaimObject,
+        variants: &[ClaimObject],
+        claims: &[&Claim],
+        label: fn(String, Option<&Claim>) -> String,
+    ) -> String {
+        let value = |object: &ClaimObject| {
+            let stating = claims.iter().find(|claim| claim.object == *object);
+            label(self.value(object), stating.or(claims.first()).copied())
+        };
+        let shown = variants.iter().take(VARIANTS_MAX);
+        let shown = shown.map(|variant| format!("also {}", value(variant)));
+        let lines = std::iter::once(value(object))
+            .chain(shown)
+            .chain(more(variants.len().saturating_sub(VARIANTS_MAX)));
+        lines.collect::<Vec<_>>().join("\n")
+    }
+
+    /// The first who state a value, each with its record where that was learned, and how many more
+    /// of `sources` do.
+    pub(crate) fn sources_of(&self, claims: &[&Claim], sources: usize) -> String {
+        let name = |claim: &&Claim| match track_record(claim) {
+            Some(record) => format!("{} (right in {record})", self.who(claim)),
+            None => self.who(claim),
+        };
+        let names: Vec<_> = claims.iter().take(NAMED_MAX).map(name).collect();
+        let unnamed = sources.max(claims.len()) - names.len();
+        let names = [names.join(", ")].into_iter().chain(more(unnamed));
+        names.collect::<Vec<_>>().join(" ").trim_start().to_owned()
+    }
+}
+
+fn more(count: usize) -> Option<String> {
+    (count > 0).then(|| format!("and {} more", grouped(count as u64)))
+}

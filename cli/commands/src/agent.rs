@@ -1,0 +1,455 @@
+//! `stemedb agent curator`, `stemedb agent tier` and `stemedb agent`: make and show the rulings on
+//! which agents count, how much, and since when.
+//!
+//! An agent is named by its id, by a file with its key, or by the name of its key in the key
+//! folder.
+
+use api_types::admin::{CurrentAuthorities, DatedRuling};
+use api_types::request::{RulingKind, RulingRequest};
+use comfy_table::ColumnConstraint;
+use host::text_input::composed;
+use model::record::SourceClass;
+use model::{AgentId, Stamp};
+use signing::key_folder::{KeyFolder, NamedKey};
+use signing::options::source_class;
+use std::collections::BTreeMap;
+use std::path::Path;
+use stemedb_client::NodeClient;
+use stemedb_client::typed::{post, understood};
+use terminal::console::{CommandConsole, TextTone};
+use terminal::failure::CommandFailure;
+use terminal::text::harmless;
+use terminal::time_flags;
+
+const PATH: &str = "/v1/admin/authorities";
+
+/// Commands for curators.
+#[derive(Clone, Debug, clap::Subcommand)]
+pub enum CuratorCommand {
+    /// Makes an agent a curator, of all subjects or of some, from now on
+    Add(CuratorAppointment),
+    /// Ends an agent's role as curator; its earlier actions keep their effect as of their time
+    Remove(AgentArgument),
+    /// Lists the curators
+    List(HistoryArguments),
+}
+
+/// Commands for tiers.
+#[derive(Clone, Debug, clap::Subcommand)]
+pub enum TierCommand {
+    /// Grants an agent a tier, the strongest that its claims may have from now on
+    #[command(name = "set", alias = "grant")]
+    Grant(TierGrant),
+    /// Revokes an agent's tier
+    ///
+    /// Its claims are then treated like those of any agent without one: see `cluster config set
+    /// --tiers-open`.
+    #[command(name = "remove", alias = "revoke")]
+    Revoke(AgentArgument),
+    /// Lists the agents with their granted tiers
+    List(HistoryArguments),
+}
+
+/// Commands for agents.
+#[derive(Clone, Debug, clap::Subcommand)]
+pub enum AgentCommand {
+    /// Admits an agent
+    ///
+    /// Its records then count even after `cluster config set --agents-open false`.
+    #[command(name = "add", alias = "admit")]
+    Admit(AgentArgument),
+    /// Revokes an agent's admission
+    #[command(name = "remove", alias = "expel")]
+    Expel(AgentArgument),
+    /// Blocks an agent whose key leaked
+    ///
+    /// Its records from now on, or since --since, do not count. Answers as of an earlier time do
+    /// not change.
+    Block(BlockedAgent),
+    /// Lifts the block on an agent
+    Unblock(AgentArgument),
+    /// Lists the admitted and the blocked agents
+    List(HistoryArguments),
+}
+
+/// An agent, and since when it is blocked.
+#[derive(Clone, Debug, clap::Args)]
+pub struct BlockedAgent {
+    /// The agent.
+    #[command(flatten)]
+    pub agent: AgentArgument,
+    /// Records that nodes accepted after this time do not count, like 2027-01-15T12:00:00Z
+    /// [default: now]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
+    pub since: Option<String>,
+}
+
+/// An agent.
+#[derive(Clone, Debug, clap::Args)]
+pub struct AgentArgument {
+    /// The agent's id, the file with its key, or the name of its key in the key folder
+    #[arg(value_name = "KEY-OR-AGENT")]
+    pub agent: String,
+}
+
+/// An agent and its subjects.
+#[derive(Clone, Debug, clap::Args)]
+pub struct CuratorAppointment {
+    /// The agent.
+    #[command(flatten)]
+    pub agent: AgentArgument,
+    /// Only for this subject and all below it, like hr://team-a; repeatable, and replaces the
+    /// curator's earlier prefixes [default: all subjects]
+    #[arg(long = "prefix", value_name = "PREFIX")]
+    pub prefixes: Vec<String>,
+}
+
+/// An agent and its tier.
+#[derive(Clone, Debug, clap::Args)]
+pub struct TierGrant {
+    /// The agent.
+    #[command(flatten)]
+    pub agent: AgentArgument,
+    /// regulatory, clinical, observational, expert, community or anecdotal, from the strongest to
+    /// the weakest
+    #[arg(value_name = "TIER", value_parser = source_class)]
+    pub tier: SourceClass,
+}
+
+/// The rulings to show.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct HistoryArguments {
+    /// Includes past rulings, also revoked ones
+    #[arg(long)]
+    pub history: bool,
+}
+
+impl CuratorCommand {
+    /// Does it, on the admin listener of any node.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if there is no such key, the node refuses, the control plane has no
+    /// leader, or the node does not answer.
+    pub fn run(
+        &self,
+        admin: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let keys = KeyFolder::new(keys, true);
+        let (request, is) = match self {
+            Self::Add(CuratorAppointment { agent, prefixes }) => {
+                let mut request = agent.ruling(RulingKind::Appoint, &keys)?;
+                let mut is = "is a curator".to_owned();
+                if !prefixes.is_empty() {
+                    let prefixes: Vec<_> = prefixes.iter().map(|text| composed(text)).collect();
+                    is = format!("{is} of {}", harmless(&prefixes.join(", ")));
+                    request.prefixes = Some(prefixes);
+                }
+                (request, is)
+            }
+            Self::Remove(agent) => (
+                agent.ruling(RulingKind::Dismiss, &keys)?,
+                "is not a curator".to_owned(),
+            ),
+            Self::List(shown) => {
+                let rulings = ShownRulings(&["appoint", "dismiss"], |all| all.curators);
+                return shown.list(admin, &rulings, &keys, console);
+            }
+        };
+        rule(admin, &request, &is, console)
+    }
+}
+
+impl AgentCommand {
+    /// Does it, on the admin listener of any node.
+    ///
+    /// # Errors
+    ///
+    /// As [`CuratorCommand::run`].
+    pub fn run(
+        &self,
+        admin: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let keys = KeyFolder::new(keys, true);
+        let (ruling, agent, is) = match self {
+            Self::Admit(agent) => (RulingKind::Admit, agent, "is admitted"),
+            Self::Expel(agent) => (RulingKind::Expel, agent, "is not admitted"),
+            Self::Unblock(agent) => (RulingKind::Unblock, agent, "is not blocked"),
+            Self::Block(BlockedAgent { agent, since }) => {
+                let mut request = agent.ruling(RulingKind::Block, &keys)?;
+                request.since.clone_from(since);
+                return rule(admin, &request, "is blocked", console);
+            }
+            Self::List(shown) => {
+                let words = [
+                    "admit",
+                    "expel",
+                    "block",
+                    "unblock",
+                    "open_agents",
+                    "close_agents",
+                ];
+                let rulings = ShownRulings(&words, |all| all.agents);
+                return shown.list(admin, &rulings, &keys, console);
+            }
+        };
+        rule(admin, &agent.ruling(ruling, &keys)?, is, console)
+    }
+}
+
+impl TierCommand {
+    /// Does it, on the admin listener of any node.
+    ///
+    /// # Errors
+    ///
+    /// As [`CuratorCommand::run`].
+    pub fn run(
+        &self,
+        admin: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let keys = KeyFolder::new(keys, true);
+        match self {
+            Self::Grant(TierGrant { agent, tier }) => {
+                let mut request = agent.ruling(RulingKind::Grant, &keys)?;
+                request.tier = Some(tier.as_str().to_owned());
+                let is = format!("is granted {}", tier.as_str());
+                rule(admin, &request, &is, console)
+            }
+            Self::Revoke(agent) => {
+                let request = agent.ruling(RulingKind::Revoke, &keys)?;
+                rule(admin, &request, "is granted no tier", console)
+            }
+            Self::List(shown) => {
+                let words = ["grant", "revoke", "open_tiers", "close_tiers"];
+                let rulings = ShownRulings(&words, |all| all.tiers);
+                shown.list(admin, &rulings, &keys, console)
+            }
+        }
+    }
+}
+
+impl AgentArgument {
+    fn ruling(&self, kind: RulingKind, keys: &KeyFolder) -> Result<RulingRequest, CommandFailure> {
+        Ok(RulingRequest::new(kind, self.id(keys)?))
+    }
+
+    /// The id of the agent that the argument names.
+    fn id(&self, keys: &KeyFolder) -> Result<AgentId, CommandFailure> {
+        if let Some(agent) = AgentId::from_hex(&self.agent) {
+            return Ok(agent);
+        }
+        let path = Path::new(&self.agent);
+        if path.is_file() {
+            return Ok(NamedKey::read(path)?.agent_id());
+        }
+        let named: Vec<_> = keys
+            .names()
+            .into_iter()
+            .filter(|(_, name)| *name == self.agent)
+            .collect();
+        match named.as_slice() {
+            [(agent, _)] => AgentId::from_hex(agent)
+                .ok_or_else(|| CommandFailure::Failed(format!("{agent} is not an agent"))),
+            [] => Err(CommandFailure::Usage(format!(
+                "{:?} is not an agent: give its id, 64 lower-case hex digits, a file with its key, \
+                 or the name of a key in the key folder",
+                self.agent
+            ))),
+            _ => Err(CommandFailure::Usage(format!(
+                "several keys in the key folder are called {:?}: give the agent's id",
+                self.agent
+            ))),
+        }
+    }
+}
+
+/// Sends a ruling, and prints what the agent `is` since then.
+fn rule(
+    admin: &NodeClient,
+    request: &RulingRequest,
+    is: &str,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let answer = post(admin, PATH, request)?;
+    if console.is_json {
+        return Ok(console.json(&answer)?);
+    }
+    let since = start(&understood(answer)?).map(moment);
+    let since = since.map_or_else(String::new, |since| format!(" since {since}"));
+    Ok(console.line(format_args!("{} {is}{since}", request.agent_id))?)
+}
+
+/// The words of some rulings, and where those are that hold now.
+struct ShownRulings<'a>(&'a [&'a str], fn(CurrentAuthorities) -> Vec<DatedRuling>);
+
+impl HistoryArguments {
+    /// Shows some of the rulings, or for a program all that the node says.
+    fn list(
+        self,
+        admin: &NodeClient,
+        ShownRulings(words, present): &ShownRulings<'_>,
+        keys: &KeyFolder,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let answer = admin.get(PATH, &[])?.taken()?;
+        if console.is_json {
+            return Ok(console.json(&answer)?);
+        }
+        let mut answer: CurrentAuthorities = understood(answer)?;
+        let rulings = if self.history {
+            answer
+                .history
+                .retain(|ruled| words.contains(&ruled.ruling.as_str()));
+            answer.history
+        } else {
+            present(answer)
+        };
+        Ok(print(&rulings, &keys.names(), console)?)
+    }
+}
+
+fn print(
+    rulings: &[DatedRuling],
+    names: &BTreeMap<String, String>,
+    console: &mut CommandConsole<'_>,
+) -> std::io::Result<()> {
+    if rulings.is_empty() {
+        return console.line(console.paint(TextTone::Dim, "nobody"));
+    }
+    let mut table = console.table(&["Agent", "Name", "Is", "Since"]);
+    for ruled in rulings {
+        let agent = ruled.agent_id.as_deref().unwrap_or("all others");
+        let name = names.get(agent).map_or("", String::as_str);
+        let since = start(ruled).map(moment).unwrap_or_default();
+        let is = match ruled.prefixes.as_slice() {
+            [] => effect(ruled).to_owned(),
+            prefixes => format!("{} of {}", effect(ruled), prefixes.join(", ")),
+        };
+        table.add_row([
+            harmless(agent),
+            harmless(name),
+            harmless(&is),
+            harmless(&since),
+        ]);
+    }
+    // An id is there to be copied.
+    if let Some(agents) = table.column_mut(0) {
+        agents.set_constraint(ColumnConstraint::ContentWidth);
+    }
+    console.line(table.trim_fmt())
+}
+
+/// The time from which the ruling holds.
+fn start(ruled: &DatedRuling) -> Option<&str> {
+    ruled.blocked_after.as_deref().or(ruled.since.as_deref())
+}
+
+/// What is so since it was ruled.
+fn effect(ruled: &DatedRuling) -> &str {
+    match (ruled.ruling.as_str(), &ruled.tier) {
+        ("appoint", _) => "curator",
+        ("dismiss", _) => "no curator",
+        ("revoke", _) => "granted no tier",
+        ("open_tiers", _) => "as they claim",
+        ("close_tiers", _) => "anecdotal",
+        ("admit", _) => "admitted",
+        ("expel", _) => "not admitted",
+        ("block", _) => "blocked",
+        ("unblock", _) => "not blocked",
+        ("open_agents", _) => "count",
+        ("close_agents", _) => "do not count",
+        (_, Some(tier)) => tier,
+        (other, None) => other,
+    }
+}
+
+/// A stamp as people read times; one that is none as it is.
+fn moment(stamp: &str) -> String {
+    let seconds = stamp
+        .parse()
+        .ok()
+        .and_then(|stamp: Stamp| i64::try_from(stamp.ms() / 1000).ok());
+    let moment = seconds.and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
+    moment.map_or_else(|| stamp.to_owned(), |moment| moment.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::status::tests::shown;
+    use expect_test::expect_file;
+    use serde_json::json;
+
+    const AGENT: &str = "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29";
+
+    #[test]
+    fn rulings_are_shown_with_the_names_of_agents_and_when_they_began_to_count() {
+        let ruled = |ruling: &str, agent: bool, tier: Option<&str>| {
+            let agent = agent.then_some(AGENT);
+            understood::<DatedRuling>(json!({
+                "since": "1785000000123.4",
+                "ruling": ruling,
+                "agent_id": agent,
+                "tier": tier,
+            }))
+            .unwrap()
+        };
+        let rulings = [
+            ruled("appoint", true, None),
+            ruled("dismiss", true, None),
+            ruled("grant", true, Some("clinical")),
+            ruled("revoke", true, None),
+            ruled("close_tiers", false, None),
+            ruled("open_tiers", false, None),
+        ];
+        let names = BTreeMap::from([(AGENT.to_owned(), "the\nagency".to_owned())]);
+        expect_file!["snapshots/rulings.txt"].assert_eq(
+            &shown(|console| print(&rulings, &names, console))
+                .replace("\n ", "\n")
+                .replacen(' ', "", 1),
+        );
+        assert_eq!(shown(|console| print(&[], &names, console)), "nobody\n");
+    }
+
+    #[test]
+    fn an_agent_is_named_by_id_key_or_name() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut keys = KeyFolder::new(folder.path(), false);
+        let key = keys.key_of("the agency").unwrap().agent_id();
+        let id = |agent: &str| {
+            AgentArgument {
+                agent: agent.to_owned(),
+            }
+            .id(&keys)
+        };
+        assert_eq!(id(AGENT).unwrap().to_string(), AGENT);
+        assert_eq!(id("the agency").unwrap(), key);
+        let own = folder.path().join("own.key");
+        NamedKey::generate("the agency")
+            .unwrap()
+            .write(&own)
+            .unwrap();
+        assert_eq!(
+            id(own.to_str().unwrap()).unwrap(),
+            NamedKey::read(&own).unwrap().agent_id()
+        );
+        assert!(
+            id("the agency")
+                .unwrap_err()
+                .to_string()
+                .contains("several keys")
+        );
+        assert!(
+            id("nobody")
+                .unwrap_err()
+                .to_string()
+                .contains("64 lower-case hex digits")
+        );
+    }
+}

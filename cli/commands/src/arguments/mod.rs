@@ -1,0 +1,314 @@
+//! Every command with its summary, as a tree. `help` adds groups and examples, and `former` has the
+//! names of earlier releases.
+
+pub(crate) mod former;
+
+use crate::agent::{AgentCommand, CuratorCommand, TierCommand};
+use crate::alias::AliasArguments;
+use crate::arguments::former::FormerCommand;
+use crate::assert::AssertCommand;
+use crate::backup::BackupCommand;
+use crate::cluster::audit::AuditCommand;
+use crate::cluster::bench::BenchCommand;
+use crate::cluster::config::SettingsCommand;
+use crate::cluster::doctor::DoctorCommand;
+use crate::cluster::sizing::SizingCommand;
+use crate::decide::DecideCommand;
+use crate::demo::DemoCommand;
+use crate::gold::GoldCommand;
+use crate::identity::KeysCommand;
+use crate::identity::keygen::KeygenCommand;
+use crate::key::KeyCommand;
+use crate::key::login::LoginCommand;
+use crate::learn::LearnCommand;
+use crate::node::NodeCommand;
+use crate::node::config::ConfigCommand;
+use crate::node::init::InitCommand;
+use crate::node::repair::RepairCommand;
+use crate::predicate::PredicateCommand;
+use crate::quarantine::QuarantineCommand;
+use crate::record::add::{AliasCommand, EpochCommand, SourceCommand};
+use crate::record::erase::EraseCommand;
+use crate::record::export::ExportCommand;
+use crate::record::verify::VerifyCommand;
+use crate::record::vote::VoteCommand;
+use crate::restore::RestoreCommand;
+use crate::retract::RetractCommand;
+use crate::search::SearchCommand;
+use crate::show::feed::FeedCommand;
+use crate::show::names::ListCommand;
+use crate::show::report::ReportCommand;
+use crate::show::table::TableCommand;
+use crate::show::trace::TraceCommand;
+use crate::status::StatusCommand;
+use answers::QueryCommand;
+use answers::constraints::ConstraintsCommand;
+use answers::contested::ContestedCommand;
+use clap::{Parser, Subcommand};
+use clap_complete::Shell;
+use importer::ImportAction;
+use mcp::McpCommand;
+use node::settings::GivenFlags;
+use std::path::PathBuf;
+use terminal::connection::NodeArguments;
+
+/// A database of signed claims that may contradict each other
+#[derive(Clone, Debug, Parser)]
+#[command(name = "stemedb", version = node::release::describe())]
+#[command(
+    max_term_width = 100,
+    subcommand_required = true,
+    arg_required_else_help = true
+)]
+pub struct CliArguments {
+    /// Which node to talk to.
+    #[command(flatten)]
+    pub at: NodeArguments,
+    /// Prints JSON
+    #[arg(long, global = true)]
+    pub json: bool,
+    /// Folder of signing keys [default: $XDG_DATA_HOME/stemedb/keys]
+    #[arg(
+        long,
+        global = true,
+        value_name = "DIR",
+        env = "STEMEDB_KEY_DIR",
+        hide_env_values = true
+    )]
+    pub key_dir: Option<PathBuf>,
+    /// The command to run.
+    #[command(subcommand)]
+    pub command: CliCommand,
+}
+
+/// The commands of `stemedb`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum CliCommand {
+    /// Answers a question: the value that wins under a lens, and why
+    Query(QueryCommand),
+    /// Finds claims by words or by a range of values
+    Search(SearchCommand),
+    /// Lists the questions on which sources disagree, the most contested first
+    Contested(ContestedCommand),
+    /// Shows names in use, reports, constraints, a claim's history or the feed
+    #[command(subcommand)]
+    Show(ShowCommand),
+    /// Serves tools to AI agents over the Model Context Protocol
+    Mcp(McpCommand),
+    /// Signs one claim and sends it
+    Assert(AssertCommand),
+    /// Retracts a claim, or a source with all claims that cite it
+    Retract(RetractCommand),
+    /// Imports claims from a file; lists or undoes earlier imports
+    Import(ImportAction),
+    /// Adds votes, sources, epochs and aliases; exports, verifies and erases records
+    #[command(subcommand)]
+    Record(RecordCommand),
+    /// Signs a curator's decision on a question, with its reason
+    Decide(DecideCommand),
+    /// Learns how reliable each source is from how the sources agree
+    ///
+    /// The node estimates how often each source is right, using gold standards if there are any. It
+    /// stores the result as signed records, which the lens `evidence` uses from then on. Answers as
+    /// of an earlier time do not change.
+    Learn(LearnCommand),
+    /// Defines predicates: their meaning, type and number of values
+    #[command(subcommand)]
+    Predicate(PredicateCommand),
+    /// Proposes, adds, lists and removes other names of subjects and predicates
+    Alias(AliasArguments),
+    /// Manages gold standards (values known to be true) and checks claims against them
+    ///
+    /// `gold check --sign` records the outcomes, which then count for the trust in each agent.
+    #[command(subcommand)]
+    Gold(GoldCommand),
+    /// Sets suspect claims aside, so that they are shown but do not count
+    #[command(subcommand)]
+    Quarantine(QuarantineCommand),
+    /// Manages access keys, which say what a client may do; logs in and out
+    #[command(subcommand)]
+    Key(KeyOrLoginCommand),
+    /// Manages the identities on this machine: the secret keys that sign claims
+    #[command(subcommand)]
+    Identity(IdentityCommand),
+    /// Sets whose claims count: admitted and blocked agents, curators and tiers
+    ///
+    /// After `stemedb cluster config set --agents-open false`, only admitted agents count.
+    #[command(subcommand)]
+    Agent(AgentRoleCommand),
+    /// Starts three local nodes, kills one under load, and checks that nothing is lost
+    Demo(DemoCommand),
+    /// Runs a node on a data folder
+    Serve(GivenFlags),
+    /// Shows the state of the cluster and the node, problems first
+    Status(StatusCommand),
+    /// Sets up, lists, adds, removes and repairs nodes
+    #[command(subcommand)]
+    Node(NodeTaskCommand),
+    /// Configures, checks, audits, benchmarks and sizes the cluster
+    #[command(subcommand)]
+    Cluster(ClusterCommand),
+    /// Copies a node's new data to its backups
+    Backup(BackupCommand),
+    /// Restores a node from a cluster's backups, up to any point in time
+    ///
+    /// Other nodes then join the restored node as usual.
+    Restore(RestoreCommand),
+    /// A name of an earlier release.
+    #[command(flatten)]
+    Former(FormerCommand),
+}
+
+/// The commands below `show`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum ShowCommand {
+    /// Lists the subjects, predicates, agents or sources in use, with their number of claims
+    Names(ListCommand),
+    /// Writes the winning values as a table: a row per subject, a column per predicate
+    Table(TableCommand),
+    /// Writes the claims on a subject, with their sources, as HTML or Markdown
+    Report(ReportCommand),
+    /// Shows what an agent must and must not use when it acts on a subject
+    Constraints(ConstraintsCommand),
+    /// Shows the origin and history of a claim, with proofs that can be verified offline
+    Trace(TraceCommand),
+    /// Shows records as they are accepted anywhere in the cluster
+    Feed(FeedCommand),
+    /// Prints a completion script for a shell
+    Completions {
+        /// The shell
+        shell: Shell,
+    },
+    /// Writes a manual page for every command into a folder
+    Manual {
+        /// The folder, which is created if it is missing
+        #[arg(value_name = "DIR")]
+        folder: PathBuf,
+    },
+}
+
+/// The commands below `record`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum RecordCommand {
+    /// Signs and sends a vote, a source, an epoch or an alias
+    #[command(subcommand)]
+    Add(AddRecordCommand),
+    /// Writes one node's records (in a cluster, its share) as signed envelopes for `import`
+    Export(ExportCommand),
+    /// Verifies a stopped node's data folder, backups, or a file of proofs
+    Verify(VerifyCommand),
+    /// Permanently erases a record, or everything about a subject
+    Erase(EraseCommand),
+}
+
+/// The commands below `record add`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum AddRecordCommand {
+    /// Votes for or against a claim
+    Vote(VoteCommand),
+    /// Adds a source that claims can cite
+    Source(SourceCommand),
+    /// Adds an epoch that claims can belong to
+    Epoch(EpochCommand),
+    /// States that two subjects name the same thing
+    Alias(AliasCommand),
+}
+
+/// The commands below `key`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum KeyOrLoginCommand {
+    /// Those on the keys of the cluster.
+    #[command(flatten)]
+    Manage(KeyCommand),
+    /// Logs in with OpenID Connect and stores a temporary key
+    Login(LoginCommand),
+    /// Ends your login
+    Logout,
+}
+
+/// The commands below `identity`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum IdentityCommand {
+    /// Generates a signing key and prints the id of its agent
+    #[command(mut_args(KeygenCommand::for_identity))]
+    Add(KeygenCommand),
+    /// Those on existing identities.
+    #[command(flatten)]
+    Manage(KeysCommand),
+}
+
+/// The commands below `agent`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum AgentRoleCommand {
+    /// Those that admit and block.
+    #[command(flatten)]
+    Admission(AgentCommand),
+    /// Manages curators, the agents that may retract and judge the claims of others
+    #[command(subcommand)]
+    Curator(CuratorCommand),
+    /// Sets the strongest tier that an agent's claims may have
+    ///
+    /// Grants count after `stemedb cluster config set --tiers-open false`.
+    #[command(subcommand)]
+    Tier(TierCommand),
+}
+
+/// The commands below `node`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum NodeTaskCommand {
+    /// Sets up the first node of a cluster that others join later
+    ///
+    /// Run it once, before the node's first start. Nodes that found a cluster together do not need
+    /// it, nor does a node that stays alone.
+    Init(InitCommand),
+    /// Prints every setting of a node with its documentation, default and current value
+    Config(ConfigCommand),
+    /// Those on the members of the cluster.
+    #[command(flatten)]
+    Membership(NodeCommand),
+    /// Shows how far a node is in sync with the others; pauses, limits or forces repair
+    ///
+    /// Nodes compare their shared records every second or two and send each other the missing ones.
+    /// A change made here applies to the node at --admin-url until it stops.
+    ///
+    /// A node stays out of sync: look at State. `unknown` means that the two nodes cannot reach
+    /// each other; see `stemedb node list`. `differs` for more than a few seconds means that repair
+    /// is paused on one of them, or that records are refused: the log of the node that lacks them
+    /// says why.
+    ///
+    /// Repair slows clients down: use `--limit 4MiB`, or `--pause` until the load drops.
+    /// Comparisons continue, since reads depend on them. While repair is paused, partitions that
+    /// move from or to this node wait too, and a returning node serves no reads until it has caught
+    /// up.
+    ///
+    /// After an outage, or before stopping another node: `--now` succeeds only when this node and
+    /// every other live node have exchanged all that they had when it started, and no partition is
+    /// left to move.
+    Repair(RepairCommand),
+}
+
+/// The commands below `cluster`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum ClusterCommand {
+    /// Shows or changes the settings of the whole cluster
+    #[command(subcommand)]
+    Config(SettingsCommand),
+    /// Generates or rotates the key that nodes share, or generates a key for backups
+    #[command(mut_args(KeygenCommand::for_cluster))]
+    Keygen(KeygenCommand),
+    /// Checks whether the cluster is fit for production: a score, and a remedy for each problem
+    Doctor(DoctorCommand),
+    /// Shows the questions that clients asked, and the claims that each was shown
+    Audit(AuditCommand),
+    /// Measures latency at a steady request rate, or finds the highest sustainable rate
+    ///
+    /// Requests are due at fixed times, whether or not earlier ones were answered, and latency
+    /// counts from then. Claims are signed before the clock starts. Their subjects begin with
+    /// bench:// and they stay in the database.
+    Bench(BenchCommand),
+    /// Estimates the CPU, memory, disk and network that each node needs
+    ///
+    /// Each figure comes with its formula. The costs were measured on one kind of machine
+    /// (docs/sizing.md): `stemedb cluster bench` shows how far yours differs.
+    Sizing(SizingCommand),
+}

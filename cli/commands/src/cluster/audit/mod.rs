@@ -1,0 +1,253 @@
+//! `stemedb cluster audit`: shows the questions that clients asked at every node, the claims they
+//! were shown, and their other actions.
+
+mod check;
+
+use api_types::admin::{AuditedAnswer, AuditedQuestions, AuditedRequest, AuditedRequests};
+use check::{AuditVerdict, ask_again};
+use comfy_table::{Cell, CellAlignment};
+use model::Timestamp;
+use serde::de::DeserializeOwned;
+use stemedb_client::NodeClient;
+use terminal::console::{CommandConsole, TextTone};
+use terminal::failure::CommandFailure;
+use terminal::text::{ago, counted, grouped, harmless};
+use terminal::time_flags;
+
+/// How many pages are asked of one node in a row that find nothing: the audit trail may be long.
+const PAGES_MAX: usize = 64;
+
+/// Which questions to show.
+#[derive(Clone, Debug, clap::Args)]
+pub struct AuditCommand {
+    /// Only questions about this subject, like geo://country/BO
+    pub subject: Option<String>,
+    /// Only from clients that give this name in X-Agent or User-Agent
+    #[arg(long, value_name = "NAME")]
+    pub agent: Option<String>,
+    /// Only with the access key of that name
+    #[arg(long, value_name = "NAME")]
+    pub key: Option<String>,
+    /// Shows other requests instead: writes, exports, feeds, reads by id, operators' changes, and
+    /// requests refused because of their sender
+    #[arg(long, conflicts_with_all = ["subject", "check"])]
+    pub requests: bool,
+    /// Only where this claim was in the answer; with --requests, who sent this record
+    #[arg(long, value_name = "ID")]
+    pub id: Option<String>,
+    /// Only questions asked at that time or later
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
+    pub since: Option<String>,
+    /// Only questions asked before that time
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
+    pub until: Option<String>,
+    /// The maximum number of questions
+    #[arg(long, default_value_t = 20, value_name = "NUMBER")]
+    pub limit: usize,
+    /// Asks each question again, as of the same time, and says whether the answer is the same
+    #[arg(long)]
+    pub check: bool,
+}
+
+impl AuditCommand {
+    /// Shows the last questions that fit, the last first.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if a node does not answer, or refuses the question.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        admin: &NodeClient,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let others = admin
+            .members()
+            .into_iter()
+            .filter(|node| node.url() != client.url());
+        let nodes: Vec<_> = std::iter::once(client.clone()).chain(others).collect();
+        if self.requests {
+            let at = |request: &AuditedRequest| request.at;
+            let open = |page: AuditedRequests| (page.requests, page.cursor);
+            let requests = self.entries(&nodes, "/v1/audit/requests", open, at)?;
+            return Ok(show_requests(&requests, console)?);
+        }
+        let open = |page: AuditedQuestions| (page.questions, page.cursor);
+        let questions = self.entries(&nodes, "/v1/audit", open, |question| question.at)?;
+        let mut shown = Vec::with_capacity(questions.len());
+        for question in questions {
+            let verdict = match self.check {
+                true => ask_again(client, &question)?,
+                false => None,
+            };
+            shown.push((question, verdict));
+        }
+        if console.is_json {
+            Ok(print(&shown, console)?)
+        } else {
+            Ok(show(&shown, console)?)
+        }
+    }
+
+    /// The last entries of all nodes, the last first.
+    /// `open` gives the entries and cursor of a page.
+    fn entries<Page: DeserializeOwned, Entry>(
+        &self,
+        nodes: &[NodeClient],
+        path: &str,
+        open: fn(Page) -> (Vec<Entry>, Option<String>),
+        at: impl Fn(&Entry) -> u64,
+    ) -> Result<Vec<Entry>, CommandFailure> {
+        let mut entries = Vec::new();
+        for node in nodes {
+            entries.extend(self.entries_of(node, path, open)?);
+        }
+        entries.sort_by_key(|entry| std::cmp::Reverse(at(entry)));
+        entries.truncate(self.limit);
+        Ok(entries)
+    }
+
+    fn entries_of<Page: DeserializeOwned, Entry>(
+        &self,
+        node: &NodeClient,
+        path: &str,
+        open: fn(Page) -> (Vec<Entry>, Option<String>),
+    ) -> Result<Vec<Entry>, CommandFailure> {
+        let named = [
+            ("subject", &self.subject),
+            ("agent", &self.agent),
+            ("key", &self.key),
+            ("id", &self.id),
+            ("since", &self.since),
+            ("until", &self.until),
+        ];
+        let mut entries = Vec::new();
+        let mut cursor = None;
+        for _ in 0..PAGES_MAX {
+            let mut parameters: Vec<_> = named
+                .iter()
+                .filter_map(|(name, value)| Some((*name, (*value).clone()?)))
+                .collect();
+            parameters.push(("limit", (self.limit - entries.len()).to_string()));
+            parameters.extend(cursor.map(|cursor| ("cursor", cursor)));
+            let page = node.get(path, &parameters)?.taken()?;
+            let page = serde_json::from_value(page).map_err(|error| {
+                CommandFailure::Failed(format!(
+                    "the answer of {} is not understood ({error})",
+                    node.url()
+                ))
+            })?;
+            let (found, next) = open(page);
+            entries.extend(found);
+            cursor = next;
+            if cursor.is_none() || entries.len() >= self.limit {
+                break;
+            }
+        }
+        Ok(entries)
+    }
+}
+
+/// An object a line, for programs.
+fn print(
+    shown: &[(AuditedAnswer, Option<AuditVerdict>)],
+    console: &mut CommandConsole<'_>,
+) -> std::io::Result<()> {
+    for (question, verdict) in shown {
+        let mut value = serde_json::to_value(question)?;
+        if let (Some(object), Some(verdict)) = (value.as_object_mut(), verdict) {
+            let is_same = match verdict {
+                AuditVerdict::Same => Some(true),
+                AuditVerdict::OtherRules => None,
+                AuditVerdict::Different => Some(false),
+            };
+            object.insert("is_same".to_owned(), is_same.into());
+        }
+        console.line(value)?;
+    }
+    Ok(())
+}
+
+fn show_requests(
+    requests: &[AuditedRequest],
+    console: &mut CommandConsole<'_>,
+) -> std::io::Result<()> {
+    if console.is_json {
+        return requests
+            .iter()
+            .try_for_each(|request| console.line(serde_json::to_value(request)?));
+    }
+    if requests.is_empty() {
+        return console.line("No such request was made, or it is not kept any more.");
+    }
+    let mut table = console.table(&[
+        "When", "Key", "Who", "Request", "Status", "Times", "Records",
+    ]);
+    for request in requests {
+        let when =
+            Timestamp::from_ms(request.at).map_or_else(String::new, |at| ago(at, console.now));
+        let done = [Some(&request.request), request.body.as_ref()];
+        let done: Vec<_> = done
+            .into_iter()
+            .flatten()
+            .map(|text| harmless(text))
+            .collect();
+        let records = match request.records.as_slice() {
+            [] => String::new(),
+            [id] => console.id(&harmless(id)),
+            ids => counted(ids.len() as u64, "record"),
+        };
+        table.add_row([
+            Cell::new(when),
+            Cell::new(request.key.as_deref().map(harmless).unwrap_or_default()),
+            Cell::new(who(&request.agent, &request.address)),
+            Cell::new(done.join(" ")),
+            Cell::new(request.status),
+            Cell::new(grouped(request.count)).set_alignment(CellAlignment::Right),
+            Cell::new(records),
+        ]);
+    }
+    console.line(table.trim_fmt())
+}
+
+/// What a client calls itself, and where it is.
+fn who(agent: &Option<String>, address: &Option<String>) -> String {
+    let who = [agent, address].into_iter().flatten();
+    let who: Vec<_> = who.map(|who| harmless(who)).collect();
+    who.join(" at ")
+}
+
+fn show(
+    shown: &[(AuditedAnswer, Option<AuditVerdict>)],
+    console: &mut CommandConsole<'_>,
+) -> std::io::Result<()> {
+    if shown.is_empty() {
+        return console.line("No such question was asked, or it is not kept any more.");
+    }
+    let mut table = console.table(&["When", "Key", "Who", "Question", "Claims", ""]);
+    for (question, verdict) in shown {
+        let when =
+            Timestamp::from_ms(question.at).map_or_else(String::new, |at| ago(at, console.now));
+        let verdict = match verdict {
+            None => String::new(),
+            Some(AuditVerdict::OtherRules) => {
+                "same claims, under the rules of another release".to_owned()
+            }
+            Some(AuditVerdict::Same) => console.paint(TextTone::Good, "same answer"),
+            Some(AuditVerdict::Different) if question.key.is_some() => console.paint(
+                TextTone::Warning,
+                "another answer, or your key reads other subjects",
+            ),
+            Some(AuditVerdict::Different) => console.paint(TextTone::Warning, "another answer"),
+        };
+        table.add_row([
+            Cell::new(when),
+            Cell::new(question.key.as_deref().map(harmless).unwrap_or_default()),
+            Cell::new(who(&question.agent, &question.address)),
+            Cell::new(harmless(&question.question)),
+            Cell::new(grouped(question.claims)).set_alignment(CellAlignment::Right),
+            Cell::new(verdict),
+        ]);
+    }
+    console.line(table.trim_fmt())
+}

@@ -1,0 +1,91 @@
+//! Imports the earlier releases of the demo's packages one by one, so that answers have a past.
+
+use super::stage::DemoStage;
+use importer::input::{ImportInput, InputLine};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::path::Path;
+use terminal::failure::CommandFailure;
+use terminal::text::grouped;
+
+/// The claims of each release stand together, the oldest release first.
+const CLAIMS: &[u8] = include_bytes!("../../../../examples/countries/history.ndjson.gz");
+
+/// A release that was imported.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct ImportedRelease {
+    /// The package and its version.
+    pub(super) source: String,
+    /// How many claims it made.
+    pub(super) claims: usize,
+    /// A time at which the cluster knew this release, and no later one.
+    pub(super) as_of: String,
+}
+
+/// The lines of one release.
+struct ReleaseLines {
+    source: String,
+    lines: Vec<Vec<u8>>,
+}
+
+#[derive(Deserialize)]
+struct SourcedLine {
+    source: String,
+}
+
+impl DemoStage<'_, '_> {
+    /// Imports each release by itself: `as_of` goes by when a claim arrived, not by its date.
+    pub(super) fn import_releases(&mut self) -> Result<Vec<ImportedRelease>, CommandFailure> {
+        self.say("Earlier releases of two packages make claims about countries, the oldest first")?;
+        let client = self.first_client()?;
+        let question = [
+            ("subject", "geo://country/KZ".to_owned()),
+            ("predicate", "capital".to_owned()),
+        ];
+        let history = self.write_file("history.ndjson.gz", CLAIMS)?;
+        let mut imported = Vec::new();
+        for ReleaseLines { source, lines } in read_releases(&history)? {
+            let name = format!("{}.ndjson", source.replace([' ', '.'], "-"));
+            let file = self.write_file(&name, &lines.join(&b'\n'))?;
+            self.import_file(file)?;
+            let answer = client.get("/v1/query", &question)?.taken()?;
+            let as_of = answer.pointer("/meta/as_of").and_then(Value::as_str);
+            imported.push(ImportedRelease {
+                source,
+                claims: lines.len(),
+                as_of: as_of.unwrap_or_default().to_owned(),
+            });
+        }
+        let claims: usize = imported.iter().map(|release| release.claims).sum();
+        self.done(&format!(
+            "{} claims of {} releases imported, on questions whose answers changed",
+            grouped(claims as u64),
+            imported.len()
+        ))?;
+        Ok(imported)
+    }
+}
+
+/// The releases in a file, in its order.
+fn read_releases(file: &Path) -> Result<Vec<ReleaseLines>, CommandFailure> {
+    let mut input = ImportInput::open(file)?;
+    let mut releases: Vec<ReleaseLines> = Vec::new();
+    while let Some((_, line)) = input
+        .next_line()
+        .map_err(|error| CommandFailure::of("cannot read the earlier releases", &error))?
+    {
+        let InputLine::Bytes(line) = line else {
+            continue;
+        };
+        let SourcedLine { source } = serde_json::from_slice::<SourcedLine>(&line)
+            .map_err(|error| CommandFailure::of("cannot read the earlier releases", &error))?;
+        match releases.last_mut() {
+            Some(release) if release.source == source => release.lines.push(line),
+            Some(_) | None => releases.push(ReleaseLines {
+                source,
+                lines: vec![line],
+            }),
+        }
+    }
+    Ok(releases)
+}

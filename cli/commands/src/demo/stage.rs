@@ -1,0 +1,428 @@
+//! The steps of a demo: found the cluster, import, ask, write and kill a node, read back, restart
+//! the node.
+
+use super::check::most_shown;
+use super::ground::{DemoGround, DemoNodePlace};
+use super::history::DemoHistory;
+use super::nodes::DemoNodes;
+use super::releases::ImportedRelease;
+use super::report::{DemoReport, KilledNode};
+use super::running::node_id;
+use super::waiting::{self, DemoWait, missing_copies, missing_to_be_whole};
+use super::{CheckedClaims, NODES, read_back, write_while};
+use answers::{PageOptions, QueryCommand, ReadTerms};
+use host::clock::{NodeClock as _, SystemClock};
+use host::stop::StopRequest;
+use importer::input::{ImportInput, InputLine};
+use importer::{ImportCommand, TableOptions};
+use serde_json::Value;
+use signing::schemes::SchemeChoice;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use stemedb_client::NodeClient;
+use terminal::console::{CommandConsole, TextTone};
+use terminal::failure::CommandFailure;
+use terminal::text::{counted, grouped, span};
+
+/// How long the nodes may take until they are one cluster.
+const FOUNDING_MAX: Duration = Duration::from_secs(60);
+/// How long a node that returns may take until nothing lacks a copy.
+const CATCHING_UP_MAX: Duration = Duration::from_secs(300);
+/// How long is written before the kill.
+const BEFORE: Duration = Duration::from_secs(1);
+/// How every subject in the file begins.
+const SUBJECTS: &str = "geo://country/";
+
+const CLAIMS: &[u8] = include_bytes!("../../../../examples/countries/countries.ndjson.gz");
+const SOURCES: &[u8] = include_bytes!("../../../../examples/countries/sources.toml");
+
+/// Everything that is needed while it runs.
+pub(super) struct DemoStage<'a, 'c> {
+    pub(super) nodes: DemoNodes,
+    pub(super) clock: SystemClock,
+    pub(super) stop: &'a StopRequest,
+    pub(super) console: &'a mut CommandConsole<'c>,
+}
+
+/// What was imported.
+#[derive(Clone, Copy)]
+struct ImportedClaims {
+    lines: u64,
+    claims: usize,
+    took: Duration,
+}
+
+/// What was written, and when which node was killed.
+struct WrittenClaims {
+    victim: KilledNode,
+    history: DemoHistory,
+    kill: Duration,
+}
+
+impl<'a, 'c> DemoStage<'a, 'c> {
+    pub(super) fn new(
+        nodes: DemoNodes,
+        stop: &'a StopRequest,
+        console: &'a mut CommandConsole<'c>,
+    ) -> Self {
+        Self {
+            nodes,
+            clock: SystemClock::start(),
+            stop,
+            console,
+        }
+    }
+
+    /// Plays, tells what happened, and goes on until it is asked to stop, unless it is to `exit`.
+    /// Claims are written for so many seconds after the kill; `program` is what the nodes run.
+    pub(super) fn play(
+        &mut self,
+        seconds: u32,
+        exit: bool,
+        program: &Path,
+    ) -> Result<(), CommandFailure> {
+        let founded_in = self.found()?;
+        let begun = self.clock.monotonic();
+        let releases = self.import_releases()?;
+        let imported = self.import(&releases, begun)?;
+        let answer = self.ask()?;
+        let written = self.write_and_kill(Duration::from_secs(seconds.into()))?;
+        let WrittenClaims {
+            victim,
+            history,
+            kill,
+        } = written;
+        let (imported_found, checked) = self.read_back(&history, imported, victim.number - 1)?;
+        let caught_up_in = self.bring_back(&victim)?;
+        let count = |number: usize| u64::try_from(number).unwrap_or(u64::MAX);
+        let report = DemoReport {
+            nodes: NODES,
+            founded_in,
+            imported: imported.lines,
+            imported_claims: count(imported.claims),
+            imported_in: imported.took,
+            victim,
+            acknowledged: count(history.acknowledged.len()),
+            acknowledged_after: count(history.acknowledged_after(kill)),
+            slowest: history.slowest_after(kill),
+            copies_min: history.copies_min.unwrap_or(0),
+            attempts: history.attempts,
+            failed_attempts: count(history.failed_attempts.len()),
+            failed_writes: history.failed_writes,
+            errors_seen_for: history.errors_seen_for(kill),
+            imported_found: count(imported_found),
+            found: count(checked.found),
+            lost: count(checked.lost.len()),
+            unanswered: count(checked.unanswered.len()),
+            caught_up_in,
+        };
+        self.print_report(&report, answer, &releases, exit, program)?;
+        if let Some(trouble) = report.trouble() {
+            return Err(CommandFailure::Failed(trouble));
+        }
+        if exit { Ok(()) } else { self.stay() }
+    }
+
+    /// Ends the nodes, and gives the ground back.
+    pub(super) fn end(self) -> Result<DemoGround, CommandFailure> {
+        self.nodes.stop()
+    }
+
+    /// Waits until the processes are one cluster.
+    fn found(&mut self) -> Result<Duration, CommandFailure> {
+        self.say(&format!(
+            "{NODES} nodes start and found a cluster, in {}",
+            self.nodes.folder().display()
+        ))?;
+        let took = self.wait_for_all(FOUNDING_MAX, "waiting for the nodes to be one cluster")?;
+        self.done(&format!("they did, in {}", span(took.as_secs_f64())))?;
+        Ok(took)
+    }
+
+    /// Waits until every node is ready and sees all others.
+    fn wait_for_all(&mut self, limit: Duration, text: &str) -> Result<Duration, CommandFailure> {
+        let (clients, admins) = self.nodes.clients()?;
+        let wait = DemoWait {
+            clock: &self.clock,
+            stop: self.stop,
+            limit,
+        };
+        let nodes = &mut self.nodes;
+        wait.until(&self.console.spinner(text), || {
+            nodes.check_running()?;
+            let missing = |(client, admin): (&NodeClient, &NodeClient)| {
+                missing_to_be_whole(client, admin, NODES)
+            };
+            Ok(clients.iter().zip(&admins).find_map(missing))
+        })
+    }
+
+    /// Imports the present releases. What it returns includes the earlier `releases`, and the time
+    /// since their import was `begun`.
+    fn import(
+        &mut self,
+        releases: &[ImportedRelease],
+        begun: Duration,
+    ) -> Result<ImportedClaims, CommandFailure> {
+        self.say("Today four packages make claims about 252 countries")?;
+        let file = self.write_file("countries.ndjson.gz", CLAIMS)?;
+        let claims = different(&file)?;
+        let present_begun = self.clock.monotonic();
+        let lines = self.import_file(file)?;
+        let now = self.clock.monotonic();
+        self.done(&format!(
+            "{} claims imported, signed and verified in {}",
+            grouped(lines),
+            span(now.saturating_sub(present_begun).as_secs_f64())
+        ))?;
+        let earlier: usize = releases.iter().map(|release| release.claims).sum();
+        Ok(ImportedClaims {
+            lines: lines + earlier as u64,
+            claims: claims + earlier,
+            took: now.saturating_sub(begun),
+        })
+    }
+
+    /// Imports a file that is newer than all before it through the first node; returns its lines.
+    pub(super) fn import_file(&mut self, file: PathBuf) -> Result<u64, CommandFailure> {
+        let import = ImportCommand {
+            file,
+            sources: Some(self.write_file("sources.toml", SOURCES)?),
+            timestamp: None,
+            schemes: SchemeChoice::default(),
+            add: false,
+            prune: None,
+            dry_run: false,
+            is_newest: true,
+            table: TableOptions::default(),
+        };
+        let client = self.first_client()?;
+        let keys = self.nodes.folder().join("keys");
+        let mut discarded = Vec::new();
+        let quiet = &mut self.console.onto(&mut discarded);
+        quiet.is_json = true;
+        let summary = import.run(&client, &keys, quiet)?;
+        Ok(summary.created + summary.existing)
+    }
+
+    /// Writes a file into the folder of the demo.
+    pub(super) fn write_file(&self, name: &str, bytes: &[u8]) -> Result<PathBuf, CommandFailure> {
+        let file = self.nodes.folder().join(name);
+        std::fs::write(&file, bytes).map_err(|error| {
+            CommandFailure::of(format!("cannot write {}", file.display()), &error)
+        })?;
+        Ok(file)
+    }
+
+    /// Asks what the sources disagree on; the answer for programs.
+    fn ask(&mut self) -> Result<Value, CommandFailure> {
+        self.say("They disagree. What is the capital of Bolivia, by the evidence, and why?")?;
+        let query = QueryCommand {
+            terms: ReadTerms::on("geo://country/BO", "capital"),
+            lens: None,
+            pages: PageOptions::default(),
+        };
+        let client = self.first_client()?;
+        let keys = self.nodes.folder().join("keys");
+        if !self.console.is_json {
+            query.run(&client, &keys, self.console)?;
+            return Ok(Value::Null);
+        }
+        let mut answer = Vec::new();
+        query.run(&client, &keys, &mut self.console.onto(&mut answer))?;
+        Ok(serde_json::from_slice(&answer).unwrap_or_default())
+    }
+
+    /// Kills a node while writers write to all of them: the leader if there is one.
+    fn write_and_kill(&mut self, after: Duration) -> Result<WrittenClaims, CommandFailure> {
+        let victim = self.choose()?;
+        let role = if victim.led {
+            ", which leads the control plane"
+        } else {
+            ""
+        };
+        self.say(&format!(
+            "Now {NODES} programs write, and node {}{role}, is killed",
+            victim.number
+        ))?;
+        let urls: Vec<_> = self.nodes.places().iter().map(DemoNodePlace::url).collect();
+        let spinner = self.console.spinner("writing");
+        let stop = self.stop;
+        let clock = &self.clock;
+        let nodes = &mut self.nodes;
+        let rest = |time: Duration| {
+            let until = clock.monotonic() + time;
+            while clock.monotonic() < until {
+                spinner.tick();
+                if !stop.wait(Duration::from_millis(100)) {
+                    return Err(CommandFailure::Failed("stopped before the end".to_owned()));
+                }
+            }
+            Ok(())
+        };
+        let (history, kill) = write_while(&urls, clock, || {
+            rest(BEFORE)?;
+            let kill = clock.monotonic();
+            nodes.kill(victim.number - 1)?;
+            spinner.set_message(format!("writing; node {} is dead", victim.number));
+            rest(after)?;
+            Ok(kill)
+        })?;
+        spinner.finish_and_clear();
+        let count = |number: usize| grouped(u64::try_from(number).unwrap_or(u64::MAX));
+        let all = count(history.acknowledged.len());
+        let after = count(history.acknowledged_after(kill));
+        let failed = counted(history.failed_attempts.len() as u64, "attempt");
+        self.done(&format!(
+            "{all} claims acknowledged, {after} of them after the kill; {failed} failed"
+        ))?;
+        Ok(WrittenClaims {
+            victim,
+            history,
+            kill,
+        })
+    }
+
+    /// The node to kill: the leader, or the last one.
+    fn choose(&self) -> Result<KilledNode, CommandFailure> {
+        let (clients, admins) = self.nodes.clients()?;
+        let leader = admins
+            .iter()
+            .find_map(|admin| waiting::glance(admin).ok()?.leader);
+        let names: Vec<_> = clients.iter().map(name_of).collect::<Result<_, _>>()?;
+        let led = names.iter().position(|name| Some(name) == leader.as_ref());
+        let node = led.unwrap_or(names.len().saturating_sub(1));
+        let node_id = names.into_iter().nth(node).unwrap_or_default();
+        Ok(KilledNode {
+            number: node + 1,
+            node_id,
+            led: led.is_some(),
+        })
+    }
+
+    /// Reads everything that was acknowledged back from those that are left.
+    fn read_back(
+        &mut self,
+        history: &DemoHistory,
+        imported: ImportedClaims,
+        dead: usize,
+    ) -> Result<(usize, CheckedClaims), CommandFailure> {
+        self.say(
+            "Is everything there that was acknowledged? The others are asked, claim by claim",
+        )?;
+        let (clients, _) = self.nodes.clients()?;
+        let left: Vec<_> = clients
+            .into_iter()
+            .enumerate()
+            .filter(|(node, _)| *node != dead)
+            .map(|(_, client)| client)
+            .collect();
+        let bar = self.console.bar(history.acknowledged.len(), "read back");
+        let shown = |done: usize| bar.set_position(u64::try_from(done).unwrap_or(u64::MAX));
+        let stop = self.stop;
+        let (checked, imported) = std::thread::scope(|scope| {
+            let counting = scope.spawn(|| most_shown(&left, SUBJECTS, imported.claims, stop));
+            let checked = read_back(&history.acknowledged, &left, stop, shown);
+            (checked, counting.join())
+        });
+        let imported = imported.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        bar.finish_and_clear();
+        let lost = checked.lost.len() + checked.unanswered.len();
+        if lost == 0 {
+            let written = grouped(u64::try_from(checked.found).unwrap_or(u64::MAX));
+            let imported = grouped(u64::try_from(imported).unwrap_or(u64::MAX));
+            self.done(&format!(
+                "{written} written and {imported} imported claims are there"
+            ))?;
+        } else if !self.console.is_json {
+            let trouble = self.console.paint(
+                TextTone::Bad,
+                &format!("  ✗ {lost} claims were not read back"),
+            );
+            self.console.line(trouble)?;
+        }
+        Ok((imported, checked))
+    }
+
+    /// Starts the node that was killed again, and waits until nothing lacks a copy.
+    fn bring_back(&mut self, victim: &KilledNode) -> Result<Duration, CommandFailure> {
+        self.say(&format!(
+            "Node {} is started again, and is given what it missed",
+            victim.number
+        ))?;
+        let begun = self.clock.monotonic();
+        self.nodes.start_one(victim.number - 1)?;
+        self.wait_for_all(CATCHING_UP_MAX, "waiting for it to be ready")?;
+        let (_, admins) = self.nodes.clients()?;
+        let wait = DemoWait {
+            clock: &self.clock,
+            stop: self.stop,
+            limit: CATCHING_UP_MAX,
+        };
+        let nodes = &mut self.nodes;
+        let spinner = self.console.spinner("catching up");
+        wait.until(&spinner, || {
+            nodes.check_running()?;
+            let missing = admins.iter().find_map(|admin| missing_copies(admin, NODES));
+            spinner.set_message(missing.clone().unwrap_or_default());
+            Ok(missing)
+        })?;
+        let took = self.clock.monotonic().saturating_sub(begun);
+        self.done(&format!(
+            "0 records lack a copy, {} after its start",
+            span(took.as_secs_f64())
+        ))?;
+        Ok(took)
+    }
+
+    pub(super) fn first_client(&self) -> Result<NodeClient, CommandFailure> {
+        let place = self
+            .nodes
+            .places()
+            .first()
+            .ok_or_else(|| CommandFailure::Failed("there is no node".to_owned()))?;
+        Ok(NodeClient::new(&place.url())?)
+    }
+
+    /// A sentence before something happens, unless a program reads.
+    pub(super) fn say(&mut self, text: &str) -> Result<(), CommandFailure> {
+        if self.console.is_json {
+            return Ok(());
+        }
+        let text = self.console.paint(TextTone::Strong, text);
+        self.console.line(format_args!("\n{text}"))?;
+        Ok(self.console.out.flush()?)
+    }
+
+    /// What came of it.
+    pub(super) fn done(&mut self, text: &str) -> Result<(), CommandFailure> {
+        if self.console.is_json {
+            return Ok(());
+        }
+        let mark = self.console.paint(TextTone::Good, "✓");
+        self.console.line(format_args!("  {mark} {text}"))?;
+        Ok(self.console.out.flush()?)
+    }
+}
+
+/// The name of the node behind a client.
+fn name_of(client: &NodeClient) -> Result<String, CommandFailure> {
+    Ok(node_id(client)?.as_str().unwrap_or_default().to_owned())
+}
+
+/// How many different claims there are in a file: some of its lines are there twice.
+fn different(file: &Path) -> Result<usize, CommandFailure> {
+    let mut input = ImportInput::open(file)?;
+    let mut lines = BTreeSet::new();
+    while let Some((_, line)) = input
+        .next_line()
+        .map_err(|error| CommandFailure::of("cannot read the claims", &error))?
+    {
+        match line {
+            InputLine::Bytes(bytes) => lines.insert(bytes),
+            InputLine::TooLong | InputLine::Refused(_) => continue, // refused by the import
+        };
+    }
+    Ok(lines.len())
+}

@@ -1,0 +1,352 @@
+//! `stemedb gold import`: gold standards from a table.
+//!
+//! It signs only what the node lacks, so it can be stopped and repeated without harm.
+
+use super::known::{ListedStatement, QuestionName, gold_by_question, rules_by_predicate};
+use crate::decide::no_curator;
+use api_types::answer::Receipt;
+use importer::TableOptions;
+use importer::bulk::{read_claims, send_envelopes};
+use importer::claim::UnsignedClaim;
+use importer::report::RefusedLine;
+use importer::units::UnitConverter;
+use model::comparison::UNIT_META_KEY;
+use model::lens::ClaimValue;
+use model::record::{Brief, GoldStandard, Predicate, Retraction};
+use model::{InputRefusal, RecordBody, RecordId, RecordKind, RefusalCode};
+use serde_json::json;
+use signing::key_folder::NamedKey;
+use signing::options::{SigningOptions, post_for_effect};
+use signing::{refused, signed_line, sole_author};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use stemedb_client::NodeClient;
+use stemedb_client::typed::understood;
+use terminal::console::{CommandConsole, TextTone, tell};
+use terminal::failure::CommandFailure;
+use terminal::text::{counted, grouped, harmless};
+
+/// The most values of one import: they are held in memory, and every node keeps them all.
+const VALUES_MAX: u64 = 1_000_000;
+/// The most questions with differing rows that are printed, and the most lines of each.
+const DIFFERING_SHOWN_MAX: usize = 20;
+/// The predicate of the record that finds out whether a key is a curator's.
+const PROBE_PREDICATE: &str = "gold_import_probe";
+
+/// A table of true values.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ImportGold {
+    /// A table (CSV, xlsx, ods, Parquet, JSON, Markdown); `-` reads the standard input
+    #[arg(value_name = "TABLE")]
+    pub file: PathBuf,
+    /// Keeps the key's earlier gold standards on the questions that the table names
+    #[arg(long)]
+    pub add: bool,
+    /// Checks everything and shows what would change, but stores nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// The signing key, which is a curator's, and the time.
+    #[command(flatten)]
+    pub signing: SigningOptions,
+    /// The meaning of the table's columns.
+    #[command(flatten)]
+    pub table: TableOptions,
+}
+
+/// A gold standard, with the line of the table that states it.
+type GoldRow = (u64, GoldStandard);
+
+/// What an import changes.
+#[derive(Default)]
+struct GoldChanges {
+    created: Vec<GoldRow>,
+    existing: u64,
+    /// Earlier gold standards, each with a line on its question.
+    replaced: Vec<(u64, RecordId)>,
+    /// Questions that have one value by their predicate, and several in these lines.
+    differing: Vec<(QuestionName, BTreeSet<u64>)>,
+}
+
+impl ImportGold {
+    pub(super) fn run(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let (key, time) = self.signing.key_and_time(keys, console.now)?;
+        let authors = sole_author(key.agent_id()).map_err(|why| refused(&why))?;
+        let table = TableOptions {
+            is_gold: true,
+            ..self.table.clone()
+        };
+        let mut questions = BTreeMap::<QuestionName, Vec<GoldRow>>::new();
+        let mut unread = Vec::new();
+        let mut values = 0;
+        let mut empty = 0;
+        let mut units = UnitConverter::new(client);
+        let is_read = read_claims(&self.file, &table, console, |row| {
+            values += 1;
+            if values > VALUES_MAX {
+                let why = format!("more than {} values: split the table", grouped(VALUES_MAX));
+                return Err(CommandFailure::Refused(why));
+            }
+            match row {
+                Err(refusal) => unread.push(refusal),
+                Ok((_, claim)) if claim.has_no_value() => empty += 1,
+                Ok((line, mut claim)) => {
+                    if !units.convert(&mut claim)? {
+                        unread.push(unlike_unit(line, &claim));
+                    }
+                    let question = (
+                        claim.subject.as_str().into(),
+                        claim.predicate.as_str().into(),
+                    );
+                    let gold = GoldStandard {
+                        authors: authors.clone(),
+                        timestamp: time,
+                        subject: claim.subject,
+                        predicate: claim.predicate,
+                        object: claim.object,
+                    };
+                    questions.entry(question).or_default().push((line, gold));
+                }
+            }
+            Ok(())
+        })?;
+        if !is_read {
+            return Ok(());
+        }
+        if !console.is_json {
+            units
+                .notes()
+                .into_iter()
+                .chain(units.undefined_notes())
+                .for_each(tell);
+        }
+        // A list without one of its values would make true claims wrong.
+        report_refusals(&unread, "nothing is stored", console)?;
+        let changes = self.changes(client, &key, questions)?;
+        let retraction = |target| {
+            Ok::<_, InputRefusal>(RecordBody::from(Retraction {
+                authors: authors.clone(),
+                timestamp: time,
+                target,
+                subject: None,
+                reason: Brief::new("replaced by a newer table of gold standards")?,
+            }))
+        };
+        if let Some((_, first)) = changes.created.first().filter(|_| !self.dry_run) {
+            require_curator(client, &key, first)?;
+        }
+        let created = changes.created.iter();
+        let created = created.map(|(line, gold)| signed(*line, Ok(gold.clone().into()), &key));
+        let refusals = send_envelopes(client, self.dry_run, created)?;
+        report_refusals(&refusals, "nothing is replaced", console)?;
+        let replaced = changes.replaced.iter();
+        let replaced = replaced.map(|(line, id)| signed(*line, retraction(*id), &key));
+        let refusals = send_envelopes(client, self.dry_run, replaced)?;
+        report_refusals(&refusals, "their earlier values stay", console)?;
+        empty += table.cell_counts().rows_without_value;
+        self.show(&changes, (empty, &units), console)
+    }
+
+    /// How the table differs from the gold standards that the key has signed.
+    fn changes(
+        &self,
+        client: &NodeClient,
+        key: &NamedKey,
+        questions: BTreeMap<QuestionName, Vec<GoldRow>>,
+    ) -> Result<GoldChanges, CommandFailure> {
+        let rules = rules_by_predicate(client, Some(key.agent_id()))?;
+        let mut known = gold_by_question(client, None)?;
+        let mut changes = GoldChanges::default();
+        for (question, mut rows) in questions {
+            let rules = rules.get(&question.1).cloned().unwrap_or_default();
+            let differs = |row: &GoldRow| {
+                let first = rows.first().map(value_of);
+                first.is_some_and(|first| !rules.comparison.agree(first, value_of(row)))
+            };
+            if !rules.many && rows.iter().any(differs) {
+                let lines = rows.iter().map(|(line, _)| *line).collect();
+                changes.differing.push((question.clone(), lines));
+            }
+            rows.sort_by(|one, other| value_of(one).cmp(&value_of(other)));
+            rows.dedup_by(|one, other| value_of(one) == value_of(other));
+            let mut own = known.remove(&question).unwrap_or_default();
+            own.retain(|gold| gold.authors == [key.agent_id()]);
+            let states = |gold: &ListedStatement, row: &GoldRow| {
+                gold.object.compared() == Some(value_of(row))
+            };
+            let is_known = |row: &GoldRow| own.iter().any(|gold| states(gold, row));
+            // Of a predicate with one value only the newest moment decides, so values that are to
+            // stand side by side are signed together.
+            let anew = !rules.many && !self.add && !rows.iter().all(is_known);
+            let line = rows.first().map_or(0, |(line, _)| *line);
+            for gold in own.iter().filter(|_| !self.add) {
+                let is_stated = rows.iter().any(|row| states(gold, row));
+                // Signed anew with the same time, it is the same record.
+                let is_same = rows.iter().any(|(_, row)| row.timestamp == gold.timestamp);
+                if !is_stated || (anew && !is_same) {
+                    changes.replaced.push((line, gold.id));
+                }
+            }
+            for row in rows {
+                if anew || !is_known(&row) {
+                    changes.created.push(row);
+                } else {
+                    changes.existing += 1;
+                }
+            }
+        }
+        Ok(changes)
+    }
+
+    fn show(
+        &self,
+        changes: &GoldChanges,
+        (empty, units): (u64, &UnitConverter),
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let created = changes.created.len() as u64;
+        let replaced = changes.replaced.len() as u64;
+        if console.is_json {
+            let differing = changes.differing.iter().map(|((subject, predicate), lines)| {
+                json!({"subject": subject, "predicate": predicate, "lines": lines})
+            });
+            return Ok(console.json(&units.add_to(json!({
+                "created": created,
+                "existing": changes.existing,
+                "replaced": replaced,
+                "empty": empty,
+                "differing": differing.collect::<Vec<_>>(),
+                "dry_run": self.dry_run,
+            })))?);
+        }
+        let [created, existing, replaced] = [created, changes.existing, replaced].map(grouped);
+        console.line(format_args!(
+            "gold standards: {created} created, {existing} existing, {replaced} replaced"
+        ))?;
+        if empty > 0 {
+            let rows = counted(empty, "row");
+            console.line(format_args!("left out: {rows} without a value"))?;
+        }
+        for warning in differing_warnings(&changes.differing) {
+            console.line(console.paint(TextTone::Warning, &warning))?;
+        }
+        let next = if self.dry_run {
+            "This was a dry run: nothing is stored."
+        } else {
+            "`stemedb gold check` compares the claims with them, and `stemedb learn` uses them."
+        };
+        Ok(console.line(console.paint(TextTone::Dim, next))?)
+    }
+}
+
+/// A line for each of the first questions whose rows differ, and what to do about them.
+fn differing_warnings(differing: &[(QuestionName, BTreeSet<u64>)]) -> Vec<String> {
+    let shown = differing.iter().take(DIFFERING_SHOWN_MAX);
+    let shown = shown.map(|((subject, predicate), lines)| {
+        let noun = if lines.len() == 1 { "line" } else { "lines" };
+        let more = if lines.len() > DIFFERING_SHOWN_MAX {
+            ", …"
+        } else {
+            ""
+        };
+        let lines = lines.iter().take(DIFFERING_SHOWN_MAX).map(u64::to_string);
+        let lines = lines.collect::<Vec<_>>().join(", ");
+        let question = harmless(&format!("{subject} {predicate}"));
+        format!("{noun} {lines}{more}: different values for {question}")
+    });
+    let advice = (!differing.is_empty()).then(|| {
+        format!(
+            "On {} with one value, several count as true. Correct the table and import it again, \
+             or define a list: `stemedb predicate set PREDICATE --many`.",
+            counted(differing.len() as u64, "question")
+        )
+    });
+    shown.chain(advice).collect()
+}
+
+/// A gold standard has no unit of its own, so such a row would state another quantity.
+fn unlike_unit(line: u64, claim: &UnsignedClaim) -> RefusedLine {
+    let unit = claim.meta.pairs().find(|(key, _)| *key == UNIT_META_KEY);
+    RefusedLine {
+        line,
+        code: RefusalCode::UnknownValue.as_str().to_owned(),
+        field: UNIT_META_KEY.to_owned(),
+        expected: "a unit that converts to that of the predicate".to_owned(),
+        found: unit.map(|(_, unit)| unit.to_owned()),
+    }
+}
+
+fn value_of((_, gold): &GoldRow) -> ClaimValue<'_> {
+    ClaimValue::from(&gold.object)
+}
+
+fn signed(
+    line: u64,
+    body: Result<RecordBody, InputRefusal>,
+    key: &NamedKey,
+) -> Result<(u64, Vec<u8>), CommandFailure> {
+    let signed = body.and_then(|body| signed_line(body, key));
+    let (_, envelope) = signed.map_err(|refusal| refused(&refusal))?;
+    Ok((line, envelope))
+}
+
+/// Sends a probe and takes it back: only by the effect of a record does a node tell a client
+/// whether a key is a curator's. The probe is no row of the table, since a record that was taken
+/// back stays so when it is signed again. It takes a row's subject, which the access key
+/// may write.
+fn require_curator(
+    client: &NodeClient,
+    key: &NamedKey,
+    first: &GoldStandard,
+) -> Result<(), CommandFailure> {
+    let probe = Predicate::new(PROBE_PREDICATE).map(|predicate| GoldStandard {
+        predicate,
+        ..first.clone()
+    });
+    let probe = probe.and_then(|probe| signed_line(probe.into(), key));
+    let (id, envelope) = probe.map_err(|why| refused(&why))?;
+    let receipt = post_for_effect(client, RecordKind::GoldStandard, &envelope, false)?;
+    let retraction = Brief::new("it only tried the key of an import").map(|reason| Retraction {
+        authors: first.authors.clone(),
+        timestamp: first.timestamp,
+        target: id,
+        subject: None,
+        reason,
+    });
+    let (_, envelope) = signed(0, retraction.map(RecordBody::from), key)?;
+    post_for_effect(client, RecordKind::Retraction, &envelope, false)?;
+    if understood::<Receipt>(receipt)?
+        .effect
+        .is_some_and(|effect| !effect.counts)
+    {
+        return Err(no_curator("nothing is imported", key));
+    }
+    Ok(())
+}
+
+/// Prints the refused lines, and fails if there are any.
+fn report_refusals(
+    refusals: &[RefusedLine],
+    consequence: &str,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    for refusal in refusals {
+        if console.is_json {
+            console.json(&refusal.json())?;
+        } else {
+            console.line(refusal.text())?;
+        }
+    }
+    let lines = match refusals.len() {
+        0 => return Ok(()),
+        1 => "1 line was".to_owned(),
+        count => format!("{} lines were", grouped(count as u64)),
+    };
+    Err(CommandFailure::Refused(format!(
+        "{lines} refused, so {consequence}: correct the table and import it again"
+    )))
+}

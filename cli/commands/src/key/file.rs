@@ -1,0 +1,95 @@
+//! Access keys in files, for scripts that run at each start of a cluster.
+//!
+//! The operator of a new cluster creates an empty file to receive the key. A cluster that began
+//! without keys has no such file, and stays open.
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+
+/// What there is where a key is to be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KeyPlace {
+    /// No file: no key is wanted.
+    Missing,
+    /// An empty file, for a key.
+    Empty,
+    /// A key.
+    Filled,
+}
+
+impl KeyPlace {
+    /// Looks at a file.
+    ///
+    /// # Errors
+    ///
+    /// Those of the disk.
+    pub(crate) fn of(file: &Path) -> Result<Self, CommandFailure> {
+        match fs::metadata(file) {
+            Ok(it) if it.len() == 0 => Ok(Self::Empty),
+            Ok(_) => Ok(Self::Filled),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::Missing),
+            Err(error) => Err(cannot("read", file, &error)),
+        }
+    }
+
+    /// Why no key is made; nothing if one is.
+    pub(crate) fn needs_none(self, is_open: bool, is_root: bool) -> Option<&'static str> {
+        match self {
+            Self::Filled => Some("has its key"),
+            Self::Missing if is_open => Some(
+                "is not there: this cluster began without keys and stays open, until `stemedb key \
+                 add NAME --root`",
+            ),
+            Self::Missing => Some("is not there: no key was made for it"),
+            Self::Empty if is_open && !is_root => Some("stays empty: the cluster is open"),
+            Self::Empty => None,
+        }
+    }
+}
+
+/// Has an empty file be readable for its owner alone, before a secret is in it.
+pub(crate) fn close_to_others(file: &Path) -> Result<(), CommandFailure> {
+    let closed = fs::set_permissions(file, Permissions::from_mode(0o600));
+    closed.map_err(|error| cannot("protect", file, &error))
+}
+
+/// Shows the key in a file, where there is no other program that could.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ShowKey {
+    /// The file
+    #[arg(default_value = "/etc/stemedb/operators.key")]
+    pub file: PathBuf,
+}
+
+impl ShowKey {
+    /// Prints it. No node is asked.
+    pub(crate) fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+        let read = fs::read_to_string(&self.file);
+        let text = read.map_err(|error| cannot("read", &self.file, &error))?;
+        Ok(console.line(text.trim())?)
+    }
+}
+
+fn cannot(what: &str, file: &Path, error: &io::Error) -> CommandFailure {
+    CommandFailure::of(format!("cannot {what} {}", file.display()), error)
+}
+
+#[test]
+fn only_an_empty_file_gets_a_key_and_in_an_open_cluster_only_that_of_root() {
+    use KeyPlace::{Empty, Filled, Missing};
+    let made = |place: KeyPlace, is_open, is_root| place.needs_none(is_open, is_root).is_none();
+    assert!(made(Empty, true, true) && made(Empty, false, true) && made(Empty, false, false));
+    assert!(!made(Empty, true, false));
+    for (place, is_open) in [
+        (Missing, true),
+        (Missing, false),
+        (Filled, true),
+        (Filled, false),
+    ] {
+        assert!(!made(place, is_open, true), "{place:?}");
+    }
+}

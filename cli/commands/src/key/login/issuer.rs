@@ -1,0 +1,215 @@
+//! An `OpenID` Connect issuer as `stemedb key login` sees it: where its endpoints are, and the
+//! tokens that it gives. Whether they are genuine the node finds out.
+
+use api_types::access::{LoginTokens, TokenIssuer};
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
+use model::hex;
+use serde::Deserialize;
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+use std::path::Path;
+use stemedb_client::NodeClient;
+use terminal::failure::CommandFailure;
+use terminal::text::harmless;
+use url::{Position, Url};
+
+/// What is asked for unless the node names other scopes: who it is.
+const SCOPES: [&str; 2] = ["profile", "email"];
+/// What is asked for besides, where it is known: some issuers do not say it by themselves.
+const GROUPS: &str = "groups";
+
+/// What an issuer says of itself.
+#[derive(Debug, Deserialize)]
+struct IssuerDescription {
+    authorization_endpoint: String,
+    token_endpoint: String,
+    device_authorization_endpoint: Option<String>,
+    #[serde(default)]
+    scopes_supported: Vec<String>,
+}
+
+/// One login at an issuer.
+pub(crate) struct IssuerSession<'a> {
+    client: TokenIssuer,
+    about: IssuerDescription,
+    /// Those of the cluster, if the system does not trust the issuer.
+    authorities: Option<&'a Path>,
+    /// Ties the tokens to this login (PKCE, RFC 7636): no other party knows it.
+    verifier: String,
+}
+
+/// The answer of an issuer to a form.
+#[derive(Debug)]
+pub(crate) struct IssuerAnswer {
+    pub(crate) status: u16,
+    pub(crate) fields: Value,
+}
+
+impl<'a> IssuerSession<'a> {
+    /// Asks the issuer where its endpoints are.
+    pub(crate) fn begin(
+        client: TokenIssuer,
+        authorities: Option<&'a Path>,
+    ) -> Result<Self, CommandFailure> {
+        let issuer = client.issuer.trim_end_matches('/');
+        let (server, path) = split(&format!("{issuer}/.well-known/openid-configuration"))?;
+        let ask = |authorities| {
+            let client = NodeClient::trusting(&server, authorities)?;
+            client.get(&path, &[])?.taken()
+        };
+        let (answer, authorities) = match ask(None) {
+            Err(_) if authorities.is_some() => (ask(authorities), authorities),
+            answer => (answer, None),
+        };
+        let answer = answer.map_err(|error| at_issuer(issuer, &error.into()))?;
+        let about = serde_json::from_value(answer)
+            .map_err(|error| CommandFailure::of(format!("{issuer} is not an issuer"), &error))?;
+        Ok(Self {
+            client,
+            about,
+            authorities,
+            verifier: random()?,
+        })
+    }
+
+    /// The redirect URIs that are registered for commands.
+    pub(crate) fn redirect_uris(&self) -> &[String] {
+        &self.client.redirect_uris
+    }
+
+    /// Whether people can log in on another device.
+    pub(crate) fn has_device_flow(&self) -> bool {
+        self.about.device_authorization_endpoint.is_some()
+    }
+
+    /// The address at which a person logs in, with these parameters besides.
+    pub(crate) fn authorization_url(&self, more: &[(&str, &str)]) -> Result<Url, CommandFailure> {
+        let mut address = parse(&self.about.authorization_endpoint)?;
+        address
+            .query_pairs_mut()
+            .append_pair("client_id", &self.client.client_id)
+            .extend_pairs(self.request())
+            .extend_pairs(more);
+        Ok(address)
+    }
+
+    /// Asks for a code that the person enters on another device.
+    pub(crate) fn ask_for_device_code(&self) -> Result<IssuerAnswer, CommandFailure> {
+        let Some(endpoint) = &self.about.device_authorization_endpoint else {
+            return Err(CommandFailure::Refused(format!(
+                "{} has no device flow: log in with a browser on this machine",
+                harmless(&self.client.issuer)
+            )));
+        };
+        let request = self.request();
+        let request = request
+            .each_ref()
+            .map(|(name, value)| (*name, value.as_str()));
+        self.post(endpoint, &request)
+    }
+
+    /// Asks for the tokens of a grant.
+    pub(crate) fn exchange(&self, grant: &[(&str, &str)]) -> Result<IssuerAnswer, CommandFailure> {
+        let proof = [("code_verifier", self.verifier.as_str())];
+        self.post(&self.about.token_endpoint, &[grant, &proof].concat())
+    }
+
+    /// What both flows ask for.
+    fn request(&self) -> [(&'static str, String); 3] {
+        let has_groups = self.about.scopes_supported.iter().any(|one| one == GROUPS);
+        let mut scopes: Vec<_> = self.client.scopes.iter().map(String::as_str).collect();
+        if scopes.is_empty() {
+            scopes.extend(SCOPES.into_iter().chain(has_groups.then_some(GROUPS)));
+        }
+        scopes.retain(|scope| *scope != "openid");
+        scopes.insert(0, "openid");
+        let challenge = BASE64.encode(Sha256::digest(self.verifier.as_bytes()));
+        [
+            ("scope", scopes.join(" ")),
+            ("code_challenge", challenge),
+            ("code_challenge_method", "S256".to_owned()),
+        ]
+    }
+
+    fn post(
+        &self,
+        endpoint: &str,
+        fields: &[(&str, &str)],
+    ) -> Result<IssuerAnswer, CommandFailure> {
+        let mut form = url::form_urlencoded::Serializer::new(String::new());
+        form.extend_pairs(fields)
+            .append_pair("client_id", &self.client.client_id);
+        if !self.client.client_secret.is_empty() {
+            form.append_pair("client_secret", &self.client.client_secret);
+        }
+        let (server, path) = split(endpoint)?;
+        let kind = "application/x-www-form-urlencoded";
+        let client = NodeClient::trusting(&server, self.authorities)?;
+        let reply = client.post(&path, &[], kind, form.finish().as_bytes());
+        let reply = reply.map_err(|error| at_issuer(&server, &error.into()))?;
+        Ok(IssuerAnswer {
+            status: reply.status,
+            fields: serde_json::from_slice(&reply.body).unwrap_or_default(),
+        })
+    }
+}
+
+impl IssuerAnswer {
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+        self.fields.get(name)?.as_str()
+    }
+
+    /// The tokens in it.
+    pub(crate) fn tokens(&self) -> Result<LoginTokens, CommandFailure> {
+        let id_token = self
+            .text("id_token")
+            .ok_or_else(|| self.lacks("ID token"))?;
+        Ok(LoginTokens {
+            id_token: id_token.to_owned(),
+            access_token: self.text("access_token").map(str::to_owned),
+        })
+    }
+
+    /// Why it does not have what was asked for.
+    pub(crate) fn lacks(&self, what: &str) -> CommandFailure {
+        let why = self.text("error_description").or(self.text("error"));
+        let why = why.map_or_else(|| format!("status {}", self.status), harmless);
+        CommandFailure::Refused(format!("the issuer gives no {what}: {why}"))
+    }
+}
+
+/// 64 unguessable characters.
+pub(crate) fn random() -> Result<String, CommandFailure> {
+    let mut bytes = [0; 32];
+    getrandom::fill(&mut bytes)
+        .map_err(|error| CommandFailure::of("cannot get random numbers from the system", &error))?;
+    let mut text = Vec::with_capacity(64);
+    hex::push(&bytes, &mut text);
+    Ok(String::from_utf8_lossy(&text).into_owned())
+}
+
+fn parse(address: &str) -> Result<Url, CommandFailure> {
+    Url::parse(address)
+        .map_err(|error| CommandFailure::of(format!("{address:?} of the issuer"), &error))
+}
+
+/// The server of an address, and the path there with its query (RFC 6749, section 3.2).
+fn split(address: &str) -> Result<(String, String), CommandFailure> {
+    let address = parse(address)?;
+    let path = address[Position::BeforePath..Position::AfterQuery].to_owned();
+    Ok((address.origin().ascii_serialization(), path))
+}
+
+fn at_issuer(issuer: &str, error: &CommandFailure) -> CommandFailure {
+    CommandFailure::of(format!("the issuer {issuer} cannot be asked"), error)
+}
+
+#[test]
+fn an_endpoint_keeps_its_query() {
+    let (server, path) = split("https://example.com:8/token?p=signin#x").unwrap();
+    assert_eq!(
+        (&*server, &*path),
+        ("https://example.com:8", "/token?p=signin")
+    );
+}

@@ -1,0 +1,236 @@
+//! The command line of `stemedb`: everything of the program that is not the running node.
+//!
+//! [`run`] parses, acts and prints; it holds no rule of the database. Commands that talk to a node
+//! know it only by its HTTP interface.
+
+mod agent;
+mod alias;
+pub mod arguments;
+mod assert;
+mod backup;
+pub mod cluster;
+mod decide;
+pub mod demo;
+mod gold;
+mod help;
+mod identity;
+mod key;
+mod learn;
+mod node;
+mod predicate;
+mod quarantine;
+mod record;
+mod restore;
+mod retract;
+mod search;
+mod show;
+mod status;
+
+use ::node::failure::NodeFailure;
+use ::node::serve::{self, VerifyReport};
+use ::node::settings::Settings;
+use arguments::former::FormerCommand;
+use arguments::{
+    AddRecordCommand, AgentRoleCommand, CliArguments, CliCommand, ClusterCommand, IdentityCommand,
+    KeyOrLoginCommand, NodeTaskCommand, RecordCommand, ShowCommand,
+};
+use importer::ImportAction;
+use key::login::LoginPlace;
+use key::lookup::find_key;
+pub use key::lookup::machine_key;
+pub use restore::{NodeRestorer, RestoreCommand};
+use std::ffi::OsString;
+use std::io::{self, Write as _};
+use std::process::ExitCode;
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+
+/// What commands do that need the node itself. Both get settings that were checked.
+#[derive(Clone, Copy, Debug)]
+pub struct NodeFunctions {
+    /// Runs a node and returns when it has stopped.
+    pub serve: fn(Settings) -> Result<(), CommandFailure>,
+    /// Makes the first node of a cluster, and returns its name.
+    pub init: fn(Settings) -> Result<String, CommandFailure>,
+    /// Takes back a founding in which nothing was kept, and returns the name of the node.
+    pub undo_init: fn(Settings) -> Result<String, CommandFailure>,
+    /// Reads and checks everything in a data folder.
+    pub verify: fn(Settings) -> Result<VerifyReport, CommandFailure>,
+    /// Reads and checks the backups at an address, with the keys in a file.
+    pub verify_backup: fn(&str, Option<&std::path::Path>) -> Result<VerifyReport, CommandFailure>,
+    /// Makes a node from backups.
+    pub restore: NodeRestorer,
+}
+
+impl NodeFunctions {
+    /// The functions of the daemon, on this machine.
+    pub const REAL: Self = Self {
+        serve: |settings| serve::serve(settings).map_err(node_failure),
+        init: |settings| serve::init(settings).map_err(node_failure),
+        undo_init: |settings| serve::undo_init(settings).map_err(node_failure),
+        verify: |settings| serve::verify(settings).map_err(node_failure),
+        verify_backup: |address, keys| serve::verify_backup(address, keys).map_err(node_failure),
+        restore: |settings, order, tell| {
+            serve::restore(settings, order, tell).map_err(node_failure)
+        },
+    };
+}
+
+/// The failure of a command whose node has failed.
+pub fn node_failure(failure: NodeFailure) -> CommandFailure {
+    match failure {
+        NodeFailure::Failed(message) => CommandFailure::Failed(message),
+        NodeFailure::Usage(message) => CommandFailure::Usage(message),
+        NodeFailure::Refused(message) => CommandFailure::Refused(message),
+        NodeFailure::Restart(message) => CommandFailure::Restart(message),
+    }
+}
+
+/// Runs the program with these arguments, the first of them its own name, and says how it ended.
+pub fn run(arguments: impl IntoIterator<Item = OsString>, node: NodeFunctions) -> ExitCode {
+    // Without this thread there is one way less to end it, and that is all.
+    host::stop::end_by_signals().ok();
+    let arguments = match help::parse(arguments) {
+        Ok(arguments) => arguments,
+        Err(message) => {
+            // Where not even this can be printed, the exit code still tells.
+            drop(message.print());
+            return ExitCode::from(u8::try_from(message.exit_code()).unwrap_or(2));
+        }
+    };
+    // Not locked: `mcp` writes to it from another thread.
+    let mut out = io::BufWriter::new(io::stdout());
+    let result = act(arguments, node, &mut CommandConsole::of_process(&mut out));
+    match result.and_then(|()| Ok(out.flush()?)) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => {
+            if failure.is_worth_telling() {
+                terminal::console::tell(CommandFailure::of("stemedb", &failure));
+            }
+            failure.exit_code()
+        }
+    }
+}
+
+fn act(
+    arguments: CliArguments,
+    node: NodeFunctions,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    use AddRecordCommand::{Alias, Epoch, Source, Vote};
+    use AgentRoleCommand::{Admission, Curator, Tier};
+    use CliCommand::{
+        Agent, Assert, Backup, Cluster, Contested, Decide, Demo, Former, Gold, Identity, Import,
+        Key, Learn, Mcp, Node, Predicate, Quarantine, Query, Record, Restore, Retract, Search,
+        Serve, Show, Status,
+    };
+    use ClusterCommand::{Audit, Bench, Doctor, Keygen, Sizing};
+    use FormerCommand as Old;
+    use KeyOrLoginCommand::{Login, Logout};
+    use NodeTaskCommand::{Init, Membership, Repair};
+    use RecordCommand::{Add, Erase, Export, Verify};
+    use ShowCommand::{Completions, Constraints, Feed, Manual, Names, Report, Table, Trace};
+
+    let CliArguments {
+        at,
+        json,
+        key_dir,
+        command,
+    } = arguments;
+    console.is_json = json;
+    let keys = key_dir.unwrap_or_else(|| {
+        signing::key_folder::KeyFolder::default_path(|name| std::env::var(name).ok())
+    });
+    let reach = |url: &str| {
+        let key = find_key(&at, url, &keys)?;
+        Ok::<_, CommandFailure>(at.client(url)?.with_key(key))
+    };
+    let client = || reach(&at.url);
+    let admin = || reach(&at.admin_url);
+    match command {
+        Query(it) => it.run(&client()?, &keys, console),
+        Former(Old::Skeptic(it)) => it.run(&client()?, &keys, console),
+        Former(Old::Layered(it)) => it.run(&client()?, &keys, console),
+        Search(it) => it.run(&client()?, &keys, console),
+        Contested(it) => it.run(&client()?, &keys, console),
+        Show(Names(it)) | Former(Old::List(it)) => it.run(&client()?, &keys, console),
+        Show(Table(it)) => it.run(&client()?, console),
+        Show(Report(it)) | Former(Old::Report(it)) => it.run(&client()?, &keys, console),
+        Show(Constraints(it)) | Former(Old::Constraints(it)) => it.run(&client()?, &keys, console),
+        Show(Trace(it)) | Former(Old::Trace(it)) => it.run(&client()?, console),
+        Show(Feed(it)) | Former(Old::Feed(it)) => it.run(&client()?, &admin()?, &keys, console),
+        Show(Completions { shell }) | Former(Old::Completions { shell }) => {
+            show::completions::completions(shell, console)
+        }
+        Show(Manual { folder }) => show::manual::manual(&folder, console),
+        Mcp(it) => it.run(at.clone(), &keys, find_key),
+
+        Assert(it) => it.run(&client()?, &keys, console),
+        Retract(it) => it.run(&client()?, &keys, console),
+        Import(ImportAction::File(it)) => it.run(&client()?, &keys, console)?.verdict(),
+        Import(ImportAction::Past(it)) | Former(Old::Imports(it)) => {
+            it.run(&client()?, &keys, console)
+        }
+        Record(Add(Vote(it))) | Former(Old::Vote(it)) => it.run(&client()?, &keys, console),
+        Record(Add(Source(it))) | Former(Old::Source(it)) => it.run(&client()?, &keys, console),
+        Record(Add(Epoch(it))) | Former(Old::Epoch(it)) => it.run(&client()?, &keys, console),
+        Record(Add(Alias(it))) => it.run(&client()?, &keys, console),
+        Record(Export(it)) | Former(Old::Export(it)) => it.run(&client()?, console),
+        Record(Verify(it)) | Former(Old::Verify(it)) => {
+            it.run(node.verify, node.verify_backup, console)
+        }
+        Record(Erase(it)) | Former(Old::Erase(it)) => it.run(&admin()?, console),
+
+        Decide(it) => it.run(&client()?, &keys, console),
+        Learn(it) => it.run(&admin()?, console),
+        Predicate(it) => it.run(&client()?, &keys, console),
+        CliCommand::Alias(it) => it.run(&client()?, &keys, console),
+        Gold(it) => it.run(&client()?, &keys, console),
+        Quarantine(it) => it.run((&client()?, &admin()?), &keys, console),
+
+        Key(KeyOrLoginCommand::Manage(it)) => it.run(&admin()?, console),
+        Key(Login(it)) | Former(Old::Login(it)) => {
+            let (client, admin) = (client()?, admin()?);
+            it.run(
+                LoginPlace::new(&client, &admin, &keys),
+                at.ca.as_deref(),
+                console,
+            )
+        }
+        Key(Logout) | Former(Old::Logout) => {
+            LoginPlace::new(&client()?, &admin()?, &keys).log_out(console)
+        }
+        Identity(IdentityCommand::Add(it)) | Former(Old::Keygen(it)) => it.run(&keys, console),
+        Identity(IdentityCommand::Manage(it)) | Former(Old::Keys(it)) => {
+            it.run(client, &keys, console)
+        }
+        Agent(Admission(it)) => it.run(&admin()?, &keys, console),
+        Agent(Curator(it)) | Former(Old::Curator(it)) => it.run(&admin()?, &keys, console),
+        Agent(Tier(it)) | Former(Old::Tier(it)) => it.run(&admin()?, &keys, console),
+
+        Demo(it) => it.run(console),
+        Serve(flags) => (node.serve)(node::config::load(&flags)?.settings),
+        Status(it) => it.run(&client()?, &admin()?, console),
+        Node(Init(it)) | Former(Old::Init(it)) => it.run(node.init, node.undo_init, console),
+        Node(NodeTaskCommand::Config(it)) | Former(Old::Config(it)) => it.run(console),
+        Node(Membership(it)) => it.run(&admin()?, console),
+        Node(Repair(it)) | Former(Old::Repair(it)) => it.run(&admin()?, console),
+        Cluster(ClusterCommand::Config(it)) | Former(Old::Settings(it)) => {
+            it.run(&admin()?, console)
+        }
+        Cluster(Keygen(it)) => it.of_cluster().run(&keys, console),
+        Cluster(Doctor(it)) | Former(Old::Doctor(it)) => it.run(&admin()?, console),
+        Cluster(Audit(it)) | Former(Old::Audit(it)) => it.run(&client()?, &admin()?, console),
+        Cluster(Bench(it)) | Former(Old::Bench(it)) => it.run(&client()?, console),
+        Cluster(Sizing(it)) | Former(Old::Sizing(it)) => it.run(console),
+        Backup(it) => it.run(&admin()?, console),
+        Restore(it) => it.run(node.restore, console),
+    }
+}
+
+#[cfg(test)]
+mod tests;
+
+#[cfg(test)]
+#[path = "../../tests/support/samples.rs"]
+mod samples;

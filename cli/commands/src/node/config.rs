@@ -1,0 +1,52 @@
+//! `stemedb node config`, and how commands load settings.
+
+use node::settings::{GivenFlags, LoadedSettings, to_env, to_json, to_toml};
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+
+/// Loads settings from the file that `--config` names, the process's environment and flags.
+///
+/// # Errors
+///
+/// [`CommandFailure::Usage`] with everything that is wrong.
+pub(crate) fn load(flags: &GivenFlags) -> Result<LoadedSettings, CommandFailure> {
+    // A variable that is not UTF-8 and not ours is of no interest; of ours, none can be.
+    let variables = std::env::vars_os();
+    let texts = variables.map(|(name, value)| {
+        (
+            name.to_string_lossy().into_owned(),
+            value.to_string_lossy().into_owned(),
+        )
+    });
+    flags
+        .load(texts.collect())
+        .map_err(|refused| CommandFailure::Usage(refused.to_string()))
+}
+
+/// Prints every setting.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ConfigCommand {
+    /// Prints an .env file instead of TOML
+    #[arg(long, conflicts_with = "json")]
+    pub env: bool,
+    /// The settings to print the values of.
+    #[command(flatten)]
+    pub flags: GivenFlags,
+}
+
+impl ConfigCommand {
+    /// Prints TOML that can be used as a settings file; `.env` or JSON if asked for.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Usage`] if the settings are wrong.
+    pub fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+        let loaded = load(&self.flags)?;
+        match (self.env, console.is_json) {
+            (true, _) => write!(console.out, "{}", to_env())?,
+            (false, true) => console.json(&to_json(&loaded))?,
+            (false, false) => write!(console.out, "{}", to_toml(&loaded))?,
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,250 @@
+//! `stemedb predicate`: the predicates in use, and their definitions by curators.
+
+use api_types::answer::{PredicateShape, Predicates};
+use host::text_input::composed;
+use model::comparison::{Tolerance, ValueComparison};
+use model::lens::{Cardinality, Lens, PredicatePolicy, Rule};
+use model::record::{Brief, ObjectType, OpaqueKind as _, Predicate, PredicateDefinition};
+use model::{AgentId, InputRefusal, RecordBody, RecordKind};
+use serde_json::Value;
+use signing::options::{SigningOptions, send};
+use signing::{refused, sole_author};
+use std::path::Path;
+use stemedb_client::NodeClient;
+use stemedb_client::typed::understood;
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+
+/// Defines and lists predicates: their meaning, and how many values they have
+#[derive(Clone, Debug, clap::Subcommand)]
+pub enum PredicateCommand {
+    /// Defines a predicate; only a curator's definition counts
+    Set(Box<SetPredicate>),
+    /// Lists the curators' definitions
+    List {
+        /// Only definitions that apply to this subject and below it [default: wherever the access
+        /// key may write]
+        #[arg(long)]
+        prefix: Option<String>,
+    },
+}
+
+/// The definition of a predicate; parts that are not given stay as they are.
+#[derive(Clone, Debug, clap::Args)]
+pub struct SetPredicate {
+    /// The predicate, like capital
+    pub predicate: String,
+    /// Keeps each of an author's values until it is retracted
+    #[arg(long)]
+    pub many: bool,
+    /// Lets an author's newer claim replace its older ones: the default
+    #[arg(long, conflicts_with = "many")]
+    pub one: bool,
+    /// The meaning of the predicate
+    #[arg(long)]
+    pub description: Option<String>,
+    /// The type of its values
+    #[arg(long = "type", value_name = "TYPE")]
+    #[arg(value_parser = ["Text", "Number", "Boolean", "Reference"], ignore_case = true)]
+    pub object_type: Option<String>,
+    /// The unit of its values, like mg
+    #[arg(long)]
+    pub unit: Option<String>,
+    /// The default lens for this predicate, like recency; `default` for the cluster's
+    #[arg(long, value_parser = lens)]
+    pub lens: Option<String>,
+    /// Whether spellings of a value agree (natural, the default) or stay apart (exact)
+    #[arg(long, value_parser = ["natural", "exact"], conflicts_with = "tolerance")]
+    pub compare: Option<String>,
+    /// How far numbers may differ and still agree, like 2, 0.5% or `none`
+    #[arg(long, value_parser = tolerance)]
+    pub tolerance: Option<String>,
+    /// Whether the answer is the weighted median of the numbers, or the best supported value
+    #[arg(long, value_parser = ["median", "none"])]
+    pub aggregate: Option<String>,
+    /// The signing key and the time.
+    #[command(flatten)]
+    pub signing: SigningOptions,
+}
+
+impl PredicateCommand {
+    /// Signs or lists.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node refuses or does not answer.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        match self {
+            Self::Set(set) => set.run(client, keys, console),
+            Self::List { prefix } => list(client, prefix.as_deref(), console),
+        }
+    }
+}
+
+impl SetPredicate {
+    fn run(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let key = self.signing.key(keys)?;
+        let defined = get_for_curator(client, "/v1/predicates", &[], Some(key.agent_id()))?;
+        let name = composed(&self.predicate);
+        let Predicates { predicates } = understood(defined)?;
+        let before = predicates.into_iter().find(|one| one.predicate == name);
+        let before = before.unwrap_or_default();
+        let or_before =
+            |given: &Option<String>, before: &String| composed(given.as_ref().unwrap_or(before));
+        let is_many = self.many || (!self.one && before.cardinality == "many");
+        let object_type = self
+            .object_type
+            .as_deref()
+            .or(before.object_type.as_deref());
+        let is_type = |one: &ObjectType| {
+            object_type.is_some_and(|wanted| wanted.eq_ignore_ascii_case(one.as_str()))
+        };
+        let definition = || {
+            Ok(PredicateDefinition {
+                authors: sole_author(key.agent_id())?,
+                timestamp: self.signing.time(console.now)?,
+                predicate: Predicate::new(composed(&self.predicate))?,
+                cardinality: if is_many {
+                    Cardinality::Many
+                } else {
+                    Cardinality::One
+                },
+                description: Brief::new(or_before(&self.description, &before.description))?,
+                object_type: ObjectType::ALL.into_iter().find(is_type),
+                unit: Brief::new(or_before(&self.unit, &before.unit))?,
+                policy: self.policy(&before),
+            })
+        };
+        let definition = definition().map_err(|refusal: InputRefusal| refused(&refusal))?;
+        if let Some((obstacle, remedy)) = median_obstacle(&definition) {
+            return Err(CommandFailure::Refused(format!(
+                "a median does not go with {obstacle}: give {remedy}, or --aggregate none"
+            )));
+        }
+        let body = RecordBody::Opaque(Box::new(definition.into_opaque()));
+        send(client, RecordKind::Predicate, body, &key, console)
+    }
+
+    /// The policy that was given, with the rest as it was `before`.
+    fn policy(&self, before: &PredicateShape) -> PredicatePolicy {
+        let lens = self.lens.as_deref().or(before.lens.as_deref());
+        let compare = self.compare.as_deref().or(before.compare.as_deref());
+        let tolerance = self.tolerance.as_deref().or(before.tolerance.as_deref());
+        let aggregate = self.aggregate.as_deref().or(before.aggregate.as_deref());
+        // Of exact comparison and a tolerance, the one that is given replaces the other.
+        let exact = self
+            .tolerance
+            .as_deref()
+            .and_then(Tolerance::from_word)
+            .is_none()
+            && compare == Some("exact");
+        let tolerance = tolerance.and_then(Tolerance::from_word);
+        PredicatePolicy {
+            lens: lens.and_then(Lens::from_word),
+            comparison: ValueComparison {
+                exact,
+                tolerance: tolerance.filter(|_| !exact),
+            },
+            takes_median: aggregate == Some("median"),
+        }
+    }
+}
+
+/// Asks for what counts on the subjects of a curator. A node of an earlier release has no curators
+/// with prefixes, and refuses to be told one.
+pub(super) fn get_for_curator(
+    client: &NodeClient,
+    path: &str,
+    terms: &[(&str, String)],
+    curator: Option<AgentId>,
+) -> Result<Value, CommandFailure> {
+    let mut named = terms.to_vec();
+    named.extend(curator.map(|curator| ("curator", curator.to_string())));
+    match client.get(path, &named)? {
+        reply if reply.refuses("curator") => Ok(client.get(path, terms)?.taken()?),
+        reply => Ok(reply.taken()?),
+    }
+}
+
+/// What keeps the median of a definition from ever being taken, and the flag that removes it.
+fn median_obstacle(definition: &PredicateDefinition) -> Option<(&'static str, &'static str)> {
+    let PredicatePolicy {
+        lens, takes_median, ..
+    } = definition.policy;
+    if !takes_median {
+        None
+    } else if definition.cardinality == Cardinality::Many {
+        Some(("many values", "--one"))
+    } else if (definition.object_type).is_some_and(|one| one != ObjectType::Number) {
+        Some(("values that are not numbers", "--type Number"))
+    } else if lens.is_some_and(|lens| lens.rule != Rule::Evidence) {
+        Some(("a lens other than evidence", "--lens evidence"))
+    } else {
+        None
+    }
+}
+
+fn lens(word: &str) -> Result<String, &'static str> {
+    let picks_winner = Lens::from_word(word).is_some_and(|lens| lens.rule.picks_winner());
+    let taken = (picks_winner || word == "default").then(|| word.to_owned());
+    taken.ok_or("expected a lens that picks a winner, like recency or consensus, or `default`")
+}
+
+fn tolerance(word: &str) -> Result<String, &'static str> {
+    let taken = (Tolerance::from_word(word).is_some() || word == "none").then(|| word.to_owned());
+    taken.ok_or("expected a positive number, a percentage like 0.5%, or `none`")
+}
+
+fn list(
+    client: &NodeClient,
+    prefix: Option<&str>,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let terms = Vec::from_iter(prefix.map(|prefix| ("prefix", composed(prefix))));
+    let answer = client.get("/v1/predicates", &terms)?.taken()?;
+    if console.is_json {
+        return Ok(console.json(&answer)?);
+    }
+    let Predicates { predicates } = understood(answer)?;
+    if predicates.is_empty() {
+        return Ok(console.line("No curator has defined a predicate yet.")?);
+    }
+    let mut table = console.table(&[
+        "Predicate",
+        "Values",
+        "Type",
+        "Unit",
+        "Meaning",
+        "Resolved by",
+    ]);
+    for one in &predicates {
+        let policy = [
+            ("lens", one.lens.as_deref()),
+            ("compare", one.compare.as_deref()),
+            ("tolerance", one.tolerance.as_deref()),
+            ("aggregate", one.aggregate.as_deref()),
+        ];
+        let policy = policy
+            .iter()
+            .filter_map(|(name, word)| Some(format!("{name} {}", (*word)?)));
+        table.add_row([
+            one.predicate.as_str(),
+            &one.cardinality,
+            one.object_type.as_deref().unwrap_or_default(),
+            &one.unit,
+            &one.description,
+            &policy.collect::<Vec<_>>().join(", "),
+        ]);
+    }
+    Ok(console.line(table.trim_fmt())?)
+}

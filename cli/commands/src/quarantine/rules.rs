@@ -1,0 +1,417 @@
+//! Rules that find claims odd enough for a curator to look at before they count.
+//!
+//! Every rule errs on the side of letting a claim pass: an honest claim that is set aside has to
+//! wait for a person.
+
+use super::copies::{KnownTexts, TextSketch};
+use api_types::answer::{Answer, Claim, ClaimObject, QueryAnswer};
+use model::{RecordId, Stamp};
+use serde::Deserialize as _;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use unicode_segmentation::UnicodeSegmentation as _;
+
+/// How often an agent may say the same long text of different subjects.
+const OWN_COPIES_MAX: usize = 10;
+/// From how many words on a text is one that repeats itself, if each comes four times or more.
+const REPEATED_WORDS_MIN: usize = 12;
+/// From how many letters on a text is noise, if more than half of them are the same.
+const NOISE_LETTERS_MIN: usize = 12;
+/// From which confidence on a claim is bold.
+const BOLD_CONFIDENCE: f64 = 0.95;
+/// The trust that everybody begins with.
+const TRUST_AT_START: f64 = 0.5;
+/// How many others must say something else.
+const OTHERS_MIN: usize = 2;
+
+/// What programs write where they have no value.
+const NO_VALUES: [&str; 12] = [
+    "undefined",
+    "null",
+    "nan",
+    "todo",
+    "tbd",
+    "[object object]",
+    "#n/a",
+    "#ref!",
+    "#value!",
+    "#name?",
+    "#div/0!",
+    "lorem ipsum",
+];
+/// How language models begin when they do not answer.
+const NO_ANSWERS: [&str; 5] = [
+    "as an ai ",
+    "i'm sorry, but i can",
+    "i am sorry, but i can",
+    "i cannot assist with",
+    "i can't assist with",
+];
+
+/// Why a claim is set aside.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum OddClaim {
+    /// Somebody else said the same long text before, and neither names a source.
+    Copy,
+    /// Its author says the same long text again and again.
+    Flood,
+    /// It has no value, but what a program writes in its place.
+    Empty,
+    /// It repeats itself.
+    Noise,
+    /// It is sure, names no source, contradicts all others, and its author has no record.
+    Bold,
+}
+
+impl OddClaim {
+    /// The same for people. A mark is one record however often it is made, so a reason says nothing
+    /// that may be otherwise the next time.
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Copy => "copies the text of another claim without a source",
+            Self::Flood => "says the same text of many subjects without a source",
+            Self::Empty => "says nothing",
+            Self::Noise => "repeats itself",
+            Self::Bold => {
+                "contradicts all others without a source, and its author has no record yet"
+            }
+        }
+    }
+}
+
+/// A claim as a feed tells it.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct FedClaim {
+    pub(super) id: RecordId,
+    pub(super) received_at: Stamp,
+    pub(super) authors: BTreeSet<String>,
+    pub(super) subject: String,
+    pub(super) predicate: String,
+    /// With its type.
+    pub(super) object: Value,
+    pub(super) confidence: f64,
+    pub(super) has_source: bool,
+}
+
+/// The rules, with what they remember.
+#[derive(Debug, Default)]
+pub(super) struct ContentRules {
+    /// The claims with texts that came before, without their values.
+    texts: KnownTexts<FedClaim>,
+    overtaken: Option<FedClaim>,
+}
+
+impl FedClaim {
+    /// Reads a line of a feed; nothing if it is about something else.
+    pub(super) fn read(line: &Value) -> Option<Self> {
+        let record = line.get("record")?;
+        let text = |name: &str| Some(record.get(name)?.as_str()?.to_owned());
+        if record.get("kind")?.as_str()? != "assertion" {
+            return None;
+        }
+        Some(Self {
+            id: RecordId::from_hex(line.get("id")?.as_str()?)?,
+            received_at: line.get("received_at")?.as_str()?.parse().ok()?,
+            authors: agents(record),
+            subject: text("subject")?,
+            predicate: text("predicate")?,
+            object: record.get("object")?.clone(),
+            confidence: record.get("confidence")?.as_f64()?,
+            has_source: record.get("source_hash").is_some(),
+        })
+    }
+
+    /// Whether it is worth asking what others say.
+    pub(super) fn is_bold(&self) -> bool {
+        self.confidence >= BOLD_CONFIDENCE && !self.has_source
+    }
+
+    /// Whether at least two others speak on its question, none of them says the same, and its
+    /// author has no record. `page` is that of the time when it came, by a lens that decides.
+    pub(super) fn stands_alone(&self, page: &QueryAnswer) -> bool {
+        let Some(answer) = page.result.answers.first().and_then(Answer::decided) else {
+            return false;
+        };
+        let authors = |claim: &Claim| BTreeSet::from_iter(claim.authors.clone());
+        // Where others stand beside the winner, the predicate has many values: the claims do not
+        // conflict.
+        let by = answer.winner.as_ref().map(authors).unwrap_or_default();
+        if answer
+            .beside
+            .iter()
+            .any(|other| authors(other).is_disjoint(&by))
+        {
+            return false;
+        }
+        let object = ClaimObject::deserialize(&self.object).ok();
+        let mut others = BTreeSet::new();
+        let mut is_new = false;
+        for claim in answer
+            .winner
+            .iter()
+            .chain(&answer.beside)
+            .chain(&answer.runners_up)
+        {
+            if authors(claim).is_disjoint(&self.authors) {
+                if Some(&claim.object) == object.as_ref() {
+                    return false;
+                }
+                others.extend(&claim.authors);
+            } else if claim.id == self.id.to_string() {
+                is_new = claim
+                    .trust
+                    .is_some_and(|trust| trust.get() <= TRUST_AT_START)
+                    && claim.votes.is_none()
+                    && claim.granted_tier.is_none();
+            }
+        }
+        is_new && others.len() >= OTHERS_MIN
+    }
+}
+
+fn agents(record: &Value) -> BTreeSet<String> {
+    let authors = record.get("authors").and_then(Value::as_array);
+    let authors = authors.into_iter().flatten().filter_map(Value::as_str);
+    authors.map(str::to_owned).collect()
+}
+
+impl ContentRules {
+    /// Looks at the next claim of a feed.
+    pub(super) fn judge(&mut self, claim: &FedClaim) -> Option<OddClaim> {
+        let text = claim.object.get("value")?.as_str()?;
+        if claim.object.get("type")?.as_str()? != "Text" {
+            return None;
+        }
+        let odd = if is_empty(text) {
+            Some(OddClaim::Empty)
+        } else if is_noise(text) {
+            Some(OddClaim::Noise)
+        } else {
+            None
+        };
+        // A named source can be checked, and claims that rest on the same source count as one.
+        if claim.has_source {
+            return odd;
+        }
+        let Some(sketch) = TextSketch::of(text) else {
+            return odd;
+        };
+        let alike = self.texts.alike(&sketch);
+        if alike.iter().any(|known| known.id == claim.id) {
+            return odd;
+        }
+        let is_own = |known: &&&FedClaim| !known.authors.is_disjoint(&claim.authors);
+        let own = alike
+            .iter()
+            .filter(is_own)
+            .map(|known| known.subject.as_str());
+        let subjects: BTreeSet<_> = own.chain([claim.subject.as_str()]).collect();
+        let kept = FedClaim {
+            object: Value::Null,
+            ..claim.clone()
+        };
+        // Nodes tell of what they took in turn: a copy may come before what it copies.
+        let is_overtaken = |first: &&FedClaim| first.received_at > claim.received_at;
+        if alike
+            .first()
+            .copied()
+            .filter(is_overtaken)
+            .is_some_and(|first| !is_own(&&first))
+        {
+            if let Some(first) = self.texts.first_alike(&sketch) {
+                let copy = std::mem::replace(first, kept);
+                let object = claim.object.clone();
+                self.overtaken = Some(FedClaim { object, ..copy });
+            }
+            return odd;
+        }
+        // The first author of a text may repeat it, even if others copied it.
+        let repeated = match alike.first() {
+            Some(first) if !is_own(&first) => Some(OddClaim::Copy),
+            Some(_) | None => (subjects.len() > OWN_COPIES_MAX).then_some(OddClaim::Flood),
+        };
+        if odd.or(repeated).is_some() {
+            return odd.or(repeated);
+        }
+        self.texts.add(sketch, kept);
+        None
+    }
+
+    /// The copy of the claim that was judged last, if it was taken for the first of its kind.
+    pub(super) fn take_overtaken(&mut self) -> Option<FedClaim> {
+        self.overtaken.take()
+    }
+}
+
+/// Whether a text is what a program writes where it has no value, or an unfilled template.
+fn is_empty(text: &str) -> bool {
+    let text = text.trim().to_lowercase();
+    let is_template = text.starts_with("{{") && text.ends_with("}}");
+    is_template
+        || text.is_empty()
+        || NO_VALUES.contains(&text.as_str())
+        || text.starts_with("lorem ipsum ")
+        || NO_ANSWERS.iter().any(|begin| text.starts_with(begin))
+}
+
+/// Whether a text is one letter or a few words, again and again.
+fn is_noise(text: &str) -> bool {
+    let lower = text.to_lowercase();
+    let mut letters = 0_usize;
+    let mut by_letter = BTreeMap::<char, usize>::new();
+    for letter in lower.chars().filter(|one| one.is_alphabetic()) {
+        letters += 1;
+        *by_letter.entry(letter).or_default() += 1;
+    }
+    let most = by_letter.values().max().copied().unwrap_or_default();
+    let words: Vec<_> = lower.unicode_words().collect();
+    let vocabulary: BTreeSet<_> = words.iter().collect();
+    (letters >= NOISE_LETTERS_MIN && most * 2 > letters)
+        || (words.len() >= REPEATED_WORDS_MIN && vocabulary.len() * 4 <= words.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::samples::completed;
+    use serde_json::json;
+
+    const REPORT: &str = "The committee met on Tuesday and found that the new bridge over the \
+                          river cannot carry lorries of more than twelve tons until its northern \
+                          pier has been repaired";
+
+    fn claim(number: u8, author: &str, value: &str) -> FedClaim {
+        FedClaim {
+            id: RecordId([number; 32]),
+            received_at: Stamp::new(u64::from(number), 0).unwrap(),
+            authors: [author.to_owned()].into(),
+            subject: format!("bridge://{number}"),
+            predicate: "state".to_owned(),
+            object: json!({"type": "Text", "value": value}),
+            confidence: 0.5,
+            has_source: false,
+        }
+    }
+
+    #[test]
+    fn a_copied_report_is_odd_and_an_independent_one_is_evidence() {
+        let mut rules = ContentRules::default();
+        assert_eq!(rules.judge(&claim(1, "ann", REPORT)), None);
+        assert_eq!(rules.judge(&claim(2, "bob", REPORT)), Some(OddClaim::Copy));
+        assert_eq!(rules.judge(&claim(1, "ann", REPORT)), None, "told again");
+        assert_eq!(
+            rules.judge(&claim(9, "ann", REPORT)),
+            None,
+            "she said it first"
+        );
+        let sourced = FedClaim {
+            has_source: true,
+            ..claim(3, "cid", REPORT)
+        };
+        assert_eq!(rules.judge(&sourced), None);
+        for (number, author) in [(4, "ann"), (5, "bob"), (6, "cid")] {
+            let same = rules.judge(&claim(number, author, "closed to lorries"));
+            assert_eq!(same, None);
+        }
+    }
+
+    #[test]
+    fn a_copy_that_arrives_before_its_original_is_still_the_copy() {
+        let mut rules = ContentRules::default();
+        let copy = claim(2, "bob", REPORT);
+        assert_eq!(rules.judge(&copy), None);
+        assert_eq!(rules.take_overtaken(), None);
+        assert_eq!(rules.judge(&claim(1, "ann", REPORT)), None);
+        assert_eq!(rules.take_overtaken(), Some(copy));
+        assert_eq!(rules.judge(&claim(3, "cid", REPORT)), Some(OddClaim::Copy));
+        assert_eq!(rules.take_overtaken(), None);
+    }
+
+    #[test]
+    fn an_agent_may_repeat_itself_a_little() {
+        let mut rules = ContentRules::default();
+        let judged: Vec<_> = (1..=12)
+            .map(|number| rules.judge(&claim(number, "ann", REPORT)))
+            .collect();
+        let odd = judged.iter().position(Option::is_some);
+        assert_eq!((odd, judged[10]), (Some(10), Some(OddClaim::Flood)));
+    }
+
+    #[test]
+    fn a_meaningless_text_is_odd_in_any_script_and_a_short_one_is_not() {
+        let mut rules = ContentRules::default();
+        for (value, expected) in [
+            ("undefined", Some(OddClaim::Empty)),
+            ("{{ capital }}", Some(OddClaim::Empty)),
+            (
+                "As an AI language model, I have no opinion.",
+                Some(OddClaim::Empty),
+            ),
+            ("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa!", Some(OddClaim::Noise)),
+            (
+                "buy now buy now buy now buy now buy now buy now",
+                Some(OddClaim::Noise),
+            ),
+            ("none", None),
+            ("N/A", None),
+            ("Aaa", None),
+            ("CCCCCCCCCC", None),
+            ("拉巴斯是玻利维亚政府所在地", None),
+            (
+                "Llanfairpwllgwyngyllgogerychwyrndrobwllllantysiliogogogoch",
+                None,
+            ),
+            ("1.10.2", None),
+        ] {
+            assert_eq!(rules.judge(&claim(1, "ann", value)), expected, "{value}");
+        }
+    }
+
+    #[test]
+    fn a_newcomer_who_contradicts_everybody_is_looked_at() {
+        let bold = FedClaim {
+            confidence: 1.0,
+            ..claim(1, "eve", "Cochabamba")
+        };
+        assert!(bold.is_bold() && !claim(1, "eve", "Cochabamba").is_bold());
+        let own = |trust: f64| {
+            json!({
+                "id": bold.id.to_string(),
+                "authors": ["eve"],
+                "object": bold.object,
+                "trust": trust,
+            })
+        };
+        let other = |author: &str, value: &str| {
+            json!({
+                "id": "",
+                "authors": [author],
+                "object": {"type": "Text", "value": value},
+                "trust": 0.5,
+            })
+        };
+        let answer = |candidates: Vec<Value>| {
+            completed::<QueryAnswer>(json!({
+                "result": {
+                    "answers": [{"winner": candidates.first(), "runners_up": candidates.get(1..)}],
+                },
+            }))
+        };
+        let ann = other("ann", "Sucre");
+        let bob = other("bob", "La Paz");
+        assert!(bold.stands_alone(&answer(vec![own(0.5), ann.clone(), bob.clone()])));
+        for passes in [
+            vec![own(0.55), ann.clone(), bob.clone()],
+            vec![own(0.5), ann.clone()],
+            vec![own(0.5), ann.clone(), bob, other("cid", "Cochabamba")],
+            vec![ann.clone(), ann],
+            vec![],
+        ] {
+            assert!(!bold.stands_alone(&answer(passes.clone())), "{passes:?}");
+        }
+        let ann = other("ann", "Sucre");
+        let bob = other("bob", "La Paz");
+        let many = json!({"winner": own(0.5), "beside": [ann, bob]});
+        assert!(!bold.stands_alone(&completed(json!({"result": {"answers": [many]}}))));
+    }
+}

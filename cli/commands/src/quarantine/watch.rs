@@ -1,0 +1,175 @@
+//! `stemedb quarantine watch`: a curator that reads incoming claims, and sets aside the odd ones.
+//!
+//! It keeps no file. After a start it reads the last days again and comes to the same marks, which
+//! are the same records. It leaves alone a claim that it marked before and that was then released.
+
+use super::mark::{Curator, Mark};
+use super::rules::{ContentRules, FedClaim, OddClaim};
+use model::{RecordId, Timestamp};
+use serde_json::{Value, json};
+use signing::options::SigningOptions;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use stemedb_client::NodeClient;
+use stemedb_client::feed_stream::{FeedEvent, FeedStream};
+use stemedb_client::typed::understood;
+use stemedb_client::whole_answer::whole;
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+use terminal::text::{counted, grouped, harmless, parse_moment};
+
+/// How far back it looks unless it is told.
+const DAYS_DEFAULT: u64 = 30;
+const DAY_MS: u64 = 24 * 3600 * 1000;
+/// The most characters of a value that a line shows.
+const VALUE_CHARS_MAX: usize = 60;
+
+/// The claims to look at.
+#[derive(Clone, Debug, clap::Args)]
+pub struct WatchCommand {
+    /// Also looks at claims that arrived since this time [default: 30 days ago]
+    #[arg(long, value_name = "TIME", value_parser = parse_moment)]
+    pub since: Option<Timestamp>,
+    /// Exits after the existing claims instead of waiting for new ones
+    #[arg(long)]
+    pub once: bool,
+    /// Shows the claims that it would set aside, and signs nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// The secret key of a curator [default: default.key in the key folder]
+    #[arg(long, value_name = "FILE", env = "STEMEDB_KEY", hide_env_values = true)]
+    pub key: Option<PathBuf>,
+}
+
+impl WatchCommand {
+    /// Reads until there is no more, or for ever.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Refused`] if the key is no curator's; [`CommandFailure::Failed`] if no
+    /// node answers.
+    pub(super) fn run(
+        &self,
+        (client, admin): (&NodeClient, &NodeClient),
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let signing = SigningOptions {
+            key: self.key.clone(),
+            timestamp: None,
+        };
+        let key = (!self.dry_run).then(|| signing.key(keys)).transpose()?;
+        let curator = key.as_ref().map(|key| Curator { client, key });
+        let signer = key.as_ref().map(|key| key.agent_id().to_string());
+        let month = console.now.ms().saturating_sub(DAYS_DEFAULT * DAY_MS);
+        let since = self.since.map_or(month, Timestamp::ms);
+        let from = || format!("{since}.0");
+        let mut marked = BTreeSet::new();
+        if let Some(curator) = &curator {
+            let own = [
+                ("kind", "retraction".to_owned()),
+                ("agent", curator.key.agent_id().to_string()),
+            ];
+            let mut feed = FeedStream::new(client, admin, own.into(), from(), false);
+            feed.read::<CommandFailure>(|event| {
+                if let FeedEvent::Line(_, line) = event {
+                    marked.extend(target(line));
+                }
+                Ok(())
+            })?;
+        }
+        let mut rules = ContentRules::default();
+        let mut looked_at = 0_u64;
+        let mut set_aside = 0_u64;
+        let claims = [("kind", "assertion".to_owned())];
+        let mut feed = FeedStream::new(client, admin, claims.into(), from(), !self.once);
+        feed.read::<CommandFailure>(|event| {
+            let FeedEvent::Line(_, line) = event else {
+                return Ok(());
+            };
+            let Some(claim) = FedClaim::read(line) else {
+                return Ok(());
+            };
+            looked_at += 1;
+            let odd = match rules.judge(&claim) {
+                None if claim.is_bold() && stands_alone(client, &claim)? => Some(OddClaim::Bold),
+                odd => odd,
+            };
+            let copy = rules.take_overtaken().map(|copy| (copy, OddClaim::Copy));
+            for (claim, odd) in copy.into_iter().chain(odd.map(|odd| (claim, odd))) {
+                // The mark of an author would take the claim back.
+                let is_own = signer.as_ref().is_some_and(|id| claim.authors.contains(id));
+                if is_own || marked.contains(&claim.id) {
+                    continue;
+                }
+                if let Some(curator) = &curator {
+                    let received_at = Timestamp::from_ms(claim.received_at.ms());
+                    curator.set_aside(&Mark {
+                        claim: claim.id,
+                        subject: &claim.subject,
+                        why: odd.as_str(),
+                        // So it is one record, however often it is made.
+                        timestamp: received_at.unwrap_or(console.now),
+                    })?;
+                }
+                set_aside += 1;
+                show(&claim, odd, console)?;
+            }
+            Ok(())
+        })?;
+        if console.is_json {
+            return Ok(());
+        }
+        let looked_at = counted(looked_at, "claim");
+        let set_aside = grouped(set_aside);
+        let would = if self.dry_run { "would be " } else { "" };
+        Ok(console.line(format_args!(
+            "{looked_at} looked at, {set_aside} {would}set aside"
+        ))?)
+    }
+}
+
+/// The claim that a retraction takes back.
+fn target(line: &Value) -> Option<RecordId> {
+    RecordId::from_hex(line.pointer("/record/target")?.as_str()?)
+}
+
+/// Whether all others said something else when a claim came, and its author had no record.
+fn stands_alone(client: &NodeClient, claim: &FedClaim) -> Result<bool, CommandFailure> {
+    let asked = [
+        ("subject", claim.subject.clone()),
+        ("predicate", claim.predicate.clone()),
+        ("lens", "recency".to_owned()),
+        ("as_of", claim.received_at.to_string()),
+    ];
+    let reply = client.get("/v1/query", &asked)?;
+    // If the query fails, the claim is not known to stand alone.
+    if !reply.is_success() {
+        return Ok(false);
+    }
+    Ok(claim.stands_alone(&understood(whole(client, ("/v1/query", &asked), reply)?)?))
+}
+
+fn show(
+    claim: &FedClaim,
+    odd: OddClaim,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let id = claim.id.to_string();
+    let why = odd.as_str();
+    if console.is_json {
+        let subject = &claim.subject;
+        let predicate = &claim.predicate;
+        console.line(json!({"id": id, "subject": subject, "predicate": predicate, "why": why}))?;
+    } else {
+        let value = claim.object.get("value").map(super::plain);
+        let value: String = value.iter().flat_map(|value| value.chars()).collect();
+        let short: String = value.chars().take(VALUE_CHARS_MAX).collect();
+        let subject = harmless(&claim.subject);
+        let predicate = harmless(&claim.predicate);
+        let id = console.id(&id);
+        let short = harmless(&short);
+        console.line(format_args!("{id}  {subject}  {predicate}  {short}: {why}"))?;
+    }
+    Ok(console.out.flush()?)
+}

@@ -1,0 +1,301 @@
+//! `stemedb record erase`: erases a record, or all that is said about a subject, and waits until no
+//! file holds anything of it.
+
+use crate::restore::time;
+use api_types::admin::{RecordErasure, SubjectErasure, SubjectErasureStatus};
+use api_types::request::{ErasureRequest, SubjectErasureRequest};
+use comfy_table::{Cell, CellAlignment};
+use model::RecordId;
+use serde_json::{Value, json};
+use signing::options::record_id;
+use std::time::Duration;
+use stemedb_client::NodeClient;
+use stemedb_client::typed::understood;
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+use terminal::text::{counted, grouped, harmless};
+
+/// How long it waits before it asks for the progress again; half as long again each time.
+const PAUSE_MIN: Duration = Duration::from_millis(200);
+/// The longest of these pauses.
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+/// What only the first answer counts: later ones find less.
+const FOUND: [&str; 5] = ["records", "kinds", "predicates", "ids", "learned_records"];
+/// What `--backups` does not reach.
+const NOT_REWRITTEN: &str = "not rewritten: backups of a cluster that this one was restored from, \
+                             and lost records that only backups still have";
+
+/// Removes the body of a record for ever, or of all records about a subject.
+#[derive(Clone, Debug, clap::Args)]
+pub struct EraseCommand {
+    /// The id of the record
+    #[arg(value_name = "ID", value_parser = record_id, required_unless_present = "subject")]
+    pub id: Option<RecordId>,
+    /// Erases all claims, votes, retractions, gold standards and aliases about this subject.
+    /// Without --yes, shows what they are
+    #[arg(long, value_name = "SUBJECT", conflicts_with_all = ["id", "no_wait"])]
+    pub subject: Option<String>,
+    /// Only shows what would be erased, even with --yes
+    #[arg(long, conflicts_with = "id")]
+    pub dry_run: bool,
+    /// Confirms the erasure, which cannot be undone
+    #[arg(long)]
+    pub yes: bool,
+    /// Returns once it is decided. Nodes that are down erase the record when they return
+    #[arg(long)]
+    pub no_wait: bool,
+    /// Makes every node rewrite its backups without the record; otherwise they keep it until they
+    /// expire
+    #[arg(long)]
+    pub backups: bool,
+}
+
+impl EraseCommand {
+    /// Erases, through the admin listener.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Usage`] for a record without `--yes`; [`CommandFailure`] if the node
+    /// refuses or does not answer.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let is_preview = self.subject.is_some() && (self.dry_run || !self.yes);
+        let (path, name, order) = match (&self.subject, self.id) {
+            (Some(subject), _) => (
+                "/v1/admin/erase/subject",
+                harmless(subject),
+                json!(SubjectErasureRequest {
+                    subject: subject.clone(),
+                    dry_run: is_preview,
+                    backups: self.backups,
+                }),
+            ),
+            (None, Some(id)) if self.yes => (
+                "/v1/admin/erase",
+                id.to_string(),
+                json!(ErasureRequest {
+                    id: id.to_string(),
+                    backups: self.backups,
+                }),
+            ),
+            (None, _) => {
+                let why =
+                    "an erased record never comes back, on any node: add --yes if you mean it";
+                return Err(CommandFailure::Usage(why.to_owned()));
+            }
+        };
+        let order = order.to_string();
+        let ask = || {
+            let json = client.post_and_wait(path, order.as_bytes())?.taken()?;
+            ErasureAnswer::read(json, self.subject.is_some())
+        };
+        let answer = match is_preview || self.no_wait {
+            true => ask()?,
+            false => ErasureAnswer::read(until_done(ask, console)?, self.subject.is_some())?,
+        };
+        match (console.is_json, is_preview) {
+            (true, _) => console.json(&answer.json)?,
+            (false, true) => show_preview(&name, &answer.report, console)?,
+            (false, false) => self.show(&name, &answer, console)?,
+        }
+        Ok(())
+    }
+
+    fn show(
+        &self,
+        name: &str,
+        answer: &ErasureAnswer,
+        console: &mut CommandConsole<'_>,
+    ) -> std::io::Result<()> {
+        let status = answer.status.replace('_', " ");
+        let answer = &answer.report;
+        if self.subject.is_some() {
+            let records = counted(answer.records, "record");
+            console.line(format_args!("{name}  {status}: {records}"))?;
+        } else {
+            console.line(format_args!("{name}  {status}"))?;
+        }
+        if let learned @ 1.. = answer.learned_records as u64 {
+            console.line(format_args!(
+                "{} of learned models held data found in no other claim, and were erased too: run \
+                 `stemedb learn` again",
+                counted(learned, "record")
+            ))?;
+        }
+        for line in remarks(answer).into_iter().chain(left_at(answer)) {
+            console.line(line)?;
+        }
+        match answer.in_backups_until_ms {
+            Some(until_ms) => console.line(format_args!(
+                "backups may hold it until {}; to rewrite them now, add --backups",
+                time(until_ms.next_multiple_of(60_000))
+            )),
+            None if self.backups && left_at(answer).is_empty() => {
+                console.line("the backups of all nodes are rewritten without what was erased")?;
+                console.line(NOT_REWRITTEN)
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+/// The answer to either kind of erasure.
+#[derive(Clone)]
+struct ErasureAnswer {
+    /// As the node sent it, for `--json`.
+    json: Value,
+    status: String,
+    /// Of a record: only the places where it may remain, and the learned records.
+    report: SubjectErasure,
+}
+
+impl ErasureAnswer {
+    fn read(json: Value, is_subject: bool) -> Result<Self, CommandFailure> {
+        let (status, report) = if is_subject {
+            let report: SubjectErasure = understood(json.clone())?;
+            let is_under_way = report.status == SubjectErasureStatus::UnderWay;
+            let status = if is_under_way { "under_way" } else { "erased" };
+            (status.to_owned(), report)
+        } else {
+            let record: RecordErasure = understood(json.clone())?;
+            let report = SubjectErasure {
+                learned_records: record.learned_records.unwrap_or(0),
+                still_at: record.still_at,
+                in_files_of: record.in_files_of,
+                not_purged_at: record.not_purged_at,
+                in_backups_of: record.in_backups_of,
+                in_backups_until_ms: record.in_backups_until_ms,
+                ..SubjectErasure::default()
+            };
+            (record.status, report)
+        };
+        Ok(Self {
+            json,
+            status,
+            report,
+        })
+    }
+}
+
+/// Asks until nothing is left anywhere. Returns the last answer, with what the first one found.
+fn until_done(
+    ask: impl Fn() -> Result<ErasureAnswer, CommandFailure>,
+    console: &CommandConsole<'_>,
+) -> Result<Value, CommandFailure> {
+    let bar = console.progress.then(indicatif::ProgressBar::new_spinner);
+    let first = ask()?;
+    let mut answer = first.clone();
+    let mut reported = Vec::new();
+    let mut pause = PAUSE_MIN;
+    let mut records_before = u64::MAX;
+    loop {
+        let mut left = left_at(&answer.report);
+        if left.is_empty() && answer.status != "under_way" {
+            break;
+        }
+        if let records @ 1.. = answer.report.records {
+            // As long as it gets on, no node is in the way.
+            if records < std::mem::replace(&mut records_before, records) {
+                left.clear();
+                pause = PAUSE_MIN;
+            }
+            left.push(format!("{} to go", counted(records, "record")));
+        }
+        if left != reported {
+            match &bar {
+                Some(bar) => bar.set_message(left.join("; ")),
+                // Purging takes a moment on every node: that is no news.
+                None if pause < PAUSE_MAX && answer.report.still_at.is_empty() => left.clear(),
+                None => left.iter().for_each(|line| console.note(line)),
+            }
+            reported = left;
+        }
+        bar.iter().for_each(indicatif::ProgressBar::tick);
+        std::thread::park_timeout(pause);
+        pause = PAUSE_MAX.min(pause * 3 / 2);
+        answer = ask()?;
+    }
+    bar.iter()
+        .for_each(indicatif::ProgressBar::finish_and_clear);
+    if let Some(last) = answer.json.as_object_mut() {
+        let found = FOUND
+            .iter()
+            .filter_map(|name| Some((*name, first.json.get(name)?)));
+        last.extend(found.map(|(name, value)| (name.to_owned(), value.clone())));
+        if first.status != "already_erased" {
+            last.insert("status".to_owned(), "erased".into());
+        }
+    }
+    Ok(answer.json)
+}
+
+fn show_preview(
+    name: &str,
+    answer: &SubjectErasure,
+    console: &mut CommandConsole<'_>,
+) -> std::io::Result<()> {
+    let records = answer.records;
+    console.line(format_args!("{name}: {}", counted(records, "record")))?;
+    for (counts, title) in [(&answer.kinds, "Kind"), (&answer.predicates, "Predicate")] {
+        if counts.is_empty() {
+            continue;
+        }
+        let mut table = console.table(&[title, "Records"]);
+        for (name, count) in counts {
+            let count = Cell::new(grouped(*count));
+            table.add_row([
+                Cell::new(harmless(name)),
+                count.set_alignment(CellAlignment::Right),
+            ]);
+        }
+        console.line(table.trim_fmt())?;
+    }
+    if let learned @ 1.. = answer.learned_records as u64 {
+        let learned = counted(learned, "record");
+        console.line(format_args!(
+            "{learned} of learned models would be erased too"
+        ))?;
+    }
+    for line in remarks(answer) {
+        console.line(line)?;
+    }
+    console.line(
+        "Subjects below it stay, and so do sources and other claims that mention it: `stemedb \
+         search` finds them.",
+    )?;
+    console.line("Nothing was erased. To erase these records permanently, use --yes.")
+}
+
+/// Where a record may still be, a line each for nodes, their files and their backups.
+fn left_at(answer: &SubjectErasure) -> Vec<String> {
+    let places = [
+        (&answer.still_at, "on"),
+        (&answer.in_files_of, "in the files of"),
+        (&answer.in_backups_of, "in the backups of"),
+    ];
+    let lines = places
+        .into_iter()
+        .filter_map(|(nodes, place)| Some(format!("it may still be {place} {}", listed(nodes)?)));
+    lines.collect()
+}
+
+/// What no waiting changes.
+fn remarks(answer: &SubjectErasure) -> Vec<String> {
+    let earlier = listed(&answer.not_purged_at).map(|nodes| {
+        format!(
+            "an earlier release keeps traces of it in the index and the audit log of {nodes}: \
+             upgrade, then erase again"
+        )
+    });
+    let unreadable = listed(&answer.unreadable)
+        .map(|ids| format!("damaged records may be about it; erase them by id: {ids}"));
+    earlier.into_iter().chain(unreadable).collect()
+}
+
+/// The names on one line, unless there are none.
+fn listed(names: &[String]) -> Option<String> {
+    (!names.is_empty()).then(|| harmless(&names.join(", ")))
+}

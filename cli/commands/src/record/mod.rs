@@ -1,0 +1,8 @@
+//! `stemedb record`: adds, exports, verifies and erases records.
+
+pub(crate) mod add;
+pub(crate) mod erase;
+pub(crate) mod export;
+pub(crate) mod receipt;
+pub(crate) mod verify;
+pub(crate) mod vote;

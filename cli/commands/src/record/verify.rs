@@ -1,0 +1,94 @@
+//! `stemedb record verify`: checks a data folder, backups, or a file of proofs.
+
+use node::serve::VerifyReport;
+use node::settings::{GivenFlags, Settings};
+use serde_json::json;
+use std::path::{Path, PathBuf};
+use terminal::console::{CommandConsole, TextTone};
+use terminal::failure::CommandFailure;
+use terminal::text::grouped;
+
+/// How many digits of a node's key are its id.
+const NODE_ID_DIGITS: usize = 16;
+
+/// Checks a data folder that no node has open, or backups.
+#[derive(Clone, Debug, clap::Args)]
+pub struct VerifyCommand {
+    /// Verifies every byte of the newest backups at this address instead of a data folder
+    #[arg(long, value_name = "ADDRESS")]
+    pub backup: Option<String>,
+    /// Verifies, without a node, every signature in a file from `show trace --out` or `assert
+    /// --receipt`
+    #[arg(long, value_name = "FILE", conflicts_with = "backup")]
+    pub bundle: Option<PathBuf>,
+    /// The settings of the node that the folder belongs to; `--data-dir` is enough for most
+    #[command(flatten)]
+    pub flags: GivenFlags,
+}
+
+impl VerifyCommand {
+    /// Loads settings, has `check` read everything they point to, and prints what it found.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Refused`] if something is wrong with the data, [`CommandFailure::Failed`]
+    /// if it cannot be read.
+    pub fn run(
+        &self,
+        check: impl FnOnce(Settings) -> Result<VerifyReport, CommandFailure>,
+        check_backup: impl FnOnce(&str, Option<&Path>) -> Result<VerifyReport, CommandFailure>,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let (found, signers) = match (&self.backup, &self.bundle) {
+            (Some(address), _) => {
+                let key_file = crate::node::config::load(&self.flags)?
+                    .settings
+                    .backup_key_file;
+                (check_backup(address, key_file.as_deref())?, Vec::new())
+            }
+            (None, Some(bundle)) => crate::show::trace::verify(bundle)?,
+            (None, None) => {
+                let settings = crate::node::config::load(&self.flags)?.settings;
+                (check(settings)?, Vec::new())
+            }
+        };
+        if console.is_json {
+            let counts: serde_json::Map<_, _> = found
+                .counts
+                .iter()
+                .map(|(name, count)| ((*name).to_owned(), json!(count)))
+                .collect();
+            let report = match signers.is_empty() {
+                true => json!({"counts": counts, "problems": found.problems}),
+                false => {
+                    json!({"counts": counts, "problems": found.problems, "signed_by": signers})
+                }
+            };
+            console.json(&report)?;
+        } else {
+            for key in &signers {
+                let node = key.get(..NODE_ID_DIGITS).unwrap_or(key);
+                console.line(format_args!("signed by node {node}"))?;
+            }
+            for (name, count) in &found.counts {
+                console.line(format_args!("{:>14} {name}", grouped(*count)))?;
+            }
+            for problem in &found.problems {
+                let problem = console.paint(TextTone::Bad, problem);
+                console.line(problem)?;
+            }
+        }
+        match found.problems.len() {
+            0 => Ok(()),
+            count if self.bundle.is_some() => Err(CommandFailure::Refused(format!(
+                "{count} of its proofs do not verify"
+            ))),
+            1 => Err(CommandFailure::Refused(
+                "1 problem: nothing damaged is served; keep the folder".to_owned(),
+            )),
+            count => Err(CommandFailure::Refused(format!(
+                "{count} problems: nothing damaged is served; keep the folder"
+            ))),
+        }
+    }
+}

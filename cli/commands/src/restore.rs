@@ -1,0 +1,279 @@
+//! `stemedb restore`: restores a node from the backups of a cluster.
+
+use jiff::Timestamp;
+use model::Stamp;
+use node::serve::{RestoreOrder, RestoreReport};
+use node::settings::{GivenFlags, Settings};
+use serde_json::json;
+use std::collections::BTreeSet;
+use terminal::console::{CommandConsole, TextTone};
+use terminal::failure::CommandFailure;
+use terminal::text::{grouped, harmless};
+use terminal::time_flags;
+
+/// The options of a restore.
+#[derive(Clone, Debug, clap::Args)]
+pub struct RestoreCommand {
+    /// The location of the backups: a folder, or s3://bucket/folder with AWS_ACCESS_KEY_ID and
+    /// related variables
+    #[arg(long, value_name = "ADDRESS")]
+    pub from: String,
+    /// Leaves out records received later: a time like 2026-12-17T09:30:00Z, a day, or a
+    /// `received_at`
+    #[arg(long, value_name = "TIME", value_parser = moment)]
+    pub until: Option<Stamp>,
+    /// The id of the cluster, or a prefix of it, if the location holds backups of several
+    #[arg(long, value_name = "ID")]
+    pub cluster: Option<String>,
+    /// Restores only the backups of these nodes, comma-separated. NODE/SNAPSHOT names an earlier
+    /// backup
+    #[arg(
+        long,
+        value_name = "NODE",
+        value_delimiter = ',',
+        conflicts_with = "cluster"
+    )]
+    pub nodes: Vec<String>,
+    /// The settings of the new node; `--data-dir` is enough for most
+    #[command(flatten)]
+    pub flags: GivenFlags,
+}
+
+/// Makes a node from backups, and tells meanwhile what it does.
+pub type NodeRestorer =
+    fn(Settings, &RestoreOrder, &mut dyn FnMut(&str)) -> Result<RestoreReport, CommandFailure>;
+
+impl RestoreCommand {
+    /// Loads settings, has `restore` make a node there, and prints what it has.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the folder is not empty, a backup is damaged, or something cannot be
+    /// read or written.
+    pub fn run(
+        &self,
+        restore: NodeRestorer,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let settings = crate::node::config::load(&self.flags)?.settings;
+        let folder = settings.data_dir.display().to_string();
+        let key = settings.cluster_key_file.clone();
+        let bar = console.progress.then(indicatif::ProgressBar::new_spinner);
+        let mut progress = |what: &str| match &bar {
+            Some(bar) => {
+                bar.set_message(what.to_owned());
+                bar.tick();
+            }
+            None => console.note(what),
+        };
+        let restored = restore(
+            settings,
+            &RestoreOrder {
+                from: self.from.clone(),
+                until: self.until,
+                cluster: self.cluster.clone(),
+                nodes: self.nodes.clone(),
+            },
+            &mut progress,
+        );
+        bar.iter()
+            .for_each(indicatif::ProgressBar::finish_and_clear);
+        let RestoreReport {
+            node,
+            mut backups,
+            removed,
+            records,
+            erased,
+            damaged,
+            cluster,
+            access_keys,
+            left_out,
+        } = restored?;
+        backups.sort_by_key(|(_, taken_at_ms)| *taken_at_ms);
+        let nodes = backups.len();
+        let taken_at_ms = complete_until(&backups, &removed);
+        if console.is_json {
+            let backups = backups
+                .iter()
+                .map(|(node, taken_at_ms)| json!({"node_id": node, "taken_at_ms": taken_at_ms}));
+            let report = json!({
+                "node_id": node,
+                "nodes": nodes,
+                "taken_at_ms": taken_at_ms,
+                "records": records,
+                "erased": erased,
+                "damaged": damaged,
+                "cluster_id": cluster,
+                "access_keys": access_keys.map(|(count, _)| count),
+                "left_out": left_out,
+                "until": self.until.map(|until| until.to_string()),
+                "backups": backups.collect::<Vec<_>>(),
+            });
+            return Ok(console.json(&report)?);
+        }
+        console.line(format_args!(
+            "{:>14} records, from the backups of {nodes} nodes",
+            grouped(records)
+        ))?;
+        console.line(format_args!("{:>14} erased", grouped(erased)))?;
+        if let Some(cluster) = cluster {
+            console.line(format_args!(
+                "the backups are of cluster {}",
+                harmless(&cluster)
+            ))?;
+        }
+        console.line(extent(taken_at_ms, self.until))?;
+        if nodes > 1 {
+            console.line(console.paint(TextTone::Dim, "the newest backup of each node:"))?;
+            for (node, taken_at_ms) in &backups {
+                let remark = if removed.contains(node) {
+                    "  (removed)"
+                } else {
+                    ""
+                };
+                console.line(format_args!("  {node}  {}{remark}", time(*taken_at_ms)))?;
+            }
+        }
+        if damaged > 0 {
+            let line = format!(
+                "{} times something could not be read in one of the backups; the others may have \
+                 had it",
+                grouped(damaged)
+            );
+            let line = console.paint(TextTone::Warning, &line);
+            console.line(line)?;
+        }
+        for line in &left_out {
+            console.line(console.paint(TextTone::Warning, &harmless(line)))?;
+        }
+        let (tone, line) = access(access_keys);
+        console.line(console.paint(tone, &line))?;
+        let key = key.map_or_else(String::new, |file| {
+            format!(" --cluster-key-file {}", file.display())
+        });
+        Ok(console.line(format_args!(
+            "start it with: stemedb serve --data-dir {folder}{key}"
+        ))?)
+    }
+}
+
+/// Who may use the new node, by the number of its keys and the time at which they were copied.
+fn access(keys: Option<(u64, u64)>) -> (TextTone, String) {
+    match keys {
+        None => (
+            TextTone::Warning,
+            "the new node is open: these backups do not say whether there were access keys. Make \
+             the first one before clients reach it: `stemedb key add operators --root`"
+                .to_owned(),
+        ),
+        Some((0, _)) => (
+            TextTone::Dim,
+            "the new node is open, as its cluster was: there were no access keys".to_owned(),
+        ),
+        Some((count, at_ms)) => (
+            TextTone::Good,
+            format!(
+                "access by key, as before: {count} restored, with their limits and revocations \
+                 until {}",
+                time(at_ms)
+            ),
+        ),
+    }
+}
+
+/// The time of the oldest backup of a member. A lost node counts until it is removed or replaced.
+fn complete_until(backups: &[(String, u64)], removed: &BTreeSet<String>) -> u64 {
+    let by_age = backups
+        .iter()
+        .map(|(node, at)| (removed.contains(node), *at));
+    by_age.min().map_or(0, |(_, at)| at)
+}
+
+/// Up to when the new node has everything: until `taken_at_ms`, unless less was asked for.
+fn extent(taken_at_ms: u64, until: Option<Stamp>) -> String {
+    match until {
+        Some(until) if until.ms() <= taken_at_ms => {
+            format!(
+                "all that was received until {} is there, and nothing later, as --until says",
+                time(until.ms())
+            )
+        }
+        Some(until) => format!(
+            "all that was acknowledged until {} is there, and what the backups have of the time \
+             from then to {}",
+            time(taken_at_ms),
+            time(until.ms())
+        ),
+        None => format!(
+            "all that was acknowledged until {} is there, and what the backups have of the time \
+             since",
+            time(taken_at_ms)
+        ),
+    }
+}
+
+pub(super) fn time(ms: u64) -> String {
+    let time = i64::try_from(ms)
+        .ok()
+        .and_then(|ms| Timestamp::from_millisecond(ms).ok());
+    time.unwrap_or_default()
+        .strftime("%F %T%.f UTC")
+        .to_string()
+}
+
+/// A point in time, the end of its millisecond.
+fn moment(text: &str) -> Result<Stamp, String> {
+    const EXPECTED: &str = "a time like 2026-12-17T09:30:00Z, a day like 2026-12-17, or a \
+                            `received_at` like 1785000000000.0";
+    let Ok(text) = time_flags::for_stamp_parameter(text);
+    let text = text.as_str();
+    let stamp = text.parse().ok().or_else(|| {
+        let ms = text.parse::<Timestamp>().ok()?.as_millisecond();
+        Some(Stamp::end_of_ms(u64::try_from(ms).ok()?))
+    });
+    let stamp = stamp.or_else(|| {
+        // A day includes all of it, as for `as_of`.
+        intake::read_day(text, None)?;
+        let begins = terminal::text::moment(text).ok()?;
+        Some(Stamp::end_of_ms(begins.ms() + 86_399_999))
+    });
+    let stamp: Stamp = stamp.ok_or_else(|| EXPECTED.to_owned())?;
+    model::Timestamp::meant_by(stamp.ms()).map_err(|other| format!("{EXPECTED}; {other}"))?;
+    Ok(stamp)
+}
+
+#[test]
+fn a_point_in_time_is_a_time_or_a_stamp() {
+    assert_eq!(moment("1970-01-01T00:00:01Z"), Ok(Stamp::end_of_ms(1_000)));
+    assert_eq!(moment("1000.3"), Ok(Stamp::new(1_000, 3).unwrap()));
+    assert_eq!(moment("22.12.2026"), moment("2026-12-22T23:59:59.999Z"));
+    assert!(moment("yesterday").is_err());
+    assert!(
+        moment("1785000000.25")
+            .unwrap_err()
+            .contains("looks like seconds")
+    );
+}
+
+#[test]
+fn a_restore_says_up_to_when_it_has_everything() {
+    let backups = [("gone", 1), ("a", 5), ("b", 7)].map(|(node, at)| (node.to_owned(), at));
+    assert_eq!(complete_until(&backups, &BTreeSet::new()), 1);
+    assert_eq!(complete_until(&backups, &["gone".to_owned()].into()), 5);
+
+    let extent_text = |until: Option<u64>| extent(1_785_000_050_000, until.map(Stamp::end_of_ms));
+    assert!(
+        extent_text(None).starts_with(
+            "all that was acknowledged until 2026-07-25 17:20:50 UTC is there, and what"
+        )
+    );
+    assert_eq!(
+        extent_text(Some(1_785_000_000_500)),
+        "all that was received until 2026-07-25 17:20:00.5 UTC is there, and nothing later, as \
+         --until says"
+    );
+    assert!(
+        extent_text(Some(1_785_000_060_000))
+            .ends_with("of the time from then to 2026-07-25 17:21:00 UTC")
+    );
+}

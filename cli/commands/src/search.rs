@@ -1,0 +1,262 @@
+//! `stemedb search`: finds claims by words or by a range of values.
+
+use answers::decided::placed;
+use answers::labels::{ClaimPeriod, time_parameter};
+use answers::record_name::complete_ids;
+use answers::survey::counting;
+use answers::tables::{ShowOptions, alignment, warn_of_loss};
+use answers::{AliasTerms, ComparisonTerms, reply};
+use api_types::answer::{Answer, Claim, SearchAnswer, SearchHit};
+use comfy_table::Cell;
+use host::text_input::composed;
+use model::Timestamp;
+use signing::key_folder::KeyFolder;
+use std::path::Path;
+use stemedb_client::NodeClient;
+use stemedb_client::typed::understood;
+use terminal::console::{CommandConsole, TextTone};
+use terminal::failure::CommandFailure;
+use terminal::text::{harmless, parse_moment};
+use terminal::time_flags;
+
+/// Which claims are meant.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct ClaimTerms {
+    /// Only on this subject
+    #[arg(long, value_name = "SUBJECT", conflicts_with = "prefix")]
+    pub subject: Option<String>,
+    /// Only on subjects with this prefix
+    #[arg(long)]
+    pub prefix: Option<String>,
+    /// Only with this predicate
+    #[arg(long)]
+    pub predicate: Option<String>,
+    /// Only claims of this agent
+    #[arg(long, value_name = "AGENT_ID")]
+    pub agent: Option<String>,
+    /// Only claims that cite this source
+    #[arg(long, value_name = "ID")]
+    pub source: Option<String>,
+    /// The smallest value: a number, or a day like 2026-07-14
+    #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
+    pub min: Option<String>,
+    /// The largest value
+    #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
+    pub max: Option<String>,
+    /// Only claims accepted since this time
+    #[arg(long, value_name = "TIME", value_parser = parse_moment)]
+    pub since: Option<Timestamp>,
+}
+
+impl ClaimTerms {
+    pub(crate) fn parameters(&self, words: &[String]) -> Vec<(&'static str, String)> {
+        let [subject, prefix, predicate] = [&self.subject, &self.prefix, &self.predicate]
+            .map(|text| text.as_deref().map(composed));
+        let named = [
+            ("q", Some(words.join(" ")).filter(|words| !words.is_empty())),
+            ("subject", subject),
+            ("prefix", prefix),
+            ("predicate", predicate),
+            ("agent", self.agent.clone()),
+            ("source", self.source.clone()),
+            ("min", self.min.clone()),
+            ("max", self.max.clone()),
+            ("since", self.since.map(|since| since.ms().to_string())),
+        ];
+        let given = named.into_iter();
+        given
+            .filter_map(|(name, value)| Some((name, value?)))
+            .collect()
+    }
+}
+
+/// Finds claims by their words.
+#[derive(Clone, Debug, clap::Args)]
+pub struct SearchCommand {
+    /// Words of subject, predicate, value, notes or source, in any order; without any, the latest
+    /// claims
+    pub words: Vec<String>,
+    /// Which claims.
+    #[command(flatten)]
+    pub claims: ClaimTerms,
+    /// How to resolve conflicts, as in `query`
+    #[arg(long)]
+    pub lens: Option<String>,
+    /// Which values agree.
+    #[command(flatten)]
+    pub comparison: ComparisonTerms,
+    /// As known at this time, or at the `as_of` of another answer
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
+    pub as_of: Option<String>,
+    /// Only claims valid then: 2019, a time, `any` [default: now, then other periods]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
+    pub valid_at: Option<String>,
+    /// Whether aliases are followed.
+    #[command(flatten)]
+    pub aliases: AliasTerms,
+    /// The maximum number of questions, up to 100 [default: 10]
+    #[arg(long, value_name = "NUMBER")]
+    pub limit: Option<String>,
+    /// Continues after the previous page
+    #[arg(long)]
+    pub cursor: Option<String>,
+}
+
+impl SearchCommand {
+    /// Searches and prints.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node refuses the search or does not answer.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let mut parameters = self.claims.parameters(&self.words);
+        complete_ids(client, &mut parameters)?;
+        parameters.extend(self.comparison.parameters());
+        let others = [
+            ("lens", &self.lens),
+            ("as_of", &self.as_of),
+            ("valid_at", &self.valid_at),
+            ("limit", &self.limit),
+            ("cursor", &self.cursor),
+        ];
+        let given = others.into_iter();
+        parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
+        parameters.extend(self.aliases.parameter());
+        let answer = reply(client, "/v1/search", &mut parameters)?.taken()?;
+        if console.is_json {
+            return Ok(console.json(&answer)?);
+        }
+        let mut found: SearchAnswer = understood(answer)?;
+        let is_last = self.valid_at.is_none() && found.meta.cursor.is_none();
+        let has_periods = is_last && add_other_periods(client, parameters, &mut found)?;
+        let SearchAnswer { result, meta } = found;
+        warn_of_loss(console, meta.may_be_incomplete)?;
+        if result.hits.is_empty() && meta.cursor.is_some() {
+            console.line("The best matches no longer count.")?;
+        } else if result.hits.is_empty() {
+            console.line("There are no claims like that.")?;
+        } else {
+            let names = KeyFolder::new(keys, true).names();
+            let mut show = ShowOptions::new(console, names);
+            (show.sources, show.agents) = (meta.sources, meta.agents);
+            show_hits(&result.hits, &mut show)?;
+        }
+        if has_periods {
+            let hint = "Some of these are not valid now; --valid-at chooses a period.";
+            console.line(console.paint(TextTone::Dim, hint))?;
+        }
+        if !meta.guessed_words.is_empty() {
+            let words = harmless(&meta.guessed_words.join(", "));
+            let hint = format!("No claim has {words}: longer or similar words were taken.");
+            console.line(console.paint(TextTone::Dim, &hint))?;
+        }
+        if meta.index_behind {
+            let hint = "The index is behind: the latest claims may be missing.";
+            console.line(console.paint(TextTone::Dim, hint))?;
+        }
+        if let Some(cursor) = meta.cursor {
+            let hint = format!("There is more: --cursor {cursor}");
+            console.line(console.paint(TextTone::Dim, &hint))?;
+        }
+        Ok(())
+    }
+}
+
+/// Adds the best matches among the claims of other periods, and says whether there were any. Each
+/// is answered for the latest period of its question if that matches as well, else for its own.
+fn add_other_periods(
+    client: &NodeClient,
+    mut parameters: Vec<(&str, String)>,
+    found: &mut SearchAnswer,
+) -> Result<bool, CommandFailure> {
+    const CHOOSING: [&str; 4] = ["subject", "prefix", "predicate", "valid_at"];
+    parameters.retain(|(name, _)| *name != "cursor");
+    parameters.push(("valid_at", "any".to_owned()));
+    let mut all: SearchAnswer = understood(reply(client, "/v1/search", &mut parameters)?.taken()?)?;
+    parameters.retain(|(name, _)| !CHOOSING.contains(name));
+    let hits = &mut found.result.hits;
+    let before = hits.len();
+    for hit in all.result.hits {
+        let (subject, predicate) = hit.answer.question();
+        let mut claims = counting(&hit.answer);
+        let latest = claims.iter().map(|claim| ClaimPeriod::of(claim)).max();
+        claims.extend(hit.answer.excluded().iter().map(|it| &it.claim));
+        let own = claims.into_iter().find(|claim| claim.id == hit.claim);
+        let own = own.map(ClaimPeriod::of).filter(ClaimPeriod::is_bounded);
+        let is_new = hits
+            .iter()
+            .all(|it| it.answer.question() != (subject, predicate));
+        let Some(own) = own.filter(|_| is_new) else {
+            continue;
+        };
+        let later = latest.filter(|latest| *latest > own);
+        for period in later.into_iter().chain([own]) {
+            let mut asked = parameters.clone();
+            asked.extend([
+                ("subject", subject.to_owned()),
+                ("predicate", predicate.to_owned()),
+                ("valid_at", time_parameter(period.moment())),
+            ]);
+            let then: SearchAnswer = understood(reply(client, "/v1/search", &mut asked)?.taken()?)?;
+            let is_as_good = |it: &SearchHit| {
+                it.claim == hit.claim || it.all_words && (hit.guessed || !it.guessed)
+            };
+            if let Some(then) = then.result.hits.into_iter().find(is_as_good) {
+                hits.push(then);
+                break;
+            }
+        }
+    }
+    found.meta.sources.append(&mut all.meta.sources);
+    found.meta.agents.append(&mut all.meta.agents);
+    hits.sort_by_key(|hit| !hit.all_words);
+    Ok(hits.len() > before)
+}
+
+/// A row a question, with the value that won. The matching claim stands beside it if that is
+/// another one.
+fn show_hits(hits: &[SearchHit], show: &mut ShowOptions<'_, '_>) -> std::io::Result<()> {
+    let header = ["Subject", "Predicate", "Value", "Who", "When", "Found"];
+    let mut table = show.console.table(&header);
+    let mut has_other = false;
+    for hit in hits {
+        let (subject, predicate) = hit.answer.question();
+        let claims = counting(&hit.answer);
+        let Some(first) = claims.first() else {
+            continue;
+        };
+        let found = claims.iter().find(|claim| claim.id == hit.claim);
+        let found = found.filter(|found| show.claimed(found) != show.claimed(first));
+        has_other |= found.is_some();
+        table.add_row([
+            Cell::new(harmless(subject)),
+            Cell::new(harmless(predicate)),
+            Cell::new(show.claimed(first)).set_alignment(alignment(&first.object)),
+            Cell::new(show.who(first)),
+            Cell::new(show.when(first)),
+            Cell::new(found.map_or_else(String::new, |found| {
+                let stance = stance(&hit.answer, found).map(|stance| format!(", {stance}"));
+                let stance = stance.unwrap_or_default();
+                format!("{} ({}){stance}", show.claimed(found), show.who(found))
+            })),
+        ]);
+    }
+    answers::tables::show_column(&mut table, "Found", has_other);
+    show.console.line(table.trim_fmt())?;
+    if !hits.iter().any(|hit| hit.all_words) {
+        let hint = "No claim has all of these words.";
+        show.console.line(show.console.paint(TextTone::Dim, hint))?;
+    }
+    Ok(())
+}
+
+/// Whether a claim supports what holds or opposes it, if the lens decides.
+fn stance(answer: &Answer, claim: &Claim) -> Option<&'static str> {
+    let placed = placed(answer.decided()?).find(|(other, _)| other.id == claim.id);
+    placed.map(|(_, place)| place.stance())
+}

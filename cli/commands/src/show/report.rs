@@ -1,0 +1,357 @@
+//! `report`: writes the claims on a subject, with their sources, as a page for others.
+
+use answers::decided::{ClaimPlace, placed};
+use answers::labels::{ClaimPeriod, listed, other_periods};
+use answers::source_titles::{SourceTitles, sources_in};
+use answers::survey::{ClaimTimeline, QuestionSurvey};
+use answers::tables::ShowOptions;
+use answers::{AliasTerms, ComparisonTerms};
+use api_types::answer::{Answer, Claim, NamedSource};
+use host::text_input::composed;
+use model::Timestamp;
+use signing::key_folder::KeyFolder;
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use stemedb_client::NodeClient;
+use terminal::console::CommandConsole;
+use terminal::escaping::{html_text, markdown_text, web_address};
+use terminal::failure::CommandFailure;
+use terminal::file::OutputFile;
+use terminal::text::{date, millionths, percent};
+use terminal::time_flags;
+
+/// How the page of a report looks: it needs no other file.
+const STYLE: &str = "\
+    body{font:16px/1.5 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 1rem}\
+    table{border-collapse:collapse;width:100%}\
+    td,th{border-bottom:1px solid #ccc;padding:.3rem .6rem;text-align:left;vertical-align:top}\
+    .contested{color:#b00}.share{white-space:nowrap}footer{color:#666;font-size:.85rem}";
+
+/// Tells the two shares of a report apart.
+const LEGEND: &str = "The share of authors in a table is how the authors divide among the values. \
+    A share after “Confidence” is the winner's part of the evidence, as the lens weighs it.";
+
+/// Writes what is claimed of a subject, with its sources.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ReportCommand {
+    /// The subject, like geo://country/BO
+    pub subject: String,
+    /// Only this predicate
+    pub predicate: Option<String>,
+    /// The file to write: HTML if its name says so, else Markdown [default: standard output]
+    #[arg(long, value_name = "FILE")]
+    pub out: Option<PathBuf>,
+    /// As known at this time
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
+    pub as_of: Option<String>,
+    /// Only claims valid at this time, like 2019 [default: a section for each period]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
+    pub valid_at: Option<String>,
+    /// Whether aliases are followed.
+    #[command(flatten)]
+    pub aliases: AliasTerms,
+    /// How to resolve conflicts, as in `query`
+    #[arg(long)]
+    pub lens: Option<String>,
+    /// Which values agree.
+    #[command(flatten)]
+    pub comparison: ComparisonTerms,
+}
+
+/// A row of a report.
+struct ReportRow {
+    value: String,
+    share: String,
+    who: String,
+    when: String,
+    /// Whether it supports what holds, or opposes it.
+    stance: &'static str,
+    /// The address of the source, if it has one.
+    address: Option<String>,
+}
+
+/// A question of a report.
+struct ReportSection {
+    predicate: String,
+    verdict: String,
+    /// What holds, why, and how sure that is.
+    finding: String,
+    rows: Vec<ReportRow>,
+}
+
+impl ReportCommand {
+    /// Asks and writes.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node refuses the question or does not answer, or if the file
+    /// cannot be written.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let mut parameters = vec![("subject", composed(&self.subject))];
+        let others = [("predicate", &self.predicate), ("as_of", &self.as_of)];
+        let given = others.into_iter();
+        parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
+        parameters.extend(self.comparison.parameters());
+        parameters.extend(self.aliases.parameter());
+        let moment = self.valid_at.as_deref().filter(|time| *time != "any");
+        let mut survey = QuestionSurvey::new(client, "/v1/skeptic", parameters.clone(), moment);
+        let mut show = ShowOptions::new(console, KeyFolder::new(keys, true).names());
+        show.is_by_value = true;
+        let mut titles = SourceTitles::default();
+        let mut decisions = None;
+        let mut sections = Vec::new();
+        while let Some(answers) = survey.page()? {
+            let (decisions, lens) = match &mut decisions {
+                Some(decisions) => decisions,
+                None => decisions.insert(self.decisions(client, &parameters, &survey.as_of)?),
+            };
+            let mut missing = sources_in(answers.iter().map(|(_, json)| json));
+            missing.retain(|id| !survey.sources.contains_key(&id.to_string()));
+            show.sources.extend(titles.of(client, missing)?);
+            show.sources.extend(survey.sources.clone());
+            show.agents.clone_from(&survey.agents);
+            for (answer, _) in &answers {
+                let timeline = ClaimTimeline::of(answer)?;
+                if moment.is_some() || !timeline.is_dated() {
+                    let decided = decisions.get(answer.question().1);
+                    sections.extend(section(answer, decided, &ClaimPeriod::ALWAYS, &show));
+                    continue;
+                }
+                for (period, moment) in timeline.stretches().into_iter().rev() {
+                    let decided = lens.at(answer, moment)?.map(|(decided, _)| decided);
+                    let then = survey.at(answer, moment)?;
+                    sections.extend(
+                        then.and_then(|(then, _)| section(&then, decided.as_ref(), &period, &show)),
+                    );
+                }
+            }
+        }
+        let time = &survey.as_of;
+        let mut as_of = match time.parse::<model::Stamp>() {
+            Ok(stamp) => format!("{} (--as-of {time})", crate::restore::time(stamp.ms())),
+            Err(_no_stamp) => time.clone(),
+        };
+        let caveat = match survey.may_be_incomplete {
+            true => ". This may be incomplete: the database has lost records",
+            false => "",
+        };
+        if sections.is_empty() {
+            let what = format!("there are no claims on {}{caveat}", self.subject);
+            return Err(CommandFailure::Refused(what));
+        }
+        as_of += caveat;
+        let is_html = |path: &PathBuf| {
+            let ending = path.extension().map(|ending| ending.to_ascii_lowercase());
+            ending.is_some_and(|ending| ending == "html" || ending == "htm")
+        };
+        let text = match self.out.as_ref().is_some_and(is_html) {
+            true => html(&self.subject, &sections, &as_of),
+            false => markdown(&self.subject, &sections, &as_of),
+        };
+        let Some(path) = &self.out else {
+            console.out.write_all(text.as_bytes())?;
+            return Ok(());
+        };
+        let written = OutputFile::create(path, 0o644).and_then(|mut file| {
+            file.write_all(text.as_bytes())?;
+            file.finish()
+        });
+        written
+            .map_err(|error| CommandFailure::of(format!("cannot write {}", path.display()), &error))
+    }
+
+    /// What holds of each predicate, as of the time of the conflicts, and what tells it for a
+    /// period.
+    fn decisions<'a>(
+        &self,
+        client: &'a NodeClient,
+        parameters: &[(&'static str, String)],
+        as_of: &str,
+    ) -> Result<(BTreeMap<String, Answer>, QuestionSurvey<'a>), CommandFailure> {
+        let mut parameters = parameters.to_vec();
+        parameters.retain(|(name, _)| *name != "as_of");
+        parameters.push(("as_of", as_of.to_owned()));
+        parameters.extend(self.lens.clone().map(|lens| ("lens", lens)));
+        let moment = self.valid_at.as_deref();
+        let mut survey = QuestionSurvey::new(client, "/v1/query", parameters, moment);
+        let mut decisions = BTreeMap::new();
+        while let Some(answers) = survey.page()? {
+            let named = answers
+                .into_iter()
+                .map(|(it, _)| (it.question().1.to_owned(), it));
+            decisions.extend(named);
+        }
+        Ok((decisions, survey))
+    }
+}
+
+fn section(
+    answer: &Answer,
+    decided: Option<&Answer>,
+    period: &ClaimPeriod,
+    show: &ShowOptions<'_, '_>,
+) -> Option<ReportSection> {
+    let periods = other_periods(answer);
+    let Answer::Conflict(answer) = answer else {
+        return None;
+    };
+    let decided = decided.and_then(Answer::decided);
+    let placed = decided.into_iter().flat_map(placed);
+    let stances: BTreeMap<_, _> = placed
+        .map(|(claim, place)| (&claim.id, place.stance()))
+        .collect();
+    let stances = &stances;
+    let finding = decided.map(|decided| {
+        let why = show.explanation(&decided.explanation);
+        [vec![why], show.remarks(decided)].concat().join(" ")
+    });
+    let rows = answer.conflict.values.iter().flat_map(|position| {
+        let share = position
+            .share
+            .map_or_else(String::new, |share| percent(millionths(share.get())));
+        position.claims.iter().map(move |claim| ReportRow {
+            value: match ClaimPeriod::of(claim).ends() == period.ends() {
+                true => show.measured(claim),
+                false => show.claimed(claim),
+            },
+            share: share.clone(),
+            who: show.who(claim),
+            when: Timestamp::from_ms(claim.timestamp).map_or_else(String::new, date),
+            stance: stances.get(&claim.id).copied().unwrap_or_default(),
+            address: address(claim, &show.sources),
+        })
+    });
+    let rows: Vec<_> = rows.collect();
+    let is_opposed = (rows.iter()).any(|row| row.stance == ClaimPlace::Opposing.stance());
+    let is_decided = decided.is_some_and(|decided| decided.support.decision.is_some());
+    // The node's verdict goes by the shares of authors alone.
+    let verdict = match &*answer.conflict.verdict {
+        "agreed" | "unanimous" if is_opposed && is_decided => "decided",
+        "agreed" if is_opposed => "mostly agreed",
+        verdict => verdict,
+    };
+    let finding = match rows.is_empty() && !periods.is_empty() {
+        true => format!(
+            "No claim is valid then. There are claims for {}.",
+            listed(&periods)
+        ),
+        false => finding.unwrap_or_default(),
+    };
+    Some(ReportSection {
+        predicate: match period.is_bounded() {
+            true => format!("{}, {}", answer.predicate, period.name),
+            false => answer.predicate.clone(),
+        },
+        verdict: verdict.to_owned(),
+        finding,
+        rows,
+    })
+}
+
+fn address(claim: &Claim, sources: &BTreeMap<String, Arc<NamedSource>>) -> Option<String> {
+    web_address(&sources.get(claim.source_hash.as_ref()?)?.url)
+}
+
+fn markdown(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
+    let mut text = format!("# {}\n", markdown_text(subject));
+    for section in sections {
+        let predicate = markdown_text(&section.predicate);
+        let verdict = &section.verdict;
+        let finding = markdown_text(&section.finding);
+        text += &format!(
+            "\n## {predicate}: {verdict}\n\n{finding}\n\n\
+             | value | share of authors | who | when | stance |\n|---|---|---|---|---|\n"
+        );
+        for row in &section.rows {
+            let who = match &row.address {
+                Some(address) => format!("[{}](<{address}>)", markdown_text(&row.who)),
+                None => markdown_text(&row.who),
+            };
+            text += &format!(
+                "| {} | {} | {who} | {} | {} |\n",
+                markdown_text(&row.value),
+                row.share,
+                row.when,
+                row.stance
+            );
+        }
+    }
+    text + &format!("\n{LEGEND}\n\nAs of {as_of}.\n")
+}
+
+fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
+    let subject = html_text(subject);
+    let mut text = format!(
+        "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\">\
+         <title>{subject}</title><style>{STYLE}</style>\n<h1>{subject}</h1>\n"
+    );
+    for section in sections {
+        let predicate = html_text(&section.predicate);
+        let verdict = html_text(&section.verdict);
+        let finding = html_text(&section.finding);
+        text += &format!(
+            "<h2>{predicate}: <span class=\"{verdict}\">{verdict}</span></h2>\n\
+             <p>{finding}</p>\n\
+             <table><tr><th>value<th>share of authors<th>who<th>when<th>stance</tr>\n"
+        );
+        for row in &section.rows {
+            let who = match &row.address {
+                Some(address) => {
+                    format!(
+                        "<a href=\"{}\">{}</a>",
+                        html_text(address),
+                        html_text(&row.who)
+                    )
+                }
+                None => html_text(&row.who),
+            };
+            let value = html_text(&row.value);
+            let share = &row.share;
+            let when = &row.when;
+            let stance = row.stance;
+            text += &format!(
+                "<tr><td>{value}<td class=\"share\">{share}<td>{who}<td>{when}<td>{stance}</tr>\n"
+            );
+        }
+        text += "</table>\n";
+    }
+    text + &format!(
+        "<footer><p>{LEGEND}</p>As of {}.</footer></html>\n",
+        html_text(as_of)
+    )
+}
+
+#[test]
+fn markup_in_claims_is_escaped() {
+    let sections = [ReportSection {
+        predicate: "is".to_owned(),
+        verdict: "contested".to_owned(),
+        finding: "“<b>” won.".to_owned(),
+        rows: vec![ReportRow {
+            value: "<script>|".to_owned(),
+            share: "50 %".to_owned(),
+            who: "a & b".to_owned(),
+            when: "2026-12-22".to_owned(),
+            stance: "opposing",
+            address: Some("https://x.org/?a=\"b".to_owned()),
+        }],
+    }];
+    let page = html("x://<b>", &sections, "1.0");
+    assert!(
+        !page.contains("<script>") && !page.contains("<b>"),
+        "{page}"
+    );
+    assert!(
+        page.contains("href=\"https://x.org/?a=&quot;b\">a &amp; b</a>"),
+        "{page}"
+    );
+    let text = markdown("x", &sections, "1.0");
+    assert!(text.contains("| &lt;script&gt;\\| | 50 % |"), "{text}");
+}

@@ -1,0 +1,168 @@
+//! `stemedb status`: a node and its cluster at a glance, as that node sees them.
+
+mod glance;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use api_types::admin::NodeReports;
+use glance::SeenCluster;
+use serde_json::{Value, json};
+use stemedb_client::NodeClient;
+use stemedb_client::typed::{ReadyAnswer, understood};
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+use terminal::watch::WatchOptions;
+
+/// How the node and its cluster are.
+///
+/// It ends with 0 if the node that was asked is ready for traffic, whatever is wrong with others.
+#[derive(Clone, Debug, clap::Args)]
+pub struct StatusCommand {
+    /// Only checks whether the node at --url is ready for traffic: for health checks
+    #[arg(long, conflicts_with = "watch")]
+    pub ready: bool,
+    /// Whether to look again.
+    #[command(flatten)]
+    pub watch: WatchOptions,
+}
+
+impl StatusCommand {
+    /// Shows what is wrong first, then the cluster, then the node. Where the admin listener is not
+    /// reached, the listener for clients tells whether the node lives and is ready; with `--ready`
+    /// it alone is asked, and for nothing else.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if the node does not answer or is not ready; while watching it
+    /// only shows that.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        admin: &NodeClient,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        if self.ready {
+            return ready(client, console);
+        }
+        self.watch
+            .run(console, |console| status(client, admin, console))
+    }
+}
+
+/// Says whether a node is ready, and which part of it is not.
+fn ready(client: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+    let answer = client.get("/v1/ready", &[])?.taken()?;
+    if console.is_json {
+        return Ok(console.json(&answer)?);
+    }
+    Ok(console.line("ready")?)
+}
+
+fn status(
+    client: &NodeClient,
+    admin: &NodeClient,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let NodeAnswers {
+        url,
+        health,
+        is_ready,
+        parts,
+        figures,
+        nodes,
+    } = NodeAnswers::of(client, admin)?;
+    if console.is_json {
+        let status = figures.unwrap_or_default();
+        let nodes = nodes.ok();
+        let nodes = nodes.and_then(|mut answer| Some(answer.get_mut("nodes")?.take()));
+        console.json(&json!({
+            "health": health,
+            "is_ready": is_ready,
+            "ready": parts,
+            "status": status,
+            "nodes": nodes,
+        }))?;
+    } else {
+        NodeAnswers {
+            url,
+            health,
+            is_ready,
+            parts,
+            figures,
+            nodes,
+        }
+        .seen()?
+        .print(console)?;
+    }
+    if is_ready {
+        Ok(())
+    } else {
+        Err(CommandFailure::Failed("the node is not ready".to_owned()))
+    }
+}
+
+/// Shows the cluster that a node is in: what is wrong first, then the nodes.
+///
+/// # Errors
+///
+/// [`CommandFailure`] if the node does not answer.
+pub(crate) fn overview(
+    admin: &NodeClient,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    Ok(NodeAnswers::of(admin, admin)?
+        .seen()?
+        .print_cluster(console)?)
+}
+
+/// What a node said of itself and of its cluster.
+struct NodeAnswers {
+    url: String,
+    health: Value,
+    is_ready: bool,
+    parts: Value,
+    figures: Result<Value, CommandFailure>,
+    nodes: Result<Value, CommandFailure>,
+}
+
+impl NodeAnswers {
+    /// Asks the admin listener; where it is not reached, the listener for clients says what it can.
+    fn of(client: &NodeClient, admin: &NodeClient) -> Result<Self, CommandFailure> {
+        let (at, health, unreached) = match admin.get("/v1/health", &[]) {
+            Ok(reply) => (admin, reply.taken()?, None),
+            Err(why) => (
+                client,
+                client.get("/v1/health", &[])?.taken()?,
+                Some(CommandFailure::from(why)),
+            ),
+        };
+        let ready = at.get("/v1/ready", &[])?;
+        let ask = |path: &str| match &unreached {
+            None => Ok(admin.get(path, &[])?.taken()?),
+            Some(why) => Err(CommandFailure::Failed(why.to_string())),
+        };
+        Ok(Self {
+            url: at.url().to_owned(),
+            health,
+            is_ready: ready.is_success(),
+            parts: serde_json::from_slice(&ready.body).unwrap_or_default(),
+            figures: ask("/v1/admin/status"),
+            nodes: ask("/v1/admin/nodes"),
+        })
+    }
+
+    fn seen(self) -> Result<SeenCluster, CommandFailure> {
+        Ok(SeenCluster {
+            url: self.url,
+            health: self.health,
+            ready: understood::<ReadyAnswer>(self.parts)?,
+            own: self.figures.as_ref().ok().cloned().unwrap_or_default(),
+            figures: self.figures.and_then(|json| Ok(understood(json)?)),
+            nodes: self
+                .nodes
+                .and_then(|json| Ok(understood::<NodeReports>(json)?))
+                .map(|nodes| nodes.nodes)
+                .unwrap_or_default(),
+        })
+    }
+}

@@ -1,0 +1,78 @@
+//! What `stemedb import` is asked to do: import a file, or list or undo earlier imports.
+//!
+//! The latter two are flags and not subcommands, so that a file may have any name.
+
+use super::report::ImportSummary;
+use super::{ImportCommand, ImportsCommand};
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
+use terminal::failure::CommandFailure;
+use terminal::text::grouped;
+
+/// The arguments of `import`.
+#[derive(Clone, Debug)]
+pub enum ImportAction {
+    /// Imports a file.
+    File(Box<ImportCommand>),
+    /// Lists earlier imports, or undoes one.
+    Past(ImportsCommand),
+}
+
+impl Args for ImportAction {
+    fn augment_args(command: Command) -> Command {
+        let command = ImportCommand::augment_args(command);
+        // `--undo` must not ignore `--dry-run`. A variable in the environment is no conflict.
+        let of_file: Vec<_> = command
+            .get_arguments()
+            .filter(|flag| flag.get_env().is_none())
+            .map(|flag| flag.get_id().clone())
+            .collect();
+        let history = Arg::new("history")
+            .long("history")
+            .action(ArgAction::SetTrue)
+            .conflicts_with("undo")
+            .help("Lists the imports made from this machine, the latest first");
+        let undo = Arg::new("undo")
+            .long("undo")
+            .value_name("NAME")
+            .help("Retracts what an import created, and restores what it replaced");
+        let flags = [history, undo].map(|flag| flag.help_heading(None));
+        command.args(flags.map(|flag| flag.conflicts_with_all(&of_file)))
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for ImportAction {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        Ok(match matches.get_one::<String>("undo").cloned() {
+            Some(name) => Self::Past(ImportsCommand::Undo { name }),
+            None if matches.get_flag("history") => Self::Past(ImportsCommand::List),
+            None => Self::File(Box::new(ImportCommand::from_arg_matches(matches)?)),
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl ImportSummary {
+    /// How the command ends: as refused if any line was.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the import was not complete.
+    pub fn verdict(&self) -> Result<(), CommandFailure> {
+        match self.refused {
+            0 => Ok(()),
+            1 => Err(CommandFailure::Refused("1 line was refused".to_owned())),
+            refused => Err(CommandFailure::Refused(format!(
+                "{} lines were refused",
+                grouped(refused)
+            ))),
+        }
+    }
+}

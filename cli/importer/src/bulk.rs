@@ -1,0 +1,121 @@
+//! An import's ways to read tables and to send records, for commands that sign other things.
+
+use super::claim::{self, ImportLine, UnsignedClaim};
+use super::input::{ImportInput, InputLine, LINE_BYTES_MAX};
+use super::places::ImportFiles;
+use super::report::{ImportReport, RefusedLine};
+use super::send::{BatchSender, SendItem, SendPayload, refused};
+use super::{BATCH_LINES_MAX, TableOptions, lock};
+use host::stop::StopRequest;
+use model::{InputRefusal, RefusalCode};
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use stemedb_client::NodeClient;
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+
+/// Hands each claim of the tables at `place` to `take`, with its line. False if a table was only
+/// shown, as its meaning is a guess.
+///
+/// # Errors
+///
+/// [`CommandFailure`] if a file cannot be read or is no table, and those of `take`.
+pub fn read_claims(
+    place: &Path,
+    table: &TableOptions,
+    console: &mut CommandConsole<'_>,
+    mut take: impl FnMut(Result<(u64, UnsignedClaim), RefusedLine>) -> Result<(), CommandFailure>,
+) -> Result<bool, CommandFailure> {
+    let mut found = ImportFiles::of(place, &Arc::new(StopRequest::default()))?;
+    for file in &found.files {
+        let stream = found.stream.take();
+        let input = stream.map_or_else(|| ImportInput::open(&file.path), Ok)?;
+        let Some(mut input) = table.open(input, &file.name, console)? else {
+            return Ok(false);
+        };
+        let name = file.name.display();
+        let unreadable =
+            |error: io::Error| CommandFailure::of(format!("cannot read {name}"), &error);
+        while let Some((number, line)) = input.next_line().map_err(unreadable)? {
+            take(unsigned(number, line).map(|claim| (number, claim)))?;
+        }
+    }
+    let warnings = super::cell_summary::warnings(&table.cell_counts());
+    warnings.into_iter().for_each(terminal::console::tell);
+    Ok(true)
+}
+
+/// Sends envelopes in batches, again while the node is busy. A refusal names the number that comes
+/// with its envelope.
+///
+/// # Errors
+///
+/// Those of `envelopes`, and [`CommandFailure`] if the node keeps failing or refuses a request.
+pub fn send_envelopes(
+    client: &NodeClient,
+    dry_run: bool,
+    mut envelopes: impl Iterator<Item = Result<(u64, Vec<u8>), CommandFailure>>,
+) -> Result<Vec<RefusedLine>, CommandFailure> {
+    let report = Mutex::new(ImportReport::default());
+    let sender = BatchSender {
+        client,
+        dry_run,
+        report: &report,
+        stated: &Mutex::default(),
+        journal: None,
+        stop: &StopRequest::default(),
+    };
+    loop {
+        let mut batch = Vec::new();
+        for envelope in envelopes.by_ref().take(BATCH_LINES_MAX) {
+            let (line, bytes) = envelope?;
+            let payload = SendPayload::Envelope(bytes);
+            batch.push(SendItem { line, payload });
+        }
+        if batch.is_empty() {
+            return Ok(lock(&report).take_refused());
+        }
+        sender.deliver(batch)?;
+    }
+}
+
+/// Sends envelopes of which none may be refused.
+///
+/// # Errors
+///
+/// Those of [`send_envelopes`], and [`CommandFailure::Refused`] with the first refusal.
+pub fn send_all(
+    client: &NodeClient,
+    envelopes: impl Iterator<Item = Result<Vec<u8>, CommandFailure>>,
+) -> Result<(), CommandFailure> {
+    let numbered = (1..).zip(envelopes).map(|(line, bytes)| Ok((line, bytes?)));
+    let refusals = send_envelopes(client, false, numbered)?;
+    refusals.first().map_or(Ok(()), |first| {
+        let count = refusals.len();
+        let RefusedLine { expected, code, .. } = first;
+        Err(CommandFailure::Refused(format!(
+            "the node refused {count} of the records: {expected} ({code})"
+        )))
+    })
+}
+
+fn unsigned(number: u64, line: InputLine) -> Result<UnsignedClaim, RefusedLine> {
+    let refuse =
+        |code, expected: String| refused(number, &InputRefusal::new(code, "body", expected));
+    match line {
+        InputLine::Refused(refusal) => Err(RefusedLine::of_row(number, refusal)),
+        InputLine::TooLong => Err(refuse(
+            RefusalCode::OutOfRange,
+            format!("at most {LINE_BYTES_MAX} bytes"),
+        )),
+        InputLine::Bytes(bytes) => match claim::parse(&bytes) {
+            Ok(ImportLine::Unsigned(claim)) => Ok(*claim),
+            Ok(ImportLine::Envelope | ImportLine::Fed(_) | ImportLine::Nothing) => Err(refuse(
+                RefusalCode::UnknownValue,
+                "a row of a table; `stemedb import` takes signed records".to_owned(),
+            )),
+            Err(refusal) => Err(refused(number, &refusal).found_in(&bytes)),
+        },
+    }
+}

@@ -1,0 +1,582 @@
+//! One line of an import: a claim without a signature, or an envelope that is sent as it stands.
+//!
+//! Fields are checked by the constructors of `model`, so the import refuses the same fields as a
+//! node. Numbers are read from their literals, never through a lossy type; text is signed with its
+//! letters composed.
+
+use super::sources::LineDefaults;
+use host::text_input::composed;
+use intake::{ReadDay, json_fault};
+use model::id::VisualHash;
+use model::record::{
+    Confidence, FiniteNumber, Lifecycle, Meta, Object, Predicate, SourceClass, Subject, Text,
+    Validity, Vector,
+};
+use model::{AgentId, Assertion, InputRefusal, RecordId, RefusalCode, Timestamp, canonical};
+use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
+use serde_json::value::RawValue;
+use signing::sole_author;
+use std::borrow::Cow;
+use terminal::text::{moment, words};
+
+/// What a line of an import is.
+#[derive(Debug)]
+pub enum ImportLine {
+    /// It has signatures already.
+    Envelope,
+    /// The same, as `feed` writes it, with what the node says of it around it.
+    Fed(Vec<u8>),
+    /// What `feed` says between records.
+    Nothing,
+    /// It is to be signed.
+    Unsigned(Box<UnsignedClaim>),
+}
+
+/// A claim as its line gives it; missing fields come from its source.
+#[derive(Debug)]
+pub struct UnsignedClaim {
+    /// The name of the source, which selects the signing key.
+    pub source: String,
+    /// When, if the line says.
+    pub timestamp: Option<Timestamp>,
+    /// What it is about.
+    pub subject: Subject,
+    /// Which property.
+    pub predicate: Predicate,
+    /// What it says.
+    pub object: Object,
+    confidence: Option<Confidence>,
+    source_class: Option<SourceClass>,
+    lifecycle: Option<Lifecycle>,
+    source_hash: Option<RecordId>,
+    parent_hash: Option<RecordId>,
+    epoch: Option<RecordId>,
+    visual_hash: Option<VisualHash>,
+    vector: Vector,
+    validity: Validity,
+    /// Its notes, among them the unit of its number.
+    pub meta: Meta,
+    /// The names of fields that no body has: they are kept in `meta`.
+    pub unread: Vec<String>,
+}
+
+impl UnsignedClaim {
+    /// Whether its value is an empty text, as tables have it where the answer is unknown. It would
+    /// win as any other value.
+    pub fn has_no_value(&self) -> bool {
+        matches!(&self.object, Object::Text(text) if text.as_str().trim().is_empty())
+    }
+
+    /// The assertion of `agent`, with `defaults` for what the line leaves out.
+    ///
+    /// # Errors
+    ///
+    /// None in practice: every field was checked when the line was read.
+    pub fn into_assertion(
+        self,
+        agent: AgentId,
+        defaults: &LineDefaults,
+        timestamp: Timestamp,
+    ) -> Result<Assertion, InputRefusal> {
+        Ok(Assertion {
+            authors: sole_author(agent)?,
+            timestamp,
+            source_class: self
+                .source_class
+                .or(defaults.source_class)
+                .unwrap_or(SourceClass::Community),
+            subject: self.subject,
+            predicate: self.predicate,
+            object: self.object,
+            confidence: self.confidence.unwrap_or(defaults.confidence),
+            lifecycle: self.lifecycle.unwrap_or(defaults.lifecycle),
+            source_hash: self.source_hash,
+            parent_hash: self.parent_hash,
+            epoch: self.epoch,
+            visual_hash: self.visual_hash,
+            vector: self.vector,
+            validity: self.validity,
+            meta: self.meta,
+        })
+    }
+}
+
+/// Reads a line.
+///
+/// # Errors
+///
+/// [`InputRefusal`] with the field and what would be accepted.
+pub fn parse(line: &[u8]) -> Result<ImportLine, InputRefusal> {
+    let malformed = |error: serde_json::Error| {
+        // The import numbers the lines: the JSON parser always reports line 1.
+        let why = json_fault(line, &error).replace("at line 1 column ", "at column ");
+        let expected = format!("one JSON object a line: {why}");
+        InputRefusal::new(RefusalCode::MalformedJson, "body", expected)
+    };
+    let mut fields: JsonFields<'_> = serde_json::from_slice(line).map_err(malformed)?;
+    if let Some(twice) = fields.first_duplicate() {
+        return Err(InputRefusal::new(
+            RefusalCode::DuplicateKey,
+            twice,
+            "each key once",
+        ));
+    }
+    if fields.take("signatures").is_some() {
+        return Ok(ImportLine::Envelope);
+    }
+    match fed(&fields) {
+        Some(fed) => Ok(fed),
+        None => unsigned(fields).map(|claim| ImportLine::Unsigned(Box::new(claim))),
+    }
+}
+
+/// What a line of `feed` holds, if it is one.
+fn fed(fields: &JsonFields<'_>) -> Option<ImportLine> {
+    let mut names: Vec<&str> = fields.0.iter().map(|(name, _)| name.as_ref()).collect();
+    names.sort_unstable();
+    match names.as_slice() {
+        ["id", "received_at", "record"] => {
+            let (_, record) = fields.0.iter().find(|(name, _)| name == "record")?;
+            Some(ImportLine::Fed(record.get().as_bytes().to_vec()))
+        }
+        ["cursor" | "erased" | "missing"] | ["detail", "notice"] => Some(ImportLine::Nothing),
+        _ => None,
+    }
+}
+
+fn unsigned(mut fields: JsonFields<'_>) -> Result<UnsignedClaim, InputRefusal> {
+    fields.only("v", "1")?;
+    fields.only("kind", "\"assertion\"")?;
+    if fields.take("authors").is_some() {
+        return Err(InputRefusal::new(
+            RefusalCode::UnknownField,
+            "authors",
+            "no authors: the key of the source signs",
+        ));
+    }
+    fields.no_misspelt()?;
+    let time =
+        |fields: &mut JsonFields<'_>, name| fields.optional(name, |raw| timestamp(name, raw));
+    let stated = time(&mut fields, "timestamp")?;
+    // An early day is not taken out of the fields, so `meta` keeps it.
+    let published = match fields.early_day("published") {
+        None => fields.optional("published", published)?.flatten(),
+        early => early,
+    };
+    // Only a validity that ends early needs the milliseconds that stand for early days.
+    let early = ["valid_from", "valid_to"].map(|name| fields.early_bound(name));
+    let [valid_from, valid_to] = match early {
+        [Some(_), Some(_)] => early,
+        [None, to @ Some(_)] => [time(&mut fields, "valid_from")?, to],
+        [_, None] if fields.early_day("valid_from").is_some() => {
+            [None, time(&mut fields, "valid_to")?]
+        }
+        [_, None] => [
+            time(&mut fields, "valid_from")?,
+            time(&mut fields, "valid_to")?,
+        ],
+    };
+    Ok(UnsignedClaim {
+        source: fields.required("source", source)?,
+        timestamp: stated.or(published),
+        subject: fields.required("subject", |raw| Subject::new(text("subject", raw)?.trim()))?,
+        predicate: fields.required("predicate", |raw| {
+            Predicate::new(text("predicate", raw)?.trim())
+        })?,
+        object: fields.required("object", object)?,
+        confidence: fields.optional("confidence", |raw| {
+            Confidence::new(number("confidence", raw)?.get())
+        })?,
+        source_class: fields.optional("source_class", |raw| {
+            let expected = || words(SourceClass::ALL, SourceClass::as_str);
+            word("source_class", raw, SourceClass::from_word, expected)
+        })?,
+        lifecycle: fields.optional("lifecycle", |raw| {
+            word("lifecycle", raw, Lifecycle::from_word, || {
+                words(Lifecycle::ALL, Lifecycle::as_str)
+            })
+        })?,
+        source_hash: fields.optional("source_hash", |raw| id("source_hash", raw))?,
+        parent_hash: fields.optional("parent_hash", |raw| id("parent_hash", raw))?,
+        epoch: fields.optional("epoch", |raw| id("epoch", raw))?,
+        visual_hash: fields.optional("visual_hash", |raw| {
+            let hash = VisualHash::from_hex(&text("visual_hash", raw)?);
+            hash.ok_or_else(|| {
+                InputRefusal::new(
+                    RefusalCode::BadHex,
+                    "visual_hash",
+                    "16 lower-case hex digits",
+                )
+            })
+        })?,
+        vector: fields.optional("vector", vector)?.unwrap_or_default(),
+        validity: Validity::new(valid_from, valid_to)?,
+        unread: fields.unread(),
+        meta: meta(fields)?,
+    })
+}
+
+/// When a claim was published; an empty text means that the date is unknown.
+fn published(raw: &RawValue) -> Result<Option<Timestamp>, InputRefusal> {
+    let wrong = |expected| InputRefusal::new(RefusalCode::OutOfRange, "published", expected);
+    match text("published", raw)?.as_str() {
+        "" => Ok(None),
+        // A year alone would be taken for milliseconds.
+        number if number.bytes().all(|byte| byte.is_ascii_digit()) => {
+            Err(wrong("a day as in 2026-07-14".to_owned()))
+        }
+        time => moment(time).map(Some).map_err(wrong),
+    }
+}
+
+fn object(raw: &RawValue) -> Result<Object, InputRefusal> {
+    let expected = "{\"type\":\"Text\"|\"Number\"|\"Boolean\"|\"Reference\",\"value\":...}";
+    let mut fields = nested("object", raw, expected)?;
+    let kind = fields.required("object.type", |raw| text("object.type", raw))?;
+    let value = fields.required("object.value", Ok)?;
+    if let Some((name, _)) = fields.0.first() {
+        return Err(InputRefusal::new(
+            RefusalCode::UnknownField,
+            format!("object.{name}"),
+            expected,
+        ));
+    }
+    match kind.as_str() {
+        "Text" => Text::new(text("object.value", value)?).map(Object::Text),
+        "Number" => number("object.value", value).map(Object::Number),
+        "Boolean" => match value.get() {
+            "true" => Ok(Object::Boolean(true)),
+            "false" => Ok(Object::Boolean(false)),
+            _ => Err(InputRefusal::new(
+                RefusalCode::WrongType,
+                "object.value",
+                "true or false",
+            )),
+        },
+        "Reference" => {
+            let subject = Subject::new(text("object.value", value)?);
+            subject
+                .map(Object::Reference)
+                .map_err(|refusal| InputRefusal {
+                    field: "object.value".into(),
+                    ..refusal
+                })
+        }
+        _ => Err(InputRefusal::new(
+            RefusalCode::UnknownValue,
+            "object.type",
+            "Text, Number, Boolean or Reference",
+        )),
+    }
+}
+
+fn vector(raw: &RawValue) -> Result<Vector, InputRefusal> {
+    let wrong = |_| InputRefusal::new(RefusalCode::WrongType, "vector", "an array of numbers");
+    let elements: Vec<&RawValue> = serde_json::from_str(raw.get()).map_err(wrong)?;
+    // Services print 32-bit floats in the shortest way, and so as other numbers: the nearest one is
+    // meant.
+    let element = |(position, raw): (usize, &&RawValue)| match raw.get().parse::<f32>() {
+        Ok(nearest) => Ok(f64::from(nearest)),
+        Err(_) => Err(InputRefusal::new(
+            RefusalCode::WrongType,
+            format!("vector[{position}]"),
+            "a number",
+        )),
+    };
+    Vector::new(
+        &elements
+            .iter()
+            .enumerate()
+            .map(element)
+            .collect::<Result<Vec<_>, _>>()?,
+    )
+}
+
+/// What `meta` says, and every field that no body has: texts as they are, other values as their
+/// JSON text.
+fn meta(mut fields: JsonFields<'_>) -> Result<Meta, InputRefusal> {
+    let given = fields.optional("meta", |raw| nested("meta", raw, "an object of strings"))?;
+    let mut pairs = Vec::new();
+    for (name, raw) in given.into_iter().flat_map(|given| given.0) {
+        pairs.push((composed(&name), text(&format!("meta.{name}"), raw)?));
+    }
+    for (name, raw) in fields.0 {
+        let value =
+            serde_json::from_str::<String>(raw.get()).unwrap_or_else(|_| raw.get().to_owned());
+        pairs.push((composed(&name), composed(&value)));
+    }
+    if pairs.is_empty() {
+        Ok(Meta::default())
+    } else {
+        Meta::new(pairs)
+    }
+}
+
+fn nested<'a>(
+    field: &'static str,
+    raw: &'a RawValue,
+    expected: &'static str,
+) -> Result<JsonFields<'a>, InputRefusal> {
+    let wrong = |_| InputRefusal::new(RefusalCode::WrongType, field, expected);
+    let fields: JsonFields<'a> = serde_json::from_str(raw.get()).map_err(wrong)?;
+    match fields.first_duplicate() {
+        Some(twice) => Err(InputRefusal::new(
+            RefusalCode::DuplicateKey,
+            format!("{field}.{twice}"),
+            "each key once",
+        )),
+        None => Ok(fields),
+    }
+}
+
+fn text(field: &str, raw: &RawValue) -> Result<String, InputRefusal> {
+    string(field, raw).map(|text| composed(&text))
+}
+
+/// The name of the claim's source. It must not be blank, since its key would then stand for no
+/// source.
+fn source(raw: &RawValue) -> Result<String, InputRefusal> {
+    let name = string("source", raw)?;
+    if name.trim().is_empty() {
+        let expected = "the name of the claim's source";
+        return Err(InputRefusal::new(RefusalCode::Empty, "source", expected));
+    }
+    Ok(name)
+}
+
+fn string(field: &str, raw: &RawValue) -> Result<String, InputRefusal> {
+    serde_json::from_str(raw.get()).map_err(|_other_type| {
+        InputRefusal::new(RefusalCode::WrongType, field.to_owned(), "a string")
+    })
+}
+
+fn number(field: &str, raw: &RawValue) -> Result<FiniteNumber, InputRefusal> {
+    if !raw
+        .get()
+        .starts_with(|first: char| first == '-' || first.is_ascii_digit())
+    {
+        return Err(InputRefusal::new(
+            RefusalCode::WrongType,
+            field.to_owned(),
+            "a number",
+        ));
+    }
+    canonical::number_literal(raw.get()).map_err(|refusal| InputRefusal {
+        field: field.to_owned().into(),
+        ..refusal
+    })
+}
+
+fn timestamp(field: &str, raw: &RawValue) -> Result<Timestamp, InputRefusal> {
+    // Programs may count their claims from 1, so this number is never taken for a year.
+    let counted = raw.get().parse().ok().filter(|_| field == "timestamp");
+    if let Some(Ok(time)) = counted.map(Timestamp::meant_by) {
+        return Ok(time);
+    }
+    let text = serde_json::from_str::<String>(raw.get()).unwrap_or_else(|_| raw.get().to_owned());
+    moment(&text)
+        .map_err(|expected| InputRefusal::new(RefusalCode::OutOfRange, field.to_owned(), expected))
+}
+
+fn id(field: &'static str, raw: &RawValue) -> Result<RecordId, InputRefusal> {
+    let id = RecordId::from_hex(&text(field, raw)?);
+    id.ok_or_else(|| InputRefusal::new(RefusalCode::BadHex, field, "64 lower-case hex digits"))
+}
+
+fn word<T>(
+    field: &'static str,
+    raw: &RawValue,
+    from_word: fn(&str) -> Option<T>,
+    expected: impl Fn() -> String,
+) -> Result<T, InputRefusal> {
+    from_word(&text(field, raw)?)
+        .ok_or_else(|| InputRefusal::new(RefusalCode::UnknownValue, field, expected()))
+}
+
+/// What a line may leave out.
+const FIELDS: [&str; 12] = [
+    "confidence",
+    "lifecycle",
+    "timestamp",
+    "source_class",
+    "source_hash",
+    "parent_hash",
+    "visual_hash",
+    "valid_from",
+    "valid_to",
+    "published",
+    "epoch",
+    "vector",
+];
+/// The first day of timestamps, as a line has it.
+const FIRST_DAY: &str = "\"1970-01-01\"";
+/// Of shorter names a neighbour may be a word of its own, like `sector`.
+const LONG_NAME: usize = 9;
+
+/// Whether `name` is `field` in another spelling, as in `validFrom`, or with one wrong letter.
+fn is_meant(name: &str, field: &str) -> bool {
+    fn letters(name: &str) -> impl Iterator<Item = char> {
+        let letters = name.chars().filter(|letter| letter.is_alphanumeric());
+        letters.flat_map(char::to_lowercase)
+    }
+    let is_near = || {
+        field.len() >= LONG_NAME
+            && field != "published" // a publisher is something else
+            && name.chars().count().abs_diff(field.len()) <= 1
+            && strsim::osa_distance(name, field) == 1
+    };
+    letters(name).eq(letters(field)) || is_near()
+}
+
+/// The fields of a JSON object in the order of the text, values unread.
+struct JsonFields<'a>(Vec<(Cow<'a, str>, &'a RawValue)>);
+
+impl<'a> JsonFields<'a> {
+    fn first_duplicate(&self) -> Option<String> {
+        let mut names: Vec<&str> = self.0.iter().map(|(name, _)| name.as_ref()).collect();
+        names.sort_unstable();
+        names
+            .array_windows()
+            .find(|[a, b]| a == b)
+            .map(|[twice, _]| (*twice).to_owned())
+    }
+
+    /// The stand-in for a day before 1970, which no timestamp holds: a time on 1 January 1970, in
+    /// the order of such days.
+    fn early_day(&self, name: &str) -> Option<Timestamp> {
+        const MS_FOR_A_DAY: u64 = 100;
+        let day = self.day(name)?;
+        let days = day.since(jiff::civil::Date::ZERO).ok()?.get_days();
+        let days = u64::try_from(days).ok().filter(|_| day.year() < 1970)?;
+        Timestamp::from_ms(days * MS_FOR_A_DAY)
+    }
+
+    /// The bound of a validity that is a time before 1970, or the day on which that year begins.
+    fn early_bound(&self, name: &str) -> Option<Timestamp> {
+        let day = self.day(name)?;
+        let is_first_day = || {
+            self.0
+                .iter()
+                .any(|(known, raw)| known == name && raw.get() == FIRST_DAY)
+        };
+        let is_early = day.year() < 1970 || is_first_day();
+        Timestamp::from_ms(intake::validity_ms(day).filter(|_| is_early)?)
+    }
+
+    /// The day of a field that is a day or a time.
+    fn day(&self, name: &str) -> Option<jiff::civil::Date> {
+        let (_, raw) = self.0.iter().find(|(known, _)| known == name)?;
+        let text = raw.get().strip_prefix('"')?.split(['T', '"']).next()?;
+        match intake::read_day(text, None)? {
+            ReadDay::Day(day) => Some(day),
+            ReadDay::Either(..) => None,
+        }
+    }
+
+    fn unread(&self) -> Vec<String> {
+        let names = self.0.iter().map(|(name, _)| name.as_ref());
+        names
+            .filter(|name| *name != "meta" && !FIELDS.contains(name))
+            .map(str::to_owned)
+            .collect()
+    }
+
+    /// Refuses a field that can only be meant for one that the line does not have. Others, which no
+    /// body has, are kept in `meta`.
+    fn no_misspelt(&self) -> Result<(), InputRefusal> {
+        let has = |name: &str| self.0.iter().any(|(known, _)| known == name);
+        for (name, _) in self
+            .0
+            .iter()
+            .filter(|(name, _)| !FIELDS.contains(&name.as_ref()))
+        {
+            if let Some(meant) = FIELDS
+                .iter()
+                .find(|field| !has(field) && is_meant(name, field))
+            {
+                return Err(InputRefusal::new(
+                    RefusalCode::UnknownField,
+                    name.clone().into_owned(),
+                    format!("`{meant}`, or this one inside `meta` if it is something else"),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the field whose name is the last part of `path`.
+    fn take(&mut self, path: &str) -> Option<&'a RawValue> {
+        let name = path.rsplit_once('.').map_or(path, |(_, name)| name);
+        let position = self.0.iter().position(|(known, _)| known == name)?;
+        Some(self.0.remove(position).1)
+    }
+
+    fn optional<T>(
+        &mut self,
+        path: &'static str,
+        read: impl FnOnce(&'a RawValue) -> Result<T, InputRefusal>,
+    ) -> Result<Option<T>, InputRefusal> {
+        match self.take(path) {
+            Some(raw) if raw.get() == "null" => Err(InputRefusal::new(
+                RefusalCode::UnknownField,
+                path,
+                "no null: leave the field out",
+            )),
+            raw => raw.map(read).transpose(),
+        }
+    }
+
+    fn required<T>(
+        &mut self,
+        path: &'static str,
+        read: impl FnOnce(&'a RawValue) -> Result<T, InputRefusal>,
+    ) -> Result<T, InputRefusal> {
+        match self.take(path) {
+            Some(raw) if raw.get() != "null" => read(raw),
+            Some(_) | None => Err(InputRefusal::new(
+                RefusalCode::MissingField,
+                path,
+                "this field",
+            )),
+        }
+    }
+
+    /// Removes a field that may only have one value.
+    fn only(&mut self, name: &'static str, value: &'static str) -> Result<(), InputRefusal> {
+        match self.take(name) {
+            Some(raw) if raw.get() != value => {
+                Err(InputRefusal::new(RefusalCode::UnknownValue, name, value))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl<'de: 'a, 'a> Deserialize<'de> for JsonFields<'a> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct FieldCollector;
+        impl<'de> Visitor<'de> for FieldCollector {
+            type Value = JsonFields<'de>;
+
+            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.write_str("an object")
+            }
+
+            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+                let mut fields = Vec::new();
+                while let Some((FieldName(name), value)) = map.next_entry()? {
+                    fields.push((name, value));
+                }
+                Ok(JsonFields(fields))
+            }
+        }
+        deserializer.deserialize_map(FieldCollector)
+    }
+}
+
+/// A key, borrowed where it has no escapes.
+#[derive(serde::Deserialize)]
+struct FieldName<'a>(#[serde(borrow)] Cow<'a, str>);
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,218 @@
+//! The summary of an import: the sources of its claims, and the refusals that were not printed one
+//! by one.
+
+use super::report::RefusedLine;
+use super::sources::KnownSources;
+use model::AgentId;
+use model::record::SourceClass;
+use signing::key_folder::as_read;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use terminal::console::CommandConsole;
+use terminal::text::{counted, grouped, harmless};
+
+/// How many sources the table has.
+const SOURCES_SHOWN: usize = 10;
+/// How many names of sources are compared with each other.
+const NAMES_COMPARED: usize = 200;
+/// How many refusals of a kind are printed one by one.
+const REFUSALS_SHOWN: u64 = 5;
+/// How many kinds are told apart; refusals of further ones are all printed.
+const KINDS_MAX: usize = 1000;
+
+/// Among so many of the first questions, those are looked for that several sources answer.
+const QUESTIONS_WATCHED_MAX: usize = 100_000;
+/// With fewer such questions, a source's record says little.
+const SHARED_QUESTIONS_MIN: usize = 20;
+/// Agreement cannot tell which of two sources is the better one.
+const SHARING_SOURCES_MIN: usize = 3;
+
+/// Finds out whether sources answer the same questions, so that learning can compare them.
+#[derive(Debug, Default)]
+pub(super) struct SharedQuestions {
+    /// By the hash of each question, who answered it first.
+    first: BTreeMap<u64, AgentId>,
+    shared: BTreeSet<u64>,
+    sharing: BTreeSet<AgentId>,
+}
+
+impl SharedQuestions {
+    /// Notes a claim.
+    pub(super) fn note(&mut self, agent: AgentId, subject: &str, predicate: &str) {
+        if self.are_enough() {
+            return;
+        }
+        let question = BuildHasherDefault::<DefaultHasher>::new().hash_one((subject, predicate));
+        match self.first.get(&question).copied() {
+            Some(first) if first != agent => {
+                self.shared.insert(question);
+                self.sharing.extend([first, agent]);
+            }
+            None if self.first.len() < QUESTIONS_WATCHED_MAX => {
+                self.first.insert(question, agent);
+            }
+            Some(_) | None => {}
+        }
+    }
+
+    /// A line for a person, if learning would help.
+    pub(super) fn hint(&self) -> Option<String> {
+        let hint = "several sources answer the same questions: `stemedb learn` finds out which of \
+                    them to believe";
+        self.are_enough().then(|| hint.to_owned())
+    }
+
+    fn are_enough(&self) -> bool {
+        self.shared.len() >= SHARED_QUESTIONS_MIN && self.sharing.len() >= SHARING_SOURCES_MIN
+    }
+}
+
+/// The claims of each source.
+#[derive(Debug, Default)]
+pub(super) struct SourceCounts(BTreeMap<(AgentId, String), SourceClaims>);
+
+#[derive(Debug)]
+struct SourceClaims {
+    name: String,
+    claims: u64,
+    classes: BTreeSet<&'static str>,
+}
+
+impl SourceCounts {
+    /// Counts a claim.
+    pub(super) fn count(&mut self, agent: AgentId, name: &str, class: SourceClass) {
+        let entry = self.0.entry((agent, name.to_owned()));
+        let source = entry.or_insert_with(|| SourceClaims {
+            name: name.to_owned(),
+            claims: 0,
+            classes: BTreeSet::new(),
+        });
+        source.claims += 1;
+        source.classes.insert(class.as_str());
+    }
+
+    /// A line for each source that is spelt almost like one of the table, or one with more claims.
+    pub(super) fn misspelt(&self, table: &KnownSources) -> Vec<String> {
+        let listed: BTreeSet<_> = table.names().map(as_read).collect();
+        let sources = || self.0.values().take(NAMES_COMPARED);
+        let unlisted = sources().filter(|source| !listed.contains(&as_read(&source.name)));
+        let hints = unlisted.filter_map(|source| {
+            let larger = sources().filter(|other| other.claims > source.claims);
+            let mut others = table.names().chain(larger.map(|other| other.name.as_str()));
+            let meant = others.find(|other| is_misspelt(&source.name, other))?;
+            Some(format!(
+                "{:?} counts as a source of its own; did you mean {meant:?}?",
+                source.name
+            ))
+        });
+        hints.take(SOURCES_SHOWN).collect()
+    }
+
+    /// A table for a person, those with the most claims first; nothing if there are none.
+    pub(super) fn table(&self, console: &CommandConsole<'_>) -> Option<String> {
+        let mut sources: Vec<_> = self.0.values().collect();
+        sources.sort_by(|a, b| b.claims.cmp(&a.claims).then_with(|| a.name.cmp(&b.name)));
+        let mut table = console.table(&["source", "tier", "claims"]);
+        for source in sources.iter().take(SOURCES_SHOWN) {
+            let classes: Vec<_> = source.classes.iter().copied().collect();
+            let cells = [
+                harmless(&source.name),
+                classes.join(", "),
+                grouped(source.claims),
+            ];
+            table.add_row(cells);
+        }
+        let more = sources.len().saturating_sub(SOURCES_SHOWN);
+        let more = match more {
+            0 => String::new(),
+            more => format!("\nand {}", counted(more as u64, "more source")),
+        };
+        (!sources.is_empty()).then(|| format!("{table}{more}"))
+    }
+}
+
+/// Whether one word of a name has a slip. `Atlas 1` and `Atlas 2`, or `Lab A` and `Lab B`, have
+/// none.
+fn is_misspelt(name: &str, other: &str) -> bool {
+    let [name, other] = [name, other].map(as_read);
+    let mut words = name.split(' ').zip(other.split(' '));
+    let is_word = |word: &str| word.len() > 3 && !word.contains(char::is_numeric);
+    strsim::osa_distance(&name, &other) == 1
+        && words.any(|(one, other)| one != other && is_word(other))
+}
+
+/// Refusals by what is wrong, so that one fault in a million lines is not a million messages.
+#[derive(Debug, Default)]
+pub(super) struct RefusalKinds(BTreeMap<[String; 3], u64>);
+
+impl RefusalKinds {
+    /// Counts a refusal; whether it is to be printed by itself.
+    pub(super) fn is_printed(&mut self, refused: &RefusedLine) -> bool {
+        let RefusedLine {
+            code,
+            field,
+            expected,
+            line: _,
+            found: _,
+        } = refused;
+        let kind = [code.clone(), field.clone(), expected.clone()];
+        if self.0.len() >= KINDS_MAX && !self.0.contains_key(&kind) {
+            return true;
+        }
+        let count = self.0.entry(kind).or_default();
+        *count += 1;
+        *count <= REFUSALS_SHOWN
+    }
+
+    /// A line for each kind of which some were not printed.
+    pub(super) fn rest(&self) -> impl Iterator<Item = String> {
+        self.0
+            .iter()
+            .filter_map(|([code, field, expected], count)| {
+                let rest = count.checked_sub(REFUSALS_SHOWN).filter(|rest| *rest > 0)?;
+                let rest = counted(rest, "more line");
+                Some(format!("and {rest}: {field}: expected {expected} ({code})"))
+            })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn learning_is_proposed_if_three_sources_share_enough_questions() {
+        let is_proposed = |sources: u8, questions: u8, are_shared: bool| {
+            let mut shared = SharedQuestions::default();
+            for source in 0..sources {
+                let predicate = if are_shared { 0 } else { source }.to_string();
+                for question in 0..questions {
+                    shared.note(AgentId([source; 32]), &question.to_string(), &predicate);
+                }
+            }
+            shared.hint().is_some()
+        };
+        assert!(is_proposed(3, 20, true));
+        assert!(!is_proposed(3, 19, true) && !is_proposed(2, 99, true));
+        assert!(!is_proposed(9, 99, false));
+    }
+
+    #[test]
+    fn equal_refusals_are_counted_once_a_few_are_printed() {
+        let mut kinds = RefusalKinds::default();
+        let refused = |line, field: &str| RefusedLine {
+            line,
+            code: "bad".to_owned(),
+            field: field.to_owned(),
+            expected: "a number".to_owned(),
+            found: Some(line.to_string()),
+        };
+        let printed = (1..=2000).filter(|line| kinds.is_printed(&refused(*line, "object")));
+        assert_eq!(printed.count(), 5);
+        assert!(kinds.is_printed(&refused(2001, "subject")));
+        assert_eq!(
+            kinds.rest().collect::<Vec<_>>(),
+            ["and 1,995 more lines: object: expected a number (bad)"]
+        );
+    }
+}

@@ -1,0 +1,384 @@
+//! The journal of an import: the records that it created, under a name, so that it can be undone.
+//!
+//! Each import has a text file in the folder `imports` beside the keys: where it came from and
+//! went, then every record that it signed and the node did not have, and at last whether it is
+//! undone. The file is begun with the first such record. A torn line counts as never written.
+
+use model::record::Subject;
+use model::{AgentId, RecordId, Timestamp};
+use serde_json::Value;
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use terminal::failure::CommandFailure;
+
+const FOLDER: &str = "imports";
+const EXTENSION: &str = "import";
+/// The most letters of a file's name that its imports are named by.
+const NAME_CHARS_MAX: usize = 40;
+/// How many imports may have one name, but for the number behind it.
+const NUMBER_MAX: u32 = 100_000;
+
+/// A record that an import signed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct OwnRecord {
+    pub agent: AgentId,
+    pub id: RecordId,
+    pub subject: Subject,
+}
+
+/// The journal of an import that runs.
+#[derive(Debug)]
+pub(super) struct ImportJournal {
+    folder: PathBuf,
+    stem: String,
+    heading: String,
+    begun: Option<(File, String)>,
+    /// Whose records the last lines are.
+    agent: Option<AgentId>,
+}
+
+impl ImportJournal {
+    /// Of an import from `source` to `node`; nothing is written yet.
+    pub(super) fn new(keys: &Path, source: &Path, node: &str, now: Timestamp) -> Self {
+        let name = source.file_name().unwrap_or_default().to_string_lossy();
+        let letters = name.split('.').next().unwrap_or_default().chars();
+        let letters = letters.filter(|letter| letter.is_alphanumeric() || "-_".contains(*letter));
+        let stem: String = letters.take(NAME_CHARS_MAX).collect();
+        let stem = match stem.trim_matches('-') {
+            "" => "import",
+            stem => stem,
+        };
+        let [file, node] = [&source.to_string_lossy(), node].map(Value::from);
+        Self {
+            folder: keys.join(FOLDER),
+            stem: stem.to_owned(),
+            heading: format!("file {file}\nnode {node}\nat {}\n", now.ms()),
+            begun: None,
+            agent: None,
+        }
+    }
+
+    /// Goes on in the journal with the same heading, if there is one: an import that was
+    /// interrupted keeps its name.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if it cannot be opened.
+    pub(super) fn resume(&mut self, keys: &Path) -> Result<(), CommandFailure> {
+        let failed =
+            |error| CommandFailure::of(format!("cannot use {}", self.folder.display()), &error);
+        for path in journals(keys).map_err(failed)? {
+            let file = OpenOptions::new().read(true).append(true).open(&path);
+            let mut file = file.map_err(failed)?;
+            let mut heading = vec![0; self.heading.len()];
+            if file.read_exact(&mut heading).is_ok() && heading == self.heading.as_bytes() {
+                file.write_all(b"\n").map_err(failed)?; // ends a torn line
+                let name = path.file_stem().unwrap_or_default().to_string_lossy();
+                self.begun = Some((file, name.into_owned()));
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// The name of the import, if it created anything.
+    pub(super) fn name(&self) -> Option<&str> {
+        self.begun.as_ref().map(|(_, name)| name.as_str())
+    }
+
+    /// Notes records that a node took.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if they cannot be written.
+    pub(super) fn note(&mut self, records: &[OwnRecord]) -> Result<(), CommandFailure> {
+        if records.is_empty() {
+            return Ok(());
+        }
+        let failed = |error| {
+            let folder = self.folder.display();
+            CommandFailure::of(format!("cannot write into {folder}"), &error)
+        };
+        let mut lines = String::new();
+        if self.begun.is_none() {
+            self.begun = Some(begin(&self.folder, &self.stem).map_err(failed)?);
+            lines.push_str(&self.heading);
+        }
+        for OwnRecord { agent, id, subject } in records {
+            if self.agent.replace(*agent) != Some(*agent) {
+                lines += &format!("agent {agent}\n");
+            }
+            lines += &format!("record {id} {}\n", Value::from(subject.as_str()));
+        }
+        match &mut self.begun {
+            Some((file, _)) => file.write_all(lines.as_bytes()).map_err(failed),
+            None => Ok(()),
+        }
+    }
+}
+
+/// A file that did not exist, and its name.
+fn begin(folder: &Path, stem: &str) -> io::Result<(File, String)> {
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(folder)?;
+    for number in 1..NUMBER_MAX {
+        let name = format!("{stem}-{number}");
+        let path = folder.join(format!("{name}.{EXTENSION}"));
+        let mut options = OpenOptions::new();
+        match options.append(true).create_new(true).mode(0o600).open(path) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            opened => return Ok((opened?, name)),
+        }
+    }
+    Err(io::Error::other("too many imports have that name"))
+}
+
+/// An import that ended, or was ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct PastImport {
+    path: PathBuf,
+    pub name: String,
+    /// The file that it read.
+    pub file: String,
+    /// The node that it wrote to.
+    pub node: String,
+    pub at: Timestamp,
+    /// How many records it created.
+    pub records: u64,
+    /// When somebody began to undo it.
+    pub undo: Option<Timestamp>,
+    /// Whether all of it is undone.
+    pub is_undone: bool,
+}
+
+#[derive(Debug)]
+enum JournalLine {
+    File(String),
+    Node(String),
+    At(Timestamp),
+    Agent(AgentId),
+    Record(RecordId, Subject),
+    Undo(Timestamp),
+    Undone,
+}
+
+impl JournalLine {
+    fn parse(line: &str) -> Option<Self> {
+        let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
+        let time = || Timestamp::from_ms(rest.parse().ok()?);
+        match word {
+            "file" => serde_json::from_str(rest).ok().map(Self::File),
+            "node" => serde_json::from_str(rest).ok().map(Self::Node),
+            "at" => time().map(Self::At),
+            "agent" => AgentId::from_hex(rest).map(Self::Agent),
+            "record" => {
+                let (id, subject) = rest.split_once(' ')?;
+                let subject: String = serde_json::from_str(subject).ok()?;
+                Some(Self::Record(
+                    RecordId::from_hex(id)?,
+                    Subject::new(subject).ok()?,
+                ))
+            }
+            "undo" => time().map(Self::Undo),
+            "undone" => Some(Self::Undone),
+            _ => None,
+        }
+    }
+}
+
+impl PastImport {
+    /// All of them, the latest first.
+    ///
+    /// # Errors
+    ///
+    /// Those of the disk.
+    pub(super) fn all(keys: &Path) -> io::Result<Vec<Self>> {
+        let imports = journals(keys)?.into_iter().map(Self::read);
+        let mut imports: Vec<_> = imports.collect::<io::Result<_>>()?;
+        imports.sort_by(|a, b| b.at.cmp(&a.at).then_with(|| a.name.cmp(&b.name)));
+        Ok(imports)
+    }
+
+    /// The one of that name. The others, which may be long, are not read.
+    ///
+    /// # Errors
+    ///
+    /// Those of the disk.
+    pub(super) fn find(keys: &Path, name: &str) -> io::Result<Option<Self>> {
+        let mut journals = journals(keys)?.into_iter();
+        let found = journals.find(|path| path.file_stem().is_some_and(|stem| stem == name));
+        found.map(Self::read).transpose()
+    }
+
+    fn read(path: PathBuf) -> io::Result<Self> {
+        let name = path.file_stem().unwrap_or_default().to_string_lossy();
+        let mut import = Self {
+            name: name.into_owned(),
+            file: String::new(),
+            node: String::new(),
+            at: Timestamp::EPOCH,
+            records: 0,
+            undo: None,
+            is_undone: false,
+            path,
+        };
+        for line in lines(&import.path)? {
+            match line? {
+                JournalLine::File(file) => import.file = file,
+                JournalLine::Node(node) => import.node = node,
+                JournalLine::At(at) => import.at = at,
+                JournalLine::Agent(_) => {}
+                JournalLine::Record(..) => import.records += 1,
+                JournalLine::Undo(at) => import.undo = Some(at),
+                JournalLine::Undone => import.is_undone = true,
+            }
+        }
+        Ok(import)
+    }
+
+    /// What it created, in order.
+    ///
+    /// # Errors
+    ///
+    /// Those of the disk, here and with each record.
+    pub(super) fn own_records(&self) -> io::Result<impl Iterator<Item = io::Result<OwnRecord>>> {
+        let mut author = None;
+        Ok(lines(&self.path)?.filter_map(move |line| match line {
+            Ok(JournalLine::Agent(agent)) => {
+                author = Some(agent);
+                None
+            }
+            Ok(JournalLine::Record(id, subject)) => {
+                let agent = author?;
+                Some(Ok(OwnRecord { agent, id, subject }))
+            }
+            Ok(
+                JournalLine::File(_)
+                | JournalLine::Node(_)
+                | JournalLine::At(_)
+                | JournalLine::Undo(_)
+                | JournalLine::Undone,
+            ) => None,
+            Err(error) => Some(Err(error)),
+        }))
+    }
+
+    /// When it is undone: the time that was noted before, or `now`, which is noted. So an undoing
+    /// that is repeated writes the same records.
+    ///
+    /// # Errors
+    ///
+    /// Those of the disk.
+    pub(super) fn begin_undo(&mut self, now: Timestamp) -> io::Result<Timestamp> {
+        if let Some(at) = self.undo {
+            return Ok(at);
+        }
+        self.append(&format!("undo {}", now.ms()))?;
+        Ok(*self.undo.insert(now))
+    }
+
+    /// Notes that all of it is undone.
+    ///
+    /// # Errors
+    ///
+    /// Those of the disk.
+    pub(super) fn end_undo(&mut self) -> io::Result<()> {
+        self.is_undone = true;
+        self.append("undone")
+    }
+
+    /// A line by itself, also behind a torn one.
+    fn append(&self, line: &str) -> io::Result<()> {
+        let mut file = OpenOptions::new().append(true).open(&self.path)?;
+        file.write_all(format!("\n{line}\n").as_bytes())?;
+        file.sync_data()
+    }
+}
+
+/// The files of all imports; none where nothing was imported.
+fn journals(keys: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = match fs::read_dir(keys.join(FOLDER)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries?,
+    };
+    let paths: io::Result<Vec<_>> = entries.map(|entry| Ok(entry?.path())).collect();
+    let is_journal = |path: &PathBuf| path.extension().is_some_and(|found| found == EXTENSION);
+    Ok(paths?.into_iter().filter(is_journal).collect())
+}
+
+/// The lines of a journal that say something.
+fn lines(path: &Path) -> io::Result<impl Iterator<Item = io::Result<JournalLine>> + use<>> {
+    let lines = BufReader::new(File::open(path)?).split(b'\n');
+    Ok(lines.filter_map(|line| match line {
+        Ok(line) => JournalLine::parse(str::from_utf8(&line).ok()?).map(Ok),
+        Err(error) => Some(Err(error)),
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record(agent: u8, id: u8) -> OwnRecord {
+        OwnRecord {
+            agent: AgentId([agent; 32]),
+            id: RecordId([id; 32]),
+            subject: Subject::new("a thing://x").unwrap(),
+        }
+    }
+
+    #[test]
+    fn an_import_that_goes_on_keeps_its_name() {
+        let keys = tempfile::tempdir().unwrap();
+        let journal = |ms| {
+            let began = Timestamp::from_ms(ms).unwrap();
+            let mut journal = ImportJournal::new(keys.path(), Path::new("a"), "http://n", began);
+            journal.resume(keys.path()).unwrap();
+            journal
+        };
+        let mut first = journal(5);
+        first.note(&[record(1, 1)]).unwrap();
+        first.begun.unwrap().0.write_all(b"record 01").unwrap();
+        journal(5).note(&[record(1, 2)]).unwrap();
+        journal(50).note(&[record(1, 3)]).unwrap();
+        let past = PastImport::all(keys.path()).unwrap();
+        let past: Vec<_> = past.iter().map(|one| (&*one.name, one.records)).collect();
+        assert_eq!(past, [("a-2", 1), ("a-1", 2)]);
+    }
+
+    #[test]
+    fn a_journal_is_read_back_except_for_a_torn_line() {
+        let keys = tempfile::tempdir().unwrap();
+        let at = |ms| Timestamp::from_ms(ms).unwrap();
+        let source = Path::new("/somewhere/my doses.v2.csv");
+        let mut journal = ImportJournal::new(keys.path(), source, "http://n", at(5));
+        journal.note(&[]).unwrap();
+        assert!(PastImport::all(keys.path()).unwrap().is_empty());
+        let noted = [record(1, 1), record(1, 2), record(2, 3)];
+        journal.note(&noted[..1]).unwrap();
+        journal.note(&noted[1..]).unwrap();
+        assert_eq!(journal.name(), Some("mydoses-1"));
+        let (mut file, _) = journal.begun.unwrap();
+        file.write_all(b"record 0101").unwrap();
+
+        let mut next = ImportJournal::new(keys.path(), source, "http://n", at(6));
+        next.note(&noted).unwrap();
+        assert_eq!(next.name(), Some("mydoses-2"));
+
+        let mut past = PastImport::all(keys.path()).unwrap().pop().unwrap();
+        assert_eq!((past.name.as_str(), past.records), ("mydoses-1", 3));
+        assert_eq!(past.file, source.to_str().unwrap());
+        assert_eq!(past.begin_undo(at(7)).unwrap(), at(7));
+        let mut again = PastImport::read(past.path.clone()).unwrap();
+        assert_eq!(again.begin_undo(at(8)).unwrap(), at(7));
+        again.end_undo().unwrap();
+        let again = PastImport::read(past.path).unwrap();
+        assert!(again.is_undone);
+        let records: io::Result<Vec<_>> = again.own_records().unwrap().collect();
+        assert_eq!(records.unwrap(), noted);
+    }
+}

@@ -1,0 +1,340 @@
+//! When a claim without a date was first imported, so that importing it again creates nothing.
+//!
+//! An append-only file of `<BLAKE3 of what is said> <ms>` lines, the last of which counts. Older
+//! ledgers hash the agent and the bytes of a line; such entries are found, too. An entry that was
+//! not synced counts as never written: entries are synced before the claims they date are sent, so
+//! a claim that a node has is always in the ledger.
+
+use super::ledger_index::LedgerIndex;
+use model::{AgentId, Timestamp, hex};
+use std::collections::BTreeMap;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use terminal::failure::CommandFailure;
+
+const FILE: &str = "timestamps.ledger";
+const INDEX_FILE: &str = "timestamps.index";
+/// How many times are remembered that were taken over from an older ledger.
+const CARRIED_MAX: usize = 20_000;
+
+/// The times that imports gave to lines.
+#[derive(Debug)]
+pub struct ImportLedger {
+    path: PathBuf,
+    /// What the ledger had when it was loaded.
+    index: Option<LedgerIndex>,
+    /// The times of older entries, by what their lines say.
+    carried: BTreeMap<[u8; 32], Timestamp>,
+    is_loaded: bool,
+    unsynced: Vec<u8>,
+    /// Nothing in a dry run.
+    file: Option<File>,
+}
+
+impl ImportLedger {
+    /// Opens the ledger in `folder`, creating both; in a dry run, reads what is there and never
+    /// writes.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if it cannot be read or written, or if another import has it
+    /// open.
+    pub fn open(folder: &Path, dry_run: bool) -> Result<Self, CommandFailure> {
+        let path = folder.join(FILE);
+        let failed =
+            |error: io::Error| CommandFailure::of(format!("cannot use {}", path.display()), &error);
+        let file = if dry_run {
+            None
+        } else {
+            Some(open_locked(folder, &path).map_err(failed)?)
+        };
+        if let Some(file) = &file {
+            cut_torn_tail(file).map_err(failed)?;
+        }
+        Ok(Self {
+            index: None,
+            carried: BTreeMap::new(),
+            is_loaded: false,
+            unsynced: Vec::new(),
+            file,
+            path,
+        })
+    }
+
+    /// Brings the index up to date, once. No time is known before that; new sources need none.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if it cannot be read.
+    pub fn load(&mut self) -> Result<(), CommandFailure> {
+        if std::mem::replace(&mut self.is_loaded, true) {
+            return Ok(());
+        }
+        self.index = self.indexed().map_err(|error| self.unreadable(&error))?;
+        Ok(())
+    }
+
+    /// Nothing if there is no ledger. A dry run makes an index of its own if it needs a newer one.
+    fn indexed(&self) -> io::Result<Option<LedgerIndex>> {
+        let ledger = match File::open(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            opened => opened?,
+        };
+        let path = self.path.with_file_name(INDEX_FILE);
+        let table = if self.file.is_some() {
+            let mut options = OpenOptions::new();
+            options.read(true).write(true).create(true).mode(0o600);
+            let table = options.open(path)?;
+            table.lock()?;
+            table
+        } else {
+            // An import that begins meanwhile waits with changes of the index.
+            if let Ok(table) = File::open(path)
+                && table.try_lock_shared().is_ok()
+            {
+                let kept = LedgerIndex::open(ledger.try_clone()?, table);
+                if kept.is_current()? {
+                    return Ok(Some(kept));
+                }
+            }
+            tempfile::tempfile()?
+        };
+        let mut index = LedgerIndex::open(ledger, table);
+        index.catch_up()?;
+        Ok(Some(index))
+    }
+
+    fn unreadable(&self, error: &io::Error) -> CommandFailure {
+        let ledger = self.path.display();
+        let index = INDEX_FILE;
+        let what = format!("cannot look up times in {ledger} ({index} beside it may be deleted)");
+        CommandFailure::of(what, error)
+    }
+
+    /// When that was said, if an import gave it a time.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if the ledger or its index cannot be read.
+    pub fn known_time(&self, saying: &[u8; 32]) -> Result<Option<Timestamp>, CommandFailure> {
+        match (self.carried.get(saying), &self.index) {
+            (None, Some(index)) => index.get(saying).map_err(|error| self.unreadable(&error)),
+            (carried, _) => Ok(carried.copied()),
+        }
+    }
+
+    /// When `agent` first said that in `line`: what the ledger says, or `now`, which is the same
+    /// for all of an import and is kept from then on.
+    ///
+    /// # Errors
+    ///
+    /// As [`ImportLedger::known_time`].
+    pub fn time_of(
+        &mut self,
+        saying: [u8; 32],
+        (agent, line): (AgentId, &[u8]),
+        now: Timestamp,
+    ) -> Result<Timestamp, CommandFailure> {
+        if let Some(known) = self.known_time(&saying)? {
+            return Ok(known);
+        }
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(agent.as_ref()).update(line);
+        match self.known_time(hasher.finalize().as_bytes())? {
+            Some(time) => {
+                if self.carried.len() == CARRIED_MAX {
+                    self.carried.clear();
+                }
+                self.carried.insert(saying, time);
+                self.set_time(&saying, time);
+                Ok(time)
+            }
+            // A repeat of the claim in this import gets the same time, so it need not be kept in
+            // memory.
+            None => {
+                self.set_time(&saying, now);
+                Ok(now)
+            }
+        }
+    }
+
+    /// Keeps the time at which that was said last, for later imports.
+    pub fn set_time(&mut self, saying: &[u8; 32], time: Timestamp) {
+        hex::push(saying, &mut self.unsynced);
+        self.unsynced
+            .extend_from_slice(format!(" {}\n", time.ms()).as_bytes());
+    }
+
+    /// Makes every time given so far durable. Cost: one `fdatasync`, or nothing if no time is new.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if it cannot be written; then nothing that it dates may be sent.
+    pub fn sync(&mut self) -> Result<(), CommandFailure> {
+        let unsynced = std::mem::take(&mut self.unsynced);
+        let Some(file) = self.file.as_mut().filter(|_| !unsynced.is_empty()) else {
+            return Ok(());
+        };
+        file.write_all(&unsynced)
+            .and_then(|()| file.sync_data())
+            .map_err(|error| {
+                CommandFailure::of(format!("cannot write {}", self.path.display()), &error)
+            })
+    }
+}
+
+fn open_locked(folder: &Path, path: &Path) -> io::Result<File> {
+    if !folder.is_dir() {
+        use std::os::unix::fs::DirBuilderExt as _;
+        fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(folder)?;
+    }
+    let file = OpenOptions::new()
+        .read(true)
+        .append(true)
+        .create(true)
+        .mode(0o600)
+        .open(path)?;
+    file.try_lock().map_err(|error| match error {
+        fs::TryLockError::WouldBlock => {
+            io::Error::other("another import is using it: wait until it finishes")
+        }
+        fs::TryLockError::Error(error) => error,
+    })?;
+    File::open(folder)?.sync_all()?;
+    Ok(file)
+}
+
+/// Forgets what stands behind the last whole line.
+fn cut_torn_tail(file: &File) -> io::Result<()> {
+    let mut whole = file.metadata()?.len();
+    while let Some(before) = whole.checked_sub(1) {
+        let mut last = [0];
+        file.read_exact_at(&mut last, before)?;
+        if last == *b"\n" {
+            break;
+        }
+        whole = before;
+    }
+    file.set_len(whole)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const A: AgentId = AgentId([1; 32]);
+    const ONE: [u8; 32] = [1; 32];
+    const TWO: [u8; 32] = [2; 32];
+
+    fn loaded(folder: &Path, dry_run: bool) -> Result<ImportLedger, CommandFailure> {
+        let mut ledger = ImportLedger::open(folder, dry_run)?;
+        ledger.load().map(|()| ledger)
+    }
+
+    fn at(ms: u64) -> Timestamp {
+        Timestamp::from_ms(ms).unwrap()
+    }
+
+    #[test]
+    fn a_synced_time_is_given_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let keys = folder.path().join("keys");
+        let mut first = loaded(&keys, false).unwrap();
+        assert_eq!(first.time_of(ONE, (A, b"line"), at(5)).unwrap(), at(5));
+        assert_eq!(first.time_of(ONE, (A, b"the same"), at(5)).unwrap(), at(5));
+        first.sync().unwrap();
+        first.time_of(TWO, (A, b"never synced"), at(6)).unwrap();
+        drop(first);
+        let mut again = loaded(&keys, false).unwrap();
+        assert_eq!(again.time_of(ONE, (A, b"line"), at(7)).unwrap(), at(5));
+        assert_eq!(
+            again.time_of(TWO, (A, b"never synced"), at(7)).unwrap(),
+            at(7)
+        );
+        again.set_time(&ONE, at(8));
+        again.sync().unwrap();
+        drop(again);
+        let last = loaded(&keys, true).unwrap();
+        assert_eq!(
+            last.known_time(&ONE).unwrap(),
+            Some(at(8)),
+            "the last time counts"
+        );
+    }
+
+    #[test]
+    fn a_line_is_found_in_an_older_ledger() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut hasher = blake3::Hasher::new();
+        let key = hasher
+            .update(A.as_ref())
+            .update(b"line")
+            .finalize()
+            .to_hex();
+        fs::write(folder.path().join(FILE), format!("{key} 5\n")).unwrap();
+        let mut ledger = loaded(folder.path(), false).unwrap();
+        assert_eq!(ledger.time_of(ONE, (A, b"line"), at(7)).unwrap(), at(5));
+        assert_eq!(
+            ledger
+                .time_of(ONE, (A, b"line saved again"), at(7))
+                .unwrap(),
+            at(5)
+        );
+        assert_eq!(ledger.time_of(TWO, (A, b"another"), at(7)).unwrap(), at(7));
+    }
+
+    #[test]
+    fn a_torn_tail_is_cut_and_written_over() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut ledger = loaded(folder.path(), false).unwrap();
+        for (saying, ms) in [(ONE, 1), (TWO, 2)] {
+            ledger.set_time(&saying, at(ms));
+        }
+        ledger.sync().unwrap();
+        drop(ledger);
+        let path = folder.path().join(FILE);
+        let whole = fs::read(&path).unwrap();
+        for cut in whole.len() / 2..whole.len() {
+            fs::write(&path, &whole[..cut]).unwrap();
+            let mut ledger = loaded(folder.path(), false).unwrap();
+            assert_eq!(
+                ledger.time_of(ONE, (A, b"1"), at(9)).unwrap(),
+                at(1),
+                "cut at {cut}"
+            );
+            assert_eq!(
+                ledger.time_of(TWO, (A, b"2"), at(9)).unwrap(),
+                at(9),
+                "cut at {cut}"
+            );
+            ledger.sync().unwrap();
+            drop(ledger);
+            let again = loaded(folder.path(), true).unwrap();
+            let times = [ONE, TWO].map(|saying| again.known_time(&saying).unwrap());
+            assert_eq!(times, [Some(at(1)), Some(at(9))]);
+        }
+    }
+
+    #[test]
+    fn two_imports_at_a_time_are_told_apart() {
+        let folder = tempfile::tempdir().unwrap();
+        let _first = loaded(folder.path(), false).unwrap();
+        let refusal = loaded(folder.path(), false).unwrap_err().to_string();
+        assert!(refusal.contains("another import is using it"), "{refusal}");
+    }
+
+    #[test]
+    fn a_dry_run_leaves_no_trace() {
+        let folder = tempfile::tempdir().unwrap();
+        let keys = folder.path().join("keys");
+        let mut ledger = loaded(&keys, true).unwrap();
+        ledger.set_time(&ONE, at(5));
+        ledger.sync().unwrap();
+        assert!(!keys.exists());
+    }
+}

@@ -1,0 +1,161 @@
+//! Shows the columns of a table, and the claims that its first rows would become.
+
+use super::cell_summary;
+use super::report::RefusedLine;
+use intake::{MappedClaim, Mapping, Row, RowMapper, Table};
+use serde_json::{Value, json};
+use terminal::console::{CommandConsole, TextTone};
+use terminal::failure::CommandFailure;
+use terminal::text::harmless;
+
+/// How many claims are shown.
+const SHOWN: usize = 8;
+/// How many values of a column are, and how many refusals.
+const EXAMPLES: usize = 3;
+/// The most characters of a value in a table.
+const VALUE_CHARS_MAX: usize = 40;
+/// How many chosen rows are read,
+const ROWS_MAX: usize = 100;
+/// and among how many they are looked for.
+const ROWS_SEARCHED_MAX: usize = 100_000;
+
+/// The fields of a claim that are shown: the heading, where it is, and whether it is shown even if
+/// no claim has it.
+const FIELDS: [(&str, &str, bool); 8] = [
+    ("subject", "/subject", true),
+    ("predicate", "/predicate", true),
+    ("value", "/object/value", true),
+    ("unit", "/meta/unit", false),
+    ("flag", "/meta/flag", false),
+    ("period", "/meta/period", false),
+    ("source", "/source", true),
+    ("date", "/published", true),
+];
+
+/// What the first chosen rows of a table become.
+#[derive(Default)]
+pub(super) struct FirstRows {
+    chosen: usize,
+    claims: Vec<MappedClaim>,
+    refused: Vec<RefusedLine>,
+}
+
+impl FirstRows {
+    /// Reads rows until enough of them are chosen.
+    pub(super) fn read(rows: impl Iterator<Item = Row>, mapper: &mut RowMapper) -> Self {
+        let mut first = Self::default();
+        for row in rows.take(ROWS_SEARCHED_MAX) {
+            first.chosen += usize::from(mapper.keeps(&row));
+            match mapper.claims(&row) {
+                Ok(claims) => first.claims.extend(claims),
+                Err(refusal) => first.refused.push(RefusedLine::of_row(row.place, refusal)),
+            }
+            first.claims.truncate(SHOWN);
+            if first.chosen == ROWS_MAX {
+                break;
+            }
+        }
+        first
+    }
+
+    /// Why they make no claim, if some are chosen, and none of these is refused.
+    pub(super) fn why_silent(&self, mapping: &Mapping) -> Option<String> {
+        let why = match &mapping.value {
+            Some(column) => format!(
+                "the column {} is empty in the first rows; --predicate and --value name other \
+                 columns",
+                harmless(column)
+            ),
+            None => "the first rows have no value beside subject, source and date; --subject, \
+                     --source and --date name other columns"
+                .to_owned(),
+        };
+        (self.chosen > 0 && self.claims.is_empty() && self.refused.is_empty()).then_some(why)
+    }
+}
+
+/// Shows a table as the mapping reads it.
+pub(super) fn show(
+    table: Table,
+    (mapping, mut mapper): (&Mapping, RowMapper),
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let names: Vec<_> = table.columns.iter().map(ToString::to_string).collect();
+    let examples: Vec<_> = names.iter().map(|name| examples(&table, name)).collect();
+    // A fault further down is reported by the import.
+    let first = FirstRows::read(table.rows().map_while(Result::ok), &mut mapper);
+    let counts = mapper.counts();
+    if console.is_json {
+        return Ok(console.json(&json!({
+            "columns": names,
+            "mapping": mapping,
+            "claims": first.claims,
+            "refused": first.refused,
+            "cells": counts,
+            "stored": false,
+        }))?);
+    }
+    let mut columns = console.table(&["column", "for example"]);
+    for (name, examples) in names.iter().zip(examples) {
+        columns.add_row([harmless(name), examples]);
+    }
+    console.line(columns)?;
+    let unchosen = (first.chosen == 0).then(|| "none of the first rows meets --where".to_owned());
+    if let Some(why) = first.why_silent(mapping).or(unchosen) {
+        let why = format!("\nNothing is stored: {why}.");
+        return Ok(console.line(console.paint(TextTone::Warning, &why))?);
+    }
+    console.line("\nThe first rows would become these claims:\n")?;
+    let is_filled = |path| {
+        first
+            .claims
+            .iter()
+            .any(|claim| claim.pointer(path).is_some())
+    };
+    let fields = FIELDS
+        .iter()
+        .filter(|(_, path, is_always)| *is_always || is_filled(path));
+    let (headings, paths): (Vec<_>, Vec<_>) = fields.map(|(name, path, _)| (*name, *path)).unzip();
+    let mut shown = console.table(&headings);
+    for claim in &first.claims {
+        let cells = paths.iter().map(|path| claim.pointer(path).map(text));
+        shown.add_row(cells.map(Option::unwrap_or_default).collect::<Vec<_>>());
+    }
+    console.line(shown)?;
+    if !first.refused.is_empty() {
+        console.line("\nThese lines would be refused:")?;
+    }
+    for refused in first.refused.iter().take(EXAMPLES) {
+        console.line(console.paint(TextTone::Warning, &refused.text()))?;
+    }
+    let is_plain = counts.missing.is_empty() && counts.texts_among_numbers.is_empty();
+    if !is_plain {
+        console.line("\nIn the first rows:")?;
+        for line in cell_summary::lines(&counts) {
+            console.line(line)?;
+        }
+    }
+    let hint = "\nNothing is stored yet. --yes imports it as shown; --subject, --source, --column \
+        and others in --help correct it.";
+    Ok(console.line(console.paint(TextTone::Strong, hint))?)
+}
+
+/// The first values of a column.
+fn examples(table: &Table, name: &str) -> String {
+    let cells = table.first.iter().flat_map(|row| &row.cells);
+    let values = cells.filter(|(column, value)| &**column == name && !value.is_null());
+    let values = values.map(|(_, value)| text(value));
+    let examples: Vec<_> = values
+        .filter(|text| !text.is_empty())
+        .take(EXAMPLES)
+        .collect();
+    examples.join(", ")
+}
+
+/// A value, short enough for a table.
+fn text(value: &Value) -> String {
+    let text = value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned);
+    harmless(&text).chars().take(VALUE_CHARS_MAX).collect()
+}

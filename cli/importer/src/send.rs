@@ -1,0 +1,358 @@
+//! Sending a batch of an import until every line of it has an outcome.
+//!
+//! Lines that a node could not take yet are sent again, after a longer wait each time; that is
+//! always safe, since the same claim is the same record. The import fails once [`RETRIES`] allows
+//! no further attempt.
+
+use super::journal::{ImportJournal, OwnRecord};
+use super::lock;
+use super::report::{ImportReport, RefusedLine};
+use super::stated::{SourceQuestion, StatedClaim};
+use super::stated_questions::StatedQuestions;
+use host::stop::StopRequest;
+use model::{Assertion, InputRefusal, RecordBody};
+use serde_json::Value;
+use signing::key_folder::NamedKey;
+use signing::signed_line;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use stemedb_client::retry::{Attempt, RetryPolicy};
+use stemedb_client::{NodeClient, NodeReply, describe};
+use terminal::failure::CommandFailure;
+
+const RETRIES: RetryPolicy = RetryPolicy {
+    attempts_max: 8,
+    wait_min: Duration::from_millis(200),
+    wait_max: Duration::from_secs(15),
+};
+/// The codes of what is no fault of the line: the rest of the request did not arrive.
+const BROKEN_OFF: &[&str] = &["broken_body", "request_timeout"];
+
+/// A line on its way.
+#[derive(Debug)]
+pub(super) struct SendItem {
+    /// Its number, from 1.
+    pub line: u64,
+    /// What to send for it.
+    pub payload: SendPayload,
+}
+
+/// What is sent for a line.
+#[derive(Debug)]
+pub(super) enum SendPayload {
+    /// The line itself: an envelope.
+    Envelope(Vec<u8>),
+    /// An envelope that the import made beside the lines.
+    Own(OwnRecord, Vec<u8>),
+    /// The envelope of the source that the line names; it is not counted.
+    Source(Vec<u8>),
+    /// A claim that is signed first.
+    Claim(Box<ImportedClaim>),
+}
+
+/// A claim that an import signs.
+#[derive(Debug)]
+pub(super) struct ImportedClaim {
+    pub claim: Box<Assertion>,
+    pub key: Arc<NamedKey>,
+    /// What the file says by it, if its source may have said other things before.
+    pub stated: Option<(SourceQuestion, StatedClaim)>,
+}
+
+/// Sends batches; shared by the threads of an import.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BatchSender<'a> {
+    /// The node.
+    pub client: &'a NodeClient,
+    /// Whether the node is to store nothing.
+    pub dry_run: bool,
+    /// Where outcomes go.
+    pub report: &'a Mutex<ImportReport>,
+    /// What the file says, as far as the node took it.
+    pub stated: &'a Mutex<StatedQuestions>,
+    /// Where it is noted what is new, unless nothing is stored.
+    pub journal: Option<&'a Mutex<ImportJournal>>,
+    /// Ends waiting.
+    pub stop: &'a StopRequest,
+}
+
+struct SignedLine {
+    line: u64,
+    bytes: Vec<u8>,
+    is_counted: bool,
+    /// What it is, if the import signed it.
+    own: Option<OwnRecord>,
+    stated: Option<(SourceQuestion, StatedClaim)>,
+}
+
+/// What is noted of the lines that a node took.
+#[derive(Default)]
+struct TakenLines {
+    /// What the import signed and the node did not have.
+    created: Vec<OwnRecord>,
+    stated: Vec<(SourceQuestion, StatedClaim)>,
+}
+
+impl TakenLines {
+    fn add(&mut self, line: &mut SignedLine, is_new: bool) {
+        self.created.extend(line.own.take().filter(|_| is_new));
+        if let Some((question, claim)) = line.stated.take() {
+            self.stated
+                .push((question, StatedClaim { is_new, ..claim }));
+        }
+    }
+}
+
+/// What an answer says of one line.
+enum LineOutcome {
+    Created,
+    Exists,
+    Refused {
+        code: String,
+        field: String,
+        expected: String,
+    },
+    Again(String),
+}
+
+impl BatchSender<'_> {
+    /// Signs and sends `batch`; returns when every line has an outcome, or early when asked to
+    /// stop.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node cannot be reached, keeps failing, or refuses the request as a
+    /// whole.
+    pub(super) fn deliver(&self, batch: Vec<SendItem>) -> Result<(), CommandFailure> {
+        let mut pending: Vec<SignedLine> = batch
+            .into_iter()
+            .filter_map(|item| self.sign(item))
+            .collect();
+        if pending.is_empty() {
+            return Ok(());
+        }
+        let mut is_stopped = false;
+        let wait = |time| {
+            is_stopped = !self.stop.wait(time);
+            !is_stopped
+        };
+        let sent = RETRIES.run(wait, || self.send(&mut pending));
+        if is_stopped { Ok(()) } else { sent }
+    }
+
+    /// Sends the lines once, and leaves those without an outcome in `pending`.
+    fn send(&self, pending: &mut Vec<SignedLine>) -> Attempt<Result<(), CommandFailure>> {
+        let reply = match self.post(pending) {
+            Ok(reply) if reply.is_success() => reply,
+            Ok(reply) if reply.is_worth_retrying() => {
+                return Attempt::failed(Err(reply.refusal().into()), reply.retry_after);
+            }
+            Ok(reply) => return Attempt::Final(Err(reply.refusal().into())),
+            Err(failure) => return Attempt::failed(Err(failure), None),
+        };
+        let before = pending.len();
+        let mut taken = TakenLines::default();
+        let why = self.sort_out(&reply, pending, &mut taken);
+        match self.note(taken) {
+            Ok(()) if !pending.is_empty() => Attempt::Retry {
+                outcome: Err(why),
+                made_progress: pending.len() < before,
+                retry_after: reply.retry_after,
+            },
+            noted => Attempt::Final(noted),
+        }
+    }
+
+    fn sign(&self, item: SendItem) -> Option<SignedLine> {
+        let as_it_stands = |bytes, is_counted, own| {
+            Some(SignedLine {
+                line: item.line,
+                bytes,
+                is_counted,
+                own,
+                stated: None,
+            })
+        };
+        match item.payload {
+            SendPayload::Envelope(bytes) => as_it_stands(bytes, true, None),
+            SendPayload::Own(own, bytes) => as_it_stands(bytes, true, Some(own)),
+            SendPayload::Source(bytes) => as_it_stands(bytes, false, None),
+            SendPayload::Claim(claim) => {
+                let ImportedClaim { claim, key, stated } = *claim;
+                let agent = key.agent_id();
+                let subject = claim.subject.clone();
+                match signed_line(RecordBody::Assertion(claim), &key) {
+                    Ok((id, bytes)) => Some(SignedLine {
+                        line: item.line,
+                        bytes,
+                        is_counted: true,
+                        own: Some(OwnRecord { agent, id, subject }),
+                        stated: stated
+                            .map(|(question, claim)| (question, StatedClaim { id, ..claim })),
+                    }),
+                    Err(refusal) => {
+                        self.count(|report| report.refuse(refused(item.line, &refusal)));
+                        None
+                    }
+                }
+            }
+        }
+    }
+
+    fn post(&self, pending: &[SignedLine]) -> Result<NodeReply, CommandFailure> {
+        let mut body =
+            Vec::with_capacity(pending.iter().map(|signed| signed.bytes.len() + 1).sum());
+        for signed in pending {
+            body.extend_from_slice(&signed.bytes);
+            body.push(b'\n');
+        }
+        let parameters: &[_] = if self.dry_run {
+            &[("dry_run", "true".to_owned())]
+        } else {
+            &[]
+        };
+        Ok(self
+            .client
+            .post("/v1/records", parameters, "application/x-ndjson", &body)?)
+    }
+
+    /// Counts the lines that have an outcome and leaves the others in `pending`; why they were
+    /// left.
+    fn sort_out(
+        &self,
+        reply: &NodeReply,
+        pending: &mut Vec<SignedLine>,
+        taken: &mut TakenLines,
+    ) -> CommandFailure {
+        let mut why = "the node stopped in the middle of its answer".to_owned();
+        let mut answers = reply
+            .body
+            .split(|byte| *byte == b'\n')
+            .filter(|line| !line.is_empty());
+        self.count(|report| {
+            pending.retain_mut(|signed| match answers.next().map(read_outcome) {
+                Some(LineOutcome::Created) => {
+                    report.summary.created += u64::from(signed.is_counted);
+                    taken.add(signed, true);
+                    false
+                }
+                Some(LineOutcome::Exists) => {
+                    report.summary.existing += u64::from(signed.is_counted);
+                    taken.add(signed, false);
+                    false
+                }
+                Some(LineOutcome::Refused {
+                    code,
+                    field,
+                    expected,
+                }) => {
+                    report.refuse(RefusedLine {
+                        line: signed.line,
+                        code,
+                        field,
+                        expected,
+                        found: None,
+                    });
+                    false
+                }
+                Some(LineOutcome::Again(reason)) => {
+                    why = reason;
+                    true
+                }
+                None => true,
+            });
+        });
+        CommandFailure::Failed(why)
+    }
+
+    fn note(&self, taken: TakenLines) -> Result<(), CommandFailure> {
+        if let Some(journal) = self.journal {
+            lock(journal).note(&taken.created)?;
+        }
+        let mut questions = lock(self.stated);
+        let mut stated = taken.stated.into_iter();
+        stated.try_for_each(|(question, claim)| questions.push(&question, claim))
+    }
+
+    fn count(&self, change: impl FnOnce(&mut ImportReport)) {
+        change(&mut lock(self.report));
+    }
+}
+
+/// A refusal as a report keeps it.
+pub(super) fn refused(line: u64, refusal: &InputRefusal) -> RefusedLine {
+    RefusedLine {
+        line,
+        code: refusal.code.to_string(),
+        field: refusal.field.to_string(),
+        expected: refusal.expected.to_string(),
+        found: None,
+    }
+}
+
+/// A line of the node's answer: a receipt, or a problem that is final (`refused`) or passes
+/// (`failed`).
+fn read_outcome(line: &[u8]) -> LineOutcome {
+    let answer: Value = serde_json::from_slice(line).unwrap_or_default();
+    let member = |name| answer.get(name).and_then(Value::as_str);
+    let code = member("code").unwrap_or_default();
+    match member("status") {
+        Some("created" | "would_create") => LineOutcome::Created,
+        Some("exists") => LineOutcome::Exists,
+        Some("refused") if !BROKEN_OFF.contains(&code) => LineOutcome::Refused {
+            code: code.to_owned(),
+            field: member("field").unwrap_or("body").to_owned(),
+            expected: member("expected")
+                .or(member("detail"))
+                .unwrap_or("another line")
+                .to_owned(),
+        },
+        _ => LineOutcome::Again(
+            describe(&answer).unwrap_or_else(|| "the node's answer is not understood".to_owned()),
+        ),
+    }
+}
+
+#[test]
+fn an_answer_is_told_apart() {
+    let describe = |line: &str| match read_outcome(line.as_bytes()) {
+        LineOutcome::Created => "created".to_owned(),
+        LineOutcome::Exists => "exists".to_owned(),
+        LineOutcome::Refused {
+            code,
+            field,
+            expected,
+        } => format!("{field} {expected} {code}"),
+        LineOutcome::Again(why) => format!("again: {why}"),
+    };
+    for (line, expected) in [
+        (
+            r#"{"id":"00","status":"created","copies":1,"received_at":"1.0"}"#,
+            "created",
+        ),
+        (
+            r#"{"id":"00","status":"exists","copies":1,"received_at":"1.0"}"#,
+            "exists",
+        ),
+        (r#"{"id":"00","status":"would_create"}"#, "created"),
+        (
+            r#"{"status":"refused","code":"bad_hex","field":"epoch","expected":"64 digits"}"#,
+            "epoch 64 digits bad_hex",
+        ),
+        (
+            r#"{"status":"refused","code":"erased","detail":"never comes back"}"#,
+            "body never comes back erased",
+        ),
+        (
+            r#"{"status":"failed","code":"overloaded","detail":"later"}"#,
+            "again: later (overloaded)",
+        ),
+        (
+            r#"{"status":"refused","code":"broken_body","detail":"it broke"}"#,
+            "again: it broke (broken_body)",
+        ),
+        ("half a li", "again: the node's answer is not understood"),
+    ] {
+        assert_eq!(describe(line), expected, "{line}");
+    }
+}

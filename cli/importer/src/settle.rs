@@ -1,0 +1,341 @@
+//! Makes a file's claims count once all are sent. Asks the node for its claims on each question,
+//! and sends the corrections that [`StatedAnswer`] computes.
+
+use super::BATCH_LINES_MAX;
+use super::edition::{DroppedClaims, FileEdition};
+use super::journal::OwnRecord;
+use super::ledger::ImportLedger;
+use super::report::{ImportReport, ReplacedClaim};
+use super::send::{BatchSender, SendItem, SendPayload};
+use super::stated::{Settlement, SourceQuestion, StatedAnswer};
+use super::stated_questions::StatedQuestions;
+use api_types::json::parse_envelope;
+use model::record::{Brief, Subject};
+use model::{AgentId, Assertion, RecordBody, RecordId, Timestamp};
+use signing::key_folder::NamedKey;
+use signing::known_claims::{AgentQuestion, ClaimState, KnownClaim};
+use signing::{refused, signed_line, signed_retraction};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use stemedb_client::NodeClient;
+use terminal::failure::CommandFailure;
+
+/// Why an import takes a claim back.
+const REASON: &str = "its source no longer lists it";
+/// How many questions are asked between two requests that write.
+const QUESTIONS_AT_ONCE: usize = 512;
+/// How many are asked at a time.
+const ASKING: usize = 8;
+/// How often a question is looked at; two times are enough unless others write with the same key.
+const ROUNDS_MAX: usize = 5;
+
+/// Compares what a file says with what its sources said before.
+pub(super) struct FileSettler<'a> {
+    pub sender: &'a BatchSender<'a>,
+    pub ledger: &'a mut ImportLedger,
+    pub keys: BTreeMap<AgentId, Arc<NamedKey>>,
+    /// Whether the sources' earlier claims stay beside the file.
+    pub add: bool,
+    pub now: Timestamp,
+}
+
+/// A question of the file with what the node knows.
+struct OpenQuestion {
+    question: SourceQuestion,
+    stated: StatedAnswer,
+    known: Vec<KnownClaim>,
+}
+
+impl FileSettler<'_> {
+    /// Settles all questions; in a dry run says what would be replaced. Returns the file's cells.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node refuses, keeps failing or does not answer.
+    pub(super) fn settle(
+        &mut self,
+        questions: StatedQuestions,
+    ) -> Result<FileEdition, CommandFailure> {
+        let mut edition = FileEdition::default();
+        let mut questions = questions.sorted()?;
+        while !self.sender.stop.is_asked() {
+            let part = questions.take(QUESTIONS_AT_ONCE)?;
+            if part.is_empty() {
+                break;
+            }
+            self.report().begin_questions();
+            let mut open: Vec<_> = part
+                .into_iter()
+                .map(|(question, stated)| OpenQuestion {
+                    question,
+                    stated,
+                    known: Vec::new(),
+                })
+                .collect();
+            for round in 0..ROUNDS_MAX {
+                ask_all(self.sender.client, &mut open)?;
+                for question in open.iter().filter(|_| !self.add) {
+                    let stated = &question.stated;
+                    let known = &question.known;
+                    if round == 0 {
+                        edition.note(&question.question, stated, known)?;
+                    }
+                    if self.sender.dry_run {
+                        self.report_replaced(question, stated.would_replace(known));
+                    } else if stated.claims.iter().any(|claim| claim.is_new) {
+                        self.report_replaced(question, stated.replaced(known));
+                    }
+                }
+                if self.sender.dry_run {
+                    break;
+                }
+                self.change_all(&mut open)?;
+                if open.is_empty() {
+                    break;
+                }
+            }
+        }
+        Ok(edition)
+    }
+
+    /// Counts the claims that the file no longer has, and retracts them if `prunes`.
+    pub(super) fn drop_claims(
+        &self,
+        dropped: &mut DroppedClaims,
+        prunes: bool,
+    ) -> Result<(), CommandFailure> {
+        let mut lines = Vec::new();
+        while !self.sender.stop.is_asked()
+            && let Some((question, id)) = dropped.next()?
+        {
+            if let Some(key) = self.keys.get(&question.agent).filter(|_| prunes) {
+                lines.push(self.retraction(&question, id, key)?);
+            }
+            if lines.len() == BATCH_LINES_MAX {
+                self.send(std::mem::take(&mut lines))?;
+            }
+        }
+        self.send(lines)
+    }
+
+    /// Notes which claims on a question the file replaces; each counts once.
+    fn report_replaced(&self, question: &OpenQuestion, replaced: Vec<&KnownClaim>) {
+        let OpenQuestion {
+            question, stated, ..
+        } = question;
+        let by: Vec<_> = stated
+            .claims
+            .iter()
+            .map(|claim| claim.value.as_str())
+            .collect();
+        let mut report = self.report();
+        // A value that only gets another date, class or confidence does not count as replaced.
+        let replaced = replaced.into_iter();
+        for claim in replaced.filter(|claim| !by.contains(&claim.value.as_str())) {
+            report.replace(ReplacedClaim {
+                id: claim.id,
+                subject: question.subject.to_string(),
+                predicate: question.predicate.to_string(),
+                value: claim.value.clone(),
+                by: by.join(", "),
+            });
+        }
+    }
+
+    fn report(&self) -> MutexGuard<'_, ImportReport> {
+        let report = self.sender.report.lock();
+        report.unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Does what is to be done on these questions, and leaves those that are to be looked at again.
+    fn change_all(&mut self, open: &mut Vec<OpenQuestion>) -> Result<(), CommandFailure> {
+        let mut lines = Vec::new();
+        let mut again = Vec::new();
+        for mut question in std::mem::take(open) {
+            let retracted = self.taken_back_by_source(&question)?;
+            let stated = &question.stated;
+            let known = &question.known;
+            let settlement = if self.add {
+                stated.settle_beside(known, &retracted, self.now)
+            } else {
+                stated.settle(known, &retracted, self.now)
+            };
+            let Settlement {
+                said_anew,
+                taken_back,
+            } = settlement;
+            let Some(key) = self.keys.get(&question.question.agent).cloned() else {
+                continue;
+            };
+            for target in &taken_back {
+                lines.push(self.retraction(&question.question, *target, &key)?);
+            }
+            let known = question.known.iter();
+            let gone = known.filter(|claim| taken_back.contains(&claim.id));
+            self.report_replaced(&question, gone.collect());
+            if said_anew.is_empty() {
+                continue;
+            }
+            for (id, at) in said_anew {
+                lines.extend(self.say_anew(&mut question, (id, at), &key)?);
+            }
+            again.push(question);
+        }
+        self.ledger.sync()?;
+        self.send(lines)?;
+        *open = again;
+        Ok(())
+    }
+
+    /// The claims of the file that their own source took back: the file says them again. A claim
+    /// that a curator retracted stays retracted.
+    fn taken_back_by_source(
+        &self,
+        question: &OpenQuestion,
+    ) -> Result<BTreeSet<RecordId>, CommandFailure> {
+        let mut claims = BTreeSet::new();
+        for claim in &question.known {
+            let ClaimState::Retracted(by) = claim.state else {
+                continue;
+            };
+            if !question
+                .stated
+                .claims
+                .iter()
+                .any(|stated| stated.id == claim.id)
+            {
+                continue;
+            }
+            let body = self.record(&question.question, by)?;
+            let agent = question.question.agent;
+            if body.is_some_and(|body| body.authors().as_slice() == [agent]) {
+                claims.insert(claim.id);
+            } else {
+                self.report().overrule(claim.id);
+            }
+        }
+        Ok(claims)
+    }
+
+    fn record(
+        &self,
+        question: &SourceQuestion,
+        id: RecordId,
+    ) -> Result<Option<RecordBody>, CommandFailure> {
+        let subject = [("subject", question.subject.to_string())];
+        let reply = self
+            .sender
+            .client
+            .get(&format!("/v1/records/{id}"), &subject)?;
+        if matches!(reply.status, 404 | 410) {
+            return Ok(None);
+        }
+        if !reply.is_success() {
+            return Err(reply.refusal().into());
+        }
+        let envelope = parse_envelope(&reply.body, None).map_err(|refusal| refused(&refusal))?;
+        Ok(Some(envelope.body().clone()))
+    }
+
+    fn retraction(
+        &self,
+        question: &SourceQuestion,
+        target: RecordId,
+        key: &NamedKey,
+    ) -> Result<SendPayload, CommandFailure> {
+        let agent = key.agent_id();
+        let reason = Brief::new(REASON);
+        let (id, line) = signed_retraction(key, self.now, (target, &question.subject), reason)?;
+        let subject = Subject::new(&*question.subject).map_err(|refusal| refused(&refusal))?;
+        Ok(SendPayload::Own(OwnRecord { agent, id, subject }, line))
+    }
+
+    /// The claim of that id with another time; nothing if it is gone.
+    fn say_anew(
+        &mut self,
+        question: &mut OpenQuestion,
+        (id, at): (RecordId, Timestamp),
+        key: &NamedKey,
+    ) -> Result<Option<SendPayload>, CommandFailure> {
+        let Some(RecordBody::Assertion(claim)) = self.record(&question.question, id)? else {
+            return Ok(None);
+        };
+        let anew = Assertion {
+            timestamp: at,
+            ..*claim
+        };
+        let agent = key.agent_id();
+        let subject = anew.subject.clone();
+        let signed = signed_line(RecordBody::Assertion(Box::new(anew)), key);
+        let (new, line) = signed.map_err(|refusal| refused(&refusal))?;
+        if let Some(saying) = question.stated.replace(id, new, at) {
+            self.ledger.set_time(&saying, at);
+        }
+        let own = OwnRecord {
+            agent,
+            id: new,
+            subject,
+        };
+        Ok(Some(SendPayload::Own(own, line)))
+    }
+
+    /// Sends records beside the file: its lines are not counted again.
+    fn send(&self, payloads: Vec<SendPayload>) -> Result<(), CommandFailure> {
+        let report = Mutex::new(ImportReport::default());
+        let sender = BatchSender {
+            report: &report,
+            ..*self.sender
+        };
+        let items = payloads
+            .into_iter()
+            .map(|payload| SendItem { line: 0, payload });
+        sender.deliver(items.collect())?;
+        let refusals = report
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take_refused();
+        match refusals.first() {
+            Some(refused) => Err(CommandFailure::Refused(format!(
+                "the claims that the file replaces could not be retracted: {}",
+                refused.text()
+            ))),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Asks the node what it knows on each question.
+fn ask_all(client: &NodeClient, open: &mut [OpenQuestion]) -> Result<(), CommandFailure> {
+    let next = AtomicUsize::new(0);
+    let ask = || {
+        let mut answers = Vec::new();
+        while let Some((at, open)) = {
+            let at = next.fetch_add(1, Ordering::Relaxed);
+            open.get(at).map(|open| (at, open))
+        } {
+            let question = AgentQuestion {
+                agent: open.question.agent,
+                subject: &open.question.subject,
+                predicate: &open.question.predicate,
+            };
+            answers.push((at, question.ask(client)?));
+        }
+        Ok::<_, CommandFailure>(answers)
+    };
+    let answers: Result<Vec<_>, _> = std::thread::scope(|scope| {
+        let asking: Vec<_> = (0..ASKING.min(open.len()))
+            .map(|_| scope.spawn(ask))
+            .collect();
+        let ended = asking.into_iter().map(std::thread::ScopedJoinHandle::join);
+        ended
+            .map(|ended| ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            .collect()
+    });
+    for (at, known) in answers?.into_iter().flatten() {
+        if let Some(open) = open.get_mut(at) {
+            open.known = known;
+        }
+    }
+    Ok(())
+}

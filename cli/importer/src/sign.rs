@@ -1,0 +1,205 @@
+//! Turns a line into the claim to send, and fills in the time, class and key that the line leaves
+//! open.
+
+use super::claim::{self, ImportLine};
+use super::counts::{SharedQuestions, SourceCounts};
+use super::ledger::ImportLedger;
+use super::send::{ImportedClaim, SendPayload};
+use super::sources::KnownSources;
+use super::stated::{Saying, SourceQuestion, StatedClaim};
+use super::units::UnitConverter;
+use intake::PERIOD_META_KEY;
+use model::record::{Object, SourceClass, Validity};
+use model::{AgentId, Assertion, InputRefusal, RecordBody, RecordId, Timestamp, canonical};
+use signing::key_folder::{KeyFolder, NamedKey};
+use signing::schemes::SchemeChoice;
+use signing::{not_ahead, signed_line};
+use std::collections::{BTreeMap, BTreeSet};
+use terminal::failure::CommandFailure;
+
+/// How much of a text is kept to tell what replaces it.
+const VALUE_LETTERS: usize = 60;
+/// How many names of fields are remembered that say nothing to the database.
+const UNREAD_MAX: usize = 20;
+/// The time of a claim without a date while it is looked up in the ledger.
+const UNDATED: Timestamp = Timestamp::EPOCH;
+
+/// Turns lines into what is sent for them.
+pub(super) struct LineSigner {
+    pub(super) sources: KnownSources,
+    pub(super) keys: KeyFolder,
+    pub(super) ledger: ImportLedger,
+    pub(super) schemes: SchemeChoice,
+    pub(super) units: UnitConverter,
+    pub(super) timestamp: Option<Timestamp>,
+    pub(super) now: Timestamp,
+    /// Whether dated claims are known to be newer than all that their authors said before.
+    pub(super) is_newest: bool,
+    /// When this import first began, if it was interrupted.
+    pub(super) resumed: Option<Timestamp>,
+    /// How many lines were left out because they have no value.
+    pub(super) without_value: u64,
+    /// Names of fields that say nothing to the database, as far as they were met.
+    pub(super) unread: BTreeSet<String>,
+    /// Whose claims the file has.
+    pub(super) source_counts: SourceCounts,
+    pub(super) shared_questions: SharedQuestions,
+    /// What the claims of each agent rest on, by the title and the class of that source.
+    pub(super) sources_met: BTreeMap<(AgentId, String, SourceClass), Option<RecordId>>,
+}
+
+/// Why a line is not sent.
+pub(super) enum UnsentReason {
+    Refused(InputRefusal),
+    Failed(CommandFailure),
+}
+
+impl LineSigner {
+    /// What is sent for a line, the claim last. A line that is sent as it stands is taken out.
+    pub(super) fn prepare(&mut self, line: &mut Vec<u8>) -> Result<Vec<SendPayload>, UnsentReason> {
+        let mut claim = match claim::parse(line).map_err(UnsentReason::Refused)? {
+            ImportLine::Envelope => return Ok(vec![SendPayload::Envelope(std::mem::take(line))]),
+            ImportLine::Fed(envelope) => return Ok(vec![SendPayload::Envelope(envelope)]),
+            ImportLine::Nothing => return Ok(Vec::new()),
+            ImportLine::Unsigned(claim) if claim.has_no_value() => {
+                self.without_value += 1;
+                return Ok(Vec::new());
+            }
+            ImportLine::Unsigned(claim) => claim,
+        };
+        self.units
+            .convert(&mut claim)
+            .map_err(UnsentReason::Failed)?;
+        let edition = self.sources.edition(&claim.source);
+        let author = edition.map_or(&claim.source, |edition| &edition.author);
+        let key = self.keys.key_of(author).map_err(UnsentReason::Failed)?;
+        let title = edition.map_or(&key.name, |edition| &edition.title).clone();
+        let mut defaults = self.sources.defaults(&claim.source);
+        let listed_class = defaults.source_class;
+        defaults
+            .source_class
+            .get_or_insert_with(|| self.schemes.class_of(claim.subject.as_str()));
+        let date = claim.timestamp.or(defaults.timestamp).or(self.timestamp);
+        let date = date
+            .map(|date| not_ahead(date, self.now))
+            .transpose()
+            .map_err(UnsentReason::Refused)?;
+        for name in &claim.unread {
+            if self.unread.len() < UNREAD_MAX && !self.unread.contains(name) {
+                self.unread.insert(name.clone());
+            }
+        }
+        let agent = key.agent_id();
+        let mut assertion = claim
+            .into_assertion(agent, &defaults, date.unwrap_or(UNDATED))
+            .map_err(UnsentReason::Refused)?;
+        // No claim weighs more than its source, and the table never overrides a line.
+        let class = assertion.source_class;
+        let class = listed_class.map_or(class, |listed| listed.min(class));
+        let (rests_on, source) = self
+            .source_of(&key, &title, class)
+            .map_err(UnsentReason::Refused)?;
+        assertion.source_hash = assertion.source_hash.or(rests_on);
+        self.source_counts
+            .count(agent, &title, assertion.source_class);
+        self.shared_questions.note(
+            agent,
+            assertion.subject.as_str(),
+            assertion.predicate.as_str(),
+        );
+        let saying = saying(&assertion, date.is_some());
+        let is_resumed = self.resumed.is_some() && key.source_since == self.resumed;
+        let is_newest = self.is_newest && date.is_some();
+        let is_new = is_resumed || is_newest || self.keys.is_new(agent);
+        if !is_new {
+            self.ledger.load().map_err(UnsentReason::Failed)?;
+        }
+        let now = self.resumed.filter(|_| is_new).unwrap_or(self.now);
+        let time = match date {
+            Some(date) => self
+                .ledger
+                .known_time(&saying)
+                .map(|known| known.unwrap_or(date)),
+            None => self.ledger.time_of(saying, (agent, line), now),
+        };
+        assertion.timestamp = time.map_err(UnsentReason::Failed)?;
+        let stated = (!is_new).then(|| stated(&assertion, (agent, date, saying)));
+        let claim = Box::new(assertion);
+        let claim = SendPayload::Claim(Box::new(ImportedClaim { claim, key, stated }));
+        Ok(source.into_iter().chain([claim]).collect())
+    }
+
+    /// The source of that title on which claims of a key rest, and its record when it is first met.
+    fn source_of(
+        &mut self,
+        key: &NamedKey,
+        title: &str,
+        class: SourceClass,
+    ) -> Result<(Option<RecordId>, Option<SendPayload>), InputRefusal> {
+        let met = (key.agent_id(), title.to_owned(), class);
+        if let Some(known) = self.sources_met.get(&met) {
+            return Ok((*known, None));
+        }
+        // An edition is younger or older than the key of its author, so it has its own date.
+        let is_edition = self.sources.edition(title).is_some();
+        let date = self.sources.defaults(title).timestamp;
+        let titled = NamedKey {
+            name: title.to_owned(),
+            secret: key.secret.clone(),
+            source_since: date.filter(|_| is_edition).or(key.source_since),
+        };
+        let source = titled.source(self.sources.url(title), class);
+        let signed = source.map(|source| signed_line(source.into(), key));
+        let (id, line) = signed.transpose()?.unzip();
+        self.sources_met.insert(met, id);
+        Ok((id, line.map(SendPayload::Source)))
+    }
+}
+
+/// What the file says by a claim, to be compared with what its source said before.
+fn stated(
+    claim: &Assertion,
+    (agent, date, saying): (AgentId, Option<Timestamp>, Saying),
+) -> (SourceQuestion, StatedClaim) {
+    let question = SourceQuestion {
+        agent,
+        subject: claim.subject.as_str().into(),
+        predicate: claim.predicate.as_str().into(),
+    };
+    let value = value_text(&claim.object);
+    let has_validity = claim.validity != Validity::default();
+    let period = claim
+        .meta
+        .pairs()
+        .find(|(key, _)| has_validity && *key == PERIOD_META_KEY);
+    let claim = StatedClaim {
+        id: RecordId([0; 32]), // known once it is signed
+        timestamp: claim.timestamp,
+        date,
+        saying,
+        is_new: true,
+        value,
+        period: period.map(|(_, period)| period.to_owned()),
+    };
+    (question, claim)
+}
+
+/// What a claim says, whenever it is said; its date is part of it where the file gives one.
+fn saying(claim: &Assertion, is_dated: bool) -> Saying {
+    let mut hasher = blake3::Hasher::new_derive_key("stemedb import: what is said");
+    let body = RecordBody::Assertion(Box::new(claim.clone()));
+    hasher.update(&[u8::from(is_dated)]);
+    *hasher
+        .update(&canonical::canonical_bytes(&body))
+        .finalize()
+        .as_bytes()
+}
+
+fn value_text(object: &Object) -> String {
+    match object {
+        Object::Text(text) => text.as_str().chars().take(VALUE_LETTERS).collect(),
+        Object::Number(number) => number.get().to_string(),
+        Object::Boolean(value) => value.to_string(),
+        Object::Reference(subject) => subject.as_str().to_owned(),
+    }
+}

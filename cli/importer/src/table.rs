@@ -1,0 +1,499 @@
+//! Tables for `stemedb import`: shows the meaning of their columns before anything is stored.
+
+use super::input::{ImportInput, InputLine};
+use super::lock;
+use super::preview::{self, FirstRows};
+use super::units::is_unit;
+use host::text_input;
+use intake::{
+    CellCounts, DateOrder, Mapping, MappingFault, PeriodRule, RowMapper, ScaleFactor, Table,
+    TableError, TableLayout, Template,
+};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use terminal::console::{CommandConsole, TextTone};
+use terminal::failure::CommandFailure;
+use terminal::file::OutputFile;
+use terminal::text::harmless;
+
+/// How a table is read: CSV, a workbook, JSON with fields of its own, Markdown. Texts may name
+/// columns in braces.
+#[derive(Clone, Debug, Default, clap::Args)]
+#[command(next_help_heading = "Tables")]
+pub struct TableOptions {
+    /// The subject of a row, like 'drug://{Name}'
+    #[arg(long, value_name = "TEXT", value_parser = template)]
+    pub subject: Option<Template>,
+    /// With a claim per row or a column per year: the predicate
+    #[arg(long, value_name = "TEXT", value_parser = template)]
+    pub predicate: Option<Template>,
+    /// With one claim per row: the column of the value
+    #[arg(long, value_name = "COLUMN", requires = "predicate")]
+    pub value: Option<String>,
+    /// The source, like 'Handbook' or '{Source}' [default: the file name]
+    #[arg(long, value_name = "TEXT", value_parser = template)]
+    pub source: Option<Template>,
+    /// When it was published, like '{Updated}' or 2026-12-22
+    #[arg(long, value_name = "TEXT", value_parser = template)]
+    pub date: Option<Template>,
+    /// When values hold: '{Year}', 2019, columns or none [default: guessed]
+    #[arg(long, value_name = "TEXT", value_parser = period)]
+    pub period: Option<PeriodRule>,
+    /// The unit of numbers, like kg, 'Mass=kg' or '{Unit}'; repeatable
+    #[arg(long, value_name = "[COLUMN=]UNIT", value_parser = unit)]
+    pub unit: Vec<(Option<String>, Template)>,
+    /// Multiplies a column's numbers, like 'Population=1000'; repeatable
+    #[arg(long, value_name = "COLUMN=FACTOR", value_parser = scale)]
+    pub scale: Vec<(String, ScaleFactor)>,
+    /// How sure the source is, 0 to 1
+    #[arg(long, value_name = "NUMBER")]
+    pub confidence: Option<f64>,
+    /// How to read 3/4/2026: dmy or mdy
+    #[arg(long, value_name = "ORDER", value_parser = date_order)]
+    pub date_order: Option<DateOrder>,
+    /// The decimal mark, if 1,250 is ambiguous: point or comma
+    #[arg(long = "decimal", value_name = "MARK", value_parser = is_comma)]
+    pub decimal_comma: Option<bool>,
+    /// The line with the column names [default: detected]
+    #[arg(long, value_name = "LINE")]
+    pub header: Option<u64>,
+    /// The cell separator [default: comma, semicolon, tab or bar]
+    #[arg(long, value_name = "CHARACTER", value_parser = separator)]
+    pub separator: Option<u8>,
+    /// A column's predicate, like 'Max dose (mg)=max_dose'; repeatable
+    #[arg(long, value_name = "COLUMN=NAME", value_parser = pair)]
+    pub column: Vec<(String, String)>,
+    /// The separator of values in a cell, like 'Class=/'; repeatable
+    #[arg(long, value_name = "COLUMN=TEXT", value_parser = pair)]
+    pub list: Vec<(String, String)>,
+    /// A column to read, or a pattern like 'Total*' or '201?'; repeatable
+    #[arg(long, value_name = "COLUMN")]
+    pub only: Vec<String>,
+    /// A column to ignore, or a pattern; repeatable
+    #[arg(long, value_name = "COLUMN")]
+    pub skip: Vec<String>,
+    /// The rows to read, like 'Type=Country*' or 'Year>=2000'; repeatable
+    #[arg(long = "where", value_name = "CONDITION")]
+    pub conditions: Vec<String>,
+    /// A further mark for a missing value, like -999; repeatable
+    #[arg(long, value_name = "TEXT", allow_negative_numbers = true)]
+    pub missing: Vec<String>,
+    /// A text that is a value and no such mark, like -; repeatable
+    #[arg(long, value_name = "TEXT")]
+    pub keep: Vec<String>,
+    /// The sheet, table or JSON list; `.` is the root
+    #[arg(long, value_name = "NAME", visible_alias = "records")]
+    pub sheet: Option<String>,
+    /// The base of relative IRIs in RDF [default: the file's URL]
+    #[arg(long, value_name = "IRI")]
+    pub base: Option<String>,
+    /// Reads these options from a file written by --save-mapping
+    #[arg(long, value_name = "FILE")]
+    pub mapping: Option<PathBuf>,
+    /// Saves the column mapping for the next import
+    #[arg(long, value_name = "FILE")]
+    pub save_mapping: Option<PathBuf>,
+    /// Accepts the guessed column mapping
+    #[arg(long)]
+    pub yes: bool,
+    /// Whether the table holds known truth. If it has a row for each value, it then needs no
+    /// mapping, its subjects are taken as they stand, and its sources and dates are not read.
+    #[arg(skip)]
+    pub is_gold: bool,
+    /// What became of the cells that were read. Clones share the counts.
+    #[arg(skip)]
+    pub cells: Arc<Mutex<CellCounts>>,
+}
+
+fn template(text: &str) -> Result<Template, String> {
+    Template::parse(text).ok_or_else(|| "a brace is not closed".to_owned())
+}
+
+fn period(text: &str) -> Result<PeriodRule, String> {
+    match text {
+        "none" => Ok(PeriodRule::None),
+        "columns" => Ok(PeriodRule::Columns),
+        _ => template(text).map(PeriodRule::Rows),
+    }
+}
+
+fn unit(text: &str) -> Result<(Option<String>, Template), String> {
+    let (column, unit) = text.rsplit_once('=').unzip();
+    Ok((column.map(str::to_owned), template(unit.unwrap_or(text))?))
+}
+
+fn scale(text: &str) -> Result<(String, ScaleFactor), String> {
+    let (column, factor) = text.rsplit_once('=').ok_or("expected COLUMN=FACTOR")?;
+    Ok((column.to_owned(), ScaleFactor::parse(factor)?))
+}
+
+fn date_order(word: &str) -> Result<DateOrder, String> {
+    DateOrder::from_word(word).ok_or_else(|| "expected dmy or mdy".to_owned())
+}
+
+fn is_comma(word: &str) -> Result<bool, String> {
+    match word {
+        "comma" | "," => Ok(true),
+        "point" | "." => Ok(false),
+        _ => Err("expected point or comma".to_owned()),
+    }
+}
+
+fn separator(text: &str) -> Result<u8, String> {
+    match text.as_bytes() {
+        [one] => Ok(*one),
+        b"\\t" | b"tab" => Ok(b'\t'),
+        _ => Err("expected one ASCII character".to_owned()),
+    }
+}
+
+fn pair(text: &str) -> Result<(String, String), String> {
+    let (column, value) = text.rsplit_once('=').ok_or("expected COLUMN=TEXT")?;
+    Ok((column.to_owned(), value.to_owned()))
+}
+
+impl TableOptions {
+    /// The claims of an input, if it is to be imported. A table without a given mapping is shown,
+    /// with what would become of it, and nothing comes back.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Refused`] if there is no table, or no such column;
+    /// [`CommandFailure::Usage`] if a file of claims is to be read as a table.
+    pub(super) fn open(
+        &self,
+        mut input: ImportInput,
+        path: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<Option<ImportInput>, CommandFailure> {
+        let file = path.display();
+        let unreadable =
+            |error: io::Error| CommandFailure::of(format!("cannot read {file}"), &error);
+        if input.is_empty().map_err(unreadable)? {
+            return Ok(Some(input));
+        }
+        if !input.is_table(self.is_mapped()).map_err(unreadable)? {
+            if self.is_mapped() {
+                let what =
+                    format!("{file} has claims already: they need no --subject or --mapping");
+                return Err(CommandFailure::Usage(what));
+            }
+            let fills_in =
+                self.source.is_some() || self.date.is_some() || self.confidence.is_some();
+            if fills_in || self.date_order.is_some() || self.decimal_comma.is_some() {
+                return Err(CommandFailure::Usage(format!(
+                    "{file} has claims already: --source, --date, --confidence, --date-order and \
+                     --decimal are for tables; --sources and --timestamp fill in what claims \
+                     leave out"
+                )));
+            }
+            self.refuse_shaping(path, true)?;
+            return Ok(Some(input));
+        }
+        let refused = |error: TableError| CommandFailure::Refused(format!("{file}: {error}"));
+        let layout = TableLayout {
+            sheet: self.sheet.clone(),
+            header: self.header,
+            separator: self.separator,
+            file: super::places::named(path).map(Path::to_owned),
+            base: self.base.clone().or_else(|| super::places::url_of(path)),
+            is_mapped: self.is_mapped(),
+        };
+        let (mut table, progress) = input.into_table(&layout).map_err(refused)?;
+        let renamed = std::mem::take(&mut table.renamed);
+        table.left_out.iter().for_each(|note| tell(path, note));
+        let name = path
+            .file_name()
+            .map(|name| name.to_string_lossy().into_owned());
+        let name = name
+            .filter(|name| name != "-")
+            .unwrap_or_else(|| "input".to_owned());
+        let name = name.split('.').next().unwrap_or_default();
+        if table.has_claims() {
+            self.refuse_shaping(path, false)?;
+        }
+        let mut mapping = self.mapping(&table, path, name)?;
+        let mapper =
+            || RowMapper::new(&mapping, &table, is_unit).map_err(|why| unfit(why, &table, path));
+        let mut claims = TableClaims {
+            mapper: mapper()?,
+            counts: Arc::clone(&self.cells),
+        };
+        let doubts = mapper()?.doubts(&table);
+        doubts.iter().for_each(|doubt| tell(path, doubt));
+        let mut trial = mapper()?;
+        if let Some(path) = &self.save_mapping {
+            let written = OutputFile::create(path, 0o644).and_then(|mut file| {
+                file.write_all(mapping.to_toml().as_bytes())?;
+                file.finish()
+            });
+            let failed =
+                |error| CommandFailure::of(format!("cannot write {}", path.display()), &error);
+            written.map_err(failed)?;
+        }
+        // This table's number and date formats are not saved: the next table may differ.
+        mapping.read_conventions(&table);
+        let is_clear = self.yes || (self.is_gold && mapping.value.is_some());
+        if !is_clear && !self.is_mapped() && !table.has_claims() {
+            if !console.is_json {
+                console.line(console.paint(TextTone::Strong, &harmless(&file.to_string())))?;
+            }
+            preview::show(table, (&mapping, trial), console)?;
+            return Ok(None);
+        }
+        let first = FirstRows::read(table.first.iter().cloned(), &mut trial);
+        if let Some(why) = first.why_silent(&mapping) {
+            tell(path, &why);
+        }
+        let path = path.to_owned();
+        let claims = table.rows().flat_map(move |row| {
+            let note = row.as_ref().ok().and_then(|row| row.left_out.as_ref());
+            note.into_iter().for_each(|note| tell(&path, note));
+            claims.lines(row)
+        });
+        let input = ImportInput::of_claims(Box::new(claims), progress);
+        Ok(Some(input.with_renamed(renamed)))
+    }
+
+    /// What became of the cells of the tables that were read to their end, or given up.
+    pub fn cell_counts(&self) -> CellCounts {
+        lock(&self.cells).clone()
+    }
+
+    /// Refuses flags that would have no effect on a file of claims. RDF and documents are read as
+    /// rows, which can be chosen and given a period; lines of claims are not.
+    fn refuse_shaping(&self, file: &Path, is_by_line: bool) -> Result<(), CommandFailure> {
+        let given = [
+            ("--only", !self.only.is_empty()),
+            ("--missing", !self.missing.is_empty()),
+            ("--keep", !self.keep.is_empty()),
+            ("--scale", !self.scale.is_empty()),
+            ("--unit", !self.unit.is_empty()),
+            ("--where", is_by_line && !self.conditions.is_empty()),
+            ("--period", is_by_line && self.period.is_some()),
+        ];
+        match given.iter().find(|(_, is_given)| *is_given) {
+            Some((flag, _)) => Err(CommandFailure::Usage(format!(
+                "{} has claims already: {flag} is for tables",
+                file.display()
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Whether the user said what the table means.
+    fn is_mapped(&self) -> bool {
+        self.subject.is_some() || self.predicate.is_some() || self.mapping.is_some()
+    }
+
+    /// What was kept or seems so, corrected by what is said now.
+    fn mapping(&self, table: &Table, file: &Path, name: &str) -> Result<Mapping, CommandFailure> {
+        let mut mapping = match &self.mapping {
+            Some(path) => {
+                let file = path.display();
+                let text = text_input::read(path)
+                    .map_err(|error| CommandFailure::of(format!("cannot read {file}"), &error))?;
+                Mapping::from_toml(&text)
+                    .map_err(|why| CommandFailure::Usage(format!("{file}: {why}")))?
+            }
+            None if self.is_gold => guess_gold(table, name),
+            None => Mapping::guess(table, name),
+        };
+        self.warn_of_missing_braces(table, file);
+        let Self {
+            subject,
+            predicate,
+            value,
+            source,
+            date,
+            ..
+        } = self.clone();
+        mapping.subject = subject.unwrap_or(mapping.subject);
+        mapping.source = source.unwrap_or(mapping.source);
+        mapping.predicate = predicate.or(mapping.predicate);
+        mapping.value = value.or(mapping.value);
+        mapping.date = date.or(mapping.date);
+        mapping.confidence = self.confidence.or(mapping.confidence);
+        mapping.date_order = self.date_order.or(mapping.date_order);
+        mapping.decimal_comma = self.decimal_comma.or(mapping.decimal_comma);
+        self.shape(&mut mapping, table);
+        // A saved mapping is followed as it is, so that each edition of a table is read alike.
+        if self.mapping.is_none() {
+            if !self.is_gold {
+                mapping.guess_period(table);
+            }
+            mapping.guess_measure(table, name);
+        }
+        mapping.name_columns(table);
+        if self.is_gold
+            && mapping
+                .period
+                .as_ref()
+                .is_some_and(|one| *one != PeriodRule::None)
+        {
+            let why = "a gold standard holds at all times, and has no period: choose one with \
+                       --where or --only, and give --period none";
+            return Err(CommandFailure::Usage(why.to_owned()));
+        }
+        Ok(mapping)
+    }
+
+    /// Sets what the flags say of periods, units, columns and rows. A flag that chooses columns or
+    /// rows replaces the saved choice.
+    fn shape(&self, mapping: &mut Mapping, table: &Table) {
+        let columns = &table.columns;
+        mapping.period = self.period.clone().or(mapping.period.take());
+        // A column that is named as the period was taken for the date by mistake.
+        if self.date.is_none() && self.period == mapping.date.clone().map(PeriodRule::Rows) {
+            mapping.date = None;
+        }
+        for (column, name) in &self.column {
+            mapping.change_rule(column, columns, |rule| rule.predicate = Some(name.clone()));
+        }
+        for (column, text) in &self.list {
+            mapping.change_rule(column, columns, |rule| rule.separator = Some(text.clone()));
+        }
+        for (column, factor) in &self.scale {
+            mapping.change_rule(column, columns, |rule| rule.scale = Some(factor.clone()));
+        }
+        for (column, unit) in &self.unit {
+            let unit = || Some(unit.clone());
+            match column {
+                Some(column) => mapping.change_rule(column, columns, |rule| rule.unit = unit()),
+                None => mapping.unit = unit(),
+            }
+        }
+        for column in &self.skip {
+            mapping.change_rule(column, columns, |rule| rule.skip = true);
+        }
+        for (saved, given) in [
+            (&mut mapping.only, &self.only),
+            (&mut mapping.conditions, &self.conditions),
+        ] {
+            if !given.is_empty() {
+                saved.clone_from(given);
+            }
+        }
+        for (saved, given) in [
+            (&mut mapping.missing, &self.missing),
+            (&mut mapping.keep, &self.keep),
+        ] {
+            saved.retain(|mark| !self.missing.contains(mark) && !self.keep.contains(mark));
+            saved.extend_from_slice(given);
+        }
+    }
+
+    /// Warns of a column name without its braces. It is not refused: a column may be named after
+    /// its source or its year.
+    fn warn_of_missing_braces(&self, table: &Table, file: &Path) {
+        let mistake = |flag: &str, template: &Option<Template>| {
+            let text = template.as_ref()?.as_str();
+            let column = table.columns.iter().find(|name| ***name == *text)?;
+            let column = harmless(column);
+            Some(format!(
+                "{flag} gives every row the text {column}; for the column, write {flag} \
+                 '{{{column}}}'"
+            ))
+        };
+        let unit = self.unit.iter().find(|(column, _)| column.is_none());
+        let unit = unit.map(|(_, unit)| unit.clone());
+        let templates = [
+            ("--subject", &self.subject),
+            ("--source", &self.source),
+            ("--date", &self.date),
+            ("--unit", &unit),
+        ];
+        for (flag, template) in templates {
+            if let Some(why) = mistake(flag, template) {
+                tell(file, &why);
+            }
+        }
+    }
+}
+
+/// What a table of known truth seems to mean. Its subjects are those of claims from other files, so
+/// the name of this file is no part of them.
+fn guess_gold(table: &Table, name: &str) -> Mapping {
+    let mut mapping = Mapping::guess(table, name);
+    if mapping.value.is_some() {
+        let column = mapping.subject.columns().next();
+        let plain = column.and_then(|column| Template::parse(&format!("{{{column}}}")));
+        mapping.subject = plain.unwrap_or(mapping.subject);
+        mapping.source = Template::parse("gold").unwrap_or(mapping.source);
+        mapping.date = None;
+    }
+    mapping
+}
+
+/// Warns about a file, for example that a part of it is left out.
+fn tell(file: &Path, note: &str) {
+    terminal::console::tell(format_args!("{}: {}", file.display(), harmless(note)));
+}
+
+/// Says why a mapping does not fit a table.
+fn unfit(fault: MappingFault, table: &Table, file: &Path) -> CommandFailure {
+    let file = file.display();
+    match fault {
+        MappingFault::NoColumn(name) => {
+            CommandFailure::Refused(format!("{file}: {}", no_column(&name, table)))
+        }
+        MappingFault::Unusable(why) => CommandFailure::Usage(format!("{file}: {}", harmless(&why))),
+    }
+}
+
+/// Names the columns that there are, and the one that may be meant.
+fn no_column(unknown: &str, table: &Table) -> String {
+    let near = table
+        .columns
+        .iter()
+        .min_by_key(|column| strsim::osa_distance(&column.to_lowercase(), &unknown.to_lowercase()));
+    let near =
+        near.filter(|near| strsim::osa_distance(&near.to_lowercase(), &unknown.to_lowercase()) < 3);
+    let meant = near.map_or_else(
+        || ".".to_owned(),
+        |near| format!("; did you mean {}?", harmless(near)),
+    );
+    let columns: Vec<_> = table
+        .columns
+        .iter()
+        .map(|column| harmless(column))
+        .collect();
+    format!(
+        "there is no column {}{meant} There are: {}",
+        harmless(unknown),
+        columns.join(", ")
+    )
+}
+
+/// Makes the claims of one table. Its cells are added to the import's counts when it is dropped.
+struct TableClaims {
+    mapper: RowMapper,
+    counts: Arc<Mutex<CellCounts>>,
+}
+
+impl TableClaims {
+    /// What the import takes for a row.
+    fn lines(&mut self, row: Result<intake::Row, TableError>) -> Vec<io::Result<(u64, InputLine)>> {
+        let row = match row {
+            Ok(row) => row,
+            Err(error) => return vec![Err(io::Error::other(error))],
+        };
+        let place = row.place;
+        match self.mapper.claims(&row) {
+            Ok(claims) => {
+                let lines = claims
+                    .iter()
+                    .map(|claim| InputLine::Bytes(claim.to_string().into_bytes()));
+                lines.map(|line| Ok((place, line))).collect()
+            }
+            Err(refusal) => vec![Ok((place, InputLine::Refused(refusal)))],
+        }
+    }
+}
+
+impl Drop for TableClaims {
+    fn drop(&mut self) {
+        lock(&self.counts).add(self.mapper.counts());
+    }
+}

@@ -1,0 +1,170 @@
+//! Converts the numbers of an import to the units of their predicates.
+//!
+//! It never guesses: a unit that is ambiguous, unknown or of another quantity is kept and reported.
+//! A converted claim keeps its value and unit as they were written in `meta`.
+
+mod conversion;
+mod notes;
+mod plan;
+mod scale;
+mod stored;
+mod symbols;
+#[cfg(test)]
+mod tests;
+mod written;
+
+use super::claim::UnsignedClaim;
+use conversion::UnitConversion;
+use model::comparison::UNIT_META_KEY;
+use model::record::{FiniteNumber, Meta, Object};
+use plan::{PredicateUnit, UnitPlan};
+use std::collections::BTreeMap;
+use stemedb_client::NodeClient;
+use stored::StoredUnits;
+use terminal::failure::CommandFailure;
+use written::WrittenUnit;
+
+/// The meta key of the number that a converted claim was written with.
+const WRITTEN_VALUE: &str = "written_value";
+/// The same for its unit.
+const WRITTEN_UNIT: &str = "written_unit";
+/// The most pairs of a predicate and a unit that are remembered. Further ones are converted only to
+/// the unit of a definition, or by their scale.
+const PAIRS_MAX: usize = 10_000;
+
+/// Converts claims one by one, and counts what it did.
+#[derive(Debug)]
+pub struct UnitConverter {
+    stored: StoredUnits,
+    predicates: BTreeMap<String, MetPredicate>,
+    pairs: usize,
+    /// The numbers of the pairs beyond the limit.
+    unlisted: u64,
+}
+
+/// A predicate of the input, and its units as they are written.
+struct MetPredicate {
+    unit: PredicateUnit,
+    written: BTreeMap<String, MetUnit>,
+}
+
+/// What became of the numbers of one predicate in one unit.
+struct MetUnit {
+    plan: UnitPlan,
+    values: u64,
+    /// Those of them that the plan failed on.
+    failed: u64,
+}
+
+impl UnitConverter {
+    /// Asks nothing of the node yet.
+    pub fn new(client: &NodeClient) -> Self {
+        Self {
+            stored: StoredUnits::new(client.clone()),
+            predicates: BTreeMap::new(),
+            pairs: 0,
+            unlisted: 0,
+        }
+    }
+
+    /// Converts a claim, if it states a number with a unit. Returns false if that unit is known,
+    /// and the number cannot be given in the unit of its predicate.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node keeps failing to tell the unit of the predicate.
+    pub fn convert(&mut self, claim: &mut UnsignedClaim) -> Result<bool, CommandFailure> {
+        let Object::Number(number) = claim.object else {
+            return Ok(true);
+        };
+        let unit = claim.meta.pairs().find(|(key, _)| *key == UNIT_META_KEY);
+        let Some(unit) = unit
+            .map(|(_, unit)| unit.trim())
+            .filter(|unit| !unit.is_empty())
+        else {
+            return Ok(true);
+        };
+        let predicate = claim.predicate.as_str();
+        let change = |plan: &UnitPlan| {
+            let change = plan.change.as_ref();
+            let changed = change.map(|change| converted((number, unit), &claim.meta, change));
+            let has_failed = matches!(changed, Some(None));
+            (changed.flatten(), has_failed, plan.is_unlike)
+        };
+        let (changed, has_failed, is_unlike) = if let Some(met) = self.met(predicate, unit)? {
+            let outcome = change(&met.plan);
+            met.values += 1;
+            met.failed += u64::from(outcome.1);
+            outcome
+        } else {
+            self.unlisted += 1;
+            let defined = self.stored.defined(predicate)?;
+            let mut known = defined.unwrap_or(PredicateUnit::InUse(Vec::new()));
+            change(&known.plan(predicate, unit))
+        };
+        if let Some((number, meta)) = changed {
+            claim.object = Object::Number(number);
+            claim.meta = meta;
+        }
+        Ok(!has_failed && !is_unlike)
+    }
+
+    /// The entry of a pair, unless there is no room for it.
+    fn met(&mut self, predicate: &str, unit: &str) -> Result<Option<&mut MetUnit>, CommandFailure> {
+        let has_room = self.pairs < PAIRS_MAX;
+        if has_room && !self.predicates.contains_key(predicate) {
+            let unit = match self.stored.defined(predicate)? {
+                Some(defined) => defined,
+                None => self.stored.in_use(predicate)?,
+            };
+            let written = BTreeMap::new();
+            (self.predicates).insert(predicate.to_owned(), MetPredicate { unit, written });
+        }
+        let Some(met) = self.predicates.get_mut(predicate) else {
+            return Ok(None);
+        };
+        if has_room && !met.written.contains_key(unit) {
+            let new = MetUnit {
+                plan: met.unit.plan(predicate, unit),
+                values: 0,
+                failed: 0,
+            };
+            met.written.insert(unit.to_owned(), new);
+            self.pairs += 1;
+        }
+        Ok(met.written.get_mut(unit))
+    }
+}
+
+/// Whether a text beside a number is a unit, a scale or a currency, and nothing else.
+pub(crate) fn is_unit(text: &str) -> bool {
+    let WrittenUnit {
+        numerator,
+        denominators,
+        ..
+    } = WrittenUnit::read(text);
+    let is_sure = numerator.measure.is_some() || numerator.power != 0;
+    let is_bare = is_sure && numerator.words.is_empty() || symbols::is_currency(&numerator.words);
+    is_bare && denominators.iter().all(|term| term.words.is_empty())
+}
+
+/// A number and its `meta` in another unit; nothing if the number is out of range there, or `meta`
+/// has no room. What a claim says of an earlier conversion stays.
+fn converted(
+    (number, written): (FiniteNumber, &str),
+    meta: &Meta,
+    (conversion, unit): &(UnitConversion, String),
+) -> Option<(FiniteNumber, Meta)> {
+    let result = FiniteNumber::new(conversion.apply(number.get())?)?;
+    let mut pairs = meta.as_slice().to_vec();
+    pairs.retain(|(key, _)| key != UNIT_META_KEY);
+    if !pairs
+        .iter()
+        .any(|(key, _)| key == WRITTEN_VALUE || key == WRITTEN_UNIT)
+    {
+        pairs.push((WRITTEN_VALUE.to_owned(), number.get().to_string()));
+        pairs.push((WRITTEN_UNIT.to_owned(), written.to_owned()));
+    }
+    pairs.extend((!unit.is_empty()).then(|| (UNIT_META_KEY.to_owned(), unit.clone())));
+    Some((result, Meta::new(pairs).ok()?))
+}

@@ -1,0 +1,106 @@
+//! Asks a node for the units of predicates.
+
+use super::plan::PredicateUnit;
+use api_types::answer::{Answer, Predicates, QueryAnswer};
+use model::comparison::UNIT_META_KEY;
+use serde_json::Value;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use stemedb_client::NodeClient;
+use stemedb_client::retry::{self, Attempt, RetryPolicy};
+use stemedb_client::typed::understood;
+use terminal::failure::CommandFailure;
+
+/// How many questions on a predicate tell which units are in use.
+const QUESTIONS_ASKED: usize = 20;
+const RETRIES: RetryPolicy = RetryPolicy {
+    attempts_max: 6,
+    wait_min: Duration::from_millis(200),
+    wait_max: Duration::from_secs(5),
+};
+
+/// What a node knows of units. It is asked nothing until a number has one.
+pub(super) struct StoredUnits {
+    client: NodeClient,
+    defined: Option<BTreeMap<String, String>>,
+    /// Whether the node refused to tell, as it does to a key that may only write.
+    pub was_refused: bool,
+}
+
+impl StoredUnits {
+    pub(super) fn new(client: NodeClient) -> Self {
+        Self {
+            client,
+            defined: None,
+            was_refused: false,
+        }
+    }
+
+    /// The unit that the definition of a predicate names.
+    pub(super) fn defined(
+        &mut self,
+        predicate: &str,
+    ) -> Result<Option<PredicateUnit>, CommandFailure> {
+        if self.defined.is_none() {
+            let answer = self
+                .get("/v1/predicates", &[])?
+                .map(understood::<Predicates>);
+            let all = answer
+                .transpose()?
+                .into_iter()
+                .flat_map(|all| all.predicates);
+            let units = all.map(|one| (one.predicate, one.unit.trim().to_owned()));
+            self.defined = Some(units.filter(|(_, unit)| !unit.is_empty()).collect());
+        }
+        let unit = self.defined.as_ref().and_then(|all| all.get(predicate));
+        Ok(unit.cloned().map(PredicateUnit::Defined))
+    }
+
+    /// The units of the numbers that count on the first questions of a predicate.
+    pub(super) fn in_use(&mut self, predicate: &str) -> Result<PredicateUnit, CommandFailure> {
+        let terms = [
+            ("predicate", predicate.to_owned()),
+            ("lens", "none".to_owned()),
+            ("limit", QUESTIONS_ASKED.to_string()),
+        ];
+        let page = self
+            .get("/v1/query", &terms)?
+            .map(understood::<QueryAnswer>)
+            .transpose()?;
+        let answers = page.iter().flat_map(|page| &page.result.answers);
+        let mut counts = BTreeMap::<&str, usize>::new();
+        for claim in answers.flat_map(Answer::candidates) {
+            if claim.object.number().is_some() {
+                let unit = claim.meta.get(UNIT_META_KEY).map_or("", |unit| unit.trim());
+                *counts.entry(unit).or_default() += 1;
+            }
+        }
+        let mut counts: Vec<_> = counts.into_iter().collect();
+        counts.sort_by_key(|(_, count)| Reverse(*count));
+        let units = counts.into_iter().take(super::plan::UNITS_MAX);
+        Ok(PredicateUnit::InUse(
+            units.map(|(unit, _)| unit.to_owned()).collect(),
+        ))
+    }
+
+    /// The answer, unless it is refused. A node that keeps failing ends the import, which would
+    /// otherwise store other numbers than the next one.
+    fn get(
+        &mut self,
+        path: &str,
+        terms: &[(&str, String)],
+    ) -> Result<Option<Value>, CommandFailure> {
+        let reply = RETRIES.run(retry::sleep, || {
+            match self.client.get_in_turn(path, terms) {
+                Ok(reply) if !reply.is_worth_retrying() => Attempt::Final(Ok(reply)),
+                failed => Attempt::failed(failed, None),
+            }
+        })?;
+        if !reply.is_success() && !reply.is_worth_retrying() {
+            self.was_refused = true;
+            return Ok(None);
+        }
+        Ok(reply.taken().map(Some)?)
+    }
+}

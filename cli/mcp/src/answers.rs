@@ -1,0 +1,345 @@
+//! Answers as agents read them: few lines, with values as JSON, so that a text is told apart from a
+//! number. They have no id, since no tool takes one.
+
+use super::authors::AuthorNames;
+use super::size::{BYTES_MAX, MENTION_BYTES_MAX, cut, fitted, page};
+use super::statements::{CONFIDENCE_DEFAULT, ClaimList, RankedStatements, said_at, with_fates};
+use answers::certainty;
+use answers::labels::{labelled, listed, other_periods};
+use api_types::answer::{Answer, Claim, Decided};
+use terminal::escaping::printable;
+use terminal::text::grouped;
+
+/// The most statements that are named as supporting: they must not push out those that oppose.
+const SUPPORTERS_MAX: usize = 10;
+/// The most statements that one line names.
+const MENTIONED_MAX: usize = 3;
+
+/// Writes the answers of one page.
+#[derive(Clone, Copy)]
+pub(super) struct AgentReply<'a>(pub(super) AuthorNames<'a>);
+
+impl AgentReply<'_> {
+    /// What holds: of one question in full, of several in a line each.
+    pub(super) fn held(self, answers: &[&Answer]) -> String {
+        match answers {
+            [] => "There are no claims on that.".to_owned(),
+            [answer] => fitted(|value_bytes_max| self.full(answer, value_bytes_max)),
+            answers => page(answers.iter().map(|answer| self.brief(answer)).collect()),
+        }
+    }
+
+    /// Every statement, the latest first, with what became of it; nothing if there is none.
+    pub(super) fn history(self, answers: &[Answer]) -> Option<String> {
+        let statements = with_fates(answers);
+        let lines = |value_bytes_max| {
+            let line = |(list, fate): &(ClaimList<'_>, String)| {
+                format!("{}: {fate}", self.statement(list, value_bytes_max))
+            };
+            statements.iter().map(line).collect()
+        };
+        (!statements.is_empty()).then(|| fitted(lines))
+    }
+
+    /// What holds, why, who supports it and what it overruled.
+    fn full(self, answer: &Answer, value_bytes_max: usize) -> Vec<String> {
+        let line = |what: &str, list: &ClaimList<'_>| {
+            format!("{what}: {}", self.statement(list, value_bytes_max))
+        };
+        let (subject, predicate) = answer.question();
+        let ranked = ranked(answer);
+        let mut lines = vec![format!("{subject} {predicate}")];
+        let mut held = ranked.held.iter();
+        lines.push(
+            held.next()
+                .map_or_else(|| "nothing holds".to_owned(), |it| line("holds", it)),
+        );
+        lines.extend(held.map(|list| line("holds as well", list)));
+        // Before the lists that may be long, and so are cut.
+        if let Some(decided) = answer.decided().filter(|it| needs_reasons(it)) {
+            lines.push(self.why(decided));
+            lines.extend(certainty(decided, |agent| self.0.agent(agent)));
+        }
+        let named = ranked.supporting.iter().take(SUPPORTERS_MAX);
+        lines.extend(named.map(|list| line("supports", list)));
+        if ranked.supporting.len() > SUPPORTERS_MAX {
+            let more = grouped((ranked.supporting.len() - SUPPORTERS_MAX) as u64);
+            lines.push(format!("{more} more support it: see the history"));
+        }
+        lines.extend(ranked.overruled.iter().map(|list| line("overruled", list)));
+        lines.extend(periods(answer));
+        let excluded = answer.excluded().iter();
+        let excluded = excluded.filter(|one| one.reason != "not_valid").count();
+        if excluded > 0 {
+            let excluded = grouped(excluded as u64);
+            lines.push(format!(
+                "{excluded} more in the history, replaced or not counting"
+            ));
+        }
+        lines
+    }
+
+    /// What holds, in one line.
+    pub(super) fn brief(self, answer: &Answer) -> String {
+        let (subject, predicate) = answer.question();
+        let ranked = ranked(answer);
+        let held = ranked.held.iter().map(|list| {
+            let time = time(list);
+            let day = time.split_once('T').map_or("", |(day, _)| day);
+            let sure = Some(confidence(list)).filter(|it| *it != CONFIDENCE_DEFAULT.to_string());
+            let sure = sure
+                .map(|it| format!(", confidence {it}"))
+                .unwrap_or_default();
+            format!(
+                "{} ({}, {day}{sure})",
+                values(list, BYTES_MAX),
+                self.who(list)
+            )
+        });
+        let count = |lists: &[ClaimList<'_>], what| {
+            (!lists.is_empty()).then(|| format!("{} {what}", grouped(lists.len() as u64)))
+        };
+        let remarks = [
+            ranked.held.is_empty().then(|| "nothing holds".to_owned()),
+            count(&ranked.supporting, "more supporting"),
+            // Chance has picked the winner of a tie, so its rivals matter as much.
+            match answer.decided().is_some_and(is_tie) {
+                true => Some(format!(
+                    "a tie, against {}",
+                    self.mention(&ranked.overruled)
+                )),
+                false => count(&ranked.overruled, "overruled"),
+            },
+            answer.decision().map(|_| "decided by a curator".to_owned()),
+            periods(answer),
+        ];
+        let parts: Vec<_> = held.chain(remarks.into_iter().flatten()).collect();
+        format!("{subject} {predicate}: {}", parts.join("; "))
+    }
+
+    pub(super) fn why(self, decided: &Decided) -> String {
+        let why = format!("why: {}", decided.explanation);
+        match &decided.winner {
+            Some(winner) => self.0.in_sentence(&why, winner),
+            None => why,
+        }
+    }
+
+    /// Values, author, time and how sure the author is.
+    fn statement(self, list: &[&Claim], value_bytes_max: usize) -> String {
+        let sure = confidence(list);
+        let values = values(list, value_bytes_max);
+        format!(
+            "{values} ({}, {}, confidence {sure})",
+            self.who(list),
+            time(list)
+        )
+    }
+
+    /// The first few statements, each with its author.
+    pub(super) fn mention(self, lists: &[ClaimList<'_>]) -> String {
+        let named = lists.iter().take(MENTIONED_MAX);
+        let named = named.map(|it| format!("{} ({})", values(it, MENTION_BYTES_MAX), self.who(it)));
+        let more = lists.len().saturating_sub(MENTIONED_MAX);
+        let more = (more > 0).then(|| format!("and {} more", grouped(more as u64)));
+        named.chain(more).collect::<Vec<_>>().join(", ")
+    }
+
+    fn who(self, list: &[&Claim]) -> String {
+        list.first()
+            .map(|claim| self.0.of(claim))
+            .unwrap_or_default()
+    }
+}
+
+/// The statements of an answer. A default lens always picks a winner.
+pub(super) fn ranked(answer: &Answer) -> RankedStatements<'_> {
+    answer
+        .decided()
+        .map(RankedStatements::of)
+        .unwrap_or_default()
+}
+
+pub(super) fn is_tie(decided: &Decided) -> bool {
+    decided.support.tie == Some(true)
+}
+
+/// One value, or several as a list. Values are cut before any is left out.
+pub(super) fn values(list: &[&Claim], bytes_max: usize) -> String {
+    let share = (bytes_max / list.len().max(1)).max(MENTION_BYTES_MAX);
+    let value = |claim: &&Claim| {
+        let value = printable(&claim.object.value().to_string(), false).into_owned();
+        labelled(cut(value, share), Some(claim))
+    };
+    if let [only] = list {
+        return value(only);
+    }
+    let mut shown = Vec::new();
+    let mut bytes = 0;
+    for text in list.iter().map(value) {
+        if bytes > bytes_max {
+            shown.push(format!(
+                "… {} more",
+                grouped((list.len() - shown.len()) as u64)
+            ));
+            break;
+        }
+        bytes += text.len() + ", ".len();
+        shown.push(text);
+    }
+    format!("[{}]", shown.join(", "))
+}
+
+/// Whether there is more to say than that one author says so.
+fn needs_reasons(decided: &Decided) -> bool {
+    let is_calibrated = decided.support.confidence_kind.as_deref() == Some("probability");
+    let mut others = decided.beside.iter().chain(&decided.runners_up);
+    let has_rivals = |winner: &Claim| others.any(|other| other.authors != winner.authors);
+    decided.winner.as_ref().is_some_and(has_rivals)
+        || is_calibrated
+        || decided.support.decision.is_some()
+}
+
+/// For which other times there are claims, if there are any.
+fn periods(answer: &Answer) -> Option<String> {
+    let periods = other_periods(answer);
+    (!periods.is_empty()).then(|| format!("valid_at finds other periods: {}", listed(&periods)))
+}
+
+/// How sure the author of these claims is.
+fn confidence(list: &[&Claim]) -> String {
+    let confidences = list.iter().map(|claim| claim.confidence.get());
+    let least = confidences.clone().fold(1.0, f64::min);
+    let most = confidences.fold(0.0, f64::max);
+    match least < most {
+        true => format!("{least} to {most}"),
+        false => least.to_string(),
+    }
+}
+
+/// When the last of these claims was made.
+fn time(list: &[&Claim]) -> String {
+    let ms = list
+        .iter()
+        .map(|claim| said_at(claim))
+        .max()
+        .unwrap_or_default();
+    let time = jiff::Timestamp::from_second(i64::try_from(ms / 1000).unwrap_or_default());
+    time.map(|time| time.to_string()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::notes::{warnings, with_notes};
+    use crate::samples::completed;
+    use api_types::answer::QueryAnswer;
+    use expect_test::expect;
+    use serde_json::{Value, json};
+    use std::collections::BTreeMap;
+
+    const AGENTS: [&str; 3] = ["ann", "bob", "cyd"];
+
+    fn claim(agent: usize, value: &str, timestamp: u64) -> Value {
+        json!({
+            "object": {"type": "Text", "value": value},
+            "authors": [agent.to_string().repeat(64)],
+            "timestamp": timestamp,
+            "confidence": 0.5,
+        })
+    }
+
+    fn written(answers: &[&Value], write: impl Fn(AgentReply<'_>, &[Answer]) -> String) -> String {
+        let page = json!({"result": {"answers": answers}, "meta": {"cursor": "x"}});
+        let QueryAnswer { result, meta } = completed(page);
+        let name = |(agent, name): (usize, &str)| (agent.to_string().repeat(64), name.to_owned());
+        let local: BTreeMap<_, _> = AGENTS.into_iter().enumerate().map(name).collect();
+        let reply = AgentReply(AuthorNames {
+            local: &local,
+            published: &meta.agents,
+            sources: &meta.sources,
+        });
+        with_notes(write(reply, &result.answers), warnings(&meta))
+    }
+
+    fn held(answers: &[&Value]) -> String {
+        written(answers, |reply, answers| {
+            reply.held(&answers.iter().collect::<Vec<_>>())
+        })
+    }
+
+    #[test]
+    fn an_answer_has_whole_values_and_what_was_overruled() {
+        let long = "word ".repeat(100);
+        let one = json!({
+            "subject": "a://b",
+            "predicate": "is",
+            "winner": claim(0, &long, 1_000),
+            "runners_up": [claim(1, "7\n", 2_000)],
+            "explanation": "It is.",
+            "excluded": [{}],
+        });
+        expect![[r#"
+            a://b is
+            holds: "LONG" (ann, 1970-01-01T00:00:01Z, confidence 0.5)
+            why: It is.
+            overruled: "7\n" (bob, 1970-01-01T00:00:02Z, confidence 0.5)
+            1 more in the history, replaced or not counting
+            There is more: ask again with the cursor x"#]]
+        .assert_eq(&held(&[&one]).replace(&long, "LONG"));
+        let many = held(&[&one; 100]);
+        assert_eq!(many.matches("a://b is").count(), 100);
+        assert!(many.len() < BYTES_MAX + 300 && many.ends_with("the cursor x"));
+        let both = held(&[&one, &one]);
+        assert_eq!(both.lines().count(), 3);
+        assert!(both.contains("; 1 overruled\n"), "{both}");
+        assert!(held(&[]).starts_with("There are no claims on that.\n"));
+    }
+
+    #[test]
+    fn those_who_agree_are_not_overruled() {
+        let mut variant = claim(2, "sucre", 3_000);
+        variant["stance"] = json!("supporting");
+        let one = json!({
+            "subject": "a://b",
+            "predicate": "is",
+            "winner": claim(0, "Sucre", 1_000),
+            "runners_up": [claim(1, "Sucre", 2_000), variant],
+            "explanation": "It is.",
+            "confidence": 1,
+            "confidence_kind": "share",
+        });
+        expect![[r#"
+            a://b is
+            holds: "Sucre" (ann, 1970-01-01T00:00:01Z, confidence 0.5)
+            why: It is.
+            Confidence: a share of 100.0 % of the evidence.
+            supports: "Sucre" (bob, 1970-01-01T00:00:02Z, confidence 0.5)
+            supports: "sucre" (cyd, 1970-01-01T00:00:03Z, confidence 0.5)
+            There is more: ask again with the cursor x"#]]
+        .assert_eq(&held(&[&one]));
+        let both = held(&[&one, &one]);
+        assert!(both.contains("01); 2 more supporting\n"), "{both}");
+    }
+
+    #[test]
+    fn a_long_value_is_cut_and_its_author_and_rivals_stay() {
+        let one = json!({"winner": claim(0, &"x".repeat(20_000), 1_000),
+            "runners_up": [claim(1, "short", 2_000)], "explanation": "It is."});
+        let held = held(&[&one]);
+        assert!(held.len() <= BYTES_MAX);
+        assert!(held.contains("x[…] of 20,002 bytes (ann, "), "{held}");
+        assert!(held.contains("overruled: \"short\"") && held.contains("why: It is."));
+    }
+
+    #[test]
+    fn a_history_begins_with_the_latest() {
+        let early = json!({"explanation": "She changed her mind.", "claim": claim(0, "a", 1_000)});
+        let one = json!({"candidates": [claim(0, "b", 5_000)], "excluded": [early]});
+        expect![[r#"
+            "b" (ann, 1970-01-01T00:00:05Z, confidence 0.5): counts
+            "a" (ann, 1970-01-01T00:00:01Z, confidence 0.5): She changed her mind.
+            There is more: ask again with the cursor x"#]]
+        .assert_eq(&written(&[&one], |reply, it| reply.history(it).unwrap()));
+    }
+}

@@ -1,0 +1,135 @@
+//! The tool `contested`: the findings of the command of that name, in a line each.
+
+use super::answers::values;
+use super::arguments::ToolArguments;
+use super::call::{ToolCall, about};
+use super::notes::{INCOMPLETE, more, with_notes};
+use super::size::{MENTION_BYTES_MAX, page};
+use super::statements::by_author;
+use answers::contested::{ContestedCommand, ContestedCursor};
+use answers::{AliasTerms, ComparisonTerms};
+use api_types::answer::Contested;
+use serde::Deserialize;
+use stemedb_client::typed::understood;
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+use terminal::text::grouped;
+
+/// The most questions in one answer.
+const QUESTIONS_MAX: usize = 10;
+/// The most values of a question that are shown, and authors of a value.
+const SHOWN_MAX: usize = 4;
+
+/// What the command prints as JSON.
+#[derive(Deserialize)]
+struct ContestedFindings {
+    answers: Vec<Contested>,
+    contested: u64,
+    cursor: Option<String>,
+    #[serde(default)]
+    may_be_incomplete: bool,
+}
+
+pub(super) fn contested(
+    call: &ToolCall<'_>,
+    given: &ToolArguments,
+) -> Result<String, CommandFailure> {
+    let found = findings(call, given)?;
+    let lines = found.answers.iter().map(|answer| line(call, answer));
+    let text = match found.contested {
+        0 => "Nothing is contested.".to_owned(),
+        _ => page(lines.collect::<Result<_, _>>()?),
+    };
+    let notes = [
+        (found.cursor.as_ref())
+            .map(|_| format!("{} are contested in all.", grouped(found.contested))),
+        more(found.cursor.as_deref()),
+        found.may_be_incomplete.then(|| INCOMPLETE.to_owned()),
+    ];
+    Ok(with_notes(text, notes.into_iter().flatten()))
+}
+
+fn findings(
+    call: &ToolCall<'_>,
+    given: &ToolArguments,
+) -> Result<ContestedFindings, CommandFailure> {
+    let cursor = given
+        .text("cursor")
+        .map(|it| ContestedCursor::parse(&it))
+        .transpose();
+    let valid_at = given
+        .parameters()
+        .into_iter()
+        .find(|(name, _)| *name == "valid_at");
+    let command = ContestedCommand {
+        prefix: given.text("prefix"),
+        predicate: None,
+        kind: None,
+        comparison: ComparisonTerms::default(),
+        mine: false,
+        valid_at: valid_at.map(|(_, time)| time),
+        aliases: AliasTerms::default(),
+        limit: Some(QUESTIONS_MAX),
+        csv: false,
+        out: None,
+        raw: false,
+        cursor: cursor.map_err(|expected| CommandFailure::Usage(format!("cursor: {expected}")))?,
+    };
+    let mut out = Vec::new();
+    let mut console = CommandConsole {
+        out: &mut out,
+        is_json: true,
+        for_person: false,
+        color: false,
+        columns: u16::MAX,
+        progress: false,
+        now: call.now(),
+    };
+    command.run(&call.client, &call.memory.keys, &mut console)?;
+    Ok(understood(
+        serde_json::from_slice(&out).unwrap_or_default(),
+    )?)
+}
+
+/// The statements on one question, each with those who make it.
+fn line(call: &ToolCall<'_>, answer: &Contested) -> Result<String, CommandFailure> {
+    let Contested {
+        subject,
+        predicate,
+        conflict,
+        decision,
+        ..
+    } = answer;
+    let lists = by_author(conflict.values.iter().flat_map(|value| &value.claims));
+    let mut statements = Vec::<(String, Vec<_>)>::new();
+    for list in &lists {
+        let text = values(list, MENTION_BYTES_MAX);
+        if let Some((_, claims)) = statements.iter_mut().find(|(other, _)| *other == text) {
+            claims.extend(list.first());
+        } else if statements.len() <= SHOWN_MAX {
+            statements.push((text, Vec::from_iter(list.first())));
+        }
+    }
+    // The command tells no names: they come with an answer.
+    let mut terms = about(subject, Some(predicate));
+    terms.extend([("lens", "none".to_owned()), ("valid_at", "any".to_owned())]);
+    let meta = call.query(terms)?.meta;
+    let names = call.reply(&meta).0;
+    let shown = statements.iter().take(SHOWN_MAX).map(|(values, claims)| {
+        let mut who: Vec<_> = claims
+            .iter()
+            .take(SHOWN_MAX)
+            .map(|it| names.of(it))
+            .collect();
+        who.extend(
+            (claims.len() > SHOWN_MAX).then(|| format!("{} more", claims.len() - SHOWN_MAX)),
+        );
+        format!("{values} ({})", who.join(", "))
+    });
+    let others = (statements.len() > SHOWN_MAX).then(|| "others".to_owned());
+    let shown = shown.chain(others).collect::<Vec<_>>().join(" against ");
+    let since = decision
+        .as_ref()
+        .map_or("", |_| "; a curator's decision is challenged");
+    Ok(format!("{subject} {predicate}: {shown}{since}"))
+}

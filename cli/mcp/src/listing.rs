@@ -1,0 +1,127 @@
+//! The tools `subjects` and `words`: the names in use.
+
+use super::arguments::ToolArguments;
+use super::call::{ToolCall, with};
+use super::notes::{INCOMPLETE, INDEX_BEHIND, more, with_notes};
+use super::size::{BYTES_MAX, bounded, joined};
+use api_types::answer::Terms;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use stemedb_client::typed::understood;
+use terminal::failure::CommandFailure;
+
+const SUBJECTS_DEFAULT: usize = 50;
+/// How many questions, or properties, one request asks for.
+const PAGE: usize = 500;
+/// The most requests of one call.
+const PAGES_MAX: usize = 20;
+/// The most properties that are listed.
+const WORDS_MAX: usize = 200;
+/// Where agents publish their names. These subjects are ids, and listed only by their prefix.
+const AGENT_SCHEME: &str = "agent://";
+
+/// The subjects on which a claim counts. They come from the store: the text index also has those
+/// that were forgotten.
+pub(super) fn subjects(
+    call: &ToolCall<'_>,
+    given: &ToolArguments,
+) -> Result<String, CommandFailure> {
+    let limit = given.limit(SUBJECTS_DEFAULT)?;
+    let terms = given.parameters();
+    let has_prefix = given.text("prefix").is_some();
+    let read = |cursor: &Option<String>, limit: usize| {
+        let terms = with(&terms, "cursor", cursor.clone());
+        call.questions(with(&terms, "limit", Some(limit.to_string())))
+    };
+    let mut subjects = Vec::<String>::new();
+    let mut bytes = 0;
+    let mut cursor = given.text("cursor");
+    let mut may_be_incomplete = false;
+    for _ in 0..PAGES_MAX {
+        let page = read(&cursor, PAGE)?;
+        may_be_incomplete |= page.meta.may_be_incomplete;
+        let mut beyond = None;
+        for (place, answer) in page.result.answers.iter().enumerate() {
+            let (subject, _) = answer.question();
+            let is_hidden = !has_prefix && subject.starts_with(AGENT_SCHEME);
+            if is_hidden
+                || answer.candidates().is_empty()
+                || subjects.last().is_some_and(|it| it == subject)
+            {
+                continue;
+            }
+            bytes += subject.len() + 1;
+            if subjects.len() == limit || bytes > BYTES_MAX {
+                beyond = Some(place);
+                break;
+            }
+            subjects.push(subject.to_owned());
+        }
+        // A cursor is the end of a page, so a shorter page is asked for that ends with a subject.
+        cursor = match beyond {
+            None => page.meta.cursor,
+            Some(0) => cursor,
+            Some(place) => read(&cursor, place)?.meta.cursor,
+        };
+        if beyond.is_some() || cursor.is_none() {
+            break;
+        }
+    }
+    let notes = more(cursor.as_deref()).into_iter();
+    let notes = notes.chain(may_be_incomplete.then(|| INCOMPLETE.to_owned()));
+    Ok(with_notes(listed(&subjects), notes))
+}
+
+/// The properties, those with the most claims first.
+pub(super) fn words(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
+    let mut terms = with(&given.parameters(), "limit", Some(PAGE.to_string()));
+    let mut words = Vec::new();
+    let mut is_behind = false;
+    let mut may_be_incomplete = false;
+    for _ in 0..PAGES_MAX {
+        let page: Terms = understood(call.client.get_in_turn("/v1/terms", &terms)?.taken()?)?;
+        is_behind |= page.index_behind;
+        may_be_incomplete |= page.may_be_incomplete;
+        words.extend(page.terms);
+        if page.cursor.is_none() {
+            break;
+        }
+        terms = with(&terms, "after", page.cursor);
+    }
+    if let Some(standing) = standing_properties(call, given) {
+        words.retain(|word| standing.contains(&word.name));
+    }
+    words.sort_by_key(|word| Reverse(word.claims));
+    let lines = words.iter().take(WORDS_MAX);
+    let lines: Vec<_> = lines
+        .map(|it| format!("{} ({})", it.name, it.claims))
+        .collect();
+    let notes = [
+        (words.len() > WORDS_MAX, "There are more: give a prefix."),
+        (is_behind, INDEX_BEHIND),
+        (may_be_incomplete, INCOMPLETE),
+    ];
+    let notes = notes.into_iter().filter(|(applies, _)| *applies);
+    Ok(with_notes(
+        listed(&lines),
+        notes.map(|(_, note)| note.to_owned()),
+    ))
+}
+
+/// The properties on which a claim counts, if one page has all questions. The text index also has
+/// those that were forgotten.
+fn standing_properties(call: &ToolCall<'_>, given: &ToolArguments) -> Option<BTreeSet<String>> {
+    let terms = with(&given.parameters(), "limit", Some(PAGE.to_string()));
+    let page = call.questions(terms).ok()?;
+    let answers = page.result.answers.iter();
+    let standing = answers.filter(|answer| !answer.candidates().is_empty());
+    let properties = standing.map(|answer| answer.question().1.to_owned());
+    page.meta.cursor.is_none().then(|| properties.collect())
+}
+
+fn listed(lines: &[String]) -> String {
+    match lines {
+        [] => "There are none.".to_owned(),
+        lines => bounded(joined(lines)),
+    }
+}

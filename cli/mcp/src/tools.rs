@@ -1,0 +1,224 @@
+//! The tools of agents, as clients list them.
+//!
+//! Schemas keep to what all clients take: one `type` or an `anyOf`, and no other keywords than
+//! `items`, `description` and `required`.
+
+use super::arguments::{FieldKind, ToolArguments, ToolField};
+use super::call::ToolCall;
+use super::{ask, contested, forget, listing, remember, search};
+use rmcp::model::{JsonObject, Tool, ToolAnnotations};
+use serde_json::{Value, json};
+use terminal::failure::CommandFailure;
+
+/// A tool.
+pub(super) struct AgentTool {
+    pub(super) name: &'static str,
+    about: &'static str,
+    pub(super) fields: &'static [ToolField],
+    effect: ToolEffect,
+    pub(super) run: fn(&ToolCall<'_>, &ToolArguments) -> Result<String, CommandFailure>,
+}
+
+/// What a tool does to the memory.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ToolEffect {
+    Reads,
+    Adds,
+    Removes,
+}
+
+const SUBJECT: ToolField =
+    ToolField::text("subject", "What it is about, like project://apollo").required();
+const PROPERTY: ToolField = ToolField::text("property", "Which property, like deadline");
+const PREFIX: ToolField = ToolField::text("prefix", "Only subjects that begin so, like project://");
+const CURSOR: ToolField = ToolField::text("cursor", "Continues an answer that ended with one");
+const AS_OF: ToolField = ToolField::text(
+    "as_of",
+    "As it was known then: a day like 2026-12-22, or a time",
+);
+const VALID_AT: ToolField = ToolField::text(
+    "valid_at",
+    "The time that the values are about: a year like 2019, a month or a day",
+);
+
+pub(super) static TOOLS: [AgentTool; 8] = [
+    AgentTool {
+        name: "remember",
+        about: "Stores what you hold true, and tells whether it holds against what others say. It \
+                replaces what you said of this property before. For one more value (\"also \
+                allergic to …\"), set add.",
+        fields: &[
+            SUBJECT,
+            PROPERTY.required(),
+            ToolField::text(
+                "value",
+                "A text, a number, true or false; or a list of them, which keeps its order",
+            )
+            .of(FieldKind::Values)
+            .required(),
+            ToolField::text(
+                "add",
+                "True to append to your earlier values instead of replacing them",
+            )
+            .of(FieldKind::Boolean),
+            ToolField::text("confidence", "How sure you are, 0 to 1; 0.5 if not given")
+                .of(FieldKind::Number),
+        ],
+        effect: ToolEffect::Adds,
+        run: remember::remember,
+    },
+    AgentTool {
+        name: "ask",
+        about: "What is held true of a subject, who supports it, why it counts, how sure that is, \
+                and what it overruled. Without a property: all that is known.",
+        fields: &[SUBJECT, PROPERTY, AS_OF, VALID_AT, CURSOR],
+        effect: ToolEffect::Reads,
+        run: ask::ask,
+    },
+    AgentTool {
+        name: "search",
+        about: "Finds what is known by words, in any language. Use it if you do not know the \
+                subject.",
+        fields: &[
+            ToolField::text("words", "Some words, or a whole question").required(),
+            ToolField::text("limit", "The most answers, up to 100; 10 if not given")
+                .of(FieldKind::Integer),
+            VALID_AT,
+            CURSOR,
+        ],
+        effect: ToolEffect::Reads,
+        run: search::search,
+    },
+    AgentTool {
+        name: "contested",
+        about: "What agents and sources disagree on and no curator has decided, conflicts of \
+                substance first.",
+        fields: &[PREFIX, VALID_AT, CURSOR],
+        effect: ToolEffect::Reads,
+        run: contested::contested,
+    },
+    AgentTool {
+        name: "history",
+        about: "All that was ever said of a property, the latest first, and what became of it. \
+                as_of reaches the end of a long history.",
+        fields: &[SUBJECT, PROPERTY.required(), AS_OF],
+        effect: ToolEffect::Reads,
+        run: ask::history,
+    },
+    AgentTool {
+        name: "forget",
+        about: "Retracts what you said: one value of a list, a property, or a whole subject. The \
+                claims of others stay, and so does the history.",
+        fields: &[
+            SUBJECT,
+            ToolField::text(
+                "property",
+                "Which property; if not given, all properties of the subject",
+            ),
+            ToolField::text(
+                "value",
+                "Only this value, or these; the rest of a list stays",
+            )
+            .of(FieldKind::Values),
+            ToolField::text("reason", "Why, for those who read the history"),
+        ],
+        effect: ToolEffect::Removes,
+        run: forget::forget,
+    },
+    AgentTool {
+        name: "subjects",
+        about: "Lists the subjects of which something is known. Use one of these rather than a new \
+                name for the same.",
+        fields: &[
+            PREFIX,
+            ToolField::text("limit", "The most subjects, up to 100; 50 if not given")
+                .of(FieldKind::Integer),
+            CURSOR,
+        ],
+        effect: ToolEffect::Reads,
+        run: listing::subjects,
+    },
+    AgentTool {
+        name: "words",
+        about: "Lists the properties in use, with the number of claims that have them. Use one of \
+                these rather than a new word for the same.",
+        fields: &[PREFIX],
+        effect: ToolEffect::Reads,
+        run: listing::words,
+    },
+];
+
+impl AgentTool {
+    pub(super) fn described(&self) -> Tool {
+        let fields = self.fields.iter();
+        let properties = fields.clone().map(|it| (it.name.to_owned(), schema(it)));
+        let required: Vec<_> = fields
+            .filter(|it| it.is_required)
+            .map(|it| it.name)
+            .collect();
+        let schema = JsonObject::from_iter([
+            ("type".to_owned(), "object".into()),
+            ("properties".to_owned(), properties.collect()),
+            ("required".to_owned(), json!(required)),
+        ]);
+        let hints = ToolAnnotations::new()
+            .read_only(self.effect == ToolEffect::Reads)
+            .destructive(self.effect == ToolEffect::Removes)
+            .idempotent(true)
+            .open_world(false);
+        let mut tool = Tool::new(self.name, self.about, schema);
+        tool.annotations = Some(hints);
+        tool
+    }
+}
+
+fn schema(field: &ToolField) -> Value {
+    let of = |kind: &str| json!({"type": kind, "description": field.about});
+    match field.kind {
+        FieldKind::Text => of("string"),
+        FieldKind::Number => of("number"),
+        FieldKind::Integer => of("integer"),
+        FieldKind::Boolean => of("boolean"),
+        FieldKind::Values => {
+            let mut kinds =
+                Vec::from(["string", "number", "boolean"].map(|it| json!({"type": it})));
+            kinds.push(json!({"type": "array", "items": {"anyOf": kinds}}));
+            json!({"anyOf": kinds, "description": field.about})
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn assert_plain(schema: &Value) {
+        for (keyword, value) in schema.as_object().unwrap() {
+            match keyword.as_str() {
+                "type" | "description" => assert!(value.is_string(), "{schema}"),
+                "required" => assert!(value.is_array(), "{schema}"),
+                "items" => assert_plain(value),
+                "anyOf" => value.as_array().unwrap().iter().for_each(assert_plain),
+                "properties" => value.as_object().unwrap().values().for_each(assert_plain),
+                other => panic!("{other} in {schema}"),
+            }
+        }
+    }
+
+    #[test]
+    fn a_schema_has_no_list_as_a_type_and_no_rare_keyword() {
+        for tool in &TOOLS {
+            assert_plain(&json!(tool.described().input_schema));
+        }
+    }
+
+    #[test]
+    fn only_forget_is_marked_destructive() {
+        for tool in &TOOLS {
+            let hints = tool.described().annotations.unwrap();
+            let writes = ["remember", "forget"].contains(&tool.name);
+            assert_eq!(hints.destructive_hint, Some(tool.name == "forget"));
+            assert_eq!(hints.read_only_hint, Some(!writes));
+        }
+    }
+}

@@ -1,0 +1,531 @@
+//! Secret keys in files: one key a file, and a folder with one file per source.
+//!
+//! Files have mode 600 and folders 700; a file that others may read is refused. A key is never
+//! printed and never leaves its file but to sign.
+
+use super::sole_author;
+use ed25519_dalek::SigningKey;
+use host::text_input::{self, composed};
+use model::record::{Brief, Content, Source, SourceClass};
+use model::{AgentId, Timestamp, hex};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, DirBuilder};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use terminal::failure::CommandFailure;
+use terminal::file::OutputFile;
+use terminal::text::harmless;
+
+/// The file in the key folder that `assert` and `vote` sign with unless told otherwise.
+pub const OWN_KEY: &str = "default.key";
+/// The fewest digits of an agent's id that are taken for it.
+const DIGITS_MIN: usize = 4;
+/// How each key file begins.
+const HEADING: &str = "# A StemeDB secret key";
+
+/// A secret key and what it is called.
+#[derive(Clone, Debug)]
+pub struct NamedKey {
+    /// What it is called: the source it signs for.
+    pub name: String,
+    /// The key.
+    pub secret: SigningKey,
+    /// Since when there is a source of that name, on which the claims that it signs rest. So a
+    /// source that several people import has one voice. Older keys have none.
+    pub source_since: Option<Timestamp>,
+}
+
+impl NamedKey {
+    /// A new key, from the system's entropy.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if the system has none to give.
+    pub fn generate(name: &str) -> Result<Self, CommandFailure> {
+        let mut seed = [0; 32];
+        getrandom::fill(&mut seed)
+            .map_err(|error| CommandFailure::of("cannot get random numbers for a key", &error))?;
+        Ok(Self {
+            name: name.to_owned(),
+            secret: SigningKey::from_bytes(&seed),
+            source_since: None,
+        })
+    }
+
+    /// The agent that it signs as.
+    pub fn agent_id(&self) -> AgentId {
+        AgentId(self.secret.verifying_key().to_bytes())
+    }
+
+    /// The source that the claims of this key rest on; nothing where its name is no title. Claims
+    /// of an older key rest on none until it is given an address, so that they keep their ids.
+    pub fn source(&self, url: Option<&Brief>, source_class: SourceClass) -> Option<Source> {
+        Some(Source {
+            authors: sole_author(self.agent_id()).ok()?,
+            timestamp: self.source_since.or(url.map(|_| Timestamp::EPOCH))?,
+            title: Brief::new(self.name.as_str()).ok()?,
+            url: url.cloned().or_else(|| Brief::new("").ok())?,
+            content: Content::new("").ok()?,
+            source_class,
+        })
+    }
+
+    /// Reads a key file.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if the file cannot be read, is readable by others or holds no
+    /// key.
+    pub fn read(path: &Path) -> Result<Self, CommandFailure> {
+        let unreadable = |error: io::Error| {
+            CommandFailure::of(format!("cannot read the key {}", path.display()), &error)
+        };
+        let mode = fs::metadata(path).map_err(unreadable)?.permissions().mode();
+        if mode & 0o077 != 0 {
+            let path = path.display();
+            return Err(CommandFailure::Failed(format!(
+                "others may read the key {path}: run `chmod 600 {path}`"
+            )));
+        }
+        let text = text_input::read(path).map_err(unreadable)?;
+        parse(&text).ok_or_else(|| {
+            CommandFailure::Failed(format!(
+                "{} holds no secret key: 64 hex digits",
+                path.display()
+            ))
+        })
+    }
+
+    /// Writes a key file that did not exist, for the owner's eyes only, and syncs it.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Refused`] if there is such a file, [`CommandFailure::Failed`] if it cannot
+    /// be written.
+    pub fn write(&self, path: &Path) -> Result<(), CommandFailure> {
+        write_new(path, &self.print())
+    }
+
+    /// As its file has it, with the secret.
+    pub fn print(&self) -> String {
+        let mut secret = Vec::with_capacity(64);
+        hex::push(self.secret.as_bytes(), &mut secret);
+        let source = self.source_since.map_or_else(String::new, |since| {
+            format!("# its claims rest on a source since: {}\n", since.ms())
+        });
+        format!(
+            "{HEADING}: its holder can sign as this agent.\n# agent_id: {}\n# name: \
+             {}\n{source}{}\n",
+            self.agent_id(),
+            serde_json::Value::from(self.name.as_str()),
+            String::from_utf8_lossy(&secret),
+        )
+    }
+
+    /// The keys of several files behind each other, each with its text; nothing if one is none.
+    pub fn parse_all(text: &str) -> Option<Vec<(&str, Self)>> {
+        let starts = text.match_indices(HEADING).map(|(start, _)| start);
+        let starts: Vec<_> = starts.skip(1).chain([text.len()]).collect();
+        let mut begin = 0;
+        let parts = starts.into_iter().map(|end| {
+            let part = text.get(begin..end)?;
+            begin = end;
+            Some((part, parse(part)?))
+        });
+        parts.collect()
+    }
+}
+
+/// A key that lies in a folder.
+#[derive(Clone, Debug)]
+pub struct StoredKey {
+    /// Its file.
+    pub path: PathBuf,
+    /// The key.
+    pub key: NamedKey,
+}
+
+/// Writes a secret into a file that did not exist, for the owner's eyes only, and syncs it.
+///
+/// # Errors
+///
+/// As [`NamedKey::write`].
+pub fn write_new(path: &Path, text: &str) -> Result<(), CommandFailure> {
+    if path.exists() {
+        let path = path.display();
+        return Err(CommandFailure::Refused(format!(
+            "{path} exists; a key is never overwritten: name another file with --out"
+        )));
+    }
+    write_synced(path, text).map_err(|error| {
+        CommandFailure::of(format!("cannot write the key {}", path.display()), &error)
+    })
+}
+
+/// A crash leaves either nothing of that name or the whole key.
+pub fn write_synced(path: &Path, text: &str) -> io::Result<()> {
+    let folder = path
+        .parent()
+        .filter(|folder| !folder.as_os_str().is_empty())
+        .unwrap_or(Path::new("."));
+    create_folder(folder)?;
+    let mut file = OutputFile::create(path, 0o600)?;
+    file.write_all(text.as_bytes())?;
+    file.finish()
+}
+
+fn create_folder(folder: &Path) -> io::Result<()> {
+    if folder.is_dir() {
+        Ok(())
+    } else {
+        DirBuilder::new().recursive(true).mode(0o700).create(folder)
+    }
+}
+
+fn parse(text: &str) -> Option<NamedKey> {
+    let name = text
+        .lines()
+        .find_map(|line| serde_json::from_str(line.strip_prefix("# name: ")?).ok());
+    let since = text.lines().find_map(|line| {
+        let since = line.strip_prefix("# its claims rest on a source since: ")?;
+        Timestamp::from_ms(since.trim().parse().ok()?)
+    });
+    let mut secrets = text
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let secret = SigningKey::from_bytes(&hex::parse(secrets.next()?)?);
+    secrets.next().is_none().then(|| NamedKey {
+        name: name.unwrap_or_default(),
+        secret,
+        source_since: since,
+    })
+}
+
+/// A folder of keys, one per source.
+#[derive(Debug)]
+pub struct KeyFolder {
+    path: PathBuf,
+    known: BTreeMap<String, Arc<NamedKey>>,
+    /// The keys that were made here: their agents have said nothing before.
+    made: BTreeSet<AgentId>,
+    /// Every key by its name as people read it, once a name without a key of its own was asked for.
+    by_reading: Option<BTreeMap<String, Arc<NamedKey>>>,
+    /// Whether keys that do not exist are made up and forgotten instead of written.
+    ephemeral: bool,
+    /// When keys are made for sources, the time of these sources.
+    sources_since: Option<Timestamp>,
+}
+
+impl KeyFolder {
+    /// The folder at `path`, which need not exist; with `ephemeral` nothing is ever written to it.
+    pub fn new(path: &Path, ephemeral: bool) -> Self {
+        Self {
+            path: path.to_owned(),
+            known: BTreeMap::new(),
+            made: BTreeSet::new(),
+            by_reading: None,
+            ephemeral,
+            sources_since: None,
+        }
+    }
+
+    /// The same folder, for somebody who imports what sources say: a key that is made has one.
+    #[must_use]
+    pub fn of_sources(mut self, now: Timestamp) -> Self {
+        self.sources_since = Some(now);
+        self
+    }
+
+    /// Where keys are kept unless told otherwise: `$XDG_DATA_HOME/stemedb/keys`, else
+    /// `$HOME/.local/share/stemedb/keys`, else `keys` below the working folder.
+    pub fn default_path(variable: impl Fn(&str) -> Option<String>) -> PathBuf {
+        let set = |name| {
+            variable(name)
+                .filter(|value| !value.is_empty())
+                .map(PathBuf::from)
+        };
+        let data =
+            set("XDG_DATA_HOME").or_else(|| set("HOME").map(|home| home.join(".local/share")));
+        data.map_or_else(|| PathBuf::from("keys"), |data| data.join("stemedb/keys"))
+    }
+
+    /// The key of `source`, created on first use.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`NamedKey::read`] and [`NamedKey::write`].
+    pub fn key_of(&mut self, source: &str) -> Result<Arc<NamedKey>, CommandFailure> {
+        if let Some(key) = self.known.get(source) {
+            return Ok(Arc::clone(key));
+        }
+        let key = self.read_or_create(source)?;
+        self.known.insert(source.to_owned(), Arc::clone(&key));
+        Ok(key)
+    }
+
+    /// Whether the key of that agent was made here, so that it has said nothing before.
+    pub fn is_new(&self, agent: AgentId) -> bool {
+        self.made.contains(&agent)
+    }
+
+    /// The keys that were asked for, by their agents.
+    pub fn by_agent(&self) -> BTreeMap<AgentId, Arc<NamedKey>> {
+        let keys = self.known.values();
+        keys.map(|key| (key.agent_id(), Arc::clone(key))).collect()
+    }
+
+    /// Every key that lies in the folder, by the names of their files; unreadable files are left
+    /// out.
+    pub fn stored(&self) -> Vec<StoredKey> {
+        stored_in(&self.path)
+    }
+
+    /// Where a key lies that comes from another folder, where its file had that name.
+    pub fn place_of(&self, key: &NamedKey, file: Option<&str>) -> PathBuf {
+        let is_plain = |name: &&str| {
+            let letters = name.strip_suffix(".key").unwrap_or_default();
+            let is_safe = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+            !letters.is_empty() && !letters.starts_with('.') && letters.bytes().all(is_safe)
+        };
+        let name = file.filter(is_plain).map(str::to_owned);
+        self.path.join(name.unwrap_or_else(|| file_name(&key.name)))
+    }
+
+    /// Every key that lies in the folder, by its agent.
+    pub fn all_by_agent(&self) -> BTreeMap<AgentId, Arc<NamedKey>> {
+        let keys = keys_in(&self.path).into_iter();
+        keys.map(|key| (key.agent_id(), Arc::new(key))).collect()
+    }
+
+    /// A source is one whether its letters are composed or not; a key that lies under its name as
+    /// it stands is used first, then one whose name reads the same.
+    fn read_or_create(&mut self, source: &str) -> Result<Arc<NamedKey>, CommandFailure> {
+        let composed = composed(source);
+        let [as_it_stands, path] = [source, &composed].map(|name| self.path.join(file_name(name)));
+        if let Some(path) = [as_it_stands, path.clone()]
+            .iter()
+            .find(|path| path.exists())
+        {
+            return NamedKey::read(path).map(Arc::new);
+        }
+        let path_of_keys = &self.path;
+        let by_reading = self.by_reading.get_or_insert_with(|| {
+            let keys = keys_in(path_of_keys).into_iter().rev();
+            keys.map(|key| (as_read(&key.name), Arc::new(key)))
+                .collect()
+        });
+        if let Some(key) = by_reading.get(&as_read(&composed)) {
+            return Ok(Arc::clone(key));
+        }
+        let key = Arc::new(NamedKey {
+            source_since: self.sources_since,
+            ..NamedKey::generate(&composed)?
+        });
+        if !self.ephemeral {
+            key.write(&path)?;
+        }
+        by_reading.insert(as_read(&composed), Arc::clone(&key));
+        self.made.insert(key.agent_id());
+        Ok(key)
+    }
+
+    /// The names of the agents whose keys lie in the folder; nothing where they cannot be read.
+    pub fn names(&self) -> BTreeMap<String, String> {
+        let named = keys_in(&self.path).into_iter();
+        named
+            .map(|key| (key.agent_id().to_string(), key.name))
+            .collect()
+    }
+}
+
+/// The keys with names that lie in a folder, by the names of their files.
+fn keys_in(folder: &Path) -> Vec<NamedKey> {
+    let keys = stored_in(folder).into_iter().map(|stored| stored.key);
+    keys.filter(|key| !key.name.is_empty()).collect()
+}
+
+/// The keys that lie in a folder, by the names of their files; unreadable files are left out.
+fn stored_in(folder: &Path) -> Vec<StoredKey> {
+    let files = fs::read_dir(folder)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path());
+    let mut files: Vec<_> = files
+        .filter(|path| path.extension().is_some_and(|extension| extension == "key"))
+        .collect();
+    files.sort_unstable();
+    let stored = files.into_iter().filter_map(|path| {
+        let key = NamedKey::read(&path).ok()?;
+        Some(StoredKey { path, key })
+    });
+    stored.collect()
+}
+
+/// The name of a source as people read it: whatever its case and the blanks in it.
+pub fn as_read(name: &str) -> String {
+    let words: Vec<_> = name.split_whitespace().collect();
+    composed(&words.join(" ")).to_lowercase()
+}
+
+/// A name that is safe in every file system and different for different sources, whatever their
+/// letters.
+fn file_name(source: &str) -> String {
+    const READABLE_MAX: usize = 48;
+    let readable = source
+        .chars()
+        .take(READABLE_MAX)
+        .map(|character| match character {
+            'a'..='z' | '0'..='9' | '.' | '_' => character,
+            'A'..='Z' => character.to_ascii_lowercase(),
+            _ => '-',
+        });
+    let digest = blake3::hash(source.as_bytes()).to_hex();
+    format!(
+        "{}-{}.key",
+        readable.collect::<String>(),
+        digest.get(..16).unwrap_or_default()
+    )
+}
+
+/// The key of that name, or of the only agent whose id begins so.
+pub fn find<'a>(stored: &'a [StoredKey], wanted: &str) -> Result<&'a StoredKey, CommandFailure> {
+    let named = |key: &&StoredKey| as_read(&key.key.name) == as_read(wanted);
+    if let Some(key) = stored.iter().find(named) {
+        return Ok(key);
+    }
+    let begins = |key: &&StoredKey| key.key.agent_id().to_string().starts_with(wanted);
+    let mut by_id = stored
+        .iter()
+        .filter(|_| wanted.len() >= DIGITS_MIN)
+        .filter(begins);
+    match (by_id.next(), by_id.next()) {
+        (Some(key), None) => Ok(key),
+        (None, _) => Err(CommandFailure::Refused(format!(
+            "there is no key {}: `stemedb identity list` lists them",
+            harmless(wanted)
+        ))),
+        (Some(_), Some(_)) => Err(CommandFailure::Refused(format!(
+            "several ids begin with {wanted}: give more of it"
+        ))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_made_on_first_use_and_found_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("deep/keys");
+        let first = KeyFolder::new(&path, false)
+            .key_of("geonamescache 3.0.2")
+            .unwrap()
+            .agent_id();
+        let mut again = KeyFolder::new(&path, false);
+        assert_eq!(
+            again.key_of("geonamescache 3.0.2").unwrap().agent_id(),
+            first
+        );
+        for alike in ["Geonamescache 3.0.2", " geonamescache  3.0.2 "] {
+            assert_eq!(again.key_of(alike).unwrap().agent_id(), first, "{alike}");
+        }
+        assert!(!again.is_new(first));
+        let other = again.key_of("geonamescache 3.0.3").unwrap().agent_id();
+        assert!(other != first && again.is_new(other));
+        assert_eq!(
+            again.names().get(&first.to_string()).unwrap(),
+            "geonamescache 3.0.2"
+        );
+        let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
+        assert_eq!(
+            (
+                mode(&path),
+                mode(&path.join(file_name("geonamescache 3.0.2")))
+            ),
+            (0o700, 0o600)
+        );
+    }
+
+    #[test]
+    fn an_ephemeral_folder_writes_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("keys");
+        KeyFolder::new(&path, true).key_of("x").unwrap();
+        assert!(!path.exists());
+    }
+
+    #[test]
+    fn file_names_are_safe_and_distinct() {
+        for odd in [
+            "../../etc/passwd",
+            "a/b",
+            "",
+            ".",
+            "é\n\0",
+            &"x".repeat(5000),
+        ] {
+            let name = file_name(odd);
+            assert!(
+                name.len() < 100 && !name.contains('/') && !name.starts_with('.')
+                    || odd.starts_with('.'),
+                "{name}"
+            );
+            assert!(name.bytes().all(|byte| byte.is_ascii_graphic()), "{name}");
+        }
+        assert_ne!(file_name("A"), file_name("a"));
+        assert_ne!(file_name("a b"), file_name("a-b"));
+    }
+
+    #[test]
+    fn a_key_that_others_may_read_or_that_is_none_is_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("own.key");
+        NamedKey::generate("me \"\n").unwrap().write(&path).unwrap();
+        assert_eq!(NamedKey::read(&path).unwrap().name, "me \"\n");
+        assert!(matches!(
+            NamedKey::generate("me").unwrap().write(&path),
+            Err(CommandFailure::Refused(_))
+        ));
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
+        assert!(
+            NamedKey::read(&path)
+                .unwrap_err()
+                .to_string()
+                .contains("chmod 600")
+        );
+        for wrong in [
+            "",
+            "abc",
+            "# only a comment\n",
+            &format!("{0}\n{0}\n", "0".repeat(64)),
+        ] {
+            assert!(parse(wrong).is_none(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn keys_are_kept_where_the_user_keeps_data() {
+        let place = |pairs: &'static [(&str, &str)]| {
+            KeyFolder::default_path(|name| {
+                pairs
+                    .iter()
+                    .find(|(key, _)| *key == name)
+                    .map(|(_, v)| (*v).to_owned())
+            })
+        };
+        assert_eq!(
+            place(&[("XDG_DATA_HOME", "/x"), ("HOME", "/h")]),
+            PathBuf::from("/x/stemedb/keys")
+        );
+        assert_eq!(
+            place(&[("XDG_DATA_HOME", ""), ("HOME", "/h")]),
+            PathBuf::from("/h/.local/share/stemedb/keys")
+        );
+        assert_eq!(place(&[]), PathBuf::from("keys"));
+    }
+}

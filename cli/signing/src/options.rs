@@ -1,0 +1,290 @@
+//! What the commands that sign share: their options, sending a record, and reading values.
+
+use super::key_folder::{KeyFolder, NamedKey, OWN_KEY};
+use super::{not_ahead, refused, signed_line};
+use api_types::admin::AckScope;
+use api_types::answer::Receipt;
+use api_types::json::submit_path;
+use host::text_input::composed;
+use model::record::{Object, SourceClass, Subject, Text};
+use model::{InputRefusal, RecordBody, RecordId, RecordKind, Timestamp, canonical};
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+use stemedb_client::NodeClient;
+use stemedb_client::typed::understood;
+use terminal::console::{CommandConsole, TextTone};
+use terminal::failure::CommandFailure;
+use terminal::text::{harmless, parse_moment, words};
+
+/// The signing key and the time.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct SigningOptions {
+    /// The key file or identity to sign with [default: default.key in the key folder]
+    #[arg(long, value_name = "FILE", env = "STEMEDB_KEY", hide_env_values = true)]
+    pub key: Option<PathBuf>,
+    /// The time to sign [default: now]
+    #[arg(long, value_name = "TIME", value_parser = parse_moment)]
+    pub timestamp: Option<Timestamp>,
+}
+
+impl SigningOptions {
+    /// When it is claimed.
+    ///
+    /// # Errors
+    ///
+    /// [`InputRefusal`] if that is yet to come.
+    pub fn time(&self, now: Timestamp) -> Result<Timestamp, InputRefusal> {
+        self.timestamp.map_or(Ok(now), |time| not_ahead(time, now))
+    }
+
+    /// The key, and when it is claimed.
+    pub fn key_and_time(
+        &self,
+        keys: &Path,
+        now: Timestamp,
+    ) -> Result<(NamedKey, Timestamp), CommandFailure> {
+        let key = self.key(keys)?;
+        Ok((key, self.time(now).map_err(|why| refused(&why))?))
+    }
+
+    /// The key in the given file or, if there is no such file, the identity of that name.
+    pub fn key(&self, keys: &Path) -> Result<NamedKey, CommandFailure> {
+        let path = self.key.clone().unwrap_or_else(|| keys.join(OWN_KEY));
+        if path.exists() {
+            return NamedKey::read(&path);
+        }
+        if let Some(name) = self.key.as_deref().and_then(Path::to_str)
+            && let Ok(found) = super::key_folder::find(&KeyFolder::new(keys, true).stored(), name)
+        {
+            return NamedKey::read(&found.path);
+        }
+        let how = if self.key.is_some() {
+            format!(" --out {}", path.display())
+        } else {
+            String::new()
+        };
+        Err(CommandFailure::Failed(format!(
+            "there is no key {}: make one with `stemedb identity add{how}`",
+            path.display()
+        )))
+    }
+}
+
+/// The subject in whose home a record lies; nothing for one that every node has.
+///
+/// # Errors
+///
+/// [`CommandFailure::Refused`] if the node does not know the record.
+pub fn subject_of(client: &NodeClient, id: RecordId) -> Result<Option<String>, CommandFailure> {
+    let reply = client.get(&format!("/v1/records/{id}"), &[])?;
+    if reply.status == 404 {
+        return Err(CommandFailure::Refused(format!(
+            "no record with the id {id} is known (yet); `record add vote` takes the --subject \
+             of its claim"
+        )));
+    }
+    let record = reply.taken()?;
+    let of_all = record
+        .get("kind")
+        .is_some_and(|kind| kind == RecordKind::GoldStandard.as_str());
+    let subject = record.get("subject").filter(|_| !of_all);
+    Ok(subject.and_then(Value::as_str).map(str::to_owned))
+}
+
+/// Signs a record, sends it where its kind is taken, and tells what became of it.
+///
+/// # Errors
+///
+/// [`CommandFailure::Refused`] if it is refused, here or by the node.
+pub fn send(
+    client: &NodeClient,
+    kind: RecordKind,
+    body: RecordBody,
+    key: &NamedKey,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let (id, line) = signed_line(body, key).map_err(|refusal| refused(&refusal))?;
+    let answer = post_for_effect(client, kind, &line, false)?;
+    tell(id, &answer, console)
+}
+
+/// Tells what became of a record.
+pub fn tell(
+    id: RecordId,
+    answer: &Value,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    if console.is_json {
+        return Ok(console.json(answer)?);
+    }
+    let Receipt {
+        status,
+        copies,
+        ack,
+        effect,
+        target_known,
+        ..
+    } = understood(answer.clone())?;
+    let copies = match (copies, ack) {
+        (1, _) => "1 copy".to_owned(),
+        (_, Some(AckScope::Local | AckScope::Nodes)) => format!("{copies} copies in one zone"),
+        (_, Some(AckScope::Zones) | None) => format!("{copies} copies"),
+    };
+    let summary = console.paint(TextTone::Dim, &format!("{status}, durable in {copies}"));
+    console.line(format_args!("{id}  {summary}"))?;
+    if let Some(effect) = effect {
+        let tone = match effect.counts {
+            true => TextTone::Dim,
+            false => TextTone::Warning,
+        };
+        console.line(console.paint(tone, &harmless(&effect.explanation)))?;
+    } else if target_known == Some(false) {
+        let note = console.paint(
+            TextTone::Warning,
+            "its target is not known here yet; the vote is kept",
+        );
+        console.line(note)?;
+    }
+    Ok(())
+}
+
+/// Sends a record and asks what came of it, which a node of an earlier release does not say.
+///
+/// # Errors
+///
+/// [`CommandFailure`] if the node refuses or does not answer.
+pub fn post_for_effect(
+    client: &NodeClient,
+    kind: RecordKind,
+    line: &[u8],
+    is_signed: bool,
+) -> Result<Value, CommandFailure> {
+    let post = |parameters: &[(&str, String)]| {
+        client.post(submit_path(kind), parameters, "application/json", line)
+    };
+    let effect = ("effect", "true".to_owned());
+    let signed = ("signed", "true".to_owned());
+    let reply = if is_signed {
+        post(&[effect, signed])?
+    } else {
+        post(&[effect])?
+    };
+    if reply.refuses("effect") {
+        return Ok(post(&[])?.taken()?);
+    }
+    Ok(reply.taken()?)
+}
+
+/// What a value is, by its look or by the type it is said to have.
+///
+/// # Errors
+///
+/// [`InputRefusal`] if it is not of that type.
+pub fn object(value: &str, object_type: Option<&str>) -> Result<Object, InputRefusal> {
+    let in_value = |refusal: InputRefusal| InputRefusal {
+        field: "object.value".into(),
+        ..refusal
+    };
+    let number = |text| {
+        canonical::number_literal(text)
+            .map_err(in_value)
+            .map(Object::Number)
+    };
+    let boolean = match value {
+        "true" => Some(true),
+        "false" => Some(false),
+        _ => None,
+    };
+    match object_type.map(str::to_ascii_lowercase).as_deref() {
+        Some("text") => Text::new(composed(value)).map(Object::Text),
+        Some("number") => number(value),
+        Some("reference") => Subject::new(composed(value))
+            .map_err(in_value)
+            .map(Object::Reference),
+        Some(_) => boolean.map(Object::Boolean).ok_or_else(|| {
+            InputRefusal::new(
+                model::RefusalCode::WrongType,
+                "object.value",
+                "true or false",
+            )
+        }),
+        None if boolean.is_some() => Ok(Object::Boolean(value == "true")),
+        None if prints_as_typed(value) => number(value),
+        None => Text::new(composed(value)).map(Object::Text),
+    }
+}
+
+/// Whether a text is a number that prints like this: a version `1.10` is none.
+fn prints_as_typed(value: &str) -> bool {
+    let is_json = serde_json::from_str::<serde_json::Number>(value).is_ok();
+    let mut printed = Vec::new();
+    if let Some(number) = is_json
+        .then(|| canonical::number_literal(value).ok())
+        .flatten()
+    {
+        canonical::write_number(number.get(), &mut printed);
+    }
+    printed == value.as_bytes()
+}
+
+/// A tier given on the command line.
+///
+/// # Errors
+///
+/// A phrase that says what would be accepted.
+pub fn source_class(word: &str) -> Result<SourceClass, String> {
+    SourceClass::from_word(word)
+        .ok_or_else(|| format!("expected {}", words(SourceClass::ALL, SourceClass::as_str)))
+}
+
+/// An id given on the command line.
+///
+/// # Errors
+///
+/// A phrase that says what would be accepted.
+pub fn record_id(text: &str) -> Result<RecordId, String> {
+    RecordId::from_hex(text).ok_or_else(|| "expected 64 lower-case hex digits".to_owned())
+}
+
+#[test]
+fn a_key_is_a_file_or_the_name_of_an_identity() {
+    let folder = tempfile::tempdir().unwrap();
+    let alice = KeyFolder::new(folder.path(), false)
+        .key_of("Alice")
+        .unwrap();
+    let agent = |name: &str| {
+        let signing = SigningOptions {
+            key: Some(name.into()),
+            timestamp: None,
+        };
+        signing.key(folder.path()).map(|key| key.agent_id())
+    };
+    assert_eq!(agent("alice").unwrap(), alice.agent_id());
+    assert!(
+        agent("bob")
+            .unwrap_err()
+            .to_string()
+            .contains("there is no key bob")
+    );
+}
+
+#[test]
+fn a_value_is_of_the_type_it_looks_like_or_is_said_to_be() {
+    let parsed = |value, object_type| format!("{:?}", object(value, object_type));
+    for (value, object_type, expected) in [
+        ("La Paz", None, "Ok(Text(\"La Paz\"))"),
+        ("263", None, "Ok(Number(FiniteNumber(263.0)))"),
+        ("263", Some("Text"), "Ok(Text(\"263\"))"),
+        ("0263", None, "Ok(Text(\"0263\"))"),
+        ("1.1", None, "Ok(Number(FiniteNumber(1.1)))"),
+        ("1.10", None, "Ok(Text(\"1.10\"))"),
+        ("1e3", None, "Ok(Text(\"1e3\"))"),
+        ("9007199254740993", None, "Ok(Text(\"9007199254740993\"))"),
+        ("true", None, "Ok(Boolean(true))"),
+        ("geo://x", Some("reference"), "Ok(Reference(\"geo://x\"))"),
+    ] {
+        assert_eq!(parsed(value, object_type), expected);
+    }
+    assert!(parsed("9007199254740993", Some("number")).contains("OutOfRange"));
+    assert!(parsed("yes", Some("boolean")).contains("true or false"));
+}

@@ -1,0 +1,79 @@
+//! The files of the console and the dashboard. They are part of the program and of no library, so
+//! that a change to one compiles only this crate.
+
+use api::{StaticFile, WebPages};
+
+/// A page at `$path`, the script with which it logs in, and the other files of `api/FOLDER`.
+macro_rules! files {
+    ($path:literal => $folder:literal / $page:literal: $($name:literal,)*) => {
+        &[
+            StaticFile {
+                path: $path,
+                content: include_str!(concat!("../../api/", $folder, "/", $page)),
+            },
+            StaticFile {
+                path: concat!("/", $folder, "/login.js"),
+                content: include_str!("../../api/console/login.js"),
+            },
+            $(StaticFile {
+                path: concat!("/", $folder, "/", $name),
+                content: include_str!(concat!("../../api/", $folder, "/", $name)),
+            }),*
+        ]
+    };
+}
+
+pub(crate) const PAGES: WebPages = WebPages {
+    console: files! {
+        "/console" => "console" / "page.html":
+        "page.css",
+        "page.js",
+    },
+    // `stemedb.js` is a link to the JavaScript client.
+    dashboard: files! {
+        "/" => "dashboard" / "index.html":
+        "address.js",
+        "dom.js",
+        "format.js",
+        "icon.svg",
+        "main.js",
+        "router.js",
+        "session.js",
+        "stemedb.js",
+        "visit.js",
+        "parts/account.js",
+        "parts/behind.js",
+        "parts/blocks.js",
+        "parts/dialog.js",
+        "parts/icons.js",
+        "parts/loading.js",
+        "parts/periods.js",
+        "parts/subjects.js",
+        "parts/values.js",
+        "signing/forms.js",
+        "signing/key.js",
+        "signing/records.js",
+        "style/base.css",
+        "style/parts.css",
+        "style/views.css",
+        "views/changes.js",
+        "views/claim.js",
+        "views/cluster.js",
+        "views/contested.js",
+        "views/entrance.js",
+        "views/facets.js",
+        "views/feed.js",
+        "views/find.js",
+        "views/gauges.js",
+        "views/health.js",
+        "views/lenses.js",
+        "views/overview.js",
+        "views/question.js",
+        "views/queue.js",
+        "views/registers.js",
+        "views/source.js",
+        "views/sources.js",
+        "views/subject.js",
+        "views/timeline.js",
+    },
+};

@@ -1,7 +1,0 @@
-//! `stemedb record`: adds, exports, verifies and erases records.
-
-pub(crate) mod add;
-pub(crate) mod erase;
-pub(crate) mod export;
-pub(crate) mod verify;
-pub(crate) mod vote;

@@ -1,0 +1,180 @@
+//! How a command reaches a node: the flags, the access key that they name, and the advice for what
+//! goes wrong.
+
+use crate::console::tell;
+use crate::failure::CommandFailure;
+use clap::Args;
+use std::path::{Path, PathBuf};
+use std::sync::Once;
+use stemedb_client::{AccessKey, AnswerMark, CertificateFault, ClientError, NodeClient};
+
+/// The variable with the key itself.
+pub const VARIABLE: &str = "STEMEDB_ACCESS_KEY";
+/// How operators get in who have no key any more.
+pub const MACHINE_HINT: &str = "An operator on a node's machine needs no key: set \
+                                       STEMEDB_DATA_DIR to the node's data folder, and unset \
+                                       STEMEDB_ACCESS_KEY and STEMEDB_ACCESS_KEY_FILE";
+/// The longest file with a key that is read, in bytes.
+const FILE_BYTES_MAX: u64 = 4096;
+/// The warning for an answer that is marked `may_be_incomplete`.
+pub const INCOMPLETE: &str =
+    "This may be incomplete: a node has lost records that may belong here; see `stemedb status`.";
+
+/// Which node to talk to.
+#[derive(Clone, Debug, Args)]
+pub struct NodeArguments {
+    /// The node
+    // Its id is its own: `source` has a --url that is the source's.
+    #[arg(
+        id = "node_url",
+        long = "url",
+        alias = "node",
+        global = true,
+        value_name = "URL"
+    )]
+    #[arg(
+        env = "STEMEDB_URL",
+        hide_env_values = true,
+        default_value = "http://127.0.0.1:18180"
+    )]
+    pub url: String,
+    /// Admin listener
+    #[arg(
+        long,
+        global = true,
+        value_name = "URL",
+        env = "STEMEDB_ADMIN_URL",
+        hide_env_values = true
+    )]
+    #[arg(default_value = "http://127.0.0.1:18181")]
+    pub admin_url: String,
+    /// CA certificates (PEM) to trust, not the system's
+    #[arg(
+        long,
+        global = true,
+        value_name = "FILE",
+        env = "STEMEDB_CA",
+        hide_env_values = true
+    )]
+    pub ca: Option<PathBuf>,
+    /// Access key file, else $STEMEDB_ACCESS_KEY
+    #[arg(
+        long = "access-key",
+        global = true,
+        value_name = "FILE",
+        env = "STEMEDB_ACCESS_KEY_FILE",
+        hide_env_values = true
+    )]
+    pub access_key_file: Option<PathBuf>,
+}
+
+impl NodeArguments {
+    /// A client of the listener at `url`, without a key. It warns of marked answers.
+    pub fn client(&self, url: &str) -> Result<NodeClient, CommandFailure> {
+        Ok(NodeClient::trusting(url, self.ca.as_deref())?.on_mark(warn_once))
+    }
+
+    /// The key in the named file or in the environment, if there is one.
+    pub fn named_key(&self) -> Result<Option<AccessKey>, CommandFailure> {
+        let given = match &self.access_key_file {
+            Some(file) => Some(read(file)?),
+            None => std::env::var(VARIABLE).ok().filter(|text| !text.is_empty()),
+        };
+        Ok(given.map(|text| text.parse()).transpose()?)
+    }
+}
+
+impl From<ClientError> for CommandFailure {
+    fn from(error: ClientError) -> Self {
+        let message = host::chain(&error);
+        match &error {
+            ClientError::UnknownScheme { .. } => Self::Usage(message),
+            ClientError::MalformedKey => {
+                Self::Usage(format!("{message}: `stemedb key add` makes one"))
+            }
+            ClientError::AuthorityFile { file, source } => {
+                Self::Usage(format!("--ca {}: {source}", file.display()))
+            }
+            ClientError::NoSystemAuthorities(source) => {
+                Self::of(format!("{error}: name a file of them with --ca"), &**source)
+            }
+            ClientError::NoListener { .. } => Self::Failed(format!(
+                "{message}: is a node running? Start one with `stemedb serve`, or name another \
+                 with --url"
+            )),
+            ClientError::UnknownHost { .. } => {
+                Self::Failed(format!("{error}; name another with --url"))
+            }
+            ClientError::Untrusted { fault, .. } => {
+                Self::Failed(format!("{message}. {}", remedy(*fault)))
+            }
+            ClientError::Problem { status: 401, .. } => Self::Refused(format!(
+                "{message}. Name a key with --access-key, or in {VARIABLE}. {MACHINE_HINT}"
+            )),
+            ClientError::Problem { .. } if error.is_refusal() => Self::Refused(message),
+            ClientError::NotUnderstood(source) => Self::Failed(format!(
+                "{error} ({source}): is it of another release? Try --json"
+            )),
+            ClientError::Problem { .. }
+            | ClientError::MalformedUrl { .. }
+            | ClientError::Setup(_)
+            | ClientError::NoAnswer { .. }
+            | ClientError::NotJson(_)
+            | ClientError::FeedBroken { .. }
+            | ClientError::FeedEnded => Self::Failed(message),
+        }
+    }
+}
+
+fn remedy(fault: CertificateFault) -> &'static str {
+    match fault {
+        CertificateFault::OtherName => {
+            "Use a name that its certificate has; at 127.0.0.1 it is enough that --ca names its \
+             authority"
+        }
+        CertificateFault::Expired => "Renew its certificate",
+        CertificateFault::OfAnAuthority => {
+            "It shows the certificate of an authority as its own: make one with `openssl req -x509 \
+             -addext basicConstraints=critical,CA:FALSE`"
+        }
+        CertificateFault::Unverified => "Does --ca name the authority that signed its certificate?",
+    }
+}
+
+fn warn_once(mark: AnswerMark) {
+    static LOSS: Once = Once::new();
+    static CUT_OFF: Once = Once::new();
+    match mark {
+        AnswerMark::MayBeIncomplete => LOSS.call_once(|| tell(INCOMPLETE)),
+        AnswerMark::Stale => CUT_OFF.call_once(|| {
+            tell("Answers may be stale: this node's zone is cut off from the others.");
+        }),
+    }
+}
+
+fn read(file: &Path) -> Result<String, CommandFailure> {
+    use std::io::Read as _;
+    let mut text = String::new();
+    let opened = std::fs::File::open(file);
+    opened
+        .and_then(|file| file.take(FILE_BYTES_MAX).read_to_string(&mut text))
+        .map_err(|error| {
+            CommandFailure::Usage(format!(
+                "cannot read the access key in {}: {error}. {MACHINE_HINT}",
+                file.display()
+            ))
+        })?;
+    Ok(text)
+}
+
+#[test]
+fn a_node_that_is_not_there_is_reported_with_the_next_step() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/", listener.local_addr().unwrap());
+    drop(listener);
+    let error = NodeClient::new(&url).unwrap().get("/v1/health", &[]);
+    let failure = CommandFailure::from(error.unwrap_err());
+    assert!(failure.to_string().contains("stemedb serve"), "{failure}");
+    let failure = NodeClient::new("ftp://x").unwrap_err().into();
+    assert!(matches!(failure, CommandFailure::Usage(_)));
+}

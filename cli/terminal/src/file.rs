@@ -1,0 +1,147 @@
+//! A file that a command writes: it gets its name only once it is complete.
+//!
+//! Only a regular file is ever replaced, and the new one keeps the owner of the old. A device or a
+//! pipe is written to, and a link keeps its target.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
+use std::path::{Path, PathBuf};
+
+/// An open output.
+#[derive(Debug)]
+pub struct OutputFile {
+    file: File,
+    /// Its name until it is whole, and after; nothing for what is no file.
+    names: Option<(PathBuf, PathBuf)>,
+}
+
+impl OutputFile {
+    /// Opens what will be at `path`. A file that is new there has the rights `mode`, as far as the
+    /// process grants them.
+    ///
+    /// # Errors
+    ///
+    /// Those of the disk.
+    pub fn create(path: &Path, mode: u32) -> io::Result<Self> {
+        let replaced = match fs::metadata(path) {
+            Ok(it) if it.is_file() => Some(it),
+            Ok(_) => {
+                return Ok(Self {
+                    file: OpenOptions::new().write(true).open(path)?,
+                    names: None,
+                });
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            Err(error) => return Err(error),
+        };
+        let path = led_to(path);
+        let mut half = path.clone().into_os_string();
+        half.push(".part");
+        let half = PathBuf::from(half);
+        let mode = replaced.as_ref().map_or(mode, |it| it.mode() & 0o777);
+        let file = OpenOptions::new()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(mode)
+            .open(&half)?;
+        if let Some(replaced) = replaced {
+            // Only root may give a file away; for all others it is theirs, as the old one was.
+            fchown(&file, Some(replaced.uid()), Some(replaced.gid())).ok();
+            file.set_permissions(fs::Permissions::from_mode(mode))?;
+        }
+        Ok(Self {
+            file,
+            names: Some((half, path)),
+        })
+    }
+
+    /// Has the file be durable under its name.
+    ///
+    /// # Errors
+    ///
+    /// Those of the disk.
+    pub fn finish(mut self) -> io::Result<()> {
+        let Some((half, path)) = self.names.take() else {
+            return Ok(());
+        };
+        self.file.sync_all()?;
+        fs::rename(&half, &path)?;
+        let folder = path
+            .parent()
+            .filter(|folder| !folder.as_os_str().is_empty())
+            .unwrap_or(Path::new("."));
+        File::open(folder)?.sync_all()
+    }
+}
+
+/// Removes an unfinished file, which is of no use.
+impl Drop for OutputFile {
+    fn drop(&mut self) {
+        if let Some((half, _)) = &self.names {
+            fs::remove_file(half).ok();
+        }
+    }
+}
+
+impl Write for OutputFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.file.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+/// What links lead to in the end, whether it is there or not. Links in a circle were refused
+/// before.
+fn led_to(path: &Path) -> PathBuf {
+    let mut path = path.to_owned();
+    while let Ok(target) = fs::read_link(&path) {
+        path = path
+            .parent()
+            .map_or_else(|| target.clone(), |folder| folder.join(&target));
+    }
+    path
+}
+
+#[test]
+fn a_file_is_replaced_and_nothing_else() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = |name: &str| folder.path().join(name);
+    let write = |path: &Path| {
+        let mut file = OutputFile::create(path, 0o644).unwrap();
+        file.write_all(b"new").unwrap();
+        file.finish().unwrap();
+    };
+    fs::create_dir(at("other")).unwrap();
+    for (link, target) in [
+        ("link", "other/link"),
+        ("other/link", "real"),
+        ("early", "other/to come"),
+    ] {
+        std::os::unix::fs::symlink(target, at(link)).unwrap();
+    }
+    fs::write(at("other/real"), "old").unwrap();
+    fs::set_permissions(at("other/real"), fs::Permissions::from_mode(0o600)).unwrap();
+    write(&at("link"));
+    write(&at("early"));
+    for (link, target) in [("link", "other/real"), ("early", "other/to come")] {
+        assert!(
+            fs::symlink_metadata(at(link)).unwrap().is_symlink(),
+            "{link}"
+        );
+        assert_eq!(fs::read(at(target)).unwrap(), b"new", "{link}");
+    }
+    assert_eq!(
+        fs::metadata(at("other/real")).unwrap().mode() & 0o777,
+        0o600
+    );
+    drop(OutputFile::create(&at("given up"), 0o644).unwrap());
+    assert!(!at("given up.part").exists());
+    write(Path::new("/dev/null"));
+    assert!(!fs::metadata("/dev/null").unwrap().is_file());
+    assert!(OutputFile::create(&at("other"), 0o644).is_err());
+}

@@ -1,0 +1,19 @@
+//! What all commands share: the flags for a node and for times, output for people and for programs,
+//! and failures with their exit codes.
+
+#![expect(
+    clippy::missing_errors_doc,
+    reason = "callers only print an error, which names the next step"
+)]
+
+pub mod connection;
+pub mod console;
+pub mod escaping;
+pub mod failure;
+pub mod file;
+mod parquet_rows;
+pub mod row_writer;
+pub mod sorter;
+pub mod text;
+pub mod time_flags;
+pub mod watch;

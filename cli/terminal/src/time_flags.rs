@@ -1,0 +1,137 @@
+//! Durations and times in flags: every command accepts the same forms.
+//!
+//! A duration is a whole number and a unit. A time is RFC 3339, a day, milliseconds since 1970, or
+//! a stamp such as the `as_of` of an answer.
+
+use crate::text::moment;
+use host::units::{MILLI_UNITS, read_scaled};
+use model::{Stamp, Timestamp};
+use std::convert::Infallible;
+use std::ops::RangeInclusive;
+
+const EXPECTED: &str = "a whole number with a unit (ms, s, m, h, d, w, y), such as 30s or 90d";
+/// The units that settings lack, in hours.
+const LONG_UNITS: [(char, u64); 3] = [('d', 24), ('w', 7 * 24), ('y', 365 * 24)];
+/// A smaller number before a dot is more likely a mistyped day than a stamp.
+const STAMP_MS_MIN: u64 = 1_000_000_000_000;
+
+/// A duration in milliseconds.
+pub fn duration_ms(text: &str) -> Result<u64, String> {
+    let of_settings = |text: &str| read_scaled(text, MILLI_UNITS);
+    let text = text.strip_prefix('+').unwrap_or(text);
+    let long = LONG_UNITS.into_iter().find_map(|(unit, hours)| {
+        of_settings(&format!("{}h", text.strip_suffix(unit)?))?.checked_mul(hours)
+    });
+    long.or_else(|| of_settings(text))
+        .filter(|_| text.ends_with(char::is_alphabetic))
+        .ok_or_else(|| format!("expected {EXPECTED}"))
+}
+
+/// A duration in milliseconds, for a flag that also takes a bare number of them.
+pub fn milliseconds(text: &str) -> Result<u64, String> {
+    text.parse().or_else(|_no_number| duration_ms(text))
+}
+
+/// The parser of a flag that takes whole seconds in `range`, as a duration or a bare number.
+pub fn seconds(
+    range: RangeInclusive<u32>,
+) -> impl Fn(&str) -> Result<u32, String> + Clone + Send + Sync {
+    move |text| {
+        let seconds = match text.parse::<u64>() {
+            Ok(seconds) => Some(seconds),
+            Err(_no_number) => Some(duration_ms(text)?)
+                .filter(|ms| ms.is_multiple_of(1000))
+                .map(|ms| ms / 1000),
+        };
+        seconds
+            .and_then(|seconds| u32::try_from(seconds).ok())
+            .filter(|seconds| range.contains(seconds))
+            .ok_or_else(|| {
+                format!(
+                    "expected {} to {} whole seconds",
+                    range.start(),
+                    range.end()
+                )
+            })
+    }
+}
+
+/// The millisecond of a stamp.
+pub(crate) fn stamp_time(text: &str) -> Option<Timestamp> {
+    let ms = text.parse::<Stamp>().ok()?.ms();
+    Timestamp::meant_by(ms).ok().filter(|_| ms >= STAMP_MS_MIN)
+}
+
+/// A time for a parameter that takes no bare milliseconds, such as `as_of`. All other text goes to
+/// the node as it was typed, and the node reports any mistake.
+pub fn for_stamp_parameter(text: &str) -> Result<String, Infallible> {
+    let time = text.parse::<u64>().ok().and_then(|_| moment(text).ok());
+    let stamp = time.map(|time| Stamp::end_of_ms(time.ms()).to_string());
+    Ok(stamp.unwrap_or_else(|| text.to_owned()))
+}
+
+/// A time for a parameter that takes no stamp, such as `valid_at`. A period becomes milliseconds:
+/// older nodes would take the year 2019 for a number of them.
+pub fn for_time_parameter(text: &str) -> Result<String, Infallible> {
+    let is_plain = |ms: &u64| moment(text).is_ok_and(|time| time.ms() == *ms);
+    let named = intake::valid_at_ms(text).filter(|ms| !is_plain(ms));
+    let ms = named.or_else(|| stamp_time(text).map(Timestamp::ms));
+    Ok(ms.map_or_else(|| text.to_owned(), |ms| ms.to_string()))
+}
+
+/// A half-life as nodes take it: a duration in seconds, or a word.
+pub fn for_half_life(text: &str) -> Result<String, Infallible> {
+    let ms = duration_ms(text).ok().filter(|ms| ms.is_multiple_of(1000));
+    Ok(ms.map_or_else(|| text.to_owned(), |ms| format!("{}s", ms / 1000)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_duration_has_a_unit() {
+        const DAY: u64 = 86_400_000;
+        for (text, ms) in [
+            ("250ms", 250),
+            ("10s", 10_000),
+            ("5m", 300_000),
+            ("12h", DAY / 2),
+            ("90d", 90 * DAY),
+            ("2w", 14 * DAY),
+            ("1y", 365 * DAY),
+        ] {
+            assert_eq!(duration_ms(text), Ok(ms), "{text}");
+        }
+        for wrong in ["", "d", "90", "1hd", "-1d", "é", "99999999999999999999d"] {
+            assert!(duration_ms(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_flag_that_took_a_bare_number_keeps_its_unit() {
+        let read = seconds(1..=600);
+        assert_eq!((read("5"), read("2m")), (Ok(5), Ok(120)));
+        assert!(
+            ["0", "11m", "1500ms"]
+                .iter()
+                .all(|text| read(text).is_err())
+        );
+        assert_eq!((milliseconds("50"), milliseconds("1s")), (Ok(50), Ok(1000)));
+    }
+
+    #[test]
+    fn every_time_may_be_milliseconds_or_a_stamp() {
+        let (ms, stamp) = ("1785000000000", "1785000000000.7");
+        let end = Stamp::end_of_ms(1_785_000_000_000).to_string();
+        assert_eq!(for_stamp_parameter(ms), Ok(end));
+        assert_eq!(for_time_parameter(stamp).unwrap(), ms);
+        assert_eq!(for_time_parameter("2019").unwrap(), "1546300800000");
+        let parse = crate::text::parse_moment;
+        assert_eq!(parse(stamp), parse(ms));
+        for text in ["any", "2026-07-25", "25.7", "1785000000"] {
+            assert_eq!(for_stamp_parameter(text).unwrap(), text);
+            assert_eq!(for_time_parameter(text).unwrap(), text);
+        }
+    }
+}

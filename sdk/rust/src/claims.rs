@@ -1,0 +1,97 @@
+//! The common case: state a claim, and ask a question.
+
+use crate::reply::problem_error;
+use crate::typed::understood;
+use crate::whole_answer::whole_query;
+use crate::{ClientError, NodeClient, in_turn};
+use api_types::answer::{QueryAnswer, Receipt};
+use api_types::json::{envelope_json, submit_path};
+use ed25519_dalek::SigningKey;
+use model::record::{
+    Assertion, Authors, Confidence, Lifecycle, Meta, Object, Predicate, SourceClass, Subject,
+    Validity, Vector,
+};
+use model::{AgentId, InputRefusal, Record, RecordBody, Timestamp, acceptance};
+use serde_json::Value;
+
+/// The route that takes records of any kind, one in each line.
+const RECORDS: &str = "/v1/records";
+
+/// An unsigned claim by the holder of `key`, with the defaults of `stemedb assert`: the tier
+/// `community` and a confidence of 0.5. Change its fields as needed.
+///
+/// # Errors
+///
+/// [`InputRefusal`] if the subject or the predicate breaks a rule.
+pub fn claim(
+    key: &SigningKey,
+    subject: &str,
+    predicate: &str,
+    object: Object,
+    timestamp: Timestamp,
+) -> Result<Assertion, InputRefusal> {
+    Ok(Assertion {
+        authors: Authors::new(vec![AgentId(key.verifying_key().to_bytes())])?,
+        timestamp,
+        subject: Subject::new(subject)?,
+        predicate: Predicate::new(predicate)?,
+        object,
+        confidence: Confidence::new(0.5)?,
+        source_class: SourceClass::Community,
+        lifecycle: Lifecycle::Proposed,
+        source_hash: None,
+        parent_hash: None,
+        epoch: None,
+        visual_hash: None,
+        vector: Vector::default(),
+        validity: Validity::default(),
+        meta: Meta::default(),
+    })
+}
+
+/// Signs a claim, or a record of any other kind, as its only author.
+///
+/// # Errors
+///
+/// [`InputRefusal`] if the body breaks a rule as a whole, or has another author.
+pub fn sign(body: impl Into<RecordBody>, key: &SigningKey) -> Result<Record, InputRefusal> {
+    acceptance::sign(body.into(), std::slice::from_ref(key))
+}
+
+impl NodeClient {
+    /// Stores a signed record, and returns once it is durable. A claim's receipt tells its effect.
+    ///
+    /// # Errors
+    ///
+    /// [`ClientError`] if the node refuses or does not answer. Sending it again is always safe.
+    pub fn submit(&self, record: &Record) -> Result<Receipt, ClientError> {
+        let body = envelope_json(record.envelope());
+        let path = record.envelope().body().kind().map(submit_path);
+        let Some(path) = path.filter(|path| *path != RECORDS) else {
+            return self.submit_line(&body);
+        };
+        let parameters = [("effect", "true".to_owned())];
+        let reply = in_turn(|| self.post(path, &parameters, "application/json", &body))?;
+        understood(reply.taken()?)
+    }
+
+    /// For kinds without a route of their own. A refusal comes in the line, under the status 200.
+    fn submit_line(&self, line: &[u8]) -> Result<Receipt, ClientError> {
+        let result = in_turn(|| self.post(RECORDS, &[], "application/x-ndjson", line))?.taken()?;
+        match result.get("status").and_then(Value::as_str) {
+            Some("refused") => Err(problem_error(422, &result)),
+            Some("failed") => Err(problem_error(503, &result)),
+            _ => understood(result),
+        }
+    }
+
+    /// One page of `GET /v1/query`, with all claims of each answer. `meta.cursor` leads to the next.
+    ///
+    /// # Errors
+    ///
+    /// [`ClientError`] if the node refuses or does not answer.
+    pub fn query(&self, parameters: &[(&str, &str)]) -> Result<QueryAnswer, ClientError> {
+        let owned = parameters.iter().map(|&(name, value)| (name, value.into()));
+        whole_query(self, &owned.collect::<Vec<_>>())
+    }
+}

@@ -1,0 +1,124 @@
+//! Why a request has no usable answer.
+
+use std::path::PathBuf;
+
+/// An error of a library, whose type is no part of this crate's interface.
+pub(crate) type Cause = Box<dyn std::error::Error + Send + Sync>;
+
+/// Why a request has no usable answer.
+#[derive(Debug, thiserror::Error)]
+pub enum ClientError {
+    /// The URL is not one of HTTP.
+    #[error("the URL of a node begins with http:// or https://, not {url:?}")]
+    UnknownScheme {
+        /// The URL of the node.
+        url: String,
+    },
+    /// The URL cannot be parsed.
+    #[error("{url} is not a node's URL")]
+    MalformedUrl {
+        /// The URL of the node.
+        url: String,
+    },
+    /// The text is not an access key.
+    #[error("an access key begins with sdb_")]
+    MalformedKey,
+    /// The file of certificate authorities cannot be read, or holds none.
+    #[error("cannot use the certificate authorities in {file}")]
+    AuthorityFile {
+        /// The file.
+        file: PathBuf,
+        /// The cause.
+        source: Cause,
+    },
+    /// The system trusts no certificate authority. Name a file of them.
+    #[error("the system has no certificate authorities for https://")]
+    NoSystemAuthorities(#[source] Cause),
+    /// The system gives no thread, or TLS cannot be set up.
+    #[error("cannot set up a client")]
+    Setup(#[source] Cause),
+    /// The host name does not resolve. Nothing was sent.
+    #[error("cannot resolve the host name in {url}")]
+    UnknownHost {
+        /// The URL of the node.
+        url: String,
+        /// The cause.
+        source: Cause,
+    },
+    /// The connection was refused. Nothing was sent.
+    #[error("no server listens at {url}")]
+    NoListener {
+        /// The URL of the node.
+        url: String,
+    },
+    /// The server's certificate was refused. Nothing was sent.
+    #[error("{url} is not trusted")]
+    Untrusted {
+        /// The URL of the node.
+        url: String,
+        /// What is wrong with the certificate.
+        fault: CertificateFault,
+        /// The cause.
+        source: Cause,
+    },
+    /// No whole answer came. A write may have been taken, and a record is safe to send again.
+    #[error("no answer from {url}")]
+    NoAnswer {
+        /// The URL of the node.
+        url: String,
+        /// The cause.
+        source: Cause,
+    },
+    /// The node answered with an error: see [`ClientError::is_refusal`].
+    #[error("{description}")]
+    Problem {
+        /// The HTTP status.
+        status: u16,
+        /// The stable code of the problem, such as `not_found`. A proxy sends none.
+        code: Option<String>,
+        /// The problem in one line.
+        description: String,
+    },
+    /// The answer or the feed, as named, is not JSON.
+    #[error("the {0} is not JSON: is this a StemeDB node?")]
+    NotJson(&'static str),
+    /// The answer lacks a field that this release needs.
+    #[error("the node's answer is not understood")]
+    NotUnderstood(#[source] serde_json::Error),
+    /// A feed broke off. Go on from its cursor.
+    #[error("the feed of {url} broke off")]
+    FeedBroken {
+        /// The URL of the node.
+        url: String,
+        /// The cause.
+        source: Cause,
+    },
+    /// The node ended a feed that was to go on. Go on from its cursor.
+    #[error("the node ended the feed")]
+    FeedEnded,
+}
+
+/// What is wrong with the certificate of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CertificateFault {
+    /// It is for another name.
+    OtherName,
+    /// It has expired.
+    Expired,
+    /// It is the certificate of an authority.
+    OfAnAuthority,
+    /// No trusted authority vouches for it.
+    Unverified,
+}
+
+impl ClientError {
+    /// True if the node refused the request, and will refuse it again.
+    pub fn is_refusal(&self) -> bool {
+        matches!(self, Self::Problem { status: status @ 400..500, .. } if !is_transient(*status))
+    }
+}
+
+/// True if a request that got this status may get another one later.
+pub(crate) fn is_transient(status: u16) -> bool {
+    matches!(status, 408 | 429 | 500..=599)
+}

@@ -1,0 +1,29 @@
+//! A client of StemeDB's HTTP API. It does not depend on the daemon.
+//!
+//! Calls block: in asynchronous code, make them in `spawn_blocking`. Clones of a [`NodeClient`]
+//! share its connections. Nodes are reached directly, never through a proxy.
+//!
+//! ```no_run
+#![doc = include_str!("../examples/capital.rs")]
+//! ```
+
+pub mod feed_stream;
+pub mod retry;
+pub mod typed;
+pub mod whole_answer;
+
+mod access_key;
+mod claims;
+mod client;
+mod error;
+mod reply;
+mod tls;
+mod transport;
+
+pub use access_key::AccessKey;
+pub use claims::{claim, sign};
+pub use client::{NodeClient, in_turn};
+pub use ed25519_dalek::SigningKey;
+pub use error::{CertificateFault, ClientError};
+pub use reply::{AnswerMark, NodeReply, describe};
+pub use {api_types, model};

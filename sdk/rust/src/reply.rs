@@ -1,0 +1,127 @@
+//! The answer of a node, before it is read as a type.
+
+use crate::ClientError;
+use crate::error::is_transient;
+use serde_json::Value;
+use std::time::Duration;
+
+/// A warning that a node attaches to an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AnswerMark {
+    /// A node has lost records, which the answer may lack.
+    MayBeIncomplete,
+    /// The node's zone is cut off from the others.
+    Stale,
+}
+
+/// An answer, whatever its status.
+#[derive(Debug)]
+pub struct NodeReply {
+    /// The HTTP status.
+    pub status: u16,
+    /// After how long the node wants to be asked again.
+    pub retry_after: Option<Duration>,
+    /// The body.
+    pub body: Vec<u8>,
+}
+
+impl NodeReply {
+    /// Whether the node refuses this field or parameter, which it may not know yet.
+    pub fn refuses(&self, field: &str) -> bool {
+        let names_it = |problem: Value| problem.get("field").is_some_and(|named| named == field);
+        !self.is_success() && serde_json::from_slice(&self.body).is_ok_and(names_it)
+    }
+
+    /// The JSON of an answer that is no refusal.
+    ///
+    /// # Errors
+    ///
+    /// [`ClientError::Problem`] unless the status is 2xx, or [`ClientError::NotJson`].
+    pub fn taken(&self) -> Result<Value, ClientError> {
+        if !self.is_success() {
+            return Err(self.refusal());
+        }
+        serde_json::from_slice(&self.body).or(Err(ClientError::NotJson("answer")))
+    }
+
+    /// Whether the status is 2xx.
+    pub fn is_success(&self) -> bool {
+        (200..300).contains(&self.status)
+    }
+
+    /// Whether sending the same again may be answered otherwise.
+    pub fn is_worth_retrying(&self) -> bool {
+        is_transient(self.status)
+    }
+
+    /// What an answer that is no success means.
+    pub fn refusal(&self) -> ClientError {
+        let problem: Value = serde_json::from_slice(&self.body).unwrap_or_default();
+        problem_error(self.status, &problem)
+    }
+}
+
+pub(crate) fn problem_error(status: u16, problem: &Value) -> ClientError {
+    let description =
+        describe(problem).unwrap_or_else(|| format!("the node answered with status {status}"));
+    let code = problem.get("code").and_then(Value::as_str);
+    ClientError::Problem {
+        status,
+        code: code.map(str::to_owned),
+        description,
+    }
+}
+
+/// A problem document (RFC 9457) in a line.
+pub fn describe(problem: &Value) -> Option<String> {
+    let member = |name| {
+        problem
+            .get(name)
+            .and_then(Value::as_str)
+            .filter(|text| !text.is_empty())
+    };
+    let code = member("code")?;
+    Some(
+        match (
+            member("field"),
+            member("expected"),
+            member("detail").or(member("title")),
+        ) {
+            (Some(field), Some(expected), _) => {
+                // Commands do the encoding for the user.
+                let expected = expected.replace(", percent-encoded", "");
+                format!("{field}: expected {expected} ({code})")
+            }
+            (_, _, Some(detail)) => format!("{detail} ({code})"),
+            _ => code.to_owned(),
+        },
+    )
+}
+
+#[test]
+fn a_problem_is_reported_in_a_line() {
+    let error_text = |json: &str, status| {
+        NodeReply {
+            status,
+            retry_after: None,
+            body: json.into(),
+        }
+        .refusal()
+        .to_string()
+    };
+    assert_eq!(
+        error_text(
+            r#"{"code":"wrong_type","field":"object.value","expected":"a number","detail":"no"}"#,
+            400
+        ),
+        "object.value: expected a number (wrong_type)"
+    );
+    assert_eq!(
+        error_text(r#"{"code":"not_found","detail":"no such record"}"#, 404),
+        "no such record (not_found)"
+    );
+    assert_eq!(
+        error_text("<html>", 502),
+        "the node answered with status 502"
+    );
+}

@@ -1,0 +1,173 @@
+//! Blocking HTTP requests with limits of time and size. One thread drives the connections of all
+//! clients in the process.
+
+use crate::error::Cause;
+use crate::{ClientError, tls};
+use bytes::{Buf as _, Bytes};
+use reqwest::redirect::Policy;
+use reqwest::{Client, RequestBuilder, Response};
+use rustls::ClientConfig;
+use std::error::Error;
+use std::io::{self, Read};
+use std::sync::LazyLock;
+use std::time::Duration;
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+/// The longest answer that is held in memory.
+const ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// How many parts of a streamed answer may wait for its reader.
+const PARTS_AHEAD_MAX: usize = 16;
+const CONNECT_WAIT_MAX: Duration = Duration::from_secs(5);
+/// Shorter than servers keep an idle connection, so that no request meets its end.
+const IDLE_MAX: Duration = Duration::from_secs(15);
+
+static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
+    Builder::new_multi_thread()
+        .worker_threads(1)
+        .thread_name("stemedb-client")
+        .enable_all()
+        .build()
+});
+
+/// A pool of connections. Clones share it.
+#[derive(Clone, Debug)]
+pub(crate) struct HttpTransport {
+    pub(crate) http: Client,
+    runtime: &'static Runtime,
+}
+
+impl HttpTransport {
+    pub(crate) fn new(tls: ClientConfig) -> Result<Self, ClientError> {
+        let runtime = RUNTIME
+            .as_ref()
+            .map_err(|error| ClientError::Setup(error.into()))?;
+        let http = Client::builder()
+            .tls_backend_preconfigured(tls)
+            .no_proxy()
+            .redirect(Policy::none())
+            .user_agent(concat!("stemedb/", env!("CARGO_PKG_VERSION")))
+            .connect_timeout(CONNECT_WAIT_MAX)
+            .pool_idle_timeout(IDLE_MAX)
+            .build()
+            .map_err(|error| ClientError::Setup(error.into()))?;
+        Ok(Self { http, runtime })
+    }
+
+    /// Sends a request, and waits at most `wait_max` for its answer to begin.
+    pub(crate) fn send(
+        &self,
+        request: RequestBuilder,
+        wait_max: Duration,
+    ) -> Result<Response, Cause> {
+        self.runtime
+            .block_on(async { within(wait_max, request.send()).await })
+    }
+
+    /// Reads a whole body.
+    pub(crate) fn read(&self, mut response: Response) -> Result<Vec<u8>, Cause> {
+        // Beside its connection, so that no part waits for another thread.
+        let body = self.runtime.spawn(async move {
+            let mut body = Vec::new();
+            while let Some(part) = response.chunk().await.map_err(without_url)? {
+                if body.len() + part.len() > ANSWER_BYTES_MAX {
+                    return Err(format!("it has more than {ANSWER_BYTES_MAX} bytes").into());
+                }
+                body.extend_from_slice(&part);
+            }
+            Ok(body)
+        });
+        self.runtime.block_on(body)?
+    }
+
+    /// A body as it comes. A read fails once nothing has come for `silence_max`.
+    pub(crate) fn stream(&self, mut response: Response, silence_max: Duration) -> BodyStream {
+        let (sender, parts) = mpsc::channel(PARTS_AHEAD_MAX);
+        self.runtime.spawn(async move {
+            loop {
+                let part = tokio::select! {
+                    biased;
+                    () = sender.closed() => return,
+                    part = within(silence_max, response.chunk()) => part,
+                };
+                let is_last = !matches!(part, Ok(Some(_)));
+                if sender.send(part).await.is_err() || is_last {
+                    return;
+                }
+            }
+        });
+        BodyStream {
+            parts,
+            part: Some(Bytes::new()),
+        }
+    }
+}
+
+/// The body of an answer. Dropping it before its end closes the connection.
+pub(crate) struct BodyStream {
+    parts: mpsc::Receiver<Result<Option<Bytes>, Cause>>,
+    /// What is left of the last part; `None` after the end of a whole body.
+    part: Option<Bytes>,
+}
+
+impl Read for BodyStream {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while let Some(part) = &mut self.part {
+            if !part.is_empty() || buffer.is_empty() {
+                return part.reader().read(buffer);
+            }
+            let next = self
+                .parts
+                .blocking_recv()
+                .ok_or(io::ErrorKind::UnexpectedEof)?;
+            self.part = next.map_err(io::Error::other)?;
+        }
+        Ok(0)
+    }
+}
+
+/// Tells why the node at `url` gave no answer.
+pub(crate) fn unreached(url: &str, source: Cause) -> ClientError {
+    let url = url.to_owned();
+    let causes = || std::iter::successors(Some(&*source as &dyn Error), |error| cause_of(*error));
+    let is_refused = |error: &io::Error| error.kind() == io::ErrorKind::ConnectionRefused;
+    let request = source.downcast_ref::<reqwest::Error>();
+    if request.is_some_and(reqwest::Error::is_builder) {
+        ClientError::MalformedUrl { url }
+    } else if request.is_some_and(reqwest::Error::is_dns) {
+        ClientError::UnknownHost { url, source }
+    } else if causes().filter_map(|it| it.downcast_ref()).any(is_refused) {
+        ClientError::NoListener { url }
+    } else if let Some(error @ rustls::Error::InvalidCertificate(why)) =
+        causes().find_map(|it| it.downcast_ref())
+    {
+        ClientError::Untrusted {
+            url,
+            fault: tls::fault_of(why),
+            source: error.clone().into(),
+        }
+    } else {
+        ClientError::NoAnswer { url, source }
+    }
+}
+
+/// The `source` of an I/O error skips the error that it wraps.
+fn cause_of<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 'static)> {
+    match error.downcast_ref().and_then(io::Error::get_ref) {
+        Some(wrapped) => Some(wrapped),
+        None => error.source(),
+    }
+}
+
+async fn within<T>(
+    wait_max: Duration,
+    step: impl Future<Output = reqwest::Result<T>>,
+) -> Result<T, Cause> {
+    timeout(wait_max, step).await?.map_err(without_url)
+}
+
+/// The URL holds the whole query, which may be long.
+fn without_url(error: reqwest::Error) -> Cause {
+    error.without_url().into()
+}
