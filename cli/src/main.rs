@@ -23,5 +23,9 @@ fn main() -> ExitCode {
         pages: pages::PAGES,
     };
     build.install();
+    // Its shells allow 256 files: too few for the connections of `mcp` or `cluster bench`.
+    if cfg!(target_os = "macos") {
+        node_world::open_files::raise_limit();
+    }
     commands::run(std::env::args_os(), NodeFunctions::REAL)
 }

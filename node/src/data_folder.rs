@@ -48,7 +48,7 @@ fn empty(folder: &Path) -> io::Result<()> {
         .filter(|entry| {
             entry
                 .as_ref()
-                .map_or(true, |entry| entry.file_name() != "lost+found")
+                .map_or(true, |entry| !host::is_system_file(entry.file_name()))
         })
         .try_for_each(|entry| remove(&entry?.path()))
 }

@@ -9,7 +9,6 @@ use api_types::admin::{AckLevel, NodeGauges, RepairPeer, RepairStatus, ReportedF
 use axum::http::StatusCode;
 use model::lens::Lens;
 use prometheus::core::Collector;
-use prometheus::process_collector::ProcessCollector;
 use prometheus::proto::Metric;
 use prometheus::{
     GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
@@ -530,14 +529,18 @@ impl NodeMetrics {
     }
 
     /// Adds the operating system's figures about the whole process, for a node that has a process
-    /// of its own.
+    /// of its own. Only Linux has them.
     ///
     /// # Errors
     ///
     /// If they were added before.
     pub fn add_process(&self) -> Result<(), prometheus::Error> {
-        self.registry
-            .register(Box::new(ProcessCollector::for_self()))
+        #[cfg(target_os = "linux")]
+        {
+            let collector = prometheus::process_collector::ProcessCollector::for_self();
+            self.registry.register(Box::new(collector))?;
+        }
+        Ok(())
     }
 
     /// Counts an observation of the HTTP interface.

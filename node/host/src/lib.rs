@@ -10,6 +10,8 @@ pub mod units;
 
 mod error_chain;
 mod lock;
+mod system_files;
 
 pub use error_chain::chain;
 pub use lock::lock;
+pub use system_files::is_system_file;

@@ -5,7 +5,7 @@
 
 use crate::lock;
 use std::fs;
-use std::io;
+use std::io::{self, IsTerminal as _};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
@@ -179,7 +179,10 @@ impl StopSignals {
 
 /// Whether this process was started to ignore SIGHUP, as under nohup(1).
 fn outlives_its_terminal() -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let Ok(status) = fs::read_to_string("/proc/self/status") else {
+        // macOS does not list it, but nohup leaves neither output on the terminal.
+        return !io::stdout().is_terminal() && !io::stderr().is_terminal();
+    };
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let ignored = ignored.and_then(|signals| u64::from_str_radix(signals.trim(), 16).ok());
     ignored.is_some_and(|signals| signals & 1 == 1) // SIGHUP is the first

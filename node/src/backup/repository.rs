@@ -287,7 +287,10 @@ impl BackupRepository {
             .await;
         let objects: Vec<ObjectMeta> = objects.map_err(self.failed("list", folder))?;
         let named = |object: ObjectMeta| Some((object.location.filename()?.to_owned(), object));
-        Ok(objects.into_iter().filter_map(named).collect())
+        let objects = objects.into_iter().filter_map(named);
+        Ok(objects
+            .filter(|(name, _)| !host::is_system_file(name))
+            .collect())
     }
 
     /// The names of the nodes that have backups, ascending.

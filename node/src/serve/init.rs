@@ -70,10 +70,19 @@ pub(super) fn keep_founder(
     Ok(identity.keep(disk, data_dir)?)
 }
 
-/// Whether a folder holds anything but `lost+found`, which a file system makes by itself, and the
-/// order to restore into it.
+/// Whether a folder holds anything but the system's own files, and the order to restore into it.
 pub(super) fn holds_files(folder: &Path) -> bool {
-    let counts = |name: OsString| name != "lost+found" && name != NEXT_START;
+    let counts = |name: OsString| !host::is_system_file(&name) && name != NEXT_START;
     std::fs::read_dir(folder)
         .is_ok_and(|entries| entries.flatten().any(|entry| counts(entry.file_name())))
+}
+
+#[test]
+fn a_folder_with_only_the_systems_files_is_empty() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join(".DS_Store"), "").unwrap();
+    std::fs::create_dir(folder.path().join("lost+found")).unwrap();
+    assert!(!holds_files(folder.path()));
+    std::fs::write(folder.path().join(".notes"), "").unwrap();
+    assert!(holds_files(folder.path()));
 }

@@ -77,7 +77,7 @@ fn traces_url(endpoint: &Url) -> Url {
 fn resource(settings: &Settings) -> Resource {
     let named = (settings.node_name.as_ref()).or(settings.advertise_host.as_ref());
     let host = (named.map(ToString::to_string))
-        .or_else(|| std::fs::read_to_string("/proc/sys/kernel/hostname").ok())
+        .or_else(|| Some(rustix::system::uname().nodename().to_str().ok()?.to_owned()))
         .unwrap_or_else(|| settings.bind_addr.ip().to_string());
     let instance = format!("{}:{}", host.trim(), settings.bind_addr.port());
     let service = (std::env::var("OTEL_SERVICE_NAME").ok()).filter(|name| !name.is_empty());

@@ -61,7 +61,10 @@ struct FollowedIndexes {
 impl TextIndexWorker {
     /// Works until the node stops.
     pub(crate) async fn work(mut self) {
-        if let Err(error) = rustix::process::setpriority_process(None, NICENESS) {
+        // Only on Linux is a priority that of a thread: elsewhere the whole node would yield.
+        if cfg!(target_os = "linux")
+            && let Err(error) = rustix::process::setpriority_process(None, NICENESS)
+        {
             tracing::debug!(%error, "cannot lower the priority of the text index thread");
         }
         let mut indexes = FollowedIndexes::default();

@@ -9,28 +9,33 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::os::fd::{AsFd, AsRawFd};
 
 /// Where the files of this process are listed.
-const LISTED: &str = "/proc/self/fd";
+const LISTED: &str = if cfg!(target_os = "linux") {
+    "/proc/self/fd"
+} else {
+    "/dev/fd"
+};
+/// macOS begins with 256 files and reports no hard limit, but need not grant more than its
+/// `OPEN_MAX`.
+const SYSTEM_MAX: Option<u64> = if cfg!(target_os = "macos") {
+    Some(10_240)
+} else {
+    None
+};
 /// How many files are reserved for log and index, unless the limit is too low for that.
 const RESERVE: u64 = 256;
 
 /// Raises the limit on open files as far as the system allows: the lower limit that shells set is
 /// for old programs. Returns the new limit; `None` if there is none.
 pub fn raise_limit() -> Option<u64> {
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    if current != maximum
-        && setrlimit(
-            Resource::Nofile,
-            Rlimit {
-                current: maximum,
-                maximum,
-            },
-        )
-        .is_err()
+    let limit = getrlimit(Resource::Nofile);
+    let wanted = raised(limit, SYSTEM_MAX);
+    if wanted != limit
+        && let Err(error) = setrlimit(Resource::Nofile, wanted)
     {
-        tracing::info!(?current, ?maximum, "cannot raise the limit on open files");
-        return current;
+        tracing::info!(?limit, %error, "cannot raise the limit on open files");
+        return limit.current;
     }
-    maximum
+    wanted.current
 }
 
 /// The number of open files; `None` if the system does not report it.
@@ -69,6 +74,23 @@ fn is_for_want_of_files(error: &std::io::Error) -> bool {
             .iter()
             .any(|errno| errno.raw_os_error() == code)
     })
+}
+
+/// The highest limit to ask for. It is never lower than the present one.
+fn raised(limit: Rlimit, system_max: Option<u64>) -> Rlimit {
+    let ceiling = limit.maximum.into_iter().chain(system_max).min();
+    let current = limit.current.zip(ceiling).map(|(now, most)| now.max(most));
+    Rlimit { current, ..limit }
+}
+
+#[test]
+fn the_limit_rises_to_what_the_system_grants_and_never_falls() {
+    let limit = |current, maximum, system| raised(Rlimit { current, maximum }, system).current;
+    assert_eq!(limit(Some(1024), Some(524_288), None), Some(524_288));
+    assert_eq!(limit(Some(1024), None, None), None);
+    assert_eq!(limit(Some(256), None, Some(10_240)), Some(10_240));
+    assert_eq!(limit(Some(256), Some(512), Some(10_240)), Some(512));
+    assert_eq!(limit(Some(65_536), None, Some(10_240)), Some(65_536));
 }
 
 #[test]

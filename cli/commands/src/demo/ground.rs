@@ -170,7 +170,12 @@ fn claim_folder(path: &Path) -> Result<(), CommandFailure> {
         .recursive(true)
         .mode(0o700)
         .create(path)
-        .and_then(|()| fs::read_dir(path)?.next().transpose());
+        .and_then(|()| {
+            let mut names = fs::read_dir(path)?.map(|entry| entry.map(|it| it.file_name()));
+            names
+                .find(|name| !name.as_ref().is_ok_and(host::is_system_file))
+                .transpose()
+        });
     match made {
         Ok(None) => Ok(()),
         Ok(Some(_)) => Err(CommandFailure::Usage(format!(
