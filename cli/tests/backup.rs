@@ -434,7 +434,13 @@ fn backups_of_released_nodes_are_united_only_if_their_records_show_one_cluster()
         back_up(&program, "test", "tested");
         let (_, asked) = restore("new", &[], false);
         let node = node.to_str().unwrap();
-        assert!(asked.contains(&format!("--nodes {node}  (2 ")), "{asked}");
+        // A release that restores by cluster names the cluster in its backups.
+        let help = Command::new(&program).args(["restore", "--help"]).output();
+        let choice = match String::from_utf8_lossy(&help.unwrap().stdout).contains("--cluster <") {
+            true => format!("  (nodes {node}"),
+            false => format!("--nodes {node}  (2 "),
+        };
+        assert!(asked.contains(&choice), "{asked}");
         assert_eq!(restore("new", &["--nodes", node], true).0["records"], 2);
         // Upgraded and back again, a node goes on with its backups.
         back_up(&crate::support::program(), "live", "second");

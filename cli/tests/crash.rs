@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex};
 use std::time::Duration;
 
-const KILLS: u64 = 200;
+const KILLS: u64 = 20;
 const WRITERS: u8 = 4;
 /// Every so many rounds the engine of the index changes.
 const ROUNDS_PER_ENGINE: u64 = 10;

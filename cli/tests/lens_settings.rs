@@ -67,17 +67,21 @@ fn a_restored_node_has_the_lenses_of_its_backup() {
 }
 
 #[test]
-fn a_released_node_and_its_backup_keep_authority_and_get_version_5_at_their_start() {
+fn a_released_node_and_its_backup_keep_their_lens_and_get_version_5_at_their_start() {
     for released in released() {
         let folder = tempfile::tempdir().unwrap();
         let old = start_with_backups(&released, folder.path());
         let before = write_rivals(&old.url, "test://a");
+        let (theirs, upgraded) = match has_evidence(&old.url) {
+            true => (FOUNDED, FOUNDED),
+            false => (INHERITED, UPGRADED),
+        };
         order(&old, "backup", "");
         assert!(old.terminate().success());
         let check = |node: NodeServer| {
             let now = get(&client(), &format!("{}/v1/query?prefix=test://", node.url));
-            assert_eq!(lenses_of(&now.1), UPGRADED, "at the first query");
-            assert_eq!(stable_answer(&node.url, before).0, INHERITED);
+            assert_eq!(lenses_of(&now.1), upgraded, "at the first query");
+            assert_eq!(stable_answer(&node.url, before).0, theirs);
         };
         check(NodeServer::start(&folder.path().join("node"), &[]));
         check(restored(folder.path()));
@@ -91,6 +95,13 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
         cluster.install(0, &released);
         (0..NODES).for_each(|node| cluster.run(node));
         until("two releases are one cluster", || cluster.whole());
+        if has_evidence(cluster.clients[0].url()) {
+            until_all_have(&cluster, 0..NODES, FOUNDED);
+            let mixed = write_rivals(cluster.clients[1].url(), "test://a");
+            answers_like(cluster.clients[0].url(), cluster.clients[1].url(), mixed);
+            cluster.stop();
+            continue;
+        }
         until_all_have(&cluster, 1..NODES, INHERITED);
         let mixed = write_rivals(cluster.clients[1].url(), "test://a");
         let answer = stable_answer(cluster.clients[1].url(), mixed);
@@ -123,6 +134,16 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
         assert_eq!(described.taken().unwrap()["active_version"], 1);
         cluster.stop();
     }
+}
+
+/// Whether the release of a node has the lens `evidence`, and with it version 5.
+fn has_evidence(url: &str) -> bool {
+    let (status, text) = get(
+        &client(),
+        &format!("{url}/v1/query?subject=a&lens=evidence"),
+    );
+    assert!(status < 500, "{text}");
+    status == 200
 }
 
 /// The default lens and the version, as the admin listener of a node shows them.

@@ -55,6 +55,7 @@ mod receipts;
 mod refusals;
 #[cfg(feature = "next")]
 mod released;
+mod rust_client;
 mod search;
 mod serve;
 mod shaping;

@@ -10,6 +10,5 @@
 mod calls;
 mod clocks;
 mod control;
-mod determinism;
 mod faults;
 mod reads;

@@ -23,8 +23,9 @@ use stemedb_client::NodeClient;
 
 /// The longest a cluster may take for anything before a test calls it lost.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
-/// How often is looked.
-const LOOK: Duration = Duration::from_millis(20);
+/// The pause between two looks grows with the wait: a look takes CPU time from the nodes.
+const LOOK_PAUSE_MIN: Duration = Duration::from_millis(20);
+const LOOK_PAUSE_MAX: Duration = Duration::from_millis(250);
 /// Ports are looked for here, below those that the system hands out.
 const FIRST_PORT: u32 = 12_000;
 /// How many ports the nodes of one cluster take at most, and how many such clusters there is room
@@ -427,7 +428,7 @@ pub fn until_within<E: std::fmt::Display>(
             clock.monotonic() < limit,
             "waited in vain: {what}: {missing}"
         );
-        stop.wait(LOOK);
+        stop.wait((clock.monotonic() / 4).clamp(LOOK_PAUSE_MIN, LOOK_PAUSE_MAX));
     }
 }
 

@@ -33,7 +33,7 @@ const WRITTEN_UNIT: &str = "written_unit";
 const PAIRS_MAX: usize = 10_000;
 
 /// Converts claims one by one, and counts what it did.
-#[derive(Debug)]
+#[expect(missing_debug_implementations, reason = "nothing prints it")]
 pub struct UnitConverter {
     stored: StoredUnits,
     predicates: BTreeMap<String, MetPredicate>,

@@ -1,0 +1,63 @@
+//! The Rust client against three nodes with access keys.
+
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
+use crate::support::{access_key, key};
+use model::Timestamp;
+use model::record::{Object, Text};
+use stemedb_client::api_types::answer::Answer;
+use stemedb_client::{ClientError, claim, sign};
+
+/// Its characters mean something in a URL.
+const SUBJECT: &str = "team://a/São Tomé+1&x=%20#?";
+
+#[test]
+fn a_rust_program_writes_at_one_node_and_reads_at_another_within_its_rights() {
+    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    let file = cluster.folder().join("root.key");
+    cluster.done(
+        0,
+        &[
+            "key",
+            "add",
+            "root",
+            "--root",
+            "--out",
+            file.to_str().unwrap(),
+        ],
+    );
+    let question = [("subject", SUBJECT), ("consistency", "all")];
+    until("the last node wants a key", || {
+        match cluster.clients[2].query(&question) {
+            Err(ClientError::Problem { status: 401, .. }) => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    });
+    let at = |node: usize| {
+        cluster.clients[node]
+            .clone()
+            .with_key(Some(access_key(&file)))
+    };
+    let state = |author, city: &str| {
+        let value = Object::Text(Text::new(city).unwrap());
+        let claim = claim(&key(author), SUBJECT, "capital", value, Timestamp::EPOCH).unwrap();
+        at(0).submit(&sign(claim, &key(author)).unwrap()).unwrap()
+    };
+    for (author, city) in [(1, "Sucre"), (2, "Sucre"), (3, "La Paz")] {
+        let receipt = state(author, city);
+        assert_eq!((&*receipt.status, receipt.copies), ("created", 2));
+    }
+    assert_eq!(state(1, "Sucre").status, "exists");
+
+    let page = at(2).query(&question).unwrap();
+    let [Answer::Decision(decided)] = page.result.answers.as_slice() else {
+        panic!("{page:?}")
+    };
+    assert_eq!(decided.subject, SUBJECT);
+    assert_eq!(decided.winner.as_ref().unwrap().object.to_string(), "Sucre");
+    let refused = at(2)
+        .query(&[("subject", SUBJECT), ("lens", "luck")])
+        .unwrap_err();
+    assert!(refused.is_refusal(), "{refused:?}");
+    assert!(refused.to_string().starts_with("lens: "), "{refused}");
+    cluster.stop();
+}
